@@ -450,7 +450,8 @@
         @key: the key (s or ay)
         @options: revision (t): omit later versions; limit (u): the maximum number of versions, up to 10000, where 0
             means 1000; keys_only (b): omit the values; stale (b): read the node's local data
-        @results: events (aa{sv}): puts and deletes, as in the Changed signal of org.raftkv1.Watch; next (t): the
+        @results: events (aa{sv}): puts and deletes, as in the Changed signal of org.raftkv1.Watch, and with
+            time (t), in seconds since the epoch, if it is known; next (t): the
             "revision" option for the next page, or 0 after the last page; revision (t): the revision of the data;
             compacted_revision (t): where the history starts
 
@@ -460,6 +461,23 @@
     -->
     <method name="GetHistory">
       <arg name="key" type="v" direction="in"/>
+      <arg name="options" type="a{sv}" direction="in"/>
+      <arg name="results" type="a{sv}" direction="out"/>
+    </method>
+
+    <!--
+        GetRevisionTime:
+        @options: revision (t): the revision to find the time of; time (t): the time to find the revision at, in
+            seconds since the epoch; stale (b): read the node's local data
+        @results: revision (t): the revision; time (t): when the last change up to it was made, or 0 if that is not
+            known; compacted_revision (t): where the history starts
+
+        Finds the revision at a time, or the time of a revision. The revision at a time has all changes that were
+        made before that second. Without either option, it describes the latest revision.
+
+        Errors: org.raftkv1.Error.Compacted if the history does not reach back that far.
+    -->
+    <method name="GetRevisionTime">
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
     </method>

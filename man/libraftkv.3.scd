@@ -128,6 +128,9 @@ While the node has no leader, changes may be delayed. *raftkv_answer_no_leader*(
 *raftkv_history*() lists the retained puts and deletes of a key as events, newest first, in pages like a list. *raftkv_compact*()
 discards the history before a revision. *raftkv_answer_compacted_revision*() tells where the history starts.
 
+*raftkv_revision_time*() asks when a revision was written, and *raftkv_revision_at*() for the revision that has all changes before a
+time. *raftkv_answer_time*() returns the time in these answers, or that of an event in a history. Times are seconds since the epoch.
+
 # SESSIONS
 
 A session is a lease that the client renews automatically. Keys attached to it are deleted when the program frees the session, or

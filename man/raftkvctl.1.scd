@@ -174,8 +174,8 @@ unless it is a number.
 	*--min-revision*=_REVISION_
 		Wait until the node has applied this revision. Use it with *--stale* to read your own writes from any node.
 
-	*--revision*=_REVISION_
-		Read the key as it was at this revision. Fails with Compacted if the revision is no longer retained, and with
+	*--revision*=_REVISION_|_TIME_
+		Read the key as it was at this revision or time (see TIMES). Fails with Compacted if the revision is no longer retained, and with
 		InvalidArgument if it is in the future. A node that has not applied it yet catches up first, even with *--stale*.
 
 	*--prefix*=_PREFIX_
@@ -218,7 +218,7 @@ unless it is a number.
 	If *--limit*= truncates the list, the JSON output contains _next_ (or _next\_base64_). To continue, pass that key to *--from*=,
 	or to *--to*= when using *--reverse*. On a terminal, the last line shows the option to use.
 
-	*--revision*=_REVISION_
+	*--revision*=_REVISION_|_TIME_
 		List the keys as they were at this revision, as for *get*.
 
 	*--consistent*
@@ -286,7 +286,8 @@ unless it is a number.
 		Skip this many keys at the start of the input, to resume an import. With *--prefix*=, only the selected keys count.
 
 *history* _KEY_
-	Lists the retained puts and deletes of the key, newest first. The JSON output has _events_ (as for *watch*), _revision_,
+	Lists the retained puts and deletes of the key, newest first. On a terminal, it also shows when they were made; a version
+	that is older than the history has no time. The JSON output has _events_ (as for *watch*, and with _time_), _revision_,
 	_compacted\_revision_, _more_ and, if there are more, _next_: the value for *--revision*=.
 
 	```
@@ -296,8 +297,11 @@ unless it is a number.
 	*--limit*=_NUMBER_
 		Show at most this many versions.
 
-	*--revision*=_REVISION_
-		Omit the versions after this revision.
+	*--revision*=_REVISION_|_TIME_
+		Omit the versions after this revision or time.
+
+	*--show-time*
+		Show the times, also in a pipe.
 
 	*--keys-only*
 		Omit the values.
@@ -308,7 +312,7 @@ unless it is a number.
 	*--full*
 		As for *list*.
 
-*compact* _REVISION_
+*compact* _REVISION_|_TIME_
 	Discards the history before _REVISION_ on all members. That revision can still be read and watched from. Fails with Compacted
 	if an earlier *compact* named this revision or a later one. Prints where the history now starts, which is later than
 	_REVISION_ if that had already expired. See also *HistorySec*= in *raftkv.conf*(5).
@@ -361,8 +365,8 @@ unless it is a number.
 	*--to*=_KEY_
 		End of the key range (exclusive).
 
-	*--from-revision*=_REVISION_
-		Start with the changes made at this revision. By default, only new changes are shown.
+	*--from-revision*=_REVISION_|_TIME_
+		Start with the changes made at this revision or time. By default, only new changes are shown.
 
 	*--previous*
 		Also show the previous value.
@@ -888,6 +892,20 @@ is an error. An option that would have no effect causes a warning, or an error i
 
 *--version*
 	Show the version.
+
+# TIMES
+
+A _TIME_ has one of the forms of *journalctl --since* (see *systemd.time*(7)), and must not be in the future:
+
+- "10 min ago" or -10min, with the units s, min, h, d, w, M and y
+- now, today or yesterday; the last two mean midnight
+- "2026-03-01 14:30:05" in the local time zone; the seconds, the time or the date may be omitted
+- the same followed by UTC, an offset or a zone such as Europe/Rome
+- 2026-03-01T14:30:05+01:00, as in RFC 3339
+- @1772371805, in seconds since the epoch
+
+It stands for the revision that has all changes made before that second, by the leader's clock. raftkvctl prints this revision on
+standard error. A time before the start of the history fails with Compacted. The *--revision*= of a transaction also takes a time.
 
 # TRANSACTIONS
 

@@ -411,6 +411,11 @@ _66455e6463d1474ab6ee62505cd780a8_
 _e5ae617c43a84ec3a461fac8246a3f23_
 	A token was refused. Repeats from the same address are suppressed until they pause for a minute. RAFTKV_TERM, RAFTKV_REQUEST, RAFTKV_PEER; if the token is known, also RAFTKV_INVITATION and RAFTKV_SUBJECT.
 
+## Keys
+
+_6d41b9e07c2a4f35a8e3d5170b9c64f2_
+	A range of keys was deleted. Logged by the leader that confirms the delete. Of deletes with fewer than 100 keys, at most 100 are logged in 10 seconds. RAFTKV_USER, RAFTKV_RANGE, RAFTKV_KEYS, RAFTKV_INDEX.
+
 ## Comparing members
 
 _7d3c61e0b94f4a85a2c7e51f08d6b39a_
@@ -478,7 +483,10 @@ RAFTKV_CLUSTER
 	The cluster ID.
 
 RAFTKV_INDEX
-	The index of the last log entry included in the snapshot, backup or comparison.
+	The index of the last log entry included in the snapshot, backup or comparison, or the revision of a delete.
+
+RAFTKV_RANGE, RAFTKV_KEYS
+	The prefix or bounds of a deleted range, and how many keys it had.
 
 RAFTKV_BYTES, RAFTKV_TOTAL_BYTES, RAFTKV_PERCENT, RAFTKV_BYTES_PER_SECOND
 	The bytes transferred so far, the total as estimated at the start, the percentage completed, and the average rate.

@@ -19,6 +19,7 @@ static const struct request_kind kinds[REQUEST_BODY_LIMIT] = {
     [REQUEST(UNWATCH)] = {"unwatch", 2, RESPONSE(UNWATCH), 0},
     [REQUEST(WATCH_PROGRESS)] = {"watch-progress", 5, RESPONSE(WATCH_PROGRESS), 0},
     [REQUEST(HISTORY)] = {"history", 5, RESPONSE(HISTORY), REQUEST_LEADER},
+    [REQUEST(REVISION_TIME)] = {"revision-time", 6, RESPONSE(REVISION_TIME), REQUEST_LEADER},
     [REQUEST(COMPACT)] = {"compact", 5, RESPONSE(COMPACT), REQUEST_WRITES | REQUEST_LEADER},
 
     /* A lease whose grant was never acknowledged simply expires. */
@@ -136,6 +137,8 @@ bool request_needs_leader(const Raftkv__V1__Request *request) {
         return !request->transaction->stale;
     case REQUEST(HISTORY):
         return !request->history->stale;
+    case REQUEST(REVISION_TIME):
+        return !request->revision_time->stale;
     case REQUEST(MEMBERS):
         return !request->members->stale;
     case REQUEST(USAGE):

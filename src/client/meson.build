@@ -18,6 +18,7 @@ lib_client = static_library(
     'commands/exchanges.c',
     'commands/health.c',
     'commands/history.c',
+    'commands/point.c',
     'commands/import.c',
     'commands/import_report.c',
     'commands/inspect.c',

@@ -18,6 +18,7 @@
 #include "client/certificates/certificate.h"
 #include "client/certificates/renewal.h"
 #include "client/commands/commands.h"
+#include "client/commands/point.h"
 #include "client/core/help.h"
 #include "client/core/option_rules.h"
 #include "client/dbus/bus.h"
@@ -114,7 +115,7 @@ static const char *probe_leader(void *transport) {
     return r == ERROR_NO_LEADER ? "waiting for a leader" : NULL;
 }
 
-static int run(const struct arguments *arguments) {
+static int run(struct arguments *arguments) {
     struct invocation invocation = {
         .arguments = arguments, .output = output_standard(arguments->json), .errors = stderr};
     struct transport *probe = NULL;
@@ -130,7 +131,9 @@ static int run(const struct arguments *arguments) {
         probe = new_transport(arguments);
         progress_set_probe(probe_leader, probe);
     }
-    status = arguments->command->run(&invocation, arguments);
+    status = points_resolve(&invocation, arguments);
+    if (status == 0)
+        status = arguments->command->run(&invocation, arguments);
     progress_end();
     transport_free(probe);
     transport_free(invocation.transport);

@@ -82,6 +82,7 @@ const struct mapped_method mapped_methods[] = {
      OPTIONS("otherwise", "always_respond", "stale")},
     {KV, "GetHistory", BODY(HISTORY), READ, ARGUMENTS("key"),
      OPTIONS("revision", "limit", "keys_only", "stale")},
+    {KV, "GetRevisionTime", BODY(REVISION_TIME), READ, OPTIONS("revision", "time", "stale")},
     {KV, "Compact", BODY(COMPACT), MANAGE, ARGUMENTS("revision"), EMPTY_OPTIONS},
     {KV, "GrantLease", BODY(GRANT_LEASE), WRITE, ARGUMENTS("ttl_ms"), OPTIONS("lease")},
     {KV, "RenewLeases", BODY(RENEW_LEASES), WRITE, ARGUMENTS("leases"), OPTIONS("with_ttl")},

@@ -218,6 +218,9 @@ static void fill(struct raftkv_answer *answer, const Raftkv__V1__Response *respo
     case RAFTKV__V1__RESPONSE__BODY_COMPACT:
         answer->revision = response->compact->revision;
         break;
+    case RAFTKV__V1__RESPONSE__BODY_REVISION_TIME:
+        answer->revision = response->revision_time->revision;
+        break;
     case RAFTKV__V1__RESPONSE__BODY_GRANT_LEASE:
         answer->revision = response->grant_lease->lease;
         fill_granted(answer, response->grant_lease->lease);
@@ -313,11 +316,25 @@ uint64_t raftkv_answer_compacted_revision(const struct raftkv_answer *answer) {
         return response->history->compacted_revision;
     case RAFTKV__V1__RESPONSE__BODY_COMPACT:
         return response->compact->compacted_revision;
+    case RAFTKV__V1__RESPONSE__BODY_REVISION_TIME:
+        return response->revision_time->compacted_revision;
     case RAFTKV__V1__RESPONSE__BODY_STATUS:
         return response->status->self->compacted_revision;
     default:
         return 0;
     }
+}
+
+uint64_t raftkv_answer_time(const struct raftkv_answer *answer, size_t number) {
+    const Raftkv__V1__Response *response = answer->response;
+
+    if (!response || response->error)
+        return 0;
+    if (response->body_case == RAFTKV__V1__RESPONSE__BODY_REVISION_TIME && number == 0)
+        return response->revision_time->time;
+    if (response->body_case == RAFTKV__V1__RESPONSE__BODY_HISTORY && number < answer->events_count)
+        return response->history->events[number]->time;
+    return 0;
 }
 
 int raftkv_answer_has_more(const struct raftkv_answer *answer) {

@@ -189,6 +189,11 @@ struct raftkv_request *raftkv_watch_keys(void) RAFTKV_USE_RESULT;
 struct raftkv_request *raftkv_history(struct raftkv_bytes key) RAFTKV_USE_RESULT;
 /* Discards the history before a revision, on all members. */
 struct raftkv_request *raftkv_compact(uint64_t revision) RAFTKV_USE_RESULT;
+/* When a revision was written (0: the latest): raftkv_answer_time(). Takes RAFTKV_STALE. */
+struct raftkv_request *raftkv_revision_time(uint64_t revision) RAFTKV_USE_RESULT;
+/* The revision that has all changes before a time, in seconds since the epoch:
+ * raftkv_answer_revision(). Takes RAFTKV_STALE. */
+struct raftkv_request *raftkv_revision_at(uint64_t time) RAFTKV_USE_RESULT;
 /* A lease expires unless it is renewed in time; the keys attached to it are then deleted. The TTL
  * is 1000 ms to 285 years. A session (see below) renews its lease automatically. */
 struct raftkv_request *raftkv_grant_lease(uint64_t ttl_ms) RAFTKV_USE_RESULT;
@@ -364,6 +369,10 @@ const struct raftkv_failure *raftkv_answer_failure(const struct raftkv_answer *a
 uint64_t raftkv_answer_revision(const struct raftkv_answer *answer);
 /* For history, compact and status: the oldest revision that can be read and watched from. */
 uint64_t raftkv_answer_compacted_revision(const struct raftkv_answer *answer);
+/* In seconds since the epoch; 0: unknown. For history: when the event with this index happened.
+ * For raftkv_revision_time() and raftkv_revision_at(), with index 0: when the last change up to the
+ * revision was made. */
+uint64_t raftkv_answer_time(const struct raftkv_answer *answer, size_t number);
 /* For a watch: more events of the last event's revision may follow. For a range delete: it had more
  * keys than could be counted in time. For an encoded request: another answer follows. */
 int raftkv_answer_has_more(const struct raftkv_answer *answer);

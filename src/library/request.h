@@ -16,6 +16,7 @@ struct raftkv_request {
         Raftkv__V1__WatchRequest watch;
         Raftkv__V1__HistoryRequest history;
         Raftkv__V1__CompactRequest compact;
+        Raftkv__V1__RevisionTimeRequest revision_time;
         Raftkv__V1__GrantLeaseRequest grant_lease;
         Raftkv__V1__RenewLeasesRequest renew_leases;
         Raftkv__V1__RevokeLeaseRequest revoke_lease;

@@ -162,6 +162,21 @@ struct raftkv_request *raftkv_compact(uint64_t revision) {
     return request;
 }
 
+struct raftkv_request *raftkv_revision_time(uint64_t revision) {
+    struct raftkv_request *request =
+        make(BODY(REVISION_TIME), &raftkv__v1__revision_time_request__descriptor);
+
+    request->body.revision_time.revision = revision;
+    return request;
+}
+
+struct raftkv_request *raftkv_revision_at(uint64_t time) {
+    struct raftkv_request *request = raftkv_revision_time(0);
+
+    request->body.revision_time.time = time > 0 ? time : 1; /* 0 would select the latest */
+    return request;
+}
+
 struct raftkv_request *raftkv_grant_lease(uint64_t ttl_ms) {
     struct raftkv_request *request =
         make(BODY(GRANT_LEASE), &raftkv__v1__grant_lease_request__descriptor);
@@ -237,6 +252,7 @@ static unsigned take_flags(struct raftkv_request *request, unsigned flags) {
         {BODY(WATCH), RAFTKV_WITHOUT_DELETES, &request->body.watch.without_deletes},
         {BODY(HISTORY), RAFTKV_STALE, &request->body.history.stale},
         {BODY(HISTORY), RAFTKV_KEYS_ONLY, &request->body.history.keys_only},
+        {BODY(REVISION_TIME), RAFTKV_STALE, &request->body.revision_time.stale},
         {BODY(STATUS), RAFTKV_CLUSTER, &request->body.status.cluster},
     };
 

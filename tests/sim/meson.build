@@ -208,6 +208,8 @@ foreach defect, how : {
   'history-not-in-snapshots': ['60', '--faults=lag'],
   # The time of a leader whose clock is behind is accepted. Symptom: a change has another time than in the model.
   'time-runs-backwards': ['100'],
+  # A time before the history gets its first revision. Symptom: the data at a time includes a later change.
+  'time-before-history': ['100'],
   # A watch from before the history goes on although a key was deleted. Symptom: a missed change.
   'gap-hides-deletes': ['200'],
   # Keys of a deleted range end at the revision that removes them. Symptom: a version ends at the wrong revision.

@@ -17,6 +17,7 @@ static struct {
     bool disabled;
     struct timed_entry *entries; /* by index */
     size_t capacity;
+    uint64_t known_change; /* the oldest change that the last check saw; it is discarded next */
 } times;
 
 void model_times_disable(void) {
@@ -65,6 +66,19 @@ static int check_search(const struct machine *machine, struct kv_moment moment, 
     return r;
 }
 
+static int check_known_change(const struct machine *machine, uint64_t applied) {
+    uint64_t revision = times.known_change;
+    struct kv_found_moment found = {0};
+    int r;
+
+    if (revision == 0 || revision > applied)
+        return 0;
+    r = kv_find_time(machine->node->state, time_of(revision, applied), &found);
+    must(r != 0 || found.moment.revision < revision,
+         "on %s, the data at a time includes the later change %" PRIu64, machine->name, revision);
+    return r == ERROR_NOT_FOUND ? 0 : r;
+}
+
 static int check_changes(const struct machine *machine, struct state *state) {
     uint64_t applied, term, floor = state_floor(state);
     struct kv_moment first = {0}, moment = {0};
@@ -86,7 +100,11 @@ static int check_changes(const struct machine *machine, struct state *state) {
         if (after == floor)
             first = moment;
     }
-    return first.revision > 0 ? check_search(machine, first, applied) : 0;
+
+    int r = check_known_change(machine, applied);
+
+    times.known_change = first.revision ?: times.known_change;
+    return r == 0 && first.revision > 0 ? check_search(machine, first, applied) : r;
 }
 
 void model_times_check(const struct machine *machine) {

@@ -39,7 +39,7 @@ unit_tests = [
     'dependencies': [dep_etcd_proto, client_dependencies, libuv],
   },
 
-  {'folder': 'base', 'names': ['address', 'allocator', 'invitation-token', 'sorter'], 'link': lib_base},
+  {'folder': 'base', 'names': ['address', 'allocator', 'invitation-token', 'moment', 'sorter'], 'link': lib_base},
 
   {'folder': 'client', 'names': ['client', 'client_bus', 'client_tcp'], 'link': client_libraries, 'dependencies': client_dependencies},
   {'folder': 'client', 'names': ['bench'], 'link': [lib_bench, client_libraries], 'dependencies': client_dependencies},

@@ -78,8 +78,9 @@ const struct command commands[] = {
      "raftkvctl list --count"},
     {"history", "KEY", "Show the versions of a key",
      "Lists the puts and deletes of the key that the history still has, newest first.",
-     OPTIONS(OPTION_LIMIT, OPTION_REVISION, OPTION_KEYS_ONLY, OPTION_STALE, OPTION_FULL), 1, 1,
-     run_history, GROUP_KEYS, "raftkvctl history app/colour --limit=10"},
+     OPTIONS(OPTION_LIMIT, OPTION_REVISION, OPTION_KEYS_ONLY, OPTION_STALE, OPTION_FULL,
+             OPTION_SHOW_TIME),
+     1, 1, run_history, GROUP_KEYS, "raftkvctl history app/colour --limit=10"},
     {"txn", "", "Run a transaction",
      "Reads comparisons and operations from standard input, one per line. If all comparisons are "
      "true, runs the operations atomically.\n\n"
@@ -126,7 +127,7 @@ const struct command commands[] = {
      OPTIONS(OPTION_PREFIX, OPTION_SKIP), 1, 1, run_import, GROUP_KEYS,
      "raftkvctl import keys.json\n"
      "raftkvctl import saved.raftkv --prefix=app/"},
-    {"compact", "REVISION", "Discard the history before a revision",
+    {"compact", "REVISION|TIME", "Discard the history before a revision",
      "Discards old versions on all members. REVISION itself can still be read and watched from. "
      "Nodes also compact automatically, according to HistorySec= and HistoryBytes=.",
      NULL, 1, 1, run_compact, GROUP_KEYS, "raftkvctl compact 1000"},

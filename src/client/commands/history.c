@@ -1,7 +1,10 @@
 /* history, which reads the versions of a key page by page, and compact. */
+#include <time.h>
+
 #include "base/limits.h"
 #include "base/memory.h"
 #include "client/commands/commands.h"
+#include "client/commands/point.h"
 #include "client/output/output_history.h"
 
 int run_history(struct invocation *invocation, const struct arguments *arguments) {
@@ -28,7 +31,8 @@ int run_history(struct invocation *invocation, const struct arguments *arguments
         page = response->history;
         left = page->next > 0 && page->n_events < left ? left - page->n_events : 0;
         body.revision = page->next;
-        output_history_page(&list, page, left == 0);
+        output_history_page(&list, page, arguments->show_time || invocation->output.terminal,
+                            left == 0);
     } while (left > 0);
     table_free(list.table);
     return status;
@@ -38,13 +42,16 @@ int run_compact(struct invocation *invocation, const struct arguments *arguments
     Raftkv__V1__CompactRequest body = RAFTKV__V1__COMPACT_REQUEST__INIT;
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
     _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
+    struct point point;
     int status;
 
-    body.revision = number_parse(arguments->positional[0]);
-    if (body.revision == 0) {
-        fputs("raftkvctl: REVISION must be a positive integer.\n", invocation->errors);
+    if (!point_parse(arguments->positional[0], time(NULL), &point)) {
+        fputs("raftkvctl: The argument must be " POINT_RULE ".\n", invocation->errors);
         return EXIT_STATUS_USAGE;
     }
+    status = point_resolve(invocation, point, &body.revision);
+    if (status != 0)
+        return status;
     request.body_case = RAFTKV__V1__REQUEST__BODY_COMPACT;
     request.compact = &body;
     status = invocation_call(invocation, &request, &response);

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "client/input/transaction_input.h"
+#include "client/commands/point.h"
 #include "client/commands/writes.h"
 
 typedef Raftkv__V1__TransactionRequest Transaction;
@@ -35,12 +36,41 @@ static bool fits(const Transaction *request, const Raftkv__V1__TransactionRespon
     return true;
 }
 
+static int resolve_times(struct invocation *invocation,
+                         Raftkv__V1__TransactionOperation **operations, size_t count) {
+    uint64_t last_time = 0, last_revision = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        uint64_t *revision = NULL;
+
+        if (operations[i]->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_GET)
+            revision = &operations[i]->get->revision;
+        if (operations[i]->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_LIST)
+            revision = &operations[i]->list->revision;
+        if (!revision || *revision < REVISION_IS_TIME)
+            continue;
+        if (*revision != last_time) {
+            struct point point = {.time = (int64_t)(*revision - REVISION_IS_TIME)};
+            int status = point_resolve(invocation, point, &last_revision);
+
+            if (status != 0)
+                return status;
+            last_time = *revision;
+        }
+        *revision = last_revision;
+    }
+    return 0;
+}
+
 static int carry_out(struct invocation *invocation, Transaction *transaction) {
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
     _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
     struct writes writes = {.invocation = invocation};
-    int status;
+    int status = resolve_times(invocation, transaction->operations, transaction->n_operations)
+                     ?: resolve_times(invocation, transaction->otherwise, transaction->n_otherwise);
 
+    if (status != 0)
+        return status;
     request.body_case = RAFTKV__V1__REQUEST__BODY_TRANSACTION;
     request.transaction = transaction;
     status = writes_call(&writes, &request, &response);

@@ -34,7 +34,7 @@ _raftkvctl() {
         [elect]='--value= --ttl= --nonblock --kill-descendants --show --follow'
         [get]='--raw --stale --min-revision= --revision= --consistent --prefix= --from= --to= --reverse --limit= --keys-only --count --full'
         [health]='--strict'
-        [history]='--limit= --revision= --keys-only --stale --full'
+        [history]='--limit= --revision= --keys-only --stale --full --show-time'
         [import]='--prefix= --skip='
         [init]='--name= --address= --port= --etcd-port= --metrics-port= --lifetime= --directory='
         [invite]='--user= --role= --ttl='

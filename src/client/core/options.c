@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/address.h"
 #include "base/command_line.h"
@@ -79,13 +80,15 @@ static const struct command_option descriptions[OPTION_COUNT] = {
     [OPTION_MIN_REVISION] = {"min-revision", "REVISION",
                              .help = "Wait until the node has applied this revision",
                              .repeat = REPEAT_OVERRIDES},
-    [OPTION_REVISION] = {"revision", "REVISION", .help = "Read the data as it was at this revision",
+    [OPTION_REVISION] = {"revision", "REVISION|TIME",
+                         .help = "Read the data as it was at this revision or time",
                          .exact = true, .repeat = REPEAT_OVERRIDES},
     [OPTION_CONSISTENT] = {"consistent", NULL, .help = "Read all pages at the same revision",
                            .exact = true},
-    [OPTION_FROM_REVISION] = {"from-revision", "REVISION",
-                              .help = "Start with the changes made at this revision",
+    [OPTION_FROM_REVISION] = {"from-revision", "REVISION|TIME",
+                              .help = "Start with the changes made at this revision or time",
                               .repeat = REPEAT_OVERRIDES},
+    [OPTION_SHOW_TIME] = {"show-time", NULL, .help = "Show the times, also in a pipe", .exact = true},
     [OPTION_SKIP] = {"skip", "NUMBER", .help = "Skip this many keys at the start of the input",
                      .repeat = REPEAT_OVERRIDES},
     [OPTION_DEPTH] = {"depth", "NUMBER", .help = "Group this many levels deep (default: 1)",
@@ -222,59 +225,16 @@ static int parse_port(const char *option, const char *text, void *ret) {
     return 0;
 }
 
-/* How many seconds the unit at the beginning of the text has; 0: it is none. systemd.time(7) */
-static double take_unit(const char **text) {
-    static const struct {
-        const char *names[5];
-        double seconds;
-    } units[] = {
-        {{"us", "usec"}, 1e-6},
-        {{"ms", "msec"}, 1e-3},
-        {{"s", "sec", "second", "seconds", ""}, 1},
-        {{"m", "min", "minute", "minutes"}, 60},
-        {{"h", "hr", "hour", "hours"}, 3600},
-        {{"d", "day", "days"}, 24 * 3600},
-    };
-    size_t length = strspn(*text, "abcdefghijklmnopqrstuvwxyz");
-
-    for (size_t i = 0; i < sizeof units / sizeof *units; i++)
-        for (size_t j = 0; j < 5 && units[i].names[j]; j++)
-            if (strlen(units[i].names[j]) == length &&
-                strncmp(*text, units[i].names[j], length) == 0) {
-                *text += length;
-                return units[i].seconds;
-            }
-    return 0;
-}
-
-/* Seconds, or numbers with units, such as "1min 30s". Returns 0 when the text is neither. */
-static double parse_seconds(const char *text) {
-    double seconds = 0;
-
-    do {
-        char *end;
-        double number, unit;
-
-        text += strspn(text, " ");
-        if (!strchr("0123456789.", *text) || !*text)
-            return 0;
-        number = strtod(text, &end);
-        if (end == text)
-            return 0;
-        text = end + strspn(end, " ");
-        unit = take_unit(&text);
-        if (unit == 0)
-            return 0;
-        seconds += number * unit;
-        text += strspn(text, " ");
-    } while (*text);
-    return seconds;
-}
-
 uint64_t time_parse(const char *text) {
-    double milliseconds = parse_seconds(text) * 1000 + 0.5;
+    double milliseconds = seconds_parse(text) * 1000 + 0.5;
 
     return milliseconds >= 1 && milliseconds < 1e15 ? (uint64_t)milliseconds : 0;
+}
+
+static int parse_point(const char *option, const char *text, void *ret) {
+    if (!point_parse(text, time(NULL), ret))
+        return wrong("--%s must be %s, not \"%s\".", option, POINT_RULE, text);
+    return 0;
 }
 
 static int parse_ttl(const char *option, const char *text, void *ret) {
@@ -288,7 +248,7 @@ static int parse_ttl(const char *option, const char *text, void *ret) {
 }
 
 static int parse_timeout(const char *option, const char *text, void *ret) {
-    double seconds = parse_seconds(text);
+    double seconds = seconds_parse(text);
 
     if (!(seconds >= 0.001 && seconds <= REQUEST_TIMEOUT_MAX_MS / 1000.0))
         return wrong("--%s must be 0.001 to %d seconds (units such as 500ms or 2min are "
@@ -402,9 +362,10 @@ static const struct {
     [OPTION_REVERSE] = PLAIN(reverse),
     [OPTION_COUNT_KEYS] = PLAIN(count),
     [OPTION_MIN_REVISION] = PLAIN(min_revision),
-    [OPTION_REVISION] = PLAIN(revision),
+    [OPTION_REVISION] = PARSED(read_at, parse_point),
     [OPTION_CONSISTENT] = PLAIN(consistent),
-    [OPTION_FROM_REVISION] = PLAIN(from_revision),
+    [OPTION_FROM_REVISION] = PARSED(watch_from, parse_point),
+    [OPTION_SHOW_TIME] = PLAIN(show_time),
     [OPTION_SKIP] = PLAIN(skip),
     [OPTION_DEPTH] = PLAIN(depth),
     [OPTION_SEPARATOR] = PLAIN(separator),

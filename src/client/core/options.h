@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
+#include "base/moment.h"
 #include "client/transport/login.h"
 
 #define ENDPOINT_DEFAULT "127.0.0.1:4711"
@@ -49,6 +50,7 @@ enum option_id {
     OPTION_MIN_REVISION,
     OPTION_REVISION,
     OPTION_CONSISTENT,
+    OPTION_SHOW_TIME,
     OPTION_SKIP,
     OPTION_DEPTH,
     OPTION_SEPARATOR,
@@ -142,6 +144,8 @@ struct arguments {
     bool if_absent, previous, reverse, count, consistent;
     uint64_t min_revision; /* 0: any */
     uint64_t revision;     /* 0: the latest */
+    struct point read_at, watch_from; /* `revision` and `from_revision` before they are resolved */
+    bool show_time;
     uint64_t skip;
     uint64_t depth;
     const char *separator;

@@ -17,3 +17,7 @@ int transaction_read_text(struct source *source, Raftkv__V1__TransactionRequest 
                           struct failure *failure);
 int transaction_read_json(struct source *source, Raftkv__V1__TransactionRequest *transaction,
                           struct failure *failure);
+
+/* Set in the revision of a get or list that was given as a time, which is in the other bits. The
+ * caller must replace it with the revision at that time. */
+#define REVISION_IS_TIME (UINT64_C(1) << 63)

@@ -1,8 +1,11 @@
 #include "client/input/transaction_parts.h"
 
 #include <string.h>
+#include <time.h>
 
 #include "base/check.h"
+#include "base/moment.h"
+#include "client/input/transaction_input.h"
 
 typedef Raftkv__V1__TransactionRequest Transaction;
 typedef Raftkv__V1__TransactionOperation Operation;
@@ -175,7 +178,26 @@ void member_set_flag(const struct member *member, bool value) {
     *(protobuf_c_boolean *)place_of(member) = value;
 }
 
+static bool is_revision(const struct member *member) {
+    return strcmp(member->field->name, "revision") == 0;
+}
+
+const char *member_describe_number(const struct member *member) {
+    return is_revision(member) ? POINT_RULE : "a non-negative integer";
+}
+
+bool member_set_time(const struct member *member, const char *text) {
+    struct point point;
+
+    if (!is_revision(member) || !point_parse(text, time(NULL), &point) || point.time == 0)
+        return false;
+    *(uint64_t *)place_of(member) = REVISION_IS_TIME | (uint64_t)point.time;
+    return true;
+}
+
 bool member_set_number(const struct member *member, uint64_t number) {
+    if (is_revision(member) && number >= REVISION_IS_TIME)
+        number = REVISION_IS_TIME - 1; /* just as far in the future */
     choose(member);
     if (member->field->type == PROTOBUF_C_TYPE_UINT64)
         *(uint64_t *)place_of(member) = number;

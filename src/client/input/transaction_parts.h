@@ -47,6 +47,10 @@ void member_set_bytes(const struct member *member, const uint8_t *data, size_t s
 void member_set_flag(const struct member *member, bool value);
 /* Returns false if the number is too large for the member. */
 bool member_set_number(const struct member *member, uint64_t number);
+/* Returns false unless the member is the revision of a read, and the text is a time. */
+bool member_set_time(const struct member *member, const char *text);
+/* What these two accept for the member, for an error message. */
+const char *member_describe_number(const struct member *member);
 /* Returns false unless the text is "=", "!=", "<" or ">". */
 bool member_set_relation(const struct member *member, const char *text);
 

@@ -198,11 +198,13 @@ static int set_member(const struct member *member, const struct word *word,
     if (member->field->type == PROTOBUF_C_TYPE_BOOL || !text)
         return fail_at(failure, word->place, "--%s takes %s value.", word->option,
                        text ? "no" : "a");
+    if (member_set_time(member, text))
+        return 0;
     errno = 0;
     number = strtoull(text, &end, 10);
     if (*text < '0' || *text > '9' || *end || errno || !member_set_number(member, number))
-        return fail_at(failure, word->place, "%s must be a non-negative integer, not \"%s\".",
-                       member->field->name, text);
+        return fail_at(failure, word->place, "%s must be %s, not \"%s\".", member->field->name,
+                       member_describe_number(member), text);
     return 0;
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/escape.h"
 #include "base/memory.h"
+#include "base/moment.h"
 #include "base/utf8.h"
 #include "client/output/text.h"
 
@@ -124,5 +125,7 @@ struct json_object *json_event(const Raftkv__V1__Event *event, bool keys_only) {
         json_add_number(object, "lease", item->lease);
     if (event->ended_lease > 0)
         json_add_number(object, "ended_lease", event->ended_lease);
+    if (event->time > 0)
+        json_add_string(object, "time", moment_format_utc((int64_t)event->time).text);
     return object;
 }

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "base/moment.h"
 #include "client/output/json.h"
 #include "client/output/text.h"
 
@@ -23,11 +24,15 @@ static void print_json(struct output_list *list, const Raftkv__V1__HistoryRespon
         fputs(", \"more\": false }\n", file);
 }
 
-static void add_row(struct output_list *list, const Raftkv__V1__Event *event) {
+static void add_row(struct output_list *list, const Raftkv__V1__Event *event, bool with_time) {
     const Raftkv__V1__KeyValue *item = event->item;
     bool is_put = event->kind == RAFTKV__V1__EVENT_KIND__EVENT_KIND_PUT;
 
     table_add_format(list->table, "%" PRIu64, item->modify_revision);
+    if (with_time && event->time > 0)
+        table_add_format(list->table, "%s", moment_format((int64_t)event->time).text);
+    else if (with_time)
+        table_add(list->table, text_cell(""));
     table_add_format(list->table, "%s", is_put ? "put" : "delete");
     if (is_put)
         table_add_format(list->table, "%" PRIu64, item->version);
@@ -39,18 +44,21 @@ static void add_row(struct output_list *list, const Raftkv__V1__Event *event) {
 }
 
 void output_history_page(struct output_list *list, const Raftkv__V1__HistoryResponse *page,
-                         bool is_last) {
-    static const char *const with_values[] = {"REVISION", "EVENT", "VERSION", "VALUE", NULL};
-    static const char *const without_values[] = {"REVISION", "EVENT", "VERSION", NULL};
+                         bool with_times, bool is_last) {
+    static const char *const headers[2][2][6] = {
+        {{"REVISION", "EVENT", "VERSION", "VALUE"}, {"REVISION", "EVENT", "VERSION"}},
+        {{"REVISION", "TIME", "EVENT", "VERSION", "VALUE"},
+         {"REVISION", "TIME", "EVENT", "VERSION"}},
+    };
 
     if (list->output->json) {
         print_json(list, page, is_last);
         return;
     }
     if (!list->table)
-        output_list_open_table(list, list->keys_only ? without_values : with_values);
+        output_list_open_table(list, headers[with_times][list->keys_only]);
     for (size_t i = 0; i < page->n_events; i++)
-        add_row(list, page->events[i]);
+        add_row(list, page->events[i], with_times);
     table_print(list->table, list->output->file, list->output->color);
     if (is_last)
         output_list_close_table(list);

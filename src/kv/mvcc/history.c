@@ -186,6 +186,13 @@ int kv_apply_compact(struct state *state, const Raftkv__V1__CompactCommand *comm
         return ERROR_INVALID_ARGUMENT;
     if (command->requested && command->revision <= stored.requested_revision)
         return ERROR_COMPACTED;
+    /* Without the time of the last discarded change, this command's is an upper bound. */
+    if (command->revision > stored.compacted_revision) {
+        stored.discarded_time = command->discarded_time;
+        r = stored.discarded_time > 0 ? 0 : kv_current_time(state, &stored.discarded_time);
+        if (r != 0)
+            return r;
+    }
     update(&stored, command);
     result->compacted = true;
     result->history_agreed = stored.agreed;

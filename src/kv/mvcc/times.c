@@ -125,23 +125,99 @@ int kv_moment_after(struct state *state, uint64_t revision, struct kv_moment *re
     return read_time(state, &stored) ?: moment_after(state, &stored, revision, ret);
 }
 
-int kv_revision_at(struct state *state, uint64_t time, uint64_t *ret) {
-    uint64_t found = 0, low = state_floor(state), high, term;
+/* The last change that exceeds neither member of the limit. */
+static int find_last(struct state *state, struct kv_moment limit, struct kv_moment *ret) {
+    uint64_t low = state_floor(state), high, term;
+    struct kv_moment found = {0};
     struct stored_time stored;
     int r = read_time(state, &stored);
 
     state_applied(state, &high, &term);
+    high = MIN(high, limit.revision);
     while (r == 0 && low < high) {
         uint64_t middle = low + (high - low) / 2;
         struct kv_moment moment = {0};
 
         r = moment_after(state, &stored, middle, &moment);
-        if (moment.revision > 0 && moment.time <= time)
-            low = found = moment.revision;
-        else
+        if (moment.revision > 0 && moment.revision <= limit.revision && moment.time <= limit.time) {
+            found = moment;
+            low = moment.revision;
+        } else {
             high = middle;
+        }
     }
     if (r == 0)
         *ret = found;
+    return r;
+}
+
+int kv_revision_at(struct state *state, uint64_t time, uint64_t *ret) {
+    struct kv_moment found;
+    int r = find_last(state, (struct kv_moment){UINT64_MAX, time}, &found);
+
+    if (r == 0)
+        *ret = found.revision;
+    return r;
+}
+
+int kv_moment_until(struct state *state, uint64_t revision, struct kv_moment *ret) {
+    return find_last(state, (struct kv_moment){revision, UINT64_MAX}, ret);
+}
+
+/* The first time at which the data was certainly as it is before the first retained change. */
+static int time_of_floor(struct state *state, uint64_t *ret) {
+    _cleanup_(kv_stored_history_free) Raftkv__V1__StoredHistory *stored = NULL;
+    uint64_t compacted = kv_compacted_revision(state);
+    int r = kv_read_stored_history(state, &stored);
+
+    if (compacted == 1 || DEFECT(TIME_BEFORE_HISTORY))
+        *ret = 1;
+    else if (stored && stored->discarded_time > 0 && stored->compacted_revision == compacted)
+        *ret = stored->discarded_time + 1;
+    else
+        *ret = UINT64_MAX;
+    return r;
+}
+
+/* For a time before which no retained change is known to have been made. */
+static int find_before_changes(struct state *state, uint64_t time, struct kv_found_moment *ret) {
+    struct kv_moment first = {0}, first_timed = {0};
+    uint64_t earliest = UINT64_MAX, revision, term;
+    int r =
+        kv_walk_changes(state, 0, take_first, &first) ?: kv_moment_after(state, 0, &first_timed);
+
+    state_applied(state, &revision, &term);
+    if (first.revision > 0)
+        revision = first.revision - 1;
+    if (r == 0 && first.revision == first_timed.revision && revision > 0)
+        r = kv_check_revision(state, revision, false) ?: time_of_floor(state, &earliest);
+    if (r < 0)
+        return r;
+    if (time >= earliest && earliest != UINT64_MAX) {
+        ret->moment.revision = revision;
+        return 0;
+    }
+    if (first_timed.revision > 0)
+        earliest = MIN(earliest, first_timed.time + 1);
+    ret->earliest_time = earliest == UINT64_MAX ? 0 : earliest;
+    return ERROR_NOT_FOUND;
+}
+
+int kv_find_time(struct state *state, uint64_t time, struct kv_found_moment *ret) {
+    int r = find_last(state, (struct kv_moment){UINT64_MAX, time - 1}, &ret->moment);
+
+    ret->compacted_revision = kv_compacted_revision(state);
+    return r != 0 || ret->moment.revision > 0 ? r : find_before_changes(state, time, ret);
+}
+
+int kv_find_revision(struct state *state, uint64_t revision, struct kv_found_moment *ret) {
+    uint64_t applied, term;
+    int r;
+
+    state_applied(state, &applied, &term);
+    revision = revision ?: applied;
+    r = kv_moment_until(state, revision, &ret->moment);
+    ret->moment.revision = revision;
+    ret->compacted_revision = kv_compacted_revision(state);
     return r;
 }

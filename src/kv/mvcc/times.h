@@ -22,3 +22,15 @@ struct kv_moment {
 int kv_moment_after(struct state *state, uint64_t revision, struct kv_moment *ret);
 /* The last retained change whose time is at most this one; 0 if there is none. */
 int kv_revision_at(struct state *state, uint64_t time, uint64_t *ret);
+/* The last retained change with a time up to this revision. All zero if there is none. */
+int kv_moment_until(struct state *state, uint64_t revision, struct kv_moment *ret);
+
+struct kv_found_moment {
+    struct kv_moment moment; /* as in RevisionTimeResponse */
+    uint64_t compacted_revision;
+    uint64_t earliest_time; /* with ERROR_NOT_FOUND: the first that would be found; 0: none */
+};
+/* The revision that has all changes before this time. ERROR_NOT_FOUND: it is not known. */
+int kv_find_time(struct state *state, uint64_t time, struct kv_found_moment *ret);
+/* The time of a revision that can be read; 0: of the latest. */
+int kv_find_revision(struct state *state, uint64_t revision, struct kv_found_moment *ret);

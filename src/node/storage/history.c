@@ -140,8 +140,10 @@ static void propose(struct node *node, uint64_t floor) {
     ages.n_revisions = ages.n_milliseconds = count;
     command.revision = floor + 1;
     command.ages = &ages;
-    command.deletes =
-        service_members_speak(node->service, PROTOCOL_V6) ? history->plan.deletes : NULL;
+    if (service_members_speak(node->service, PROTOCOL_V6)) {
+        command.deletes = history->plan.deletes;
+        command.discarded_time = history->plan.discarded.time;
+    }
     history->proposing = true;
     history->proposal = (struct proposal){.type = ENTRY_COMMAND, .done = proposal_done};
     kv_encode_compact(&command, &history->proposal.data, &history->proposal.size);
@@ -171,6 +173,8 @@ static void plan_work(struct job *job) {
         r = kv_trim_history(node->state, history->plan.floor);
     else if (history->plan.summarizes && history->plan.floor > state_floor(node->state))
         history->plan.deletes = kv_summarize_deletes(node->state, &history->plan.floor);
+    history->plan.discarded = (struct kv_moment){0};
+    (void)kv_moment_until(node->state, history->plan.floor, &history->plan.discarded);
     history->plan.extent = history_look(node);
     history->plan.backlog = state_get_backlog(node->state);
     history->plan.result = r;

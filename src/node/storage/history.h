@@ -58,6 +58,7 @@ struct node_history {
         uint64_t time, inherited; /* changes up to both of these have expired too */
         bool summarizes, held;
         Raftkv__V1__CompactedDeletes *deletes;
+        struct kv_moment discarded; /* the last change up to the floor */
         struct history_extent extent;
         struct state_backlog backlog;
         int result;

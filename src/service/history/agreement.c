@@ -190,7 +190,7 @@ static void deinit(struct service *service) {
     free(TAKE(service->history_agreement));
 }
 
-static const struct request_handler *const handlers[] = {history_handlers, NULL};
+static const struct request_handler *const handlers[] = {history_handlers, time_handlers, NULL};
 
 const struct feature history_feature = {
     .handlers = handlers,

@@ -54,8 +54,10 @@ static void answer_history(struct read *read) {
     Raftkv__V1__HistoryResponse body = RAFTKV__V1__HISTORY_RESPONSE__INIT;
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
 
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         events[i] = response_event(&versions->changes.events[i], KV_VALUE, &memory[i]);
+        events[i]->time = versions->changes.events[i].change.time;
+    }
     body.events = events;
     body.n_events = count;
     body.next = versions->next;

@@ -24,5 +24,6 @@ bool service_has_common_history(const struct service *service);
 /* ---- private to this folder ---- */
 
 extern const struct request_handler history_handlers[];
+extern const struct request_handler time_handlers[];
 /* Answers the forwarded compactions that this node has now applied, or all if it is stopping. */
 void history_answer_compactions(struct service *service, uint64_t applied_index);

@@ -11,6 +11,7 @@
 #include "service/core/read.h"
 #include "service/core/write.h"
 #include "service/keys/continuation.h"
+#include "service/keys/delete_log.h"
 #include "service/keys/keys.h"
 
 enum { SENTENCE_MAX = 256 };
@@ -212,11 +213,13 @@ void answer_transacted(struct call *call, Raftkv__V1__TransactionResponse *trans
     response.body_case = call->kind->answer;
     if (is_transaction) {
         complete_continuations(call, request->transaction, transacted);
+        log_transaction_deletes(call, request->transaction, transacted, transacted->revision);
         response.transaction = transacted;
     } else if (request->body_case == RAFTKV__V1__REQUEST__BODY_PUT) {
         response.put = transacted->results[0]->put;
     } else {
         response.delete_ = transacted->results[0]->delete_;
+        log_delete(call, request->delete_, response.delete_, transacted->revision);
     }
     call_answer(call, &response);
 }

@@ -7,6 +7,7 @@
 #include "service/core/read.h"
 #include "service/core/write.h"
 #include "service/history/history.h"
+#include "service/keys/delete_log.h"
 #include "service/keys/keys.h"
 #include "service/keys/range_deletes.h"
 #include "service/keys/validate_keys.h"
@@ -81,6 +82,7 @@ void answer_deleted(struct call *call, uint64_t revision, uint64_t deleted, bool
     answer.existed = deleted > 0;
     answer.deleted = deleted;
     answer.at_least = at_least;
+    log_delete(call, call->request->delete_, &answer, revision);
     response.body_case = RAFTKV__V1__RESPONSE__BODY_DELETE;
     response.delete_ = &answer;
     call_answer(call, &response);

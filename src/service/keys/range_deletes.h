@@ -11,6 +11,7 @@
 #include "base/limits.h"
 #include "base/list.h"
 #include "kv/kv.h"
+#include "service/keys/delete_log.h"
 
 struct service;
 struct service_batch;
@@ -32,6 +33,7 @@ struct range_deletes {
         uint64_t revision, deleted;
     } ended[RANGE_DELETES_MAX];
     unsigned ended_next;
+    struct delete_log log;
 };
 
 void range_deletes_init(struct service *service);

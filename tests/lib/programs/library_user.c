@@ -500,6 +500,17 @@ static void wait_for_marks(uint64_t revision) {
     raftkv_pending_cancel(watch);
 }
 
+static void check_time(uint64_t revision, uint64_t time) {
+    struct raftkv_answer *answer = NULL;
+
+    must(raftkv_call(client, raftkv_revision_time(revision), &answer) == 0);
+    must(time > 0 && raftkv_answer_time(answer, 0) == time);
+    answer = raftkv_answer_free(answer);
+    must(raftkv_call(client, raftkv_revision_at(time + 1), &answer) == 0);
+    must(raftkv_answer_revision(answer) >= revision);
+    raftkv_answer_free(answer);
+}
+
 /* Prints the values of a key, one a page, and compacts them away. */
 static void run_history(char **words) {
     struct raftkv_answer *page = NULL, *compacted = NULL;
@@ -513,6 +524,8 @@ static void run_history(char **words) {
             raftkv_request_set_continuation(request, raftkv_answer_continuation(page));
         page = raftkv_answer_free(page);
         must(raftkv_call(client, request, &page) == 0);
+        check_time(raftkv_answer_event(page, 0)->item->modify_revision,
+                   raftkv_answer_time(page, 0));
         value = raftkv_answer_event(page, 0)->item->value;
         printf("%.*s\n", (int)value.size, (const char *)value.data);
     } while (raftkv_answer_continuation(page).size > 0);

@@ -16,6 +16,7 @@
 #include "kv/mvcc/events.h"
 #include "kv/mvcc/gaps.h"
 #include "kv/mvcc/history.h"
+#include "kv/mvcc/times.h"
 #include "service/core/validate.h"
 #include "service/feature_list.h"
 
@@ -295,6 +296,16 @@ struct kv_gap_result kv_check_gaps(struct state *state, struct kv_gap *gaps, siz
 int kv_read_versions(struct state *state, const Raftkv__V1__HistoryRequest *request,
                      struct kv_versions *versions) {
     (void)state, (void)request, (void)versions;
+    return 0;
+}
+
+int kv_find_time(struct state *state, uint64_t time, struct kv_found_moment *ret) {
+    (void)state, (void)time, (void)ret;
+    return 0;
+}
+
+int kv_find_revision(struct state *state, uint64_t revision, struct kv_found_moment *ret) {
+    (void)state, (void)revision, (void)ret;
     return 0;
 }
 

@@ -142,6 +142,28 @@ static void a_time_in_the_future_lasts_only_until_its_revision_expires(void **st
     assert_int_equal(time_of(clamped), time_of(right));
 }
 
+static void a_time_after_the_last_discarded_change_has_a_revision(void **state) {
+    struct kv_found_moment found = {0};
+    uint64_t old, old_time, recent;
+
+    (void)state;
+    start(1);
+    old = put(100);
+    old_time = time_of(old);
+    assert_int_equal(kv_find_time(world_node(1)->state, old_time, &found), 0);
+    assert_int_equal(found.moment.revision, old - 1);
+    world_pass(3 * MINUTE);
+    assert_int_equal(floor_of(1), old);
+    recent = put(100);
+
+    assert_int_equal(kv_find_time(world_node(1)->state, old_time, &found), ERROR_NOT_FOUND);
+    assert_int_equal(found.earliest_time, old_time + 1);
+    assert_int_equal(kv_find_time(world_node(1)->state, old_time + 1, &found), 0);
+    assert_int_equal(found.moment.revision, recent - 1);
+    assert_int_equal(kv_find_time(world_node(1)->state, time_of(recent) + 1, &found), 0);
+    assert_int_equal(found.moment.revision, recent);
+}
+
 static void the_newest_changes_outlast_their_age(void **state) {
     uint64_t revisions[30], growths;
 
@@ -418,6 +440,8 @@ int main(void) {
         cmocka_unit_test_teardown(a_member_whose_clock_is_ahead_ages_the_history_by_the_leaders,
                                   world_teardown),
         cmocka_unit_test_teardown(a_time_in_the_future_lasts_only_until_its_revision_expires,
+                                  world_teardown),
+        cmocka_unit_test_teardown(a_time_after_the_last_discarded_change_has_a_revision,
                                   world_teardown),
         cmocka_unit_test_teardown(the_newest_changes_outlast_their_age, world_teardown),
         cmocka_unit_test_teardown(a_full_disk_keeps_a_history_that_is_too_small_to_matter,

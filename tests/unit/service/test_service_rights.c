@@ -246,6 +246,7 @@ static const struct {
     {"unwatch", "unwatch"},
     {"watch-progress", "watch_progress"},
     {"history", "history key=a/x"},
+    {"revision-time", "revision_time"},
     {"compact", "compact revision=1"},
     {"grant-lease", "grant_lease ttl_ms=1000"},
     {"renew-leases", "renew_leases leases=1"},

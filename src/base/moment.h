@@ -1,0 +1,32 @@
+/* moment: reads and prints times, in the forms of systemd.time(7). Times are seconds since the
+ * epoch. Reading a time with a named time zone changes $TZ briefly, so it is not thread-safe. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* A point in the history. The state at a time has the changes that were made before that second. */
+struct point {
+    uint64_t revision; /* 0: it is a time */
+    int64_t time;      /* 0 as well: no point */
+};
+
+/* What point_parse() accepts, for error messages. */
+#define POINT_RULE                                                                \
+    "a revision, or a past time such as \"10 min ago\", yesterday, \"14:30\" or " \
+    "\"2026-03-01 14:30:00\""
+
+/* Reads a positive revision or a time that is not in the future. "now" is the end of the current
+ * second, so that it includes all changes. */
+bool point_parse(const char *text, int64_t now, struct point *ret);
+
+/* Seconds, or numbers with units such as "1min 30s". Returns 0 if the text is neither. */
+double seconds_parse(const char *text);
+
+struct moment_text {
+    char text[48];
+};
+/* In the local time zone: "2026-03-01 14:30:00 CET". point_parse() reads both forms. */
+struct moment_text moment_format(int64_t time);
+/* RFC 3339: "2026-03-01T13:30:00Z". */
+struct moment_text moment_format_utc(int64_t time);

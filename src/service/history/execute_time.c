@@ -1,0 +1,82 @@
+/* The request revision-time: the revision at a time, and the time of a revision. */
+#include <inttypes.h>
+
+#include "base/moment.h"
+#include "kv/mvcc/times.h"
+#include "service/core/core.h"
+#include "service/core/read.h"
+#include "service/history/history.h"
+
+static int validate_revision_time(const Raftkv__V1__Request *request, struct failure *failure) {
+    if (request->revision_time->revision > 0 && request->revision_time->time > 0)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "Give either a revision or a time, not both.");
+    return 0;
+}
+
+static void execute_revision_time(struct call *call) {
+    const Raftkv__V1__RevisionTimeRequest *request = call->request->revision_time;
+
+    call->revision = request->revision;
+    if (!read_needs_catching_up(call, request->revision))
+        read_start(call, request->stale, 0);
+}
+
+static int step_revision_time(struct read *read, size_t *bytes) {
+    const Raftkv__V1__RevisionTimeRequest *request = read->call->request->revision_time;
+
+    (void)bytes;
+    read->unsliced_work += 64; /* a binary search */
+    return request->time > 0 ? kv_find_time(read->state, request->time, read->data)
+                             : kv_find_revision(read->state, request->revision, read->data);
+}
+
+static void fail_too_early(struct call *call, const struct kv_found_moment *found) {
+    if (found->earliest_time == 0)
+        call_fail_with(call, ERROR_COMPACTED,
+                       "The history has no times, which are recorded once all members run raftkv "
+                       "0.3.0 or later. Use a revision, from %" PRIu64 " on.",
+                       found->compacted_revision);
+    else
+        call_fail_with(call, ERROR_COMPACTED,
+                       "The history does not reach back to that time. The earliest time is %s, and "
+                       "the earliest revision is %" PRIu64 ". For older data, use a backup or an "
+                       "archive.",
+                       moment_format_utc((int64_t)found->earliest_time).text,
+                       found->compacted_revision);
+}
+
+static void answer_revision_time(struct read *read) {
+    const struct kv_found_moment *found = read->data;
+    Raftkv__V1__RevisionTimeResponse body = RAFTKV__V1__REVISION_TIME_RESPONSE__INIT;
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+
+    if (read->result == ERROR_NOT_FOUND) {
+        fail_too_early(read->call, found);
+        return;
+    }
+    body.revision = found->moment.revision;
+    body.time = found->moment.time;
+    body.compacted_revision = found->compacted_revision;
+    response.body_case = RAFTKV__V1__RESPONSE__BODY_REVISION_TIME;
+    response.revision_time = &body;
+    call_answer(read->call, &response);
+}
+
+static const struct reader revision_time_reader = {
+    .size = sizeof(struct kv_found_moment),
+    .step = step_revision_time,
+    .answer = answer_revision_time,
+};
+
+const struct request_handler time_handlers[] = {
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_REVISION_TIME,
+        .validate = validate_revision_time,
+        .needs = NEEDS_USER,
+        .execute = execute_revision_time,
+        .reads_state = true,
+        .reader = &revision_time_reader,
+    },
+    {0},
+};
