@@ -49,6 +49,10 @@ Changes require a restart, unless the description of the key mentions a reload (
 	_db-1.example:4711 127.0.0.1:4711_. They may overlap, and the node does not start unless it can listen on each. The
 	addresses of one key share its limits and TLS settings. A later line or drop-in replaces the whole list.
 
+	In the other _Listen_ keys, an address may have a scheme: _http://HOST:PORT_ accepts only unencrypted connections, even if
+	the port has a certificate, and _https://HOST:PORT_ only TLS. Addresses with different schemes may be equal, but must not
+	otherwise overlap.
+
 *ListenPeers*=
 	The _HOST:PORT_ on which to listen for other nodes, resolved as for _ListenClients_=. Without TLS, anyone who can reach
 	this port can pose as a member and gain full access. Default: _127.0.0.1:4712_.
@@ -56,6 +60,11 @@ Changes require a restart, unless the description of the key mentions a reload (
 *ListenEtcd*=
 	The _HOST:PORT_ on which to serve the etcd v3 API, as gRPC and as JSON. etcd's usual port is 2379. The host is resolved
 	as for _ListenClients_=, and the settings of the [TLS] section apply. Default: none.
+
+*ClientsOnEtcdPort*=
+	If _yes_, *raftkvctl* and libraftkv connect to the addresses of _ListenEtcd_=, with the certificates and access rules of
+	that port, and the node has no other client port. _ListenClients_= must not be set, and _AdvertiseClients_= defaults to the
+	address in _AdvertiseEtcd_=. Invitations cannot be used on this port. Default: _no_.
 
 *AdvertiseClients*=
 	The address at which clients reach this node. Required if other machines reach it only through a wildcard such as 0.0.0.0:4711.
@@ -135,6 +144,31 @@ Changes require a restart, unless the description of the key mentions a reload (
 	If _yes_, and access control is on, the etcd port answers Status, MemberList and Alarm only for a user. The health checks
 	and the client port are not affected. Default: _no_.
 
+*EtcdAccessRules*=
+	If _yes_, etcd's rules apply while access control is on. A user may renew, revoke and attach keys to any lease if the user
+	may write all of its keys. Status needs an administrator, and MemberList and Alarm need a user; with _ClientsOnEtcdPort_=,
+	so do the corresponding commands of *raftkvctl*. Each use of a token restarts its _EtcdTokenLifetimeSec_= on that member.
+	A certificate names no user in JSON requests. Use the same value on all members. Default: _no_.
+
+*EtcdMaxRequestBytes*=
+	The maximum size of a write through the etcd v3 API. Other requests may be 512K larger. One value has at most 4M.
+	Takes a size from 1 to 8M. Default: _8M_.
+	Changes take effect on reload.
+
+*EtcdMaxTxnOps*=
+	The maximum number of comparisons, and of operations in each branch, of a Txn of the etcd v3 API. A Txn has at most 2,048
+	in total. Takes a whole number from 1 to 2048. Default: _128_.
+	Changes take effect on reload.
+
+*EtcdMaxStreams*=
+	The maximum number of concurrent calls on one HTTP/2 connection to the etcd port. Takes a whole number from 1 to 10000.
+	Default: _10000_.
+
+*EtcdProgressSec*=
+	The time without events after which an etcd watch with _progress_notify_ gets a notification, rounded up to half seconds.
+	0 means 5s, but 10min while the revision does not change. Takes a time span from 0s to 1d. Default: _0_.
+	Changes take effect on reload.
+
 *StateCacheBytes*=
 	The size of the cache for the state. Under write load, recent writes use about as much memory
 	again, up to roughly 64M, and twice that while small values are being overwritten.
@@ -161,8 +195,8 @@ Changes require a restart, unless the description of the key mentions a reload (
 	Changes take effect on reload.
 
 *ListenMetrics*=
-	The _HOST:PORT_ on which to serve /metrics, /health, /livez and /readyz. The port uses plain HTTP and needs no login, even with
-	TLS and roles. It shows no keys, values or user names. Default: none.
+	The _HOST:PORT_ on which to serve /metrics, /health, /livez and /readyz. The port needs no login, and uses plain HTTP except at
+	_https://_ addresses, which have the TLS settings of the etcd port. It shows no keys, values or user names. Default: none.
 
 *SlowRequestSec*=
 	Requests that take at least this long are logged with their user, their address and where the time went, at most five
@@ -204,7 +238,13 @@ To change a member's addresses, see *Members* in *raftkv*(7).
 *HistorySec*=
 	How long a revision can still be read and watched after a later write. Unless this key is set, the last 10,000 changes stay
 	whatever their age, with the values that they replaced or deleted. Only the leader's setting applies, so use the same
-	value on all nodes. Takes a time span from 1s to 365d. Default: _15min_.
+	value on all nodes. Takes a time span from 1s to 365d, or _infinity_, which leaves only _HistoryBytes_=, the
+	free disk space and the compactions that clients request. Default: _15min_.
+	Changes take effect on reload.
+
+*HistoryRevisions*=
+	How many revisions before the last change stay whatever their age. Only the leader's setting applies. Takes a whole number
+	from 0 to 1000000000. Default: _0_.
 	Changes take effect on reload.
 
 *HistoryBytes*=
@@ -295,6 +335,65 @@ unusable, the node keeps the current ones. systemd credentials change only at a 
 *EtcdAuthority*=
 	The CA certificates that the etcd port trusts, instead of those of _Authority_=. The other ports do not trust them.
 	Default: _/etc/raftkv/NAME/etcd-ca.crt_.
+
+*CertificateUsers*=
+	If _yes_, the common name of a client certificate is the name of a user. If _no_, clients must log in. Default: _yes_.
+
+*EtcdRules*=
+	If _yes_, certificates are used and checked as etcd does, so that those of an etcd cluster work unchanged. All of the
+	following keys need this. Use the same value on all members. Default: _no_.
+
+	Only files that a key names are used. _Certificate_=, _Key_=, _Authority_= and _RevocationList_= are for peers; the keys
+	that start with _Etcd_ are for all clients. Either side may be without TLS. A node with a certificate for peers connects to
+	all of them with TLS. Without a CA file, the system's CAs are trusted.
+
+	A peer's certificate need not have its name. It must be valid for the host that this node connects to, or pass
+	_CheckPeerAddress_=. It needs serverAuth or clientAuth for the side that it is on, unless it has no extended key usage.
+
+	Certificates, keys and CRLs are read again within seconds of a change; CAs only on reload.
+
+*EtcdRevocationList*=
+	CRLs for the certificates of clients. Default: none.
+
+*OutgoingCertificate*=
+	The certificate that this node presents when it connects to a peer. Default: that of _Certificate_=.
+
+*OutgoingKey*=
+	The private key of _OutgoingCertificate_=.
+
+*PeerCertificates*=
+	Like _ClientCertificates_=, for peers that connect to this node. Unless it is _require_, anyone who can reach the peer
+	port can pose as a member. Default: _require_.
+
+*CheckPeerAddress*=
+	If _yes_, and the certificate of a peer that connects has host names or IP addresses, the peer must connect from one of them.
+	Host names are looked up in both directions. Default: _yes_.
+
+*AllowedPeerNames*=
+	Common names, separated by commas. The certificate of each peer must have one of them. Default: any name.
+
+*AllowedPeerHosts*=
+	Host names or IP addresses, separated by commas. The certificate of each peer must be valid for one of them. Default: any host.
+
+*AllowedClientHosts*=
+	The same for the certificates of clients. Default: any host.
+
+*SelfSignedPeers*=
+	If _yes_, the node generates a certificate for its peers at each start, and does not verify theirs. This encrypts the links,
+	but authenticates nobody. It needs _PeerCertificates=no_. Default: _no_.
+
+*SelfSignedEtcd*=
+	If _yes_, the node generates a certificate for its clients at each start. They cannot verify it. Default: _no_.
+
+*CipherSuites*=
+	Restricts TLS 1.2 to these cipher suites, separated by commas, such as TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256. The node
+	supports those with ECDHE and either AES-GCM or ChaCha20, and ignores other names. Default: all that it supports.
+
+*MinVersion*=
+	The oldest version of TLS to use: _1.2_ or _1.3_. Default: _1.2_.
+
+*MaxVersion*=
+	The newest version of TLS to use. Default: _1.3_.
 
 # EXAMPLE
 

@@ -186,10 +186,21 @@ bool address_is_loopback(const char *address) {
             (IN6_IS_ADDR_V4MAPPED(&numeric) && numeric.s6_addr[12] == 127));
 }
 
-bool url_valid(const char *url) {
-    const char *address = strncmp(url, "http://", 7) == 0 ? url + 7 : strncmp(url, "https://", 8) == 0 ? url + 8 : NULL;
+const char *address_without_scheme(const char *text, enum url_scheme *ret_scheme) {
+    static const char *const prefixes[] = {"", "http://", "https://"};
+    enum url_scheme scheme = SCHEME_HTTPS;
 
-    return address && address_valid(address) && !address_is_wildcard(address);
+    while (strncmp(text, prefixes[scheme], strlen(prefixes[scheme])) != 0)
+        scheme--;
+    if (ret_scheme)
+        *ret_scheme = scheme;
+    return text + strlen(prefixes[scheme]);
+}
+
+bool url_valid(const char *url) {
+    const char *address = address_without_scheme(url, NULL);
+
+    return address != url && address_valid(address) && !address_is_wildcard(address);
 }
 
 static const char separators[] = ", \t\n";

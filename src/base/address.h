@@ -49,6 +49,11 @@ bool address_valid(const char *address);
 bool address_is_wildcard(const char *address);
 /* Whether the host is localhost, or in 127.0.0.0/8 or ::1 in any spelling. */
 bool address_is_loopback(const char *address);
+
+enum url_scheme { SCHEME_NONE, SCHEME_HTTP, SCHEME_HTTPS };
+
+/* Skips http:// or https://, if the text starts with one. `ret_scheme` may be NULL. */
+const char *address_without_scheme(const char *text, enum url_scheme *ret_scheme);
 /* Whether this is http://HOST:PORT or https://HOST:PORT, with an address that can be dialed. */
 bool url_valid(const char *url);
 /* Cuts the next endpoint off a list, in place. Commas or white space separate them. Returns NULL at

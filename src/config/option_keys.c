@@ -20,6 +20,10 @@ const struct option_key option_keys[KEY_COUNT] = {
     [KEY_LISTEN_ETCD] = {"Node", "ListenEtcd", OPTION_LISTEN, AT(listen_etcd), "<none>", 0, 0,
                          "Addresses to listen on for clients of the etcd v3 API.",
                          .reloads = false},
+    [KEY_CLIENTS_ON_ETCD_PORT] =
+        {"Node", "ClientsOnEtcdPort", OPTION_BOOLEAN, AT(clients_on_etcd_port), "no", 0, 0,
+         "Serve raftkv's own clients on the etcd port, instead of on ListenClients=.",
+         .reloads = false},
     [KEY_ADVERTISE_CLIENTS] =
         {"Node", "AdvertiseClients", OPTION_ADVERTISE, AT(advertise_clients), "<ListenClients=>", 0,
          0, "Address that clients connect to; required when listening on a wildcard address.",
@@ -72,6 +76,26 @@ const struct option_key option_keys[KEY_COUNT] = {
         {"Node", "EtcdStatusRequiresUser", OPTION_BOOLEAN, AT(etcd_status_requires_user), "no", 0,
          0, "Refuse Status, MemberList and Alarm on the etcd port without a user.",
          .reloads = false},
+    [KEY_ETCD_ACCESS_RULES] =
+        {"Node", "EtcdAccessRules", OPTION_BOOLEAN, AT(etcd_access_rules), "no", 0, 0,
+         "Follow etcd's access rules for leases, tokens and the status of the cluster.",
+         .reloads = false},
+    [KEY_ETCD_MAX_REQUEST_BYTES] = {"Node", "EtcdMaxRequestBytes", OPTION_SIZE,
+                                    AT(etcd_max_request_bytes), "8M", 1, REQUEST_SIZE_MAX,
+                                    "Maximum size of a write through the etcd v3 API.",
+                                    .reloads = true},
+    [KEY_ETCD_MAX_TXN_OPS] = {"Node", "EtcdMaxTxnOps", OPTION_COUNT, AT(etcd_max_txn_ops), "128", 1,
+                              TRANSACTION_PARTS_MAX,
+                              "Maximum length of each list in a Txn of the etcd v3 API.",
+                              .reloads = true},
+    [KEY_ETCD_MAX_STREAMS] =
+        {"Node", "EtcdMaxStreams", OPTION_COUNT, AT(etcd_max_streams), "10000", 1, 10000,
+         "Maximum number of concurrent calls on one connection to the etcd port.",
+         .reloads = false},
+    [KEY_ETCD_PROGRESS] =
+        {"Node", "EtcdProgressSec", OPTION_SPAN, AT(etcd_progress_ms), "0", 0, 24 * 3600 * 1000,
+         "Interval of progress notifications for idle etcd watches. 0: automatic.",
+         .reloads = true},
     [KEY_STATE_CACHE_BYTES] = {"Node", "StateCacheBytes", OPTION_SIZE, AT(state_cache_size), "16M",
                                1 * MIB, 65536 * MIB, "Size of the page cache for the state.",
                                .reloads = false},
@@ -117,7 +141,11 @@ const struct option_key option_keys[KEY_COUNT] = {
                             "Maximum size of the entries kept after compaction.", .reloads = true},
     [KEY_HISTORY] = {"Raft", "HistorySec", OPTION_SPAN, AT(history_ms), "15min", 1000,
                      365ULL * 24 * 3600 * 1000, "How long old revisions can be read and watched.",
-                     .reloads = true},
+                     .reloads = true, .takes_infinity = true},
+    [KEY_HISTORY_REVISIONS] = {"Raft", "HistoryRevisions", OPTION_COUNT, AT(history_revisions), "0",
+                               0, 1000000000,
+                               "Number of revisions that stay in the history whatever their age.",
+                               .reloads = true},
     [KEY_HISTORY_BYTES] = {"Raft", "HistoryBytes", OPTION_SIZE, AT(history_bytes), "1G", 1024,
                            1024ULL * 1024 * MIB, "Maximum size of the old versions of keys.",
                            .reloads = true},
@@ -174,6 +202,51 @@ const struct option_key option_keys[KEY_COUNT] = {
     [KEY_TLS_ETCD_AUTHORITY] = {"TLS", "EtcdAuthority", OPTION_PATH, AT(etcd_authority),
                                 "</etc/raftkv/NAME/etcd-ca.crt>", 0, 0,
                                 "The CA certificates that the etcd port trusts.", .reloads = false},
+    [KEY_TLS_CERTIFICATE_USERS] =
+        {"TLS", "CertificateUsers", OPTION_BOOLEAN, AT(certificate_users), "yes", 0, 0,
+         "Take the common name of a client certificate as the name of a user.", .reloads = false},
+    [KEY_TLS_ETCD_RULES] =
+        {"TLS", "EtcdRules", OPTION_BOOLEAN, AT(etcd_rules), "no", 0, 0,
+         "Use and check certificates as etcd does. The following keys need this.",
+         .reloads = false},
+    [KEY_TLS_ETCD_REVOCATION_LIST] = {"TLS", "EtcdRevocationList", OPTION_PATH,
+                                      AT(etcd_revocation_list), "<none>", 0, 0,
+                                      "CRLs for the certificates of clients.", .reloads = false},
+    [KEY_TLS_OUTGOING_CERTIFICATE] =
+        {"TLS", "OutgoingCertificate", OPTION_PATH, AT(outgoing_certificate), "<Certificate=>", 0,
+         0, "A separate certificate for connections that this node opens to peers.",
+         .reloads = false},
+    [KEY_TLS_OUTGOING_KEY] = {"TLS", "OutgoingKey", OPTION_PATH, AT(outgoing_key), "<Key=>", 0, 0,
+                              "The private key of that certificate.", .reloads = false},
+    [KEY_TLS_PEER_CERTIFICATES] =
+        {"TLS", "PeerCertificates", OPTION_DEMAND, AT(peer_certificates), "require", 0, 0,
+         "Whether peers that connect need a certificate: no, allow or require.", .reloads = false},
+    [KEY_TLS_CHECK_PEER_ADDRESS] =
+        {"TLS", "CheckPeerAddress", OPTION_BOOLEAN, AT(check_peer_address), "yes", 0, 0,
+         "Refuse a peer whose certificate is not for the address that it connects from.",
+         .reloads = false},
+    [KEY_TLS_ALLOWED_PEER_NAMES] =
+        {"TLS", "AllowedPeerNames", OPTION_WORDS, AT(allowed_peer_names), "<any>", 0, 0,
+         "The certificate of a peer must have one of these common names.", .reloads = false},
+    [KEY_TLS_ALLOWED_PEER_HOSTS] =
+        {"TLS", "AllowedPeerHosts", OPTION_WORDS, AT(allowed_peer_hosts), "<any>", 0, 0,
+         "The certificate of a peer must be valid for one of these hosts.", .reloads = false},
+    [KEY_TLS_ALLOWED_CLIENT_HOSTS] =
+        {"TLS", "AllowedClientHosts", OPTION_WORDS, AT(allowed_client_hosts), "<any>", 0, 0,
+         "The certificate of a client must be valid for one of these hosts.", .reloads = false},
+    [KEY_TLS_SELF_SIGNED_PEERS] =
+        {"TLS", "SelfSignedPeers", OPTION_BOOLEAN, AT(self_signed_peers), "no", 0, 0,
+         "Encrypt the links to peers with a generated certificate, and verify none.",
+         .reloads = false},
+    [KEY_TLS_SELF_SIGNED_ETCD] =
+        {"TLS", "SelfSignedEtcd", OPTION_BOOLEAN, AT(self_signed_etcd), "no", 0, 0,
+         "Encrypt the connections of clients with a generated certificate.", .reloads = false},
+    [KEY_TLS_CIPHER_SUITES] = {"TLS", "CipherSuites", OPTION_WORDS, AT(cipher_suites), "<all>", 0,
+                               0, "Restrict TLS 1.2 to these cipher suites.", .reloads = false},
+    [KEY_TLS_MIN_VERSION] = {"TLS", "MinVersion", OPTION_TLS_VERSION, AT(tls_min_version), "1.2", 0,
+                             0, "The oldest version of TLS to use.", .reloads = false},
+    [KEY_TLS_MAX_VERSION] = {"TLS", "MaxVersion", OPTION_TLS_VERSION, AT(tls_max_version), "1.3", 0,
+                             0, "The newest version of TLS to use.", .reloads = false},
 };
 
 const char *option_allowed(const struct option_key *key, char *buffer, size_t size) {
@@ -216,6 +289,13 @@ const char *option_allowed(const struct option_key *key, char *buffer, size_t si
         break;
     case OPTION_LEADERSHIP:
         snprintf(buffer, size, "allow or avoid");
+        break;
+    case OPTION_TLS_VERSION:
+        snprintf(buffer, size, "1.2 or 1.3");
+        break;
+    case OPTION_WORDS:
+        snprintf(buffer, size, "names that are separated by commas, in less than %d bytes",
+                 OPTION_WORDS_SIZE);
         break;
     case OPTION_PATH:
         snprintf(buffer, size, "an absolute path of less than %d bytes", PATH_MAX);

@@ -86,6 +86,21 @@ const char *leadership_format(uint64_t leadership) {
     return leaderships[leadership];
 }
 
+static const char *const tls_versions[] = {
+    [TLS_VERSION_1_2] = "1.2",
+    [TLS_VERSION_1_3] = "1.3",
+    NULL,
+};
+
+int tls_version_parse(const char *text, uint64_t *ret) {
+    return word_parse(tls_versions, text, ret);
+}
+
+const char *tls_version_format(uint64_t version) {
+    check(version <= TLS_VERSION_1_3);
+    return tls_versions[version];
+}
+
 /* Reads the digits at *text and moves behind them. -EINVAL when there are none, -ERANGE. */
 static int take_digits(const char **text, uint64_t *ret) {
     const char *p = *text;

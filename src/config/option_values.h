@@ -16,6 +16,9 @@ const char *demand_format(uint64_t demand);
 /* An enum leadership: allow or avoid. -EINVAL. */
 int leadership_parse(const char *text, uint64_t *ret);
 const char *leadership_format(uint64_t leadership);
+/* An enum tls_version: 1.2 or 1.3. -EINVAL. */
+int tls_version_parse(const char *text, uint64_t *ret);
+const char *tls_version_format(uint64_t version);
 /* A whole number in decimal digits. -EINVAL; -ERANGE when it does not fit. */
 int count_parse(const char *text, uint64_t *ret);
 /* A count of bytes, or of K, M, G or T (1024 times the one before), as "16M". -EINVAL, -ERANGE. */

@@ -12,6 +12,7 @@
 #include "base/memory.h"
 #include "config/option_values.h"
 #include "config/parser.h"
+#include "tls/tls.h"
 
 struct loading {
     struct options options;
@@ -38,6 +39,10 @@ static bool listen_valid(const char *address) {
     unsigned port;
 
     return address_split(address, host, &port) == 0 && port != 0;
+}
+
+static bool listen_url_valid(const char *url) {
+    return listen_valid(address_without_scheme(url, NULL));
 }
 
 static bool can_be_dialed(const char *address) {
@@ -69,15 +74,39 @@ static int members_set(struct options *options, const char *value) {
     return r;
 }
 
+/* Drops the blanks around each name. An empty name could match a certificate that has none, and
+ * one with "!" would be mistaken for an exclusion. */
+static int words_set(char ret[static OPTION_WORDS_SIZE], const char *value) {
+    _cleanup_free_ char *copy = xstrdup(value);
+    char words[OPTION_WORDS_SIZE], *end = words, *rest = copy, *word;
+
+    if (strlen(value) >= sizeof words)
+        return -EINVAL;
+    while ((word = strsep(&rest, ","))) {
+        size_t length;
+
+        word += strspn(word, " \t");
+        for (length = strlen(word); length > 0 && strchr(" \t", word[length - 1]);)
+            word[--length] = 0;
+        if (length == 0 || word[0] == '!')
+            return -EINVAL;
+        end = stpcpy(stpcpy(end, end == words ? "" : ","), word);
+    }
+    strcpy(ret, words);
+    return 0;
+}
+
 static int number_set(struct options *options, const struct option_key *key, const char *value) {
     uint64_t number = 0;
     int r = key->type == OPTION_COUNT  ? count_parse(value, &number)
             : key->type == OPTION_SIZE ? size_parse(value, &number)
                                        : span_parse(value, &number);
 
-    if (r < 0)
+    if (key->takes_infinity && strcmp(value, "infinity") == 0)
+        number = SPAN_INFINITY;
+    else if (r < 0)
         return r;
-    if (number < key->minimum || number > key->maximum)
+    else if (number < key->minimum || number > key->maximum)
         return -ERANGE;
     *(uint64_t *)(void *)((char *)options + key->offset) = number;
     return 0;
@@ -90,7 +119,8 @@ static int value_set(struct options *options, const struct option_key *key, cons
         return member_name_valid(value) ? text_set(options, key, value) : -EINVAL;
     case OPTION_LISTEN:
         return addresses_set((char *)options + key->offset, value, LISTEN_ADDRESSES_MAX,
-                             listen_valid);
+                             key == &option_keys[KEY_LISTEN_CLIENTS] ? listen_valid
+                                                                     : listen_url_valid);
     case OPTION_ADVERTISE:
         return can_be_dialed(value) ? text_set(options, key, value) : -EINVAL;
     case OPTION_URL:
@@ -105,6 +135,10 @@ static int value_set(struct options *options, const struct option_key *key, cons
         return demand_parse(value, (uint64_t *)(void *)((char *)options + key->offset));
     case OPTION_LEADERSHIP:
         return leadership_parse(value, &options->leadership);
+    case OPTION_TLS_VERSION:
+        return tls_version_parse(value, (uint64_t *)(void *)((char *)options + key->offset));
+    case OPTION_WORDS:
+        return words_set((char *)options + key->offset, value);
     case OPTION_PATH:
         return value[0] == '/' ? text_set(options, key, value) : -EINVAL;
     case OPTION_BOOLEAN:
@@ -182,12 +216,14 @@ static void settle_name(struct loading *loading, const char *name, const char *f
                  options->name);
 }
 
-static int reach_of(const char *address) {
+static int reach_of(const char *url) {
+    const char *address = address_without_scheme(url, NULL);
+
     return address_is_loopback(address) ? 1 : address_is_wildcard(address) ? 2 : 3;
 }
 
 /* The first address that other machines could connect to, or else the first wildcard, or else the
- * first one. Empty if the list is. */
+ * first one, with its scheme. Empty if the list is. */
 static void choose_advertised(const char *list, char ret[static ADDRESS_MAX + 1]) {
     char address[ADDRESS_MAX + 1];
 
@@ -199,14 +235,16 @@ static void choose_advertised(const char *list, char ret[static ADDRESS_MAX + 1]
 
 static void settle_advertised(struct loading *loading, int listen, int advertise,
                               const char *file) {
-    char listened[ADDRESS_MAX + 1];
+    char url[ADDRESS_MAX + 1];
+    const char *listened;
     char *advertised = (char *)&loading->options + option_keys[advertise].offset;
     unsigned line;
     const char *where = place(loading, listen, file, &line);
 
     if (advertised[0])
         return;
-    choose_advertised((char *)&loading->options + option_keys[listen].offset, listened);
+    choose_advertised((char *)&loading->options + option_keys[listen].offset, url);
+    listened = address_without_scheme(url, NULL);
     if (address_is_wildcard(listened))
         config_report(
             &loading->parser, LOG_ERR, where, line,
@@ -219,20 +257,43 @@ static void settle_advertised(struct loading *loading, int listen, int advertise
 /* A wildcard is replaced by a host at which others already reach this node. */
 static void settle_advertised_etcd(struct options *options) {
     char listened[ADDRESS_MAX + 1];
-    const char *host = listened, *port;
+    const char *host, *port;
     _cleanup_free_ char *address = NULL;
+    int scheme_length;
 
     choose_advertised(options->listen_etcd, listened);
     port = strrchr(listened, ':');
     if (!port || options->advertise_etcd[0])
         return;
+    host = address_without_scheme(listened, NULL);
+    scheme_length = (int)(host - listened);
     if (address_is_wildcard(host))
-        host = address_is_loopback(options->advertise_clients) ? options->advertise_peers
-                                                               : options->advertise_clients;
+        host = !options->advertise_clients[0] || address_is_loopback(options->advertise_clients)
+                   ? options->advertise_peers
+                   : options->advertise_clients;
     if (!host[0]) /* already reported */
         return;
-    address = xasprintf("%.*s%s", (int)(strrchr(host, ':') - host), host, port);
+    address = xasprintf("%.*s%.*s%s", scheme_length, listened, (int)(strrchr(host, ':') - host),
+                        host, port);
     snprintf(options->advertise_etcd, sizeof options->advertise_etcd, "%s", address);
+}
+
+static void settle_shared_port(struct loading *loading, const char *file) {
+    struct options *options = &loading->options;
+    char url[ADDRESS_MAX + 1], *end = options->listen_clients;
+    unsigned line;
+    const char *where = place(loading, KEY_CLIENTS_ON_ETCD_PORT, file, &line);
+
+    if (!options->clients_on_etcd_port)
+        return;
+    if (!options->listen_etcd[0] || loading->parser.places[KEY_LISTEN_CLIENTS].file)
+        config_report(&loading->parser, LOG_ERR, where, line,
+                      "ClientsOnEtcdPort=yes needs ListenEtcd=, and replaces ListenClients=");
+    for (const char *rest = options->listen_etcd; address_list_next(&rest, url);)
+        end = stpcpy(stpcpy(end, end == options->listen_clients ? "" : " "),
+                     address_without_scheme(url, NULL));
+    if (!options->advertise_clients[0])
+        strcpy(options->advertise_clients, address_without_scheme(options->advertise_etcd, NULL));
 }
 
 static void settle_beginning(struct loading *loading, const char *file) {
@@ -309,7 +370,7 @@ static bool list_has(const char *list, const char *wanted) {
     char address[ADDRESS_MAX + 1];
 
     while (address_list_next(&list, address))
-        if (strcmp(address, wanted) == 0)
+        if (strcmp(address_without_scheme(address, NULL), address_without_scheme(wanted, NULL)) == 0)
             return true;
     return false;
 }
@@ -333,8 +394,49 @@ static void settle_listeners(struct loading *loading, const char *file) {
     for (int second = 0; second < KEY_COUNT; second++)
         for (int first = 0; first < second; first++)
             if (option_keys[first].type == OPTION_LISTEN &&
-                option_keys[second].type == OPTION_LISTEN)
+                option_keys[second].type == OPTION_LISTEN &&
+                !(first == KEY_LISTEN_CLIENTS && loading->options.clients_on_etcd_port))
                 require_different(loading, first, second, file);
+}
+
+static void refuse_if(struct loading *loading, bool is_wrong, int key, const char *file,
+                      const char *reason) {
+    unsigned line;
+    const char *where = place(loading, key, file, &line);
+
+    if (is_wrong)
+        config_report(&loading->parser, LOG_ERR, where, line, "%s= %s", option_keys[key].name,
+                      reason);
+}
+
+/* A key that restricts access must never be without effect. */
+static void settle_etcd_rules(struct loading *loading, const char *file) {
+    const struct options *o = &loading->options;
+    bool checks_peers = o->peer_certificates == TLS_REQUIRES_CERTIFICATE;
+
+    for (int key = KEY_TLS_ETCD_RULES + 1; key < KEY_COUNT; key++)
+        refuse_if(loading, !o->etcd_rules && loading->parser.places[key].file, key, file,
+                  "needs EtcdRules=yes");
+    if (!o->etcd_rules)
+        return;
+    refuse_if(loading, o->signing_directory[0], KEY_TLS_SIGNING_DIRECTORY, file,
+              "cannot be combined with EtcdRules=yes");
+    refuse_if(loading, o->allowed_peer_names[0] && !checks_peers, KEY_TLS_ALLOWED_PEER_NAMES, file,
+              "needs PeerCertificates=require");
+    refuse_if(loading, o->allowed_peer_hosts[0] && !checks_peers, KEY_TLS_ALLOWED_PEER_HOSTS, file,
+              "needs PeerCertificates=require");
+    refuse_if(loading,
+              o->allowed_client_hosts[0] && o->client_certificates != TLS_REQUIRES_CERTIFICATE,
+              KEY_TLS_ALLOWED_CLIENT_HOSTS, file, "needs ClientCertificates=require");
+    refuse_if(loading,
+              o->self_signed_peers && (o->tls_certificate[0] || o->outgoing_certificate[0] ||
+                                       o->peer_certificates != TLS_WANTS_NO_CERTIFICATE),
+              KEY_TLS_SELF_SIGNED_PEERS, file,
+              "needs PeerCertificates=no, and replaces Certificate= and OutgoingCertificate=");
+    refuse_if(loading, o->self_signed_etcd && o->etcd_certificate[0], KEY_TLS_SELF_SIGNED_ETCD,
+              file, "replaces EtcdCertificate=; use only one of them");
+    refuse_if(loading, o->tls_min_version > o->tls_max_version, KEY_TLS_MIN_VERSION, file,
+              "is newer than MaxVersion=");
 }
 
 /* ---- loading ---- */
@@ -364,10 +466,13 @@ int options_load_from(struct options *ret, const char *name, const char *file,
         config_parse_file(&loading.parser, file);
     config_parse_drop_ins(&loading.parser, file);
     settle_name(&loading, name, file);
-    settle_advertised(&loading, KEY_LISTEN_CLIENTS, KEY_ADVERTISE_CLIENTS, file);
+    if (!loading.options.clients_on_etcd_port)
+        settle_advertised(&loading, KEY_LISTEN_CLIENTS, KEY_ADVERTISE_CLIENTS, file);
     settle_advertised(&loading, KEY_LISTEN_PEERS, KEY_ADVERTISE_PEERS, file);
     settle_advertised_etcd(&loading.options);
+    settle_shared_port(&loading, file);
     settle_listeners(&loading, file);
+    settle_etcd_rules(&loading, file);
     settle_beginning(&loading, file);
     settle_initial_cluster(&loading, file);
     settle_heartbeat(&loading, file);

@@ -15,6 +15,11 @@
 /* Bytes for the addresses of one Listen...=, with one blank between two. */
 enum { OPTION_LISTEN_SIZE = LISTEN_ADDRESSES_MAX * (ADDRESS_MAX + 1) };
 
+enum { OPTION_WORDS_SIZE = 4096 }; /* bytes for a list of names, with a comma between two */
+
+/* HistorySec=infinity: a century, with which times cannot overflow. */
+#define SPAN_INFINITY (UINT64_C(36500) * 24 * 3600 * 1000)
+
 enum leadership { LEADERSHIP_ALLOW, LEADERSHIP_AVOID };
 
 struct options {
@@ -22,6 +27,7 @@ struct options {
     char listen_clients[OPTION_LISTEN_SIZE];
     char listen_peers[OPTION_LISTEN_SIZE];
     char listen_etcd[OPTION_LISTEN_SIZE]; /* empty: off */
+    bool clients_on_etcd_port;            /* listen_clients then has the addresses of that port */
     char advertise_clients[ADDRESS_MAX + 1];
     char advertise_peers[ADDRESS_MAX + 1];
     char advertise_etcd[ADDRESS_MAX + 1]; /* HOST:PORT, or a URL */
@@ -35,6 +41,11 @@ struct options {
     bool plain_passwords;
     uint64_t etcd_token_lifetime; /* ms; 0: unlimited */
     bool etcd_status_requires_user;
+    bool etcd_access_rules;
+    uint64_t etcd_max_request_bytes;
+    uint64_t etcd_max_txn_ops;
+    uint64_t etcd_max_streams;
+    uint64_t etcd_progress_ms; /* 0: depends on whether the revision changes */
     uint64_t state_cache_size; /* bytes */
     uint64_t entry_cache_size; /* bytes */
     uint64_t stop_timeout;     /* ms */
@@ -51,6 +62,7 @@ struct options {
     uint64_t trailing_bytes;
     uint64_t history_ms;
     uint64_t history_changes; /* that outlast history_ms; 0 if HistorySec= is set */
+    uint64_t history_revisions; /* that outlast it too */
     uint64_t history_bytes;
     uint64_t auto_promote;       /* voters; 0: off */
     uint64_t auto_promote_after; /* ms */
@@ -68,11 +80,26 @@ struct options {
     char etcd_certificate[PATH_MAX];
     char etcd_key[PATH_MAX];
     char etcd_authority[PATH_MAX];
+    bool certificate_users;
+    bool etcd_rules; /* the rest needs it */
+    char etcd_revocation_list[PATH_MAX];
+    char outgoing_certificate[PATH_MAX];
+    char outgoing_key[PATH_MAX];
+    uint64_t peer_certificates; /* enum tls_demand */
+    bool check_peer_address;
+    char allowed_peer_names[OPTION_WORDS_SIZE];
+    char allowed_peer_hosts[OPTION_WORDS_SIZE];
+    char allowed_client_hosts[OPTION_WORDS_SIZE];
+    bool self_signed_peers;
+    bool self_signed_etcd;
+    char cipher_suites[OPTION_WORDS_SIZE];
+    uint64_t tls_min_version; /* enum tls_version */
+    uint64_t tls_max_version;
 };
 
 enum option_type {
     OPTION_NAME,      /* of a member */
-    OPTION_LISTEN,    /* a list of HOST:PORT, which may be wildcards */
+    OPTION_LISTEN,    /* a list of HOST:PORT, which may be wildcards and have a scheme */
     OPTION_ADVERTISE, /* HOST:PORT that others can dial */
     OPTION_ADDRESSES, /* several of them */
     OPTION_URL,       /* one of them, perhaps after http:// or https:// */
@@ -81,6 +108,8 @@ enum option_type {
     OPTION_POLICY,    /* of AllowJoin= */
     OPTION_DEMAND,    /* of ClientCertificates= */
     OPTION_LEADERSHIP,
+    OPTION_TLS_VERSION,
+    OPTION_WORDS, /* separated by commas */
     OPTION_BOOLEAN,
     OPTION_COUNT,
     OPTION_SIZE, /* bytes */
@@ -92,6 +121,7 @@ enum {
     KEY_LISTEN_CLIENTS,
     KEY_LISTEN_PEERS,
     KEY_LISTEN_ETCD,
+    KEY_CLIENTS_ON_ETCD_PORT,
     KEY_ADVERTISE_CLIENTS,
     KEY_ADVERTISE_PEERS,
     KEY_ADVERTISE_ETCD,
@@ -106,6 +136,11 @@ enum {
     KEY_PLAIN_PASSWORDS,
     KEY_ETCD_TOKEN_LIFETIME,
     KEY_ETCD_STATUS_REQUIRES_USER,
+    KEY_ETCD_ACCESS_RULES,
+    KEY_ETCD_MAX_REQUEST_BYTES,
+    KEY_ETCD_MAX_TXN_OPS,
+    KEY_ETCD_MAX_STREAMS,
+    KEY_ETCD_PROGRESS,
     KEY_STATE_CACHE_BYTES,
     KEY_ENTRY_CACHE_BYTES,
     KEY_STOP_TIMEOUT,
@@ -120,6 +155,7 @@ enum {
     KEY_TRAILING_ENTRIES,
     KEY_TRAILING_BYTES,
     KEY_HISTORY,
+    KEY_HISTORY_REVISIONS,
     KEY_HISTORY_BYTES,
     KEY_AUTO_PROMOTE,
     KEY_AUTO_PROMOTE_AFTER,
@@ -136,6 +172,21 @@ enum {
     KEY_TLS_ETCD_CERTIFICATE,
     KEY_TLS_ETCD_KEY,
     KEY_TLS_ETCD_AUTHORITY,
+    KEY_TLS_CERTIFICATE_USERS,
+    KEY_TLS_ETCD_RULES, /* the keys after it need it */
+    KEY_TLS_ETCD_REVOCATION_LIST,
+    KEY_TLS_OUTGOING_CERTIFICATE,
+    KEY_TLS_OUTGOING_KEY,
+    KEY_TLS_PEER_CERTIFICATES,
+    KEY_TLS_CHECK_PEER_ADDRESS,
+    KEY_TLS_ALLOWED_PEER_NAMES,
+    KEY_TLS_ALLOWED_PEER_HOSTS,
+    KEY_TLS_ALLOWED_CLIENT_HOSTS,
+    KEY_TLS_SELF_SIGNED_PEERS,
+    KEY_TLS_SELF_SIGNED_ETCD,
+    KEY_TLS_CIPHER_SUITES,
+    KEY_TLS_MIN_VERSION,
+    KEY_TLS_MAX_VERSION,
     KEY_COUNT
 };
 
@@ -151,6 +202,7 @@ struct option_key {
     uint64_t maximum;     /* included */
     const char *sentence; /* what it is for */
     bool reloads;         /* can change while the node runs */
+    bool takes_infinity;  /* of spans: as SPAN_INFINITY */
 };
 
 enum { OPTION_VALUE_MAX = 64 }; /* bytes, for option_value() */

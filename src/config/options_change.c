@@ -23,6 +23,7 @@ const char *option_value(const struct options *options, const struct option_key 
     case OPTION_URL:
     case OPTION_ADDRESSES:
     case OPTION_MEMBERS:
+    case OPTION_WORDS:
     case OPTION_PATH:
         return place;
     case OPTION_POLICY:
@@ -31,6 +32,8 @@ const char *option_value(const struct options *options, const struct option_key 
         return demand_format(number_of(options, key));
     case OPTION_LEADERSHIP:
         return leadership_format(number_of(options, key));
+    case OPTION_TLS_VERSION:
+        return tls_version_format(number_of(options, key));
     case OPTION_BOOLEAN:
         return *(const bool *)place ? "yes" : "no";
     case OPTION_COUNT:
@@ -39,7 +42,9 @@ const char *option_value(const struct options *options, const struct option_key 
     case OPTION_SIZE:
         return size_format(number_of(options, key), buffer);
     case OPTION_SPAN:
-        return span_format(number_of(options, key), buffer);
+        return number_of(options, key) == SPAN_INFINITY
+                   ? "infinity"
+                   : span_format(number_of(options, key), buffer);
     }
     return "";
 }

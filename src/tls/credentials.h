@@ -10,6 +10,8 @@ enum {
     TLS_CRL_FILES_MAX = 4,
 };
 
+enum tls_version { TLS_VERSION_1_2, TLS_VERSION_1_3 };
+
 struct tls_files {
     const char *certificate; /* followed by its intermediate CAs; NULL: none, and no key */
     const char *key;

@@ -36,7 +36,8 @@ static void look_at_number(const struct options *options, const struct option_ke
     uint64_t number;
 
     memcpy(&number, (const char *)options + key->offset, sizeof number);
-    check(number >= key->minimum && number <= key->maximum);
+    check((number >= key->minimum && number <= key->maximum) ||
+          (key->takes_infinity && number == SPAN_INFINITY));
 }
 
 static void look_at_addresses(const char *text) {
@@ -88,6 +89,12 @@ static void look_at(const struct options *options, const struct option_key *key)
         break;
     case OPTION_LEADERSHIP:
         look_at_word(options, key, LEADERSHIP_AVOID);
+        break;
+    case OPTION_TLS_VERSION:
+        look_at_word(options, key, TLS_VERSION_1_3);
+        break;
+    case OPTION_WORDS:
+        check(strlen(text) < OPTION_WORDS_SIZE && text[0] != ',' && !strstr(text, ",,"));
         break;
     case OPTION_PATH:
         /* Where a node looks for the files of TLS by itself is not said here. */

@@ -140,6 +140,33 @@ static void a_listen_key_takes_a_list_and_advertises_what_others_can_reach(void 
         "e nodeA.conf:3: ListenClients= and ListenPeers= are both b:2; they must differ\n");
 }
 
+static void clients_on_the_etcd_port_get_its_addresses(void **state) {
+    struct options o = good(*state, "[Node]\nClientsOnEtcdPort=yes\n"
+                                    "ListenEtcd=http://127.0.0.1:5 https://0.0.0.0:6\n"
+                                    "ListenPeers=https://db:4\n");
+
+    assert_string_equal(o.listen_clients, "127.0.0.1:5 0.0.0.0:6");
+    assert_string_equal(o.advertise_peers, "db:4");
+    assert_string_equal(o.advertise_etcd, "https://db:6");
+    assert_string_equal(o.advertise_clients, "db:6");
+    bad(*state, "[Node]\nClientsOnEtcdPort=yes\nListenEtcd=a:1\nListenClients=a:2\n",
+        "e nodeA.conf:2: ClientsOnEtcdPort=yes needs ListenEtcd=, and replaces ListenClients=\n");
+}
+
+static void a_restriction_that_would_have_no_effect_is_an_error(void **state) {
+    struct options o = good(*state, "[TLS]\nEtcdRules=yes\nAllowedPeerNames=a b , c\n");
+
+    assert_string_equal(o.allowed_peer_names, "a b,c");
+    bad(*state, "[TLS]\nMinVersion=1.3\n", "e nodeA.conf:2: MinVersion= needs EtcdRules=yes\n");
+    bad(*state, "[TLS]\nAllowedPeerNames=a\nEtcdRules=yes\nPeerCertificates=allow\n",
+        "e nodeA.conf:2: AllowedPeerNames= needs PeerCertificates=require\n");
+    bad(*state, "[TLS]\nAllowedClientHosts=a\nEtcdRules=yes\nClientCertificates=no\n",
+        "e nodeA.conf:2: AllowedClientHosts= needs ClientCertificates=require\n");
+    bad(*state, "[TLS]\nSelfSignedPeers=yes\nEtcdRules=yes\n",
+        "e nodeA.conf:2: SelfSignedPeers= needs PeerCertificates=no, and replaces Certificate= "
+        "and OutgoingCertificate=\n");
+}
+
 static void a_wrong_value_is_an_error_with_place_value_and_what_is_allowed(void **state) {
     static const struct {
         const char *assignment, *allowed;
@@ -385,6 +412,8 @@ int main(void) {
         TEST(the_initial_cluster_lists_this_node_at_its_address),
         TEST(the_last_changes_stay_unless_the_age_of_the_history_is_set),
         TEST(every_key_can_be_set),
+        TEST(clients_on_the_etcd_port_get_its_addresses),
+        TEST(a_restriction_that_would_have_no_effect_is_an_error),
         TEST(a_node_joins_through_those_that_are_named),
         TEST(every_key_says_what_it_takes_and_what_for),
         TEST(a_wrong_value_is_an_error_with_place_value_and_what_is_allowed),

@@ -428,7 +428,7 @@ static const struct {
      "continuation to reverse count_only min_revision revision sort min_create_revision "
      "max_create_revision min_modify_revision max_modify_revision with_total with_sizes"},
     {&raftkv__v1__transaction_request__descriptor,
-     "compares operations otherwise always_respond stale"},
+     "compares operations otherwise always_respond stale long_lists"},
     {&raftkv__v1__transaction_operation__descriptor, "get list put delete transaction"},
     {&raftkv__v1__compare__descriptor,
      "key relation exists create_revision modify_revision version value lease range"},
