@@ -56,6 +56,7 @@ struct founding {
     uint64_t existing_id;        /* of a cluster that was chosen or met; 0: none */
     /* The accepted proposal: a cluster id, and the data of its entry 1. */
     uint64_t proposed_id;
+    uint64_t first_index; /* in place of 1, if the cluster starts with restored data; else 0 */
     size_t size;
     uint8_t configuration[FOUNDING_CONFIGURATION_MAX];
 };
