@@ -267,6 +267,26 @@
     </method>
 
     <!--
+        ReadChanges:
+        @options: after (a{sv}): the result "through" of the previous call, without which only the current position is returned;
+            archived_time (t): the time through which the caller's archive can be restored, for this node's metrics
+        @results: changes (ay): an encoded Changes message of snapshot.proto; more (b): further changes were left out;
+            through (a{sv}): with cluster_id (t), revision (t), time (t), last_change (t), partial_revision (t), partial_changes (u)
+
+        Reads a page of the changes of keys, leases, users and roles, for an archive. It is linearizable. Compacted means that
+        the history lacks some of the changes, and CompareFailed that the position is not part of this cluster's history.
+
+        Callers other than root and the daemon's user need the polkit action org.raftkv1.read-keys.
+
+        Errors: org.raftkv1.Error.InvalidArgument, Compacted, CompareFailed, Busy, NoLeader, Timeout, Unavailable,
+        PermissionDenied, Internal.
+    -->
+    <method name="ReadChanges">
+      <arg name="options" type="a{sv}" direction="in"/>
+      <arg name="results" type="a{sv}" direction="out"/>
+    </method>
+
+    <!--
         RecordBackup:
         @taken: the time of the backup, in seconds since 1970
         @revision: its revision

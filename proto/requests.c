@@ -35,6 +35,7 @@ static const struct request_kind kinds[REQUEST_BODY_LIMIT] = {
     [REQUEST(MEMBERS)] = {"members", 1, RESPONSE(MEMBERS), REQUEST_LEADER | REQUEST_PUBLIC},
     [REQUEST(SNAPSHOT)] = {"snapshot", 1, RESPONSE(SNAPSHOT), REQUEST_OPERATION | REQUEST_PINNED},
     [REQUEST(BACKUP)] = {"backup", 1, RESPONSE(BACKUP), REQUEST_OPERATION | REQUEST_PINNED},
+    [REQUEST(CHANGES)] = {"changes", 6, RESPONSE(CHANGES), REQUEST_LEADER},
     [REQUEST(STATS)] = {"stats", 1, RESPONSE(STATS), REQUEST_PINNED | REQUEST_PUBLIC},
     [REQUEST(METRICS)] = {"metrics", 5, RESPONSE(METRICS), REQUEST_PINNED | REQUEST_PUBLIC},
     [REQUEST(CLIENTS)] = {"clients", 5, RESPONSE(CLIENTS), REQUEST_PINNED},
@@ -203,6 +204,8 @@ bool response_fits(Raftkv__V1__Request__BodyCase request, bool awaits,
         return response->status->self;
     case REQUEST(USAGE):
         return response->usage->total;
+    case REQUEST(CHANGES):
+        return response->changes->through;
     case REQUEST(CREATE_INVITATION):
         return response->create_invitation->invitation;
     case REQUEST(REVOKE_INVITATION):

@@ -138,6 +138,7 @@ const struct mapped_method mapped_methods[] = {
     {NODE, "ReadBackup", BODY(BACKUP), READ, ARGUMENTS("token", "sequence"),
      RESULTS("token", "header", "chunk", "last")},
     {NODE, "EndBackup", BODY(BACKUP), READ, ARGUMENTS("token"), .flag = "end"},
+    {NODE, "ReadChanges", BODY(CHANGES), READ, OPTIONS("after", "archived_time")},
     {NODE, "Stats", BODY(STATS), ANYONE, RETURNS("a{sv}", "statistics"),
      .append = append_statistics, .read = read_statistics},
     {NODE, "Barrier", BODY(BARRIER), MANAGE, RESULTS("index")},

@@ -18,6 +18,22 @@
 #include "kv/transaction/transaction.h"
 #include "proto/reason.h"
 
+static void note_lease(const struct writer *writer, uint64_t lease) {
+    _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
+
+    shared_add_name(writer->records, shared_name(SHARED_LEASE, lease, (struct bytes){0}, &memory));
+}
+
+static int grant_lease(const struct writer *writer, const Raftkv__V1__GrantLeaseCommand *grant,
+                       struct kv_result *result) {
+    int r = lease_grant(writer->state, writer->user, writer->revision, grant, &result->lease);
+
+    result->granted_ttl_ms = grant->ttl_ms;
+    result->granted_to = writer->user;
+    note_lease(writer, result->lease ?: writer->revision);
+    return r;
+}
+
 static int end_lease(const struct writer *writer, const Raftkv__V1__EndLeaseCommand *end,
                      struct kv_result *result) {
     Raftkv__V1__StoredLease stored;
@@ -25,6 +41,7 @@ static int end_lease(const struct writer *writer, const Raftkv__V1__EndLeaseComm
         end->granted > 0 ? lease_read_granted(writer->state, end->lease, end->granted, &stored) : 0;
 
     result->ended_lease = end->lease;
+    note_lease(writer, end->lease);
     return r != 0 ? r : write_end_lease(writer, end->lease, &result->deleted);
 }
 
@@ -43,10 +60,7 @@ static int apply_body(const struct writer *writer, const Raftkv__V1__Command *co
                                                                           : &result->transaction)
                    ?: delete_range_find(writer->state, result);
     case RAFTKV__V1__COMMAND__BODY_GRANT_LEASE:
-        result->granted_ttl_ms = command->grant_lease->ttl_ms;
-        result->granted_to = writer->user;
-        return lease_grant(writer->state, writer->user, writer->revision, command->grant_lease,
-                           &result->lease);
+        return grant_lease(writer, command->grant_lease, result);
     case RAFTKV__V1__COMMAND__BODY_END_LEASE:
         return end_lease(writer, command->end_lease, result);
     case RAFTKV__V1__COMMAND__BODY_LEASE_CHECKPOINT:
@@ -73,6 +87,15 @@ static int apply_body(const struct writer *writer, const Raftkv__V1__Command *co
     }
 }
 
+static int record_shared(const struct writer *writer) {
+    struct bytes names = buffer_bytes(writer->records), name;
+    int r = 0;
+
+    while (r == 0 && shared_next_name(&names, &name))
+        r = recorder_add_record(writer->recorder, writer->revision, name);
+    return r;
+}
+
 /* What it wrote is undone when it ends with an error, which is its result then. */
 static int apply_in_part(const struct writer *writer, const Raftkv__V1__Command *command,
                          struct kv_result *result) {
@@ -81,7 +104,8 @@ static int apply_in_part(const struct writer *writer, const Raftkv__V1__Command 
 
     state_begin_part(state);
     recorder_begin_part(writer->recorder);
-    r = apply_body(writer, command, result);
+    writer->records->size = 0;
+    r = apply_body(writer, command, result) ?: record_shared(writer);
     if (r == 0 && command->session && !session_can_remember(result))
         r = KV_LIMIT_SESSION_ANSWER;
     if (writer->recorder->last.revision == writer->revision)
@@ -242,9 +266,15 @@ static void prefetch(struct state *state, const struct log_entry *entries, size_
 static int apply_entries(struct state *state, struct recorder *recorder, uint64_t first_index,
                          const struct log_entry *entries, size_t count, uint64_t weight_max,
                          bool awaits, struct kv_result *results, size_t *ret_done) {
+    _cleanup_(buffer_deinit) struct buffer records = BUFFER_NULL;
     size_t answered = 0;
     struct writer writer = {
-        .state = state, .answered = &answered, .recorder = recorder, .unawaited = !awaits};
+        .state = state,
+        .answered = &answered,
+        .recorder = recorder,
+        .records = &records,
+        .unawaited = !awaits,
+    };
     uint64_t weight = state_weight(state);
     size_t done = 0;
     int r = kv_current_time(state, &recorder->time);

@@ -14,6 +14,7 @@ lib_kv = static_library(
     'invitation_records.c',
     'invitations.c',
     'members.c',
+    'mvcc/change_page.c',
     'mvcc/changes.c',
     'mvcc/compacted_deletes.c',
     'mvcc/deletes.c',

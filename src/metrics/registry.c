@@ -120,6 +120,10 @@ const struct metric metric_registry[STATISTIC_COUNT] = {
           "Revision of the last backup"),
     GAUGE(BACKUP_BYTES, BYTES, "backups.last_bytes", "raftkv_last_backup_bytes",
           "Size of the last backup"),
+    GAUGE(ARCHIVE_TIME, S, "archive.time", "raftkv_archive_timestamp_seconds",
+          "Unix time through which the archive is complete; 0 if no archiver has reported it"),
+    GAUGE(ARCHIVE_LAG, S, "archive.lag", "raftkv_archive_lag_seconds",
+          "How long ago that was; 0 if no archiver has reported it"),
 
     COUNTER(SCRUB_PASSES, NONE, "scrub.passes", "raftkv_scrubs_total",
             "Completed passes over all files of this node"),

@@ -8,7 +8,7 @@
 #define EDIT(name) RAFTKV__V1__ACCESS_EDIT__ACCESS_EDIT_##name
 
 struct edit {
-    struct state *state;
+    const struct writer *writer;
     struct kv_access *before;
     const Raftkv__V1__EditAccessRequest *request;
     bool existed;
@@ -47,7 +47,7 @@ static int set_permission(struct edit *edit, bool granted) {
         edit->existed = role.n_permissions < old->n_permissions;
     if (role.n_permissions > PERMISSIONS_MAX)
         return ERROR_TOO_LARGE;
-    return access_put(edit->state, SHARED_ROLE, role.name, &role.base);
+    return access_put(edit->writer, SHARED_ROLE, role.name, &role.base);
 }
 
 static int set_role_of(struct edit *edit, const Raftkv__V1__StoredUser *old, bool granted) {
@@ -71,7 +71,7 @@ static int set_role_of(struct edit *edit, const Raftkv__V1__StoredUser *old, boo
         edit->existed = true;
     if (user.n_roles > ROLES_OF_USER_MAX)
         return ERROR_TOO_LARGE;
-    return access_put(edit->state, SHARED_USER, user.name, &stored.base);
+    return access_put(edit->writer, SHARED_USER, user.name, &stored.base);
 }
 
 static int add_role(const struct edit *edit) {
@@ -82,11 +82,11 @@ static int add_role(const struct edit *edit) {
     raftkv__v1__access_role__init(&role);
     role.name = edit->request->role;
     role.administer = edit->request->administer;
-    return access_put(edit->state, SHARED_ROLE, role.name, &role.base);
+    return access_put(edit->writer, SHARED_ROLE, role.name, &role.base);
 }
 
 static int delete_role(struct edit *edit) {
-    int r = access_remove(edit->state, SHARED_ROLE, edit->request->role);
+    int r = access_remove(edit->writer, SHARED_ROLE, edit->request->role);
 
     for (size_t i = 0; r == 0 && kv_user_at(edit->before, i); i++)
         r = set_role_of(edit, kv_user_at(edit->before, i), false);
@@ -128,7 +128,7 @@ static int write_records(struct edit *edit) {
 
 int access_edit(const struct writer *writer, const Raftkv__V1__EditAccessRequest *request,
                 struct kv_result *result) {
-    struct edit edit = {.state = writer->state, .request = request};
+    struct edit edit = {.writer = writer, .request = request};
     int r = kv_get_access(writer->state, &edit.before);
     bool open;
 
@@ -139,7 +139,7 @@ int access_edit(const struct writer *writer, const Raftkv__V1__EditAccessRequest
     r = write_records(&edit);
     kv_access_unref(edit.before);
     if (r == 0)
-        r = access_put_disabled(writer->state, open);
+        r = access_put_disabled(writer, open);
     if (r == 0)
         r = access_finish(writer, &result->access);
     if (r != 0)

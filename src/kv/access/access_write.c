@@ -144,32 +144,46 @@ static bool fits(const char *name, size_t size) {
     return name && name[0] && strlen(name) <= USER_NAME_MAX && size <= ACCESS_RECORD_MAX;
 }
 
-int access_put(struct state *state, enum shared_kind kind, const char *name,
+/* Returns r, the result of changing the record. */
+static int note_change(const struct writer *writer, struct bytes name, int r) {
+    if (r == 0)
+        shared_add_name(writer->records, name);
+    return r;
+}
+
+int access_put(const struct writer *writer, enum shared_kind kind, const char *name,
                const ProtobufCMessage *message) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
     _cleanup_free_ uint8_t *data = NULL;
     size_t size = protobuf_c_message_get_packed_size(message);
+    struct bytes full;
 
     if (!fits(name, size))
         return ERROR_INTERNAL;
     data = xmalloc(size);
     protobuf_c_message_pack(message, data);
-    return state_put_shared(state, name_of(kind, name, &memory), (struct bytes){data, size});
+    full = name_of(kind, name, &memory);
+    return note_change(writer, full,
+                       state_put_shared(writer->state, full, (struct bytes){data, size}));
 }
 
-int access_remove(struct state *state, enum shared_kind kind, const char *name) {
+int access_remove(const struct writer *writer, enum shared_kind kind, const char *name) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
+    struct bytes full;
 
-    return fits(name, 0) ? state_delete_shared(state, name_of(kind, name, &memory))
-                         : ERROR_INTERNAL;
+    if (!fits(name, 0))
+        return ERROR_INTERNAL;
+    full = name_of(kind, name, &memory);
+    return note_change(writer, full, state_delete_shared(writer->state, full));
 }
 
-int access_put_disabled(struct state *state, bool disabled) {
+int access_put_disabled(const struct writer *writer, bool disabled) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
     const struct bytes name = name_of(SHARED_OPEN, "", &memory);
-    int r = disabled ? shared_put_number(state, name, 1) : state_delete_shared(state, name);
+    int r = disabled ? shared_put_number(writer->state, name, 1)
+                     : state_delete_shared(writer->state, name);
 
-    return r == ERROR_NOT_FOUND ? 0 : r;
+    return r == ERROR_NOT_FOUND ? 0 : note_change(writer, name, r);
 }
 
 /* The user's record after the command. `old` is NULL for a new user. */
@@ -206,7 +220,7 @@ static int set_user(const struct writer *writer, const Raftkv__V1__SetUserComman
         r = ERROR_ALREADY_EXISTS;
     } else if (old || !command->only_password) {
         stored = changed_user(writer, command, old ? old->stored : NULL);
-        r = access_put(writer->state, SHARED_USER, command->user->name, &stored.base);
+        r = access_put(writer, SHARED_USER, command->user->name, &stored.base);
     } else {
         r = ERROR_NOT_FOUND;
     }
@@ -217,21 +231,21 @@ static int set_user(const struct writer *writer, const Raftkv__V1__SetUserComman
 static int change(const struct writer *writer, const Raftkv__V1__Command *command) {
     switch (command->body_case) {
     case RAFTKV__V1__COMMAND__BODY_SET_ROLE:
-        return access_put(writer->state, SHARED_ROLE, command->set_role->name,
-                          &command->set_role->base);
+        return access_put(writer, SHARED_ROLE, command->set_role->name, &command->set_role->base);
     case RAFTKV__V1__COMMAND__BODY_REMOVE_ROLE:
-        return access_remove(writer->state, SHARED_ROLE, command->remove_role->name);
+        return access_remove(writer, SHARED_ROLE, command->remove_role->name);
     case RAFTKV__V1__COMMAND__BODY_SET_USER:
         return set_user(writer, command->set_user);
     default:
-        return access_remove(writer->state, SHARED_USER, command->remove_user->name);
+        return access_remove(writer, SHARED_USER, command->remove_user->name);
     }
 }
 
 int access_finish(const struct writer *writer, struct kv_access **ret) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
+    const struct bytes name = name_of(SHARED_ACCESS, "", &memory);
     struct kv_access *access;
-    int r = shared_put_number(writer->state, name_of(SHARED_ACCESS, "", &memory), writer->revision);
+    int r = note_change(writer, name, shared_put_number(writer->state, name, writer->revision));
 
     state_lasting_memory(writer->state)->in_doubt = true;
     if (r == 0)
@@ -241,7 +255,7 @@ int access_finish(const struct writer *writer, struct kv_access **ret) {
     r = access_check(access);
     /* The next first role enables access control again. */
     if (r == 0 && !kv_role_at(access, 0))
-        r = access_put_disabled(writer->state, false);
+        r = access_put_disabled(writer, false);
     if (r == 0)
         *ret = access;
     else

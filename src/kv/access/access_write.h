@@ -20,10 +20,10 @@ int access_check_unchanged(struct state *state, uint64_t version);
 
 /* ---- the steps of access_write(), for access_edit.c ---- */
 
-int access_put(struct state *state, enum shared_kind kind, const char *name,
+int access_put(const struct writer *writer, enum shared_kind kind, const char *name,
                const ProtobufCMessage *message);
-int access_remove(struct state *state, enum shared_kind kind, const char *name);
-int access_put_disabled(struct state *state, bool disabled);
+int access_remove(const struct writer *writer, enum shared_kind kind, const char *name);
+int access_put_disabled(const struct writer *writer, bool disabled);
 /* Reloads and checks users and roles. Returns what access_write() does. */
 int access_finish(const struct writer *writer, struct kv_access **ret);
 

@@ -7,13 +7,16 @@
 #include "base/memory.h"
 
 /* Each name is preceded by its size. */
-static bool add_name(void *data, struct bytes name, struct bytes content) {
-    struct buffer *names = data;
+void shared_add_name(struct buffer *names, struct bytes name) {
     uint32_t size = (uint32_t)name.size;
 
-    (void)content;
     buffer_append(names, &size, sizeof size);
     buffer_append(names, name.data, name.size);
+}
+
+static bool add_name(void *names, struct bytes name, struct bytes content) {
+    (void)content;
+    shared_add_name(names, name);
     return true;
 }
 

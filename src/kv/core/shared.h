@@ -7,6 +7,7 @@
 
 /* Collects the names of a lease's records of one kind. shared_next_name() consumes them. */
 int shared_find(struct state *state, enum shared_kind kind, uint64_t lease, struct buffer *ret);
+void shared_add_name(struct buffer *names, struct bytes name);
 bool shared_next_name(struct bytes *names, struct bytes *ret);
 /* Deletes the records with the collected names, if they still exist. */
 int shared_delete(struct state *state, struct bytes names);

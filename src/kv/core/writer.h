@@ -12,6 +12,7 @@ struct writer {
     struct recorder *recorder;
     size_t *answered;         /* transactions add the bytes of their results; may be NULL */
     struct kv_result *result; /* of the entry */
+    struct buffer *records;   /* names of shared records that it has changed, for the history */
     uint64_t revision;
     uint64_t user; /* as in Command; decides which leases may be used */
     /* The features and limits of protocol 5 apply. An older leader copies fields that it does not

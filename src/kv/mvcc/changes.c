@@ -4,6 +4,8 @@
  * - if the key existed: revisions since its creation, its version, revisions since its last change
  * - the lease, if there is one
  * - for a range, its end key
+ * The change of a shared record has RANGE without DELETED: its name is the key, and its data the
+ * end. With REPLACES, the record was removed.
  */
 #include "kv/mvcc/changes.h"
 
@@ -65,6 +67,14 @@ void changes_encode(const struct kv_change *change, struct buffer *ret) {
     ret->size += (size_t)(to - start);
 }
 
+void changes_encode_record(const struct kv_change *change, struct buffer *ret) {
+    struct kv_change stored = *change;
+
+    stored.is_range = true;
+    stored.replaces_deleted = change->removes_record;
+    changes_encode(&stored, ret);
+}
+
 bool kv_next_change(struct bytes *changes, struct kv_change *ret) {
     struct bytes rest = *changes;
     uint64_t number = 0, operation = 0, created, changed;
@@ -76,8 +86,10 @@ bool kv_next_change(struct bytes *changes, struct kv_change *ret) {
     flags = *rest.data++;
     rest.size--;
     change.deleted = flags & DELETED;
-    change.is_range = flags & RANGE;
-    change.replaces_deleted = flags & REPLACES;
+    change.is_range = (flags & RANGE) && change.deleted;
+    change.is_record = (flags & RANGE) && !change.deleted;
+    change.replaces_deleted = (flags & REPLACES) && !change.is_record;
+    change.removes_record = (flags & REPLACES) && change.is_record;
     if (!varint_take(&rest, &change.revision) ||
         ((flags & NUMBERED) && !varint_take(&rest, &number)) ||
         ((flags & OPERATION) && !varint_take(&rest, &operation)) ||
@@ -96,7 +108,7 @@ bool kv_next_change(struct bytes *changes, struct kv_change *ret) {
     }
     if ((flags & LEASE) && !varint_take(&rest, &change.lease))
         return false;
-    if (change.is_range && !take_key(&rest, &change.range_end))
+    if ((flags & RANGE) && !take_key(&rest, &change.range_end))
         return false;
     *changes = rest;
     *ret = change;

@@ -1,6 +1,6 @@
 /*
- * changes: what revisions did to keys. The history stores changes without values; an event is a
- * change with the values that watches want.
+ * changes: what revisions did to keys, leases, users and roles. The history stores the changes of
+ * keys without values; an event is such a change with the values that watches want.
  */
 #pragma once
 
@@ -19,8 +19,13 @@ struct kv_change {
     bool is_range;
     /* A put of a key whose range delete, without Command.whole_ranges, was not reported yet. */
     bool replaces_deleted;
+    /* Sets or removes the shared record named `key`. Only archives see it. */
+    bool is_record, removes_record;
     struct bytes key;
-    struct bytes range_end;   /* exclusive; empty: none */
+    union {
+        struct bytes range_end; /* exclusive; empty: none */
+        struct bytes record;
+    };
     uint64_t create_revision; /* for a delete, this and the version are those of the deleted key */
     uint64_t version;
     uint64_t previous_revision; /* 0: the key did not exist */
@@ -42,6 +47,8 @@ static inline struct kv_change kv_change_of_delete(uint64_t revision, struct byt
 enum { CHANGE_OVERHEAD = 91 }; /* the maximum encoded size of a change without its keys */
 
 void changes_encode(const struct kv_change *change, struct buffer *ret);
+/* For a change with is_record. */
+void changes_encode_record(const struct kv_change *change, struct buffer *ret);
 /* Consumes the first change, whose keys point into the bytes. False if it is missing or invalid. */
 bool kv_next_change(struct bytes *changes, struct kv_change *ret);
 

@@ -198,6 +198,8 @@ static int add_change(struct slice *slice, const struct kv_change *change) {
     }
     slice->revision = change->revision;
     slice->work += CHANGE_WORK + change->key.size / 8;
+    if (change->is_record)
+        return 0;
     return change->is_range ? add_range(slice, change) : add_key(slice, change);
 }
 

@@ -109,7 +109,7 @@ static bool count_change(void *data, const struct kv_change *change) {
     struct kv_tail *missing = data;
 
     missing->changes--;
-    missing->bytes -= MIN(missing->bytes, CHANGE_OVERHEAD + change->key.size);
+    missing->bytes -= MIN(missing->bytes, CHANGE_OVERHEAD + change->key.size + change->record.size);
     return !is_complete(missing);
 }
 

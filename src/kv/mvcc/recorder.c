@@ -59,6 +59,29 @@ void recorder_add(struct recorder *recorder, const struct kv_change *from, struc
     recorder->last = (struct change_place){change.revision, change.number};
 }
 
+int recorder_add_record(struct recorder *recorder, uint64_t revision, struct bytes name) {
+    struct kv_change change = {
+        .revision = revision,
+        .number = revision == recorder->last.revision ? recorder->last.number + 1 : 0,
+        .time = recorder->time,
+        .is_record = true,
+        .key = name,
+    };
+    int r;
+
+    if (recorder->time == 0)
+        return 0;
+    if (recorder->piece.size + CHANGE_OVERHEAD + name.size > PIECE_SIZE)
+        store_piece(recorder);
+    r = state_get_shared(recorder->state, name, &change.record);
+    if (r < 0)
+        return r;
+    change.removes_record = r == ERROR_NOT_FOUND;
+    changes_encode_record(&change, &recorder->piece);
+    recorder->last = (struct change_place){revision, change.number};
+    return 0;
+}
+
 struct search {
     uint64_t revision;
     const struct kv_range *range;

@@ -1,4 +1,4 @@
-/* recorder: records the changes that commands make to keys, for watches. Private to src/kv. */
+/* recorder: records the changes that commands make, for watches and archives. Private to src/kv. */
 #pragma once
 
 #include "kv/mvcc/list.h"
@@ -30,6 +30,9 @@ bool recorder_wants_previous(const struct recorder *recorder);
  * not read, watches that want it fall back on the history. */
 void recorder_add(struct recorder *recorder, const struct kv_change *change, struct bytes value,
                   const struct state_record *previous);
+/* Records the present content of a shared record, or its removal. Does nothing until commands have
+ * a time, because older members could not read the change. */
+int recorder_add_record(struct recorder *recorder, uint64_t revision, struct bytes name);
 /* Whether this revision has already changed a key in the range. */
 int recorder_has_changed(struct recorder *recorder, uint64_t revision, const struct kv_range *range,
                          bool *ret);

@@ -57,6 +57,15 @@ int kv_current_time(struct state *state, uint64_t *ret) {
     return r;
 }
 
+int kv_first_timed_revision(struct state *state, uint64_t *ret) {
+    struct stored_time stored;
+    int r = read_time(state, &stored);
+
+    if (r == 0)
+        *ret = stored.first_revision;
+    return r;
+}
+
 /* One leader with a clock far in the future must not stop the time until then. Once the revision
  * that set it has left the history, no retained change depends on it. */
 static int may_reset(struct state *state, const struct stored_time *stored, uint64_t time,

@@ -10,6 +10,8 @@
 
 /* The time of the last command; 0 if none has had one. */
 int kv_current_time(struct state *state, uint64_t *ret);
+/* The revision of the first command with a time; 0 if none has had one. */
+int kv_first_timed_revision(struct state *state, uint64_t *ret);
 /* In an open transaction: applies Command.time, and returns the time that the command gets. */
 int kv_advance_time(struct state *state, uint64_t revision, uint64_t time, uint64_t *ret);
 /* In an open transaction: forgets the time, for a new cluster. */

@@ -88,6 +88,7 @@ struct service {
     struct invite *invite;
     struct history_agreement *history_agreement;
     struct list relayed_history_compactions;
+    uint64_t archived_time; /* as last reported in a ChangesRequest */
     struct leases *leases;
     struct monitor *monitor;
     struct range_deletes *range_deletes;

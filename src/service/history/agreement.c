@@ -190,7 +190,8 @@ static void deinit(struct service *service) {
     free(TAKE(service->history_agreement));
 }
 
-static const struct request_handler *const handlers[] = {history_handlers, time_handlers, NULL};
+static const struct request_handler *const handlers[] = {history_handlers, time_handlers,
+                                                         changes_handlers, NULL};
 
 const struct feature history_feature = {
     .handlers = handlers,
@@ -201,4 +202,5 @@ const struct feature history_feature = {
     .tick = tick,
     .applied = applied,
     .state_replaced = history_answer_compactions,
+    .add_statistics = changes_add_statistics,
 };

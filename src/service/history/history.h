@@ -1,6 +1,6 @@
 /*
- * service/history: the requests that show a key's versions and compact the history. It does not
- * decide how much is retained; node/storage/history.c does. May use the core and auth.
+ * service/history: the requests that show a key's versions, read changes and compact the history.
+ * It does not decide how much is retained; node/storage/history.c does. May use the core and auth.
  */
 #pragma once
 
@@ -23,7 +23,7 @@ bool service_has_common_history(const struct service *service);
 
 /* ---- private to this folder ---- */
 
-extern const struct request_handler history_handlers[];
-extern const struct request_handler time_handlers[];
+extern const struct request_handler history_handlers[], time_handlers[], changes_handlers[];
+void changes_add_statistics(struct service *service, struct statistics *statistics);
 /* Answers the forwarded compactions that this node has now applied, or all if it is stopping. */
 void history_answer_compactions(struct service *service, uint64_t applied_index);

@@ -267,6 +267,7 @@ static const struct {
     {"operation: cancel", "operation token=1 action=2"},
     {"snapshot", "snapshot"},
     {"backup", "backup token=1 end=1"},
+    {"changes", "changes"},
     {"create-cluster", "create_cluster"},
     {"add-voter", "add_voter name=nodeD peer_address=hostD:4712"},
     {"add-nonvoter", "add_nonvoter name=nodeD peer_address=hostD:4712"},

@@ -1,0 +1,32 @@
+/* change_page: reads all changes after a position, encoded for an archive. Also on views. */
+#pragma once
+
+#include "kv/mvcc/list.h"
+
+enum kv_page_outcome {
+    KV_PAGE_READ,
+    KV_PAGE_NOT_RECORDED, /* no command has had a time, so leases, users and roles are missing */
+    KV_PAGE_TOO_EARLY,    /* the history is complete only after `oldest` */
+    KV_PAGE_ROLLED_BACK,  /* the position was reached by other changes, or not yet */
+};
+
+struct kv_change_page {
+    enum kv_page_outcome outcome;
+    uint64_t oldest;
+    /* As in ChangesResponse, but without the cluster ID. The time is that of the last change. */
+    struct buffer changes;
+    Raftkv__V1__ChangePosition through;
+    bool more;
+};
+
+enum {
+    KV_PAGE_WORK_MAX = 2 * 1024 * 1024
+}; /* so that a page with the largest value fits a frame */
+
+/*
+ * `after` is as in a validated ChangesRequest. The page ends with the revision in which its bytes,
+ * and the effort of finding them, reach `work`; within a revision at one and a half times that. The
+ * caller zeroes the page and frees its changes, also after a negative errno.
+ */
+int kv_read_change_page(struct state *state, const Raftkv__V1__ChangePosition *after, size_t work,
+                        struct kv_change_page *page);

@@ -1,0 +1,183 @@
+/* The request changes, which archives read. See docs/internals/archive.md. */
+#include <inttypes.h>
+#include <sys/param.h>
+
+#include "base/defect.h"
+#include "kv/mvcc/change_page.h"
+#include "metrics/statistics.h"
+#include "proto/bytes.h"
+#include "service/core/core.h"
+#include "service/core/protocol.h"
+#include "service/core/read.h"
+#include "service/core/read_index.h"
+#include "service/core/route.h"
+#include "service/core/write.h"
+#include "service/history/history.h"
+
+enum {
+    SECOND_MS = 1000,
+    COMMIT_MS = 500, /* a write gets its time up to about this long before it is committed */
+    FIRST_PAGE_SHARE = 64,
+};
+
+struct changes_read {
+    struct kv_change_page page;
+    bool is_long;
+};
+
+static int validate_changes(const Raftkv__V1__Request *request, struct failure *failure) {
+    const Raftkv__V1__ChangePosition *after = request->changes->after;
+
+    if (!after)
+        return 0;
+    if (after->cluster_id == 0 || after->revision == 0 || after->time == 0)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "A position needs a cluster ID, a revision and a time.");
+    if (after->last_change > after->revision)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The last change of a position must not be after its revision.");
+    if (after->partial_revision > 0 ? after->partial_revision <= after->revision
+                                    : after->partial_changes > 0)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The partial revision of a position must be after its revision.");
+    return 0;
+}
+
+static void execute_changes(struct call *call) {
+    read_start(call, DEFECT(CHANGES_READ_STALE), 0);
+}
+
+/* The state lane reads only a few changes, so that it never delays writes. */
+static int step_changes(struct read *read, size_t *bytes) {
+    struct changes_read *changes = read->data;
+    size_t work = read->slice.work * KV_BYTES_PER_WORK / (changes->is_long ? 1 : FIRST_PAGE_SHARE);
+    int r =
+        kv_read_change_page(read->state, read->call->request->changes->after, work, &changes->page);
+
+    if (r == 0 && changes->page.more && !changes->is_long) {
+        buffer_deinit(&changes->page.changes);
+        *changes = (struct changes_read){.is_long = true};
+        return KV_AGAIN;
+    }
+    *bytes += changes->page.changes.size;
+    read->unsliced_work += changes->page.changes.size / KV_BYTES_PER_WORK;
+    return r;
+}
+
+/* ---- starting to record ---- */
+
+/* The history is complete from the first command with a time on. An idle cluster may have none. */
+static void start_recording(struct call *call) {
+    const Raftkv__V1__CompactCommand nothing = RAFTKV__V1__COMPACT_COMMAND__INIT;
+    uint8_t *data;
+    size_t size;
+
+    if (!call_require_protocol(call, PROTOCOL_V6, "archives"))
+        return;
+    kv_encode_compact(&nothing, &data, &size);
+    write_propose(call, data, size);
+}
+
+static void recording_started(struct call *call, const struct kv_result *result) {
+    (void)result;
+    route_call(call);
+}
+
+/* ---- answering ---- */
+
+/* The leader has confirmed its term since the call arrived, so the state has every write that was
+ * acknowledged before. */
+static uint64_t complete_before(const struct call *call) {
+    struct host *host = call->service->host;
+    uint64_t age = host->now(host) - call->begun + COMMIT_MS, now = host->wall_clock(host);
+
+    return now > age ? (now - age) / SECOND_MS : 0;
+}
+
+static void answer_page(struct call *call, struct kv_change_page *page, bool is_leader) {
+    Raftkv__V1__ChangesResponse body = RAFTKV__V1__CHANGES_RESPONSE__INIT;
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+
+    page->through.cluster_id = call->service->identity->cluster_id;
+    if (page->through.partial_revision > 0)
+        page->through.time = call->request->changes->after->time;
+    else if (is_leader && !page->more)
+        page->through.time = MAX(page->through.time, complete_before(call));
+    body.changes = bytes_field(page->changes.data, page->changes.size);
+    body.through = &page->through;
+    body.more = page->more;
+    response.body_case = RAFTKV__V1__RESPONSE__BODY_CHANGES;
+    response.changes = &body;
+    call_answer(call, &response);
+}
+
+static void answer_changes(struct read *read) {
+    struct kv_change_page *page = &((struct changes_read *)read->data)->page;
+    struct call *call = read->call;
+    const Raftkv__V1__ChangePosition *after = call->request->changes->after;
+    const struct identity *identity = call->service->identity;
+    bool is_leader = call->read_index == 0;
+
+    if (after && after->cluster_id != identity->cluster_id)
+        call_fail_with(call, ERROR_COMPARE_FAILED,
+                       "The cluster's ID is %016" PRIx64 ", not %016" PRIx64
+                       ": it was restored, or is another cluster.",
+                       identity->cluster_id, after->cluster_id);
+    else if (!is_leader && page->changes.size == 0) /* only the leader's clock counts */
+        read_leave_to_leader(call);
+    else if (call->service->seen.handicaps & HANDICAP_DATA_DIFFERS)
+        call_fail_with(call, ERROR_UNAVAILABLE,
+                       "The data of member %s differs from that of other members.", identity->name);
+    else if (page->outcome == KV_PAGE_NOT_RECORDED)
+        start_recording(call);
+    else if (page->outcome == KV_PAGE_TOO_EARLY)
+        call_fail_with(call, ERROR_COMPACTED,
+                       "The cluster's history has only the changes after revision %" PRIu64 ".",
+                       page->oldest);
+    else if (page->outcome == KV_PAGE_ROLLED_BACK)
+        call_fail_with(call, ERROR_COMPARE_FAILED,
+                       "The cluster was rolled back to an earlier state.");
+    else
+        answer_page(call, page, is_leader);
+}
+
+static void release_changes(struct read *read) {
+    buffer_deinit(&((struct changes_read *)read->data)->page.changes);
+}
+
+static const struct reader changes_reader = {
+    .size = sizeof(struct changes_read),
+    .step = step_changes,
+    .answer = answer_changes,
+    .release = release_changes,
+};
+
+/* ---- the lag of the archive ---- */
+
+static void note_archived(struct call *call, const Raftkv__V1__Response *response) {
+    (void)response;
+    if (call->request->changes->archived_time > 0)
+        call->service->archived_time = call->request->changes->archived_time;
+}
+
+void changes_add_statistics(struct service *service, struct statistics *statistics) {
+    uint64_t now = service->host->wall_clock(service->host) / SECOND_MS;
+    uint64_t time = service->archived_time;
+
+    statistics_add(statistics, STATISTIC_ARCHIVE_TIME, NULL, time);
+    statistics_add(statistics, STATISTIC_ARCHIVE_LAG, NULL, time > 0 ? now - MIN(now, time) : 0);
+}
+
+const struct request_handler changes_handlers[] = {
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_CHANGES,
+        .validate = validate_changes,
+        .needs = NEEDS_ADMINISTRATOR,
+        .execute = execute_changes,
+        .reads_state = true,
+        .reader = &changes_reader,
+        .applied = recording_started,
+        .succeeded = note_archived,
+    },
+    {0},
+};
