@@ -2,6 +2,7 @@
 sim_library_sources = files(
   'admin.c',
   'answers.c',
+  'archiver.c',
   'bounds.c',
   'bursts.c',
   'calls.c',
@@ -53,7 +54,7 @@ raftkv_sim = executable(
 defect_sources = []
 foreach name : [
   'kv/access/access_write', 'kv/write/delete_range', 'kv/mvcc/gaps', 'kv/mvcc/interests', 'kv/core/range', 'kv/mvcc/times',
-  'kv/invitation_records', 'kv/transaction/transaction',
+  'kv/mvcc/change_page', 'kv/invitation_records', 'kv/transaction/transaction',
   'net/frame',
   'node/core/random_id', 'node/forming/agreement', 'node/forming/founding',
   'node/messages', 'node/peers/admission', 'node/peers/copies', 'node/peers/incarnations',
@@ -63,6 +64,7 @@ foreach name : [
   'service/core/flow_control', 'service/core/forward', 'service/core/known_roles', 'service/core/pinning',
   'service/core/read_batch', 'service/core/reader_lanes',
   'service/core/read_index', 'service/core/stream', 'service/core/write_queue', 'service/inspect/hash',
+  'service/history/execute_changes',
   'service/lease/checkpoints', 'service/lease/execute_leases', 'service/lease/leases', 'service/monitor/collect',
   'service/watch/watch_feed', 'service/watch/watch_progress', 'service/watch/watch_slices', 'service/watch/watches',
   'store/log/log_open', 'store/lsm/file/pages', 'store/lsm/merge/keys', 'store/scrub/inventory', 'store/scrub/scrub_record',
@@ -212,6 +214,10 @@ foreach defect, how : {
   'time-before-history': ['100'],
   # A watch from before the history goes on although a key was deleted. Symptom: a missed change.
   'gap-hides-deletes': ['200'],
+  # Changes are read without a read index. Symptom: an archive is called complete although it lacks a committed revision.
+  'changes-read-stale': ['100'],
+  # A page of changes that ends within a revision claims all of it. Symptom: an archive lacks changes.
+  'changes-end-within-revision': ['300'],
   # Keys of a deleted range end at the revision that removes them. Symptom: a version ends at the wrong revision.
   'range-removed-late': ['200'],
   # A progress mark is sent while a watch is behind. Symptom: a mark ahead of the events.

@@ -388,6 +388,8 @@ static void run_command(uint64_t index, const Raftkv__V1__Command *command) {
         return;
     switch (command->body_case) {
     case RAFTKV__V1__COMMAND__BODY_GRANT_LEASE:
+        if (!model_lease_lives(command->grant_lease->lease))
+            model.entries[index].changes.granted_lease = command->grant_lease->lease ?: index;
         model_leases_grant(index, command->grant_lease);
         return;
     case RAFTKV__V1__COMMAND__BODY_END_LEASE:

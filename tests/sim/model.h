@@ -55,7 +55,7 @@ struct changes {
     uint64_t put, deleted;
     uint64_t removed;     /* watches are sent their deletes now; deleted by it or before */
     uint64_t put_removed; /* of those put: watches are sent no delete before the put */
-    uint64_t ended_lease; /* 0: none */
+    uint64_t granted_lease, ended_lease; /* 0: none */
 };
 struct changes model_changes(uint64_t revision);
 

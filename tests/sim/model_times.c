@@ -48,6 +48,10 @@ void model_times_apply(uint64_t index, uint64_t time) {
     times.entries[index] = entry;
 }
 
+uint64_t model_times_of(uint64_t index) {
+    return times.entries[index].time;
+}
+
 static uint64_t time_of(uint64_t revision, uint64_t applied) {
     uint64_t time = times.entries[revision].time, reset_at = times.entries[applied].reset_at;
 

@@ -11,5 +11,7 @@ uint64_t model_times_wall_clock(const struct machine *machine);
 
 /* For each entry in order. `time` is Command.time, or 0. */
 void model_times_apply(uint64_t index, uint64_t time);
+/* The time that an entry got when it was applied. */
+uint64_t model_times_of(uint64_t index);
 /* Checks the times of the node's retained changes, and the search for a revision by time. */
 void model_times_check(const struct machine *machine);

@@ -73,6 +73,13 @@ bool rights_apply(uint64_t index, const Raftkv__V1__Command *command) {
     return false;
 }
 
+bool rights_changed_at(uint64_t index) {
+    for (size_t i = 0; i < all.count; i++)
+        if (all.changes[i].revision == index)
+            return true;
+    return false;
+}
+
 /* ---- answers ---- */
 
 uint64_t rights_minimum_revision(const struct machine *machine) {

@@ -16,6 +16,7 @@ void rights_stop(void);
 struct asker rights_asker(unsigned client);
 /* An entry of the log: whether what it says of keys is carried out. */
 bool rights_apply(uint64_t index, const Raftkv__V1__Command *command);
+bool rights_changed_at(uint64_t index);
 /* The last change to the roles that the node has heard of. It must not answer the user from an
  * older state. */
 uint64_t rights_minimum_revision(const struct machine *machine);

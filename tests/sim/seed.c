@@ -8,6 +8,7 @@
 #include <db.h>
 
 #include "admin.h"
+#include "archiver.h"
 #include "base/journal.h"
 #include "bursts.h"
 #include "clients.h"
@@ -222,6 +223,8 @@ static void converge(uint64_t seed) {
     must(run_while(verifier_urls_missing, limit), "a member does not publish its etcd URL");
     must(run_while(disagree, limit), "the nodes do not come to the same state");
     must(run_while(bursts_leave_work, limit), "a leader still counts writes that have ended");
+    archiver_stop();
+    must(run_while(archiver_behind, limit), "an archive does not get the last changes");
     watchers_stop();
     must(run_while(watchers_behind, limit), "a watch is not sent the last changes");
     must(run_while(holds_remain, limit), "a revision stays pinned after all reads have ended");
@@ -297,6 +300,7 @@ void seed_run(uint64_t seed, unsigned seconds, bool trace, struct figures *ret) 
     begin();
     rights_start(seed);
     holds_start(seed);
+    archiver_start(seed);
     streams_start(seed);
     bursts_start(seed);
     run_until(world_now() + seconds * (uint64_t)SECOND);

@@ -1,0 +1,13 @@
+/*
+ * archiver: in half of the seeds whose commands have a time, a client follows the request changes
+ * from node to node. It must get every change of the model exactly once.
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+void archiver_start(uint64_t seed);
+/* The archiver ends once it has caught up. */
+void archiver_stop(void);
+bool archiver_behind(void);
