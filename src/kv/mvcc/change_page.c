@@ -15,36 +15,23 @@ enum { CHANGE_WORK = 64 }; /* in addition to its bytes */
 
 /* ---- checking the position ---- */
 
-/* The last retained change up to a revision; zero if there is none. */
-static int find_last_change(struct state *state, uint64_t low, uint64_t revision,
-                            struct kv_moment *ret) {
-    *ret = (struct kv_moment){0};
-    for (uint64_t high = revision, probe = low; low < high; probe = low + (high - low) / 2) {
-        struct kv_moment moment;
-        int r = kv_moment_after(state, probe, &moment);
-
-        if (r != 0)
-            return r;
-        if (moment.revision == 0 || moment.revision > revision) {
-            high = probe;
-            continue;
-        }
-        *ret = moment;
-        low = moment.revision;
-    }
-    return 0;
-}
-
 /* After a rollback of all members, revisions repeat with other changes, and at later times. */
 static int check_position(struct state *state, const Raftkv__V1__ChangePosition *after,
                           struct kv_change_page *page) {
-    bool is_retained = after->last_change > page->oldest;
-    struct kv_moment last;
-    int r = find_last_change(state, is_retained ? after->last_change - 1 : page->oldest,
-                             after->revision, &last);
+    uint64_t expected = after->last_change > page->oldest ? after->last_change : 0;
+    struct kv_moment last = {0}, next = {0};
+    int r = 0;
 
-    if (last.time > after->time ||
-        (after->last_change > 0 && last.revision != (is_retained ? after->last_change : 0)))
+    if (after->last_change == 0) {
+        r = kv_moment_until(state, after->revision, &last);
+        expected = last.revision;
+    } else if (expected > 0) {
+        r = kv_moment_after(state, expected - 1, &last);
+    }
+    if (r == 0)
+        r = kv_moment_after(state, expected, &next);
+    if (last.revision != expected || last.time > after->time ||
+        (next.revision > 0 && next.revision <= after->revision))
         page->outcome = KV_PAGE_ROLLED_BACK;
     page->through.last_change = after->last_change ?: last.revision;
     page->through.time = last.time;
