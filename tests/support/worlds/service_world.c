@@ -13,6 +13,7 @@
 #include "kv/mvcc/view.h"
 #include "metrics/statistics.h"
 #include "proto/bytes.h"
+#include "kv/mvcc/change_page.h"
 #include "kv/mvcc/events.h"
 #include "kv/mvcc/gaps.h"
 #include "kv/mvcc/history.h"
@@ -306,6 +307,13 @@ int kv_find_time(struct state *state, uint64_t time, struct kv_found_moment *ret
 
 int kv_find_revision(struct state *state, uint64_t revision, struct kv_found_moment *ret) {
     (void)state, (void)revision, (void)ret;
+    return 0;
+}
+
+int kv_read_change_page(struct state *state, const Raftkv__V1__ChangePosition *after, size_t work,
+                        struct kv_change_page *page) {
+    (void)state, (void)after, (void)work;
+    raftkv__v1__change_position__init(&page->through);
     return 0;
 }
 
