@@ -48,7 +48,8 @@ for _name in ("Campaign", "Proclaim", "Leader", "Resign"):
     define("v3electionpb.Election", _name, f"election/{_name.lower()}")
 define("v3electionpb.Election", "Observe", "election/observe", "Leader")
 define("etcdserverpb.KV", "Compact", "kv/compaction", "Compaction")
-define("etcdserverpb.KV", "RangeStream", "", "Range")
+define("etcdserverpb.KV", "RangeStream", "")
+METHODS["RangeStream"] = METHODS["RangeStream"]._replace(request=MESSAGES["RangeRequest"])
 define("etcdserverpb.Watch", "Watch", "watch")
 
 

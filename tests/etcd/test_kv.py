@@ -101,8 +101,6 @@ def test_what_cannot_be_honoured_is_refused(etcd):
     for _ in range(16):
         nested = dict(success=[dict(request_txn=nested)])
     assert error_of(etcd.call, "Txn", **nested) == (3, "etcdserver: too many operations in txn request")
-    code, text = error_of(etcd.call, "RangeStream", key=b"k")
-    assert code == 12 and "raftkvctl list" in text
 
 
 def test_a_lease_lists_all_its_keys(etcd):

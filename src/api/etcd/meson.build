@@ -18,6 +18,7 @@ lib_etcd = static_library(
     'etcd.c',
     'kv/kv.c',
     'kv/ranges.c',
+    'kv/range_stream.c',
     'kv/requests.c',
     'kv/responses.c',
     'kv/txn_pieces.c',

@@ -1,5 +1,6 @@
 #include "api/etcd/kv/kv.h"
 
+#include "api/etcd/kv/range_stream.h"
 #include "api/etcd/kv/ranges.h"
 #include "api/etcd/kv/requests.h"
 #include "api/etcd/kv/responses.h"
@@ -65,6 +66,19 @@ static void handle_range(struct etcd_call *call) {
         list->min_revision = min_revision;
         etcd_send_range(call, list);
     }
+}
+
+static void handle_range_stream(struct etcd_call *call) {
+    ARENA_ON_STACK(arena, SCRATCH_SIZE);
+    const Etcd__RangeRequest *request = call->request;
+    Raftkv__V1__ListRequest *list;
+
+    if (refuses(call, etcd_validate_range(request)))
+        return;
+    list = etcd_native_list(&arena, request);
+    list->stale = request->serializable;
+    list->min_revision = request->serializable ? unapplied_revision(call->etcd) : 0;
+    etcd_stream_range(call, list);
 }
 
 /* ---- Put ---- */
@@ -246,8 +260,7 @@ static const struct rpc_method methods[] = {
     ETCD_UNARY("/etcdserverpb.KV/DeleteRange", delete_range_request, handle_delete,
                "kv/deleterange"),
     ETCD_UNARY("/etcdserverpb.KV/Compact", compaction_request, handle_compact, "kv/compaction"),
-    ETCD_UNIMPLEMENTED("/etcdserverpb.KV/RangeStream",
-                       "RangeStream is not supported. Use Range, or 'raftkvctl list'.", NULL),
+    ETCD_SERVER_STREAM("/etcdserverpb.KV/RangeStream", range_request, handle_range_stream, NULL),
 };
 
 void etcd_add_kv(struct etcd *etcd, struct rpc_server *rpc) {
