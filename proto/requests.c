@@ -56,6 +56,8 @@ static const struct request_kind kinds[REQUEST_BODY_LIMIT] = {
                                REQUEST_WRITES | REQUEST_LEADER | REQUEST_OPERATION},
     [REQUEST(TRANSFER_LEADERSHIP)] = {"transfer-leadership", 1, RESPONSE(TRANSFER_LEADERSHIP),
                                       REQUEST_WRITES | REQUEST_LEADER | REQUEST_OPERATION},
+    [REQUEST(CHANGE_MEMBER)] = {"change-member", 6, RESPONSE(MEMBERS),
+                                REQUEST_WRITES | REQUEST_LEADER},
     [REQUEST(PENDING)] = {"pending", 1, RESPONSE(PENDING), REQUEST_LEADER | REQUEST_PUBLIC},
     [REQUEST(ACCEPT)] = {"accept", 1, RESPONSE(CONFIGURATION),
                          REQUEST_WRITES | REQUEST_LEADER | REQUEST_OPERATION},

@@ -5,12 +5,13 @@
  *
  * A node whose place is vacant takes it in one step, with its vote. That is as safe as a change of
  * one server: a vacancy never votes, so old and new majorities are both majorities of the new
- * voters, and overlap.
+ * voters, and overlap. A reservation has no vote, so its node is promoted like any other.
  */
 #include <stdio.h>
 #include <string.h>
 
 #include "base/address.h"
+#include "base/defect.h"
 #include "raft/member_internal.h"
 
 /* ---- awaiting the promotion ---- */
@@ -111,12 +112,14 @@ static void fill_vacancy(struct member *member, const struct server *vacancy,
 
     if (identity->protocol < PROTOCOL_V6) {
         failure_set(&failure, ERROR_INVALID_ARGUMENT,
-                    "The node %s runs a raftkv without InitialCluster=; upgrade it first.",
+                    "The node %s runs a raftkv that cannot fill a vacancy; upgrade it first.",
                     newcomer->name);
         membership_fail(member, &failure);
         return;
     }
-    if (vacancy->role == MEMBER_VOTER) {
+    if (vacancy->reserved_role != MEMBER_NONE)
+        newcomer->reservation_id = vacancy->id;
+    if (vacancy->role == MEMBER_VOTER || (DEFECT(NEWCOMER_VOTES_AT_ONCE) && newcomer->promoting)) {
         newcomer->role = MEMBER_VOTER;
         newcomer->promoting = false;
     }
@@ -149,7 +152,7 @@ static void add_identified(struct member *member, const struct identity *identit
         membership_fail(member, &failure);
         return;
     }
-    known = configuration_find_vacancy(&configuration, newcomer.name);
+    known = configuration_find_vacancy(&configuration, newcomer.name, newcomer.peer_address);
     if (known) {
         fill_vacancy(member, known, identity, &newcomer);
         return;
@@ -192,6 +195,8 @@ static int check_request(const struct member *member, const struct change *chang
                          struct failure *failure) {
     const struct configuration *configuration = &member->committed;
     const struct server *named = configuration_find_name(configuration, change->name);
+    const struct server *place =
+        named ?: configuration_find_vacancy(configuration, change->name, change->peer_address);
 
     if (named && strcmp(named->peer_address, change->peer_address) != 0)
         return failure_set(
@@ -200,7 +205,7 @@ static int check_request(const struct member *member, const struct change *chang
             "it, restart it with its new address. Otherwise choose another name.",
             change->name, named->peer_address);
     for (size_t i = 0; i < configuration->count; i++)
-        if (&configuration->servers[i] != named &&
+        if (&configuration->servers[i] != place &&
             strcmp(configuration->servers[i].peer_address, change->peer_address) == 0)
             return membership_refuse_taken(&configuration->servers[i], "address",
                                            change->peer_address, failure);
@@ -215,10 +220,7 @@ static int check_request(const struct member *member, const struct change *chang
         return failure_set(failure, ERROR_ALREADY_EXISTS,
                            "Member %s %s; demote it to make it a non-voter.", named->name,
                            named->promoting ? "is being promoted to voter" : "is a voter");
-    if (!named && configuration->count == MEMBERS_MAX)
-        return failure_set(failure, ERROR_TOO_LARGE, "A cluster can have at most %d members.",
-                           MEMBERS_MAX);
-    return 0;
+    return place ? 0 : membership_check_room(configuration, failure);
 }
 
 void adding_start(struct member *member) {
@@ -240,6 +242,34 @@ void adding_start(struct member *member) {
         return;
     }
     membership_identify(member, change->peer_address, IDENTIFY_TIMEOUT_MS, identified);
+}
+
+/* The mark is committed first: by storing that entry, the member proves that it still works. */
+void adding_promote(struct member *member) {
+    struct change *change = member->change;
+    struct configuration configuration = member->committed;
+    const struct server *server = configuration_find_name(&configuration, change->name);
+    struct failure failure;
+
+    check(server);
+    if (server_is_to_vote(server)) {
+        failure_set(&failure, ERROR_ALREADY_EXISTS, "Member %s is a voter, or is going to be one.",
+                    server->name);
+        membership_fail(member, &failure);
+        return;
+    }
+    if (!membership_answers(member, server->id) || !transferring_is_near(member, server->id) ||
+        !space_is_there(member, server->id)) {
+        failure_set(&failure, ERROR_WOULD_LOSE_QUORUM,
+                    "Member %s is not responding, has not caught up, or lacks disk space.",
+                    server->name);
+        membership_fail(member, &failure);
+        return;
+    }
+    strcpy(change->peer_address, server->peer_address);
+    member->change_target = server->id;
+    configuration_set_role(&configuration, server->id, MEMBER_STANDBY, true);
+    membership_commit(member, &configuration);
 }
 
 void adding_advance(struct member *member) {

@@ -97,7 +97,7 @@ static void apply_configuration(struct member *member, uint64_t index,
     }
     configuration.index = index;
     member->committed = configuration;
-    membership_note_names(member, &configuration);
+    membership_note_configuration(member, &configuration);
     event.configuration.index = index;
     configuration_to_raft(&configuration, &event.configuration.conf);
     removing_notify(member, &before);

@@ -1,7 +1,9 @@
 #include "raft/configuration.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -51,7 +53,12 @@ uint32_t configuration_protocol(const struct configuration *c) {
     uint32_t protocol = PROTOCOL_MIN;
 
     for (size_t i = 0; i < c->count; i++) {
-        protocol = MAX(protocol, member_name_protocol(c->servers[i].name));
+        const struct server *server = &c->servers[i];
+
+        protocol = MAX(protocol, member_name_protocol(server->name));
+        if (server->reserved_role != MEMBER_NONE || server->reservation_id != 0 ||
+            server->next_address[0])
+            protocol = MAX(protocol, PROTOCOL_V6);
     }
     return protocol;
 }
@@ -76,10 +83,22 @@ const char *configuration_taken(const struct configuration *c, const struct serv
     return NULL;
 }
 
-void server_format(const struct server *server, char *ret) {
-    int length = snprintf(ret, SERVER_TEXT_MAX, "%s %s %s%s", server->name, server->peer_address,
-                          server->client_address, server->promoting ? " promoting" : "");
+static const char *state_word(const struct server *server) {
+    if (server->reserved_role == MEMBER_NONE)
+        return server->promoting ? " promoting" : "";
+    return server->reserved_role == MEMBER_VOTER ? " reserved-voter" : " reserved-nonvoter";
+}
 
+void server_format(const struct server *server, char *ret) {
+    char reservation[sizeof " reservation=" + 16] = "";
+    int length;
+
+    if (server->reservation_id != 0)
+        snprintf(reservation, sizeof reservation, " reservation=%016" PRIx64,
+                 server->reservation_id);
+    length = snprintf(ret, SERVER_TEXT_MAX, "%s %s %s%s%s%s%s", server->name, server->peer_address,
+                      server->client_address, state_word(server), reservation,
+                      server->next_address[0] ? " next=" : "", server->next_address);
     check(length > 0 && length < SERVER_TEXT_MAX);
 }
 
@@ -98,8 +117,29 @@ static const char *next_word(const char *text, char *ret, size_t room) {
     return text ? text + 1 : NULL;
 }
 
+/* Skips what it does not know. */
+static void parse_attributes(const char *rest, struct server *server) {
+    char word[sizeof "next=" + ADDRESS_MAX];
+
+    while (rest) {
+        rest = next_word(rest, word, sizeof word);
+        if (strcmp(word, "promoting") == 0)
+            server->promoting = true;
+        else if (strcmp(word, "reserved-voter") == 0)
+            server->reserved_role = MEMBER_VOTER;
+        else if (strcmp(word, "reserved-nonvoter") == 0)
+            server->reserved_role = MEMBER_STANDBY;
+        else if (strncmp(word, "reservation=", strlen("reservation=")) == 0)
+            server->reservation_id = strtoull(word + strlen("reservation="), NULL, 16);
+        else if (strncmp(word, "next=", strlen("next=")) == 0 &&
+                 address_valid(word + strlen("next=")))
+            strcpy(server->next_address, word + strlen("next="));
+    }
+}
+
 int server_parse(const char *text, struct server *ret) {
     struct server server = {0};
+    char canonical[SERVER_TEXT_MAX];
     const char *rest;
 
     rest = next_word(text, server.name, sizeof(server.name));
@@ -114,13 +154,14 @@ int server_parse(const char *text, struct server *ret) {
     if (!address_valid(server.client_address)) {
         return -EBADMSG;
     }
-    if (rest && strcmp(rest, "promoting") != 0) {
+    parse_attributes(rest, &server);
+    server_format(&server, canonical);
+    if (strcmp(text, canonical) != 0) {
         return -EBADMSG;
     }
 
     server.id = ret->id;
     server.role = ret->role;
-    server.promoting = rest != NULL;
     *ret = server;
     return 0;
 }
@@ -144,15 +185,32 @@ struct server server_vacancy(size_t place, const char *name, const char *peer_ad
     return server;
 }
 
-bool server_is_vacant(const struct server *server) {
-    return server->id <= INITIAL_MEMBERS_MAX &&
-           strcmp(server->client_address, server->peer_address) == 0;
+struct server server_reservation(uint64_t id, enum member_role role, const char *peer_address) {
+    struct server server = {.id = id, .role = MEMBER_STANDBY, .reserved_role = role};
+
+    snprintf(server.name, sizeof server.name, "unstarted-%016" PRIx64, id);
+    strcpy(server.peer_address, peer_address);
+    strcpy(server.client_address, peer_address);
+    return server;
 }
 
-const struct server *configuration_find_vacancy(const struct configuration *c, const char *name) {
-    const struct server *server = configuration_find_name(c, name);
+bool server_is_vacant(const struct server *server) {
+    return server->reserved_role != MEMBER_NONE ||
+           (server->id <= INITIAL_MEMBERS_MAX &&
+            strcmp(server->client_address, server->peer_address) == 0);
+}
 
-    return server && server_is_vacant(server) ? server : NULL;
+const struct server *configuration_find_vacancy(const struct configuration *c, const char *name,
+                                                const char *peer_address) {
+    const struct server *named = configuration_find_name(c, name);
+
+    if (named && server_is_vacant(named))
+        return named;
+    for (size_t i = 0; i < c->count; i++)
+        if (c->servers[i].reserved_role != MEMBER_NONE &&
+            strcmp(c->servers[i].peer_address, peer_address) == 0)
+            return &c->servers[i];
+    return NULL;
 }
 
 bool server_is_at(const struct server *server, const char *peer_address,
@@ -224,6 +282,9 @@ static const char *read_server(struct reader *reader, struct server *ret) {
     }
     if (server.promoting && server.role != MEMBER_STANDBY) {
         return "a voter of a configuration is marked as being promoted";
+    }
+    if (server.reserved_role != MEMBER_NONE && server.role != MEMBER_STANDBY) {
+        return "a reservation of a configuration is a voter";
     }
     *ret = server;
     return NULL;
@@ -384,6 +445,10 @@ void configuration_set_role(struct configuration *c, uint64_t id, enum member_ro
     check(role == MEMBER_VOTER || role == MEMBER_STANDBY);
     check(!promoting || role == MEMBER_STANDBY);
 
+    if (server->reserved_role != MEMBER_NONE) {
+        server->reserved_role = role;
+        return;
+    }
     server->role = role;
     server->promoting = promoting;
 }
@@ -398,6 +463,15 @@ void configuration_move(struct configuration *c, uint64_t id, const char *peer_a
               (strcmp(c->servers[i].peer_address, peer_address) != 0 &&
                strcmp(c->servers[i].client_address, client_address) != 0));
 
+    if (strcmp(server->peer_address, peer_address) != 0)
+        server->next_address[0] = '\0';
     strcpy(server->peer_address, peer_address);
     strcpy(server->client_address, client_address);
+}
+
+void configuration_set_next_address(struct configuration *c, uint64_t id, const char *address) {
+    struct server *server = server_of(c, id);
+
+    check(address_valid(address));
+    strcpy(server->next_address, strcmp(address, server->peer_address) == 0 ? "" : address);
 }

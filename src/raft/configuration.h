@@ -1,8 +1,10 @@
 /*
  * configuration: who is in the cluster, and libraft's form of it. All configurations are made here,
  * one server's delta at a time and in unchanged order (hazard L4). The raft address of a server is
- * a text of three or four words, "NAME PEER-ADDRESS CLIENT-ADDRESS [promoting]", so that the
- * replicated configuration itself tells how to reach everybody.
+ * a text, so that the replicated configuration itself tells how to reach everybody:
+ *
+ *   NAME PEER-ADDRESS CLIENT-ADDRESS [promoting|reserved-voter|reserved-nonvoter]
+ *       [reservation=ID] [next=PEER-ADDRESS]
  */
 #pragma once
 
@@ -28,7 +30,7 @@ void configuration_encode(const struct configuration *c, uint8_t **ret_data, siz
  * to raft or raft_configuration_close(). */
 void configuration_to_raft(const struct configuration *c, struct raft_configuration *ret);
 /* The raft address of a server into a buffer of SERVER_TEXT_MAX characters. */
-enum { SERVER_TEXT_MAX = MEMBER_NAME_MAX + 2 * ADDRESS_MAX + 16 };
+enum { SERVER_TEXT_MAX = MEMBER_NAME_MAX + 3 * ADDRESS_MAX + 64 };
 void server_format(const struct server *server, char *ret);
 /* The reverse, strictly; id and role are left alone. -EBADMSG. */
 int server_parse(const char *text, struct server *ret);
@@ -36,6 +38,8 @@ int server_parse(const char *text, struct server *ret);
 struct server server_of_identity(const struct identity *identity, enum member_role role);
 /* A vacant voter. Its id follows from its place in the configuration, from 0. */
 struct server server_vacancy(size_t place, const char *name, const char *peer_address);
+/* A vacant non-voter with a generated name, whose node is to get this role. */
+struct server server_reservation(uint64_t id, enum member_role role, const char *peer_address);
 /* Whether these are its addresses. */
 bool server_is_at(const struct server *server, const char *peer_address,
                   const char *client_address);
@@ -52,9 +56,12 @@ void configuration_add(struct configuration *c, const struct server *server);
 /* Hazard L4 does not apply: the newcomer inherits the progress of a server that never answered. */
 void configuration_fill(struct configuration *c, uint64_t vacancy, const struct server *server);
 void configuration_remove(struct configuration *c, uint64_t id);
+/* For a reservation, it sets the role that its node is to get. */
 void configuration_set_role(struct configuration *c, uint64_t id, enum member_role role,
                             bool promoting);
 void configuration_move(struct configuration *c, uint64_t id, const char *peer_address,
                         const char *client_address);
+/* The server's present peer address clears it, and so does a move to another one. */
+void configuration_set_next_address(struct configuration *c, uint64_t id, const char *address);
 
 size_t configuration_voters(const struct configuration *c);

@@ -34,7 +34,22 @@ struct server {
     char name[MEMBER_NAME_MAX + 1];
     char peer_address[ADDRESS_MAX + 1];
     char client_address[ADDRESS_MAX + 1];
+    /* Of a reservation: the role that its node is to get. MEMBER_NONE: it is no reservation. */
+    enum member_role reserved_role;
+    uint64_t reservation_id;            /* of the reservation that it has filled; 0: none */
+    char next_address[ADDRESS_MAX + 1]; /* the peer address that it is expected to move to, or "" */
 };
+
+/* Whether it is a voter, or becomes one without another request. */
+static inline bool server_is_to_vote(const struct server *server) {
+    return server->role == MEMBER_VOTER || server->promoting ||
+           server->reserved_role == MEMBER_VOTER;
+}
+
+/* The id that etcd's clients see. It does not change when a reservation is filled. */
+static inline uint64_t server_public_id(const struct server *server) {
+    return server->reservation_id ?: server->id;
+}
 
 struct configuration {
     uint64_t index; /* of the entry; 0: none */
@@ -47,11 +62,13 @@ const struct server *configuration_find(const struct configuration *c, uint64_t 
 /* Its name; "" when there is no server of this id. */
 const char *configuration_name_of(const struct configuration *c, uint64_t id);
 const struct server *configuration_find_name(const struct configuration *c, const char *name);
-/* A vacancy holds the place of a node of InitialCluster= that has never been a member. It counts
- * like a member that is down. No node has its id. */
+/* A vacancy holds the place of a node that has not joined yet: one of InitialCluster=, or one with
+ * a reservation. It counts like a member that is down. No node has its id. */
 bool server_is_vacant(const struct server *server);
-/* NULL when no vacancy has this name. */
-const struct server *configuration_find_vacancy(const struct configuration *c, const char *name);
+/* The vacancy that a node could fill: that of its name, or else the reservation for its address.
+ * NULL if there is neither. */
+const struct server *configuration_find_vacancy(const struct configuration *c, const char *name,
+                                                const char *peer_address);
 
 /* A reason why a member should not lead while a fitter one can. Each outweighs all lower ones
  * together. The numbers are part of the peer protocol. */
@@ -100,6 +117,8 @@ struct member_view {
     uint64_t removed_index;
 };
 void member_get_view(const struct member *member, struct member_view *ret);
+/* server_public_id() of this member, also after its removal. */
+uint64_t member_public_id(const struct member *member);
 /* member_view.removed, without computing the rest of the view. */
 bool member_is_removed(const struct member *member);
 /* The same as member_view.state == MEMBER_LEADER, and cheaper. */
@@ -113,8 +132,8 @@ void member_note_access(struct member *member, uint64_t revision);
 void member_hold(struct member *member, bool held);
 /* Nodes that speak only older versions of the peers' protocol are not added any more. */
 void member_require_protocol(struct member *member, uint32_t protocol);
-/* The protocol version that a node needs to read the member names in this member's log, including
- * those of former members. */
+/* The protocol version that a node needs to read the configurations in this member's log, including
+ * former ones. */
 uint32_t member_names_protocol(const struct member *member);
 /* While it abstains it neither votes nor calls an election, but follows a leader. */
 void member_abstain(struct member *member, bool abstains);
@@ -218,12 +237,17 @@ enum change_kind {
     CHANGE_DEMOTE,
     CHANGE_TRANSFER,
     CHANGE_MOVE, /* a member is at other addresses than the configuration says */
+    CHANGE_RESERVE_VOTER,
+    CHANGE_RESERVE_NONVOTER,
+    /* These two need the name of an existing member. */
+    CHANGE_PROMOTE,     /* only if it has caught up already */
+    CHANGE_SET_ADDRESS, /* of a vacancy; for any other member, its next address */
 };
 
 struct change {
     enum change_kind kind;
     char name[MEMBER_NAME_MAX + 1];     /* TRANSFER: empty means the most up-to-date voter */
-    char peer_address[ADDRESS_MAX + 1]; /* ADD_VOTER, ADD_NONVOTER, MOVE */
+    char peer_address[ADDRESS_MAX + 1]; /* ADD_..., RESERVE_..., MOVE, SET_ADDRESS */
     uint64_t member_id;                 /* MOVE */
     bool force; /* REMOVE, DEMOTE: even if too few live voters are left to carry it out */
     uint64_t expected_index; /* configuration index, or 0 */

@@ -124,6 +124,7 @@ struct member {
     bool held, abstains; /* member_hold(), member_abstain() */
     bool failed;         /* a fatal error was reported: nothing more is done */
     uint64_t id;
+    uint64_t reservation_id; /* as in its own struct server */
     uint64_t election_timeout, heartbeat;
     struct guard guard;
 
@@ -367,8 +368,10 @@ enum { IDENTIFY_TIMEOUT_MS = 5000 };
 /* ERROR_ALREADY_EXISTS: a server has this already. */
 int membership_refuse_taken(const struct server *server, const char *what, const char *value,
                             struct failure *failure);
+/* ERROR_TOO_LARGE: no server can be added. */
+int membership_check_room(const struct configuration *configuration, struct failure *failure);
 /* To be called for each configuration that is found in the log, applied or installed. */
-void membership_note_names(struct member *member, const struct configuration *configuration);
+void membership_note_configuration(struct member *member, const struct configuration *configuration);
 void membership_advance(struct member *member);
 void membership_applied(struct member *member, uint64_t index);
 void membership_lost_office(struct member *member);
@@ -376,6 +379,8 @@ void membership_end_all(struct member *member);
 uint64_t membership_deadline(const struct member *member);
 /* Whether a server answered within the last two election timeouts. Leader only; true for itself. */
 bool membership_is_live(const struct member *member, uint64_t id);
+/* The same, and its link has not broken since. */
+bool membership_answers(const struct member *member, uint64_t id);
 
 /*
  * Begins a transfer to a voter without anybody asking. Other than member_change() it does not need
@@ -400,6 +405,7 @@ bool transferring_can_catch_up(const struct member *member, uint64_t id);
 
 /* adding.c */
 void adding_start(struct member *member);
+void adding_promote(struct member *member);
 /* Its entry is applied: the change only waits for the promotion, and the next one may begin. */
 void adding_await_promotion(struct member *member);
 /* Ends the change that awaits a promotion if its fate is known. */
@@ -422,6 +428,12 @@ void removing_note_added(struct member *member, const struct raft_append_entries
 void moving_start(struct member *member);
 /* Its entry is applied. */
 void moving_say(const struct member *member);
+
+/* reserving.c */
+void reserving_start(struct member *member);
+void reserving_set_address(struct member *member);
+/* The entry of either change is applied. */
+void reserving_log(const struct member *member);
 
 /* space.c */
 /* To be called now and then, and when the room on a disk has changed. */

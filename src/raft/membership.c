@@ -8,6 +8,8 @@
  *   demote      [LISTEN ->] [TRANSFER if it is the leader itself ->] COMMIT -> done
  *   transfer    TRANSFER -> done (transferring.c)
  *   move        IDENTIFY -> COMMIT -> done (moving.c)
+ *   promote     COMMIT (marked promoting) -> awaits its promotion -> done
+ *   reserve     COMMIT -> done (reserving.c; setting an address likewise)
  *
  * The wish to promote is part of the configuration, so that whoever leads carries it out
  * (promotion.c): a change that lost its leader still ends. Whoever awaits a promotion is in
@@ -40,6 +42,11 @@ bool membership_is_live(const struct member *member, uint64_t id) {
         return true;
     return member_progress(member, id, &match, &last_contact) && last_contact > 0 &&
            member_now(member) - last_contact < 2 * member->election_timeout;
+}
+
+bool membership_answers(const struct member *member, uint64_t id) {
+    return membership_is_live(member, id) &&
+           (id == member->id || member->host->linked(member->host, id));
 }
 
 /* ---- asking who is there ---- */
@@ -77,11 +84,22 @@ int membership_refuse_taken(const struct server *server, const char *what, const
                        what, value, server->name, server->peer_address);
 }
 
-/* ---- names that older nodes refuse ---- */
+int membership_check_room(const struct configuration *configuration, struct failure *failure) {
+    if (configuration->count < MEMBERS_MAX)
+        return 0;
+    return failure_set(failure, ERROR_TOO_LARGE, "A cluster can have at most %d members.",
+                       MEMBERS_MAX);
+}
 
-void membership_note_names(struct member *member, const struct configuration *configuration) {
+/* ---- what outlasts a configuration ---- */
+
+void membership_note_configuration(struct member *member,
+                                   const struct configuration *configuration) {
+    const struct server *self = configuration_find(configuration, member->id);
     uint32_t protocol = configuration_protocol(configuration);
 
+    if (self)
+        member->reservation_id = self->reservation_id;
     if (protocol > PROTOCOL_MIN && protocol > member->names_protocol)
         member->names_protocol = protocol;
 }
@@ -126,12 +144,15 @@ void membership_applied(struct member *member, uint64_t index) {
     if (!change || member->phase != PHASE_COMMIT || index != member->change_entry ||
         member->change_term != entries_term(&member->entries, index))
         return;
-    if (change->kind == CHANGE_ADD_VOTER) {
+    if (change->kind == CHANGE_ADD_VOTER || change->kind == CHANGE_PROMOTE) {
         adding_await_promotion(member);
         return;
     }
     if (change->kind == CHANGE_MOVE)
         moving_say(member);
+    else if (change->kind == CHANGE_RESERVE_VOTER || change->kind == CHANGE_RESERVE_NONVOTER ||
+             change->kind == CHANGE_SET_ADDRESS)
+        reserving_log(member);
     else
         say_changed(member);
     membership_finish(member, NULL, index, NULL);
@@ -213,6 +234,16 @@ void member_change(struct member *member, struct change *change) {
         break;
     case CHANGE_MOVE:
         moving_start(member);
+        break;
+    case CHANGE_RESERVE_VOTER:
+    case CHANGE_RESERVE_NONVOTER:
+        reserving_start(member);
+        break;
+    case CHANGE_PROMOTE:
+        adding_promote(member);
+        break;
+    case CHANGE_SET_ADDRESS:
+        reserving_set_address(member);
         break;
     }
     membership_advance(member);

@@ -16,6 +16,7 @@ lib_raft = static_library(
     'propose.c',
     'removing.c',
     'replacement.c',
+    'reserving.c',
     'send.c',
     'snapshot.c',
     'space.c',

@@ -2,6 +2,7 @@
  * never receives its own removal through the log, so the leader sends it removal notices for a
  * while; both sides are in this file. A member that was down asks when it returns
  * (src/node/peers/announce.c). */
+#include "proto/reason.h"
 #include "raft/member_internal.h"
 
 enum {
@@ -10,12 +11,6 @@ enum {
 };
 
 /* ---- which voters can be spared ---- */
-
-/* A member that responded recently may still be dead if its link has broken since. */
-static bool answers(const struct member *member, uint64_t id) {
-    return membership_is_live(member, id) &&
-           (id == member->id || member->host->linked(member->host, id));
-}
 
 static bool quorum_survives(const struct member *member, uint64_t without,
                             struct failure *failure) {
@@ -27,12 +22,12 @@ static bool quorum_survives(const struct member *member, uint64_t without,
         if (server->role != MEMBER_VOTER || server->id == without)
             continue;
         voters++;
-        if (answers(member, server->id))
+        if (membership_answers(member, server->id))
             live++;
     }
     if (voters == 0) {
-        failure_set(failure, ERROR_WOULD_LOSE_QUORUM,
-                    "The last voter can't be removed or demoted.");
+        failure_set_reason(failure, ERROR_WOULD_LOSE_QUORUM, REASON(LAST_VOTER),
+                           "The last voter can't be removed or demoted.");
         return false;
     }
     if (live < voters / 2 + 1) {
@@ -77,7 +72,7 @@ void removing_start(struct member *member) {
         membership_fail(member, &failure);
         return;
     }
-    if (change->kind == CHANGE_DEMOTE && server->role == MEMBER_STANDBY && !server->promoting) {
+    if (change->kind == CHANGE_DEMOTE && !server_is_to_vote(server)) {
         membership_finish(member, NULL, configuration.index, NULL);
         return;
     }

@@ -267,7 +267,7 @@ void member_installed(struct member *member) {
     check(configuration_decode(mark.configuration, mark.configuration_size, &member->committed,
                                &reason) == 0);
     member->committed.index = mark.configuration_index;
-    membership_note_names(member, &member->committed);
+    membership_note_configuration(member, &member->committed);
     check(mark_to_raft(&mark, &event.persisted_snapshot.metadata) == 0);
     event.persisted_snapshot.last = true;
     log_mark_deinit(&mark);

@@ -139,13 +139,13 @@ static void note_names(struct member *member, const struct member_options *optio
     struct configuration configuration;
     const char *reason;
 
-    membership_note_names(member, &member->committed);
+    membership_note_configuration(member, &member->committed);
     for (size_t i = 0; i < options->entry_count; i++) {
         const struct log_entry *entry = &options->entries[i];
 
         if (entry->type == ENTRY_CHANGE &&
             configuration_decode(entry->data, entry->size, &configuration, &reason) == 0)
-            membership_note_names(member, &configuration);
+            membership_note_configuration(member, &configuration);
     }
 }
 

@@ -81,6 +81,10 @@ void member_get_view(const struct member *member, struct member_view *ret) {
     };
 }
 
+uint64_t member_public_id(const struct member *member) {
+    return member->reservation_id ?: member->id;
+}
+
 bool member_is_removed(const struct member *member) {
     return member->expelled;
 }

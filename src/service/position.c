@@ -8,11 +8,17 @@ struct service_position service_position(const struct service *service) {
     member_get_view(service->member, &view);
     return (struct service_position){
         .cluster_id = service->identity->cluster_id,
-        .member_id = view.id,
+        .member_id = member_public_id(service->member),
         .term = view.term,
         .leader = view.leader,
         .applied = view.applied_index,
         .readable = view.readable,
         .avoids_own_state = service_avoids_own_state(&view),
     };
+}
+
+uint64_t service_public_id(const struct service *service, uint64_t id) {
+    const struct server *server = configuration_find(member_configuration(service->member), id);
+
+    return server ? server_public_id(server) : id;
 }

@@ -4,7 +4,8 @@
 #include "service/service.h"
 
 struct service_position {
-    uint64_t cluster_id, member_id;
+    uint64_t cluster_id;
+    uint64_t member_id; /* as by service_public_id() */
     uint64_t term;
     uint64_t leader; /* its ID; 0: none is known */
     uint64_t applied;
@@ -13,3 +14,6 @@ struct service_position {
 };
 
 struct service_position service_position(const struct service *service);
+/* The ID under which etcd's clients know this member: that of the reservation that it has filled,
+ * if there was one. */
+uint64_t service_public_id(const struct service *service, uint64_t id);

@@ -19,6 +19,8 @@ define("etcdserverpb.Auth", "UserChangePassword", "auth/user/changepw", "AuthUse
 define("etcdserverpb.Auth", "Authenticate", "auth/authenticate")
 for _name in ("List", "Add", "Remove", "Update", "Promote"):
     define("etcdserverpb.Cluster", f"Member{_name}", f"cluster/member/{_name.lower()}")
+for _name in ("MemberRemove", "MemberUpdate", "MemberPromote"):
+    METHODS[_name] = METHODS[_name]._replace(response=METHODS["MemberList"].response)
 for _name in ("Status", "Alarm", "Defragment", "Snapshot", "Downgrade", "HashKV"):
     define("etcdserverpb.Maintenance", _name, f"maintenance/{_name.lower()}")
 define("etcdserverpb.Maintenance", "Hash", "maintenance/hash", "HashKV")

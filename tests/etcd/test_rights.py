@@ -14,17 +14,17 @@ PASSWORD = fast_password(1)
 ROLES = dict(reader=(READ, b"a/"), other=(READ, b"b/"), writer=(WRITE, b"a/"), both=(READWRITE, b"a/"))
 COLUMNS = [None, *ROLES, "root"]
 TABLE = documented_rights("## Methods of the etcd port")
-STREAMS = ("Watch", "Observe", "LeaseKeepAlive", "Snapshot", "Health.Watch")
+STREAMS = ("RangeStream", "Watch", "Observe", "LeaseKeepAlive", "Snapshot", "Health.Watch")
 REFUSALS = ("permission denied", "user name is empty", "invalid auth token")
 UNIMPLEMENTED = 12
 
 
-def samples(lease, leader):
+def samples(lease, leader, peer_address):
     key, user, role = dict(key=b"a/x"), dict(name="nobody"), dict(role="none")
     candidate = dict(leader=dict(name=b"a/x", key=b"a/x/1", rev=1, lease=lease))
     nested = dict(request_txn=dict(failure=[dict(request_put=dict(key=b"b/x"))]))
     return {
-        **dict.fromkeys(["Range", "Put", "DeleteRange", "Unlock"], key),
+        **dict.fromkeys(["Range", "RangeStream", "Put", "DeleteRange", "Unlock"], key),
         **dict.fromkeys(["Put with prev_kv", "DeleteRange with prev_kv"], dict(key, prev_kv=True)),
         **dict.fromkeys(["Leader", "Observe"], dict(name=b"a/elected")),
         **dict.fromkeys(["Lock", "Campaign"], dict(name=b"a/x%d" % lease, lease=lease)),
@@ -43,6 +43,7 @@ def samples(lease, leader):
         "Compact": dict(revision=1),
         "Authenticate": dict(name="reader", password=PASSWORD),
         "Alarm to disarm": dict(action="DEACTIVATE", alarm="CORRUPT"),
+        **dict.fromkeys(["MemberAdd", "MemberUpdate"], dict(peerURLs=[f"http://{peer_address}"])),
         "MoveLeader": dict(targetID=leader),
         "UserGrantRole": dict(role, user="nobody"),
         "UserRevokeRole": dict(role, **user),
@@ -80,7 +81,7 @@ def is_allowed(client, method, fields):
         code, text = error.args
         if text.endswith(REFUSALS) or (code == UNIMPLEMENTED and "raftkvctl" in text):
             return False
-        assert re.search("name not found|already exists|not leader|compacted", text), (method, text)
+        assert re.search("(name|member) not found|already exists|not leader|compacted", text), (method, text)
         return True
 
 
@@ -90,7 +91,7 @@ def test_each_method_is_for_the_users_in_the_table(cluster, tokens, connect, tra
     client, root = connect(node, transport, token=tokens[user]), connect(node, token=tokens["root"])
     column = COLUMNS.index(user) if user in COLUMNS else 0
     lease = (client if column else root).call("LeaseGrant", TTL=600).ID
-    requests = samples(lease, root.call("Status").leader)
+    requests = samples(lease, root.call("Status").leader, node.peer_address)
     wrong = []
     for row, who in TABLE.items():
         method = row.split()[0]

@@ -38,6 +38,7 @@ struct etcd *etcd_new(uv_loop_t *loop, struct service *service, struct rpc_serve
     etcd_add_auth(etcd, rpc);
     etcd_add_auth_changes(etcd, rpc);
     etcd_add_cluster(etcd, rpc);
+    etcd_add_member_changes(etcd, rpc);
     etcd_add_maintenance(etcd, rpc);
     etcd_add_snapshot(etcd, rpc);
     etcd_add_health(etcd, rpc, http);
@@ -57,6 +58,10 @@ void etcd_add_statistics(const struct etcd *etcd, struct statistics *statistics)
     statistics_add(statistics, STATISTIC_ETCD_ID, id, 1);
     statistics_add(statistics, STATISTIC_ETCD_VERSION, ETCD_VERSION, 1);
     statistics_add(statistics, STATISTIC_ETCD_CLUSTER_VERSION, ETCD_CLUSTER_VERSION, 1);
+}
+
+void etcd_set_peer_tls(struct etcd *etcd, bool peer_tls) {
+    etcd->peer_tls = peer_tls;
 }
 
 static void on_closed(uv_handle_t *handle) {

@@ -21,6 +21,8 @@ struct etcd_settings {
 };
 /* Applies to the calls that start afterwards. */
 void etcd_configure(struct etcd *etcd, const struct etcd_settings *settings);
+/* Whether the links between members use TLS, which decides the scheme of their peer URLs. */
+void etcd_set_peer_tls(struct etcd *etcd, bool peer_tls);
 
 /* Adds the member's ID and the versions, and selects etcd's names for the metrics. */
 void etcd_add_statistics(const struct etcd *etcd, struct statistics *statistics);

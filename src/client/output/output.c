@@ -271,10 +271,18 @@ static struct json_object *json_member(const Raftkv__V1__Member *member) {
     json_add_string(object, "client_address", member->client_address);
     json_add_boolean(object, "leader", member->leader);
     json_add_boolean(object, "promoting", member->promoting);
+    if (member->reserved)
+        json_add_boolean(object, "unstarted", true);
+    if (member->reservation_id != 0)
+        json_add_id(object, "etcd_id", member->reservation_id);
+    if (member->next_peer_address[0])
+        json_add_string(object, "next_peer_address", member->next_peer_address);
     return object;
 }
 
 static const char *member_role(const Raftkv__V1__Member *member) {
+    if (member->reserved)
+        return member->promoting ? "unstarted (becomes voter)" : "unstarted (becomes non-voter)";
     if (member->promoting)
         return "non-voter (becomes voter)";
     return role_word(member->role);
@@ -305,7 +313,7 @@ void output_members(const struct output *output, const Raftkv__V1__MembersRespon
         table_add_format(table, "%s", member_role(member));
         table_add_format(table, "%s", member->leader ? "yes" : "no");
         table_add(table, text_cell(member->peer_address));
-        table_add(table, text_cell(member->client_address));
+        table_add(table, text_cell(member->reserved ? "-" : member->client_address));
     }
     table_print(table, output->file, output->color);
     table_free(table);

@@ -55,7 +55,8 @@
  *             about how much there is, the time since it began, and what follows from these;
  *             also "health": {"state", "tolerated_failures", "problems": [text]}
  *   members  {"cluster_id", "configuration_index", "members": [{"name", "id", "role",
- *             "peer_address", "client_address", "leader", "promoting"}]}
+ *             "peer_address", "client_address", "leader", "promoting",
+ *             and if they apply "unstarted", "etcd_id", "next_peer_address"}]}
  *   members --pending                        {"nodes": [{"name", "id", "peer_address",
  *             "client_address", "milliseconds"}]}
  *   reject                                   {"rejected"}

@@ -6,6 +6,7 @@
 #include <sys/resource.h>
 
 #include "api/native/client_door.h"
+#include "api/etcd/etcd.h"
 #include "base/address.h"
 #include "base/check.h"
 #include "peer/links.h"
@@ -112,8 +113,10 @@ int ports_open(struct ports *ports, struct node *node, unsigned max_connections,
         r = etcd_port_open(&ports->etcd, &etcd, failure);
     if (r != 0)
         return r;
-    if (ports->etcd.http)
+    if (ports->etcd.http) {
+        etcd_set_peer_tls(ports->etcd.etcd, links.rules.credentials != NULL);
         metrics_port_add_pages(&ports->metrics, ports->etcd.http);
+    }
     return metrics_port_open(&ports->metrics, ports->loop, options->listen_metrics, failure);
 }
 

@@ -204,7 +204,8 @@ void node_announced(struct node *node, const struct identity *from, struct annou
     server = configuration_find(member_configuration(node->member), from->member_id);
     /* A deposed leader may have begun to fill a vacancy with this node. */
     if (view.serving && !server && is_of_this_cluster(node, from) &&
-        !configuration_find_vacancy(member_configuration(node->member), from->name))
+        !configuration_find_vacancy(member_configuration(node->member), from->name,
+                                    from->peer_address))
         answer_removed(node, from, view.term, ret); /* its name may have been reused */
     else if (is_refused(node, from, view.serving, ret))
         ; /* *ret has the reason */

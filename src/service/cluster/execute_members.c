@@ -55,6 +55,10 @@ static void answer_changed(struct call *call, uint64_t configuration_index, cons
     Raftkv__V1__TransferLeadershipResponse transfer;
     char name[MEMBER_NAME_MAX + 1];
 
+    if (call->kind->answer == RAFTKV__V1__RESPONSE__BODY_MEMBERS) {
+        answer_members(call);
+        return;
+    }
     response.body_case = call->kind->answer;
     if (response.body_case == RAFTKV__V1__RESPONSE__BODY_CONFIGURATION) {
         configuration.configuration_index = configuration_index;
@@ -178,21 +182,83 @@ static bool members_accept_name(struct call *call, const struct change *change) 
                                  "member names with \"-\", \".\" or a leading digit");
 }
 
-void execute_membership_change(struct call *call) {
-    struct change_run *run = xcalloc(1, sizeof *run);
+static void start_change(struct call *call, const struct change *change) {
+    struct change_run *run = xmalloc(sizeof *run);
 
-    describe(call->service, call->request, &run->change);
-    if (!members_accept_name(call, &run->change)) {
-        free(run);
-        return;
-    }
-    audit_request(call, run->change.name);
+    audit_request(call, change->name[0] ? change->name : change->peer_address);
+    run->change = *change;
     run->change.deadline = call->deadline.time;
     run->change.done = changed;
     run->call = call;
     call->membership_change = run;
     call->phase = &phase_changing;
     member_change(call->service->member, &run->change);
+}
+
+void execute_membership_change(struct call *call) {
+    struct change change = {0};
+
+    describe(call->service, call->request, &change);
+    if (members_accept_name(call, &change))
+        start_change(call, &change);
+}
+
+/* ---- change-member ---- */
+
+#define ACTION(name) RAFTKV__V1__MEMBER_ACTION__MEMBER_ACTION_##name
+
+static const struct {
+    enum change_kind kind;
+    bool has_id, has_address;
+} actions[] = {
+    [ACTION(RESERVE_VOTER)] = {CHANGE_RESERVE_VOTER, false, true},
+    [ACTION(RESERVE_NONVOTER)] = {CHANGE_RESERVE_NONVOTER, false, true},
+    [ACTION(PROMOTE)] = {CHANGE_PROMOTE, true, false},
+    [ACTION(REMOVE)] = {CHANGE_REMOVE, true, false},
+    [ACTION(SET_ADDRESS)] = {CHANGE_SET_ADDRESS, true, true},
+};
+
+static int validate_change_member(const Raftkv__V1__Request *request, struct failure *failure) {
+    const Raftkv__V1__ChangeMemberRequest *body = request->change_member;
+
+    if (body->action < ACTION(RESERVE_VOTER) || body->action > ACTION(SET_ADDRESS))
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The action %d is unknown; 1 to %d are allowed.", (int)body->action,
+                           ACTION(SET_ADDRESS));
+    if (!actions[body->action].has_id && body->id != 0)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The cluster chooses the ID of a reservation; leave id unset.");
+    if (actions[body->action].has_address)
+        return validate_peer_address(body->peer_address, failure);
+    if (body->peer_address[0])
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "This action takes only an ID; leave peer_address unset.");
+    return 0;
+}
+
+static const struct server *find_public_id(const struct configuration *configuration, uint64_t id) {
+    for (size_t i = 0; i < configuration->count; i++)
+        if (server_public_id(&configuration->servers[i]) == id)
+            return &configuration->servers[i];
+    return NULL;
+}
+
+static void execute_change_member(struct call *call) {
+    const Raftkv__V1__ChangeMemberRequest *body = call->request->change_member;
+    const struct server *server =
+        find_public_id(member_configuration(call->service->member), body->id);
+    struct change change = {.kind = actions[body->action].kind};
+
+    if (!call_require_protocol(call, PROTOCOL_V6, "etcd's member calls"))
+        return;
+    if (actions[body->action].has_id && !server) {
+        call_fail_with(call, ERROR_NOT_FOUND, "There is no member with the ID %016llx.",
+                       (unsigned long long)body->id);
+        return;
+    }
+    snprintf(change.name, sizeof change.name, "%s", server ? server->name : "");
+    snprintf(change.peer_address, sizeof change.peer_address, "%s", body->peer_address);
+    start_change(call, &change);
 }
 
 /* ---- handlers ---- */
@@ -286,6 +352,12 @@ const struct request_handler member_handlers[] = {
         .validate = validate_transfer_leadership,
         .subject = subject_of_transfer_leadership,
         .execute = execute_membership_change,
+    },
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_CHANGE_MEMBER,
+        .needs = NEEDS_ADMINISTRATOR,
+        .validate = validate_change_member,
+        .execute = execute_change_member,
     },
     {0},
 };

@@ -271,6 +271,10 @@ static void ask(struct call *call, size_t seat, const struct server *server, uin
     struct service *service = call->service;
     struct collection *collection = call->collection;
 
+    if (server->reserved_role != MEMBER_NONE) {
+        collection->members[seat] = silent_member(server, "its node has not started yet");
+        return;
+    }
     if (!service->host->linked(service->host, server->id)) {
         collection->members[seat] = silent_member(server, "there is no link to it");
         return;

@@ -74,8 +74,9 @@ const char *joins_address(struct service *service, const char *name) {
 
 /* ---- being asked by a node ---- */
 
-static const struct server *vacancy_of(const struct service *service, const char *name) {
-    return configuration_find_vacancy(member_configuration(service->member), name);
+static const struct server *vacancy_of(const struct service *service, const char *name,
+                                       const char *peer_address) {
+    return configuration_find_vacancy(member_configuration(service->member), name, peer_address);
 }
 
 /* What keeps it from ever being added as it is now. */
@@ -84,7 +85,7 @@ static int check_newcomer(struct service *service, const struct identity *newcom
     const struct configuration *configuration = member_configuration(service->member);
     const struct join *named = find_name(service, newcomer->name);
     const struct join *known = find(service, newcomer->member_id);
-    const struct server *vacancy = vacancy_of(service, newcomer->name);
+    const struct server *vacancy = vacancy_of(service, newcomer->name, newcomer->peer_address);
 
     if (vacancy && strcmp(vacancy->peer_address, newcomer->peer_address) != 0)
         return failure_set(failure, ERROR_ALREADY_EXISTS,
@@ -185,7 +186,16 @@ static void added(void *data, const Raftkv__V1__Response *response) {
     free(addition);
 }
 
+static const char *accepted_by(const struct server *vacancy, enum join_policy policy) {
+    if (vacancy)
+        return vacancy->reserved_role != MEMBER_NONE ? "a reservation" : "InitialCluster=";
+    return policy == JOIN_VOTER ? "AllowJoin=voter" : "AllowJoin=nonvoter";
+}
+
 static void add(struct service *service, struct join *join, enum join_policy policy) {
+    const struct server *vacancy = vacancy_of(service, join->name, join->peer_address);
+    /* If the request reaches a later leader, the vacancy may have been removed. */
+    uint64_t expected_index = vacancy ? member_configuration(service->member)->index : 0;
     Raftkv__V1__Request *request = xmalloc(sizeof *request);
     struct addition *addition = xmalloc(sizeof *addition);
     struct service_caller caller = {
@@ -204,19 +214,18 @@ static void add(struct service *service, struct join *join, enum join_policy pol
         raftkv__v1__add_voter_request__init(request->add_voter);
         request->add_voter->name = xstrdup(join->name);
         request->add_voter->peer_address = xstrdup(join->peer_address);
+        request->add_voter->expected_configuration_index = expected_index;
     } else {
         request->body_case = RAFTKV__V1__REQUEST__BODY_ADD_NONVOTER;
         request->add_nonvoter = xmalloc(sizeof *request->add_nonvoter);
         raftkv__v1__add_nonvoter_request__init(request->add_nonvoter);
         request->add_nonvoter->name = xstrdup(join->name);
         request->add_nonvoter->peer_address = xstrdup(join->peer_address);
+        request->add_nonvoter->expected_configuration_index = expected_index;
     }
     join->adding = true;
     if (join->failure.code == ERROR_OK) /* the first time */
-        say_accepted(service, join,
-                     vacancy_of(service, join->name) ? "InitialCluster="
-                     : policy == JOIN_VOTER          ? "AllowJoin=voter"
-                                                     : "AllowJoin=nonvoter");
+        say_accepted(service, join, accepted_by(vacancy, policy));
     service_handle_for(service, request, &caller);
 }
 
@@ -237,20 +246,20 @@ static void add_unless_adding(struct service *service, struct join *join, enum j
 
 void service_join(struct service *service, const struct identity *newcomer, enum join_policy policy,
                   struct announce_reply *ret) {
-    const struct server *vacancy = vacancy_of(service, newcomer->name);
+    const struct server *vacancy = vacancy_of(service, newcomer->name, newcomer->peer_address);
     struct join *join;
     bool is_new;
 
     if (vacancy)
-        policy = vacancy->role == MEMBER_VOTER ? JOIN_VOTER : JOIN_NONVOTER;
+        policy = server_is_to_vote(vacancy) ? JOIN_VOTER : JOIN_NONVOTER;
     joins_forget_old(service);
     if (check_newcomer(service, newcomer, &ret->said) != 0)
         return;
     if (policy == JOIN_NO) {
         announce_reply_set(ret, ERROR_PERMISSION_DENIED,
                            "The leader, %s, does not accept join requests (AllowJoin=no); an "
-                           "administrator can add %s.",
-                           service->identity->name, newcomer->name);
+                           "administrator can add %s, whose peer address is %s.",
+                           service->identity->name, newcomer->name, newcomer->peer_address);
         return;
     }
     is_new = !find(service, newcomer->member_id);

@@ -88,7 +88,10 @@ Raftkv__V1__Member response_member(const struct server *server, uint64_t leader)
     member.peer_address = borrow(server->peer_address);
     member.client_address = borrow(server->client_address);
     member.leader = server->id == leader;
-    member.promoting = server->promoting;
+    member.promoting = server->role != MEMBER_VOTER && server_is_to_vote(server);
+    member.reserved = server->reserved_role != MEMBER_NONE;
+    member.reservation_id = server->reservation_id;
+    member.next_peer_address = borrow(server->next_address);
     return member;
 }
 

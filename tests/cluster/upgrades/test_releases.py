@@ -432,6 +432,18 @@ def test_a_host_name_is_added_only_when_all_members_are_upgraded(released_cluste
     assert "runs an older raftkv" in ctl(cluster.leader(), "add-voter", late.name, late.peer_address).stderr
 
 
+def test_a_place_is_reserved_only_when_all_members_are_upgraded(released_cluster):
+    cluster = released_cluster(LATEST, size=2)
+    old, new = cluster.nodes
+    restart_as(new, RAFTKVD)
+    reservation = dict(action="MEMBER_ACTION_RESERVE_VOTER", peer_address=cluster.make_node().peer_address)
+    for leader in old, new:
+        make_leader(cluster, leader)
+        with new.client() as client, pytest.raises(Refused, match="upgrade|version"):
+            client.call("change_member", timeout_ms=1000, **reservation)
+    assert len(cluster.members().members) == 2
+
+
 def test_a_node_with_a_host_name_and_an_old_one_explain_why_they_do_not_link(make_cluster):
     cluster = make_cluster(0, PATIENT)
     named = cluster.make_node("db-1", bootstrap=True)

@@ -148,9 +148,15 @@ const struct server *configuration_find(const struct configuration *c, uint64_t 
 }
 
 /* The configurations of this world have no vacancies. */
-const struct server *configuration_find_vacancy(const struct configuration *c, const char *name) {
-    (void)c, (void)name;
+const struct server *configuration_find_vacancy(const struct configuration *c, const char *name,
+                                                const char *peer_address) {
+    (void)c, (void)name, (void)peer_address;
     return NULL;
+}
+
+uint64_t member_public_id(const struct member *member) {
+    (void)member;
+    return world.view.id;
 }
 
 const char *configuration_name_of(const struct configuration *c, uint64_t id) {

@@ -171,6 +171,7 @@ static void L9_a_configuration_that_no_member_makes_is_refused(void **state) {
     REFUSED({1, "a h:1 h:2", 2});                      /* spare */
     REFUSED({1, "a h:1 h:2", 3});                      /* unknown role */
     REFUSED({1, "a h:1 h:2 promoting", 1});            /* a voter is not promoted */
+    REFUSED({1, "a h:1 h:1 reserved-voter", 1});       /* a reservation has no vote */
     REFUSED({1, "a h:1 h:2", 1}, {1, "b h:3 h:4", 0}); /* id, */
     REFUSED({1, "a h:1 h:2", 1}, {2, "a h:3 h:4", 0}); /* name, */
     REFUSED({1, "a h:1 h:2", 1}, {2, "b h:1 h:4", 0}); /* peer address, */
@@ -224,6 +225,23 @@ static void a_server_is_its_text_again(void **state) {
     (void)state;
 }
 
+static void only_protocol_6_reads_what_reservations_add(void **state) {
+    static const char *const texts[] = {
+        "a h:1 h:1 reserved-voter",
+        "a h:1 h:1 reserved-nonvoter",
+        "a h:1 h:2 promoting reservation=fedcba9876543210",
+        "a h:1 h:2 next=h:3",
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+        struct configuration c = {.count = 1};
+
+        assert_int_equal(server_parse(texts[i], &c.servers[0]), 0);
+        assert_int_equal(configuration_protocol(&c), PROTOCOL_V6);
+    }
+}
+
 static void a_server_of_the_largest_size_is_its_text_again(void **state) {
     struct server server = {.id = 1, .role = MEMBER_STANDBY, .promoting = true};
     struct server back = {.id = 1, .role = MEMBER_STANDBY};
@@ -257,6 +275,11 @@ static void a_malformed_server_text_is_refused(void **state) {
         "a h:1 h:2 promoting ",
         "a h:1 h:2 promoting promoting",
         "a h:1 h:2 Promoting",
+        "a h:1 h:1 promoting reserved-voter",
+        "a h:1 h:2 reservation=12",
+        "a h:1 h:2 reservation=0000000000000000",
+        "a h:1 h:2 next=h",
+        "a h:1 h:2 next=h:3 promoting",
         "-a h:1 h:2",
         "a/b h:1 h:2",
         "a h h:2",
@@ -358,6 +381,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_encoding_is_libraft_s),
         cmocka_unit_test(what_was_encoded_is_decoded),
+        cmocka_unit_test(only_protocol_6_reads_what_reservations_add),
         cmocka_unit_test(L9_a_configuration_that_is_cut_off_anywhere_is_refused),
         cmocka_unit_test(L9_a_configuration_with_a_changed_byte_is_refused_or_another_valid_one),
         cmocka_unit_test(L9_a_configuration_that_no_member_makes_is_refused),

@@ -276,6 +276,7 @@ static const struct {
     {"remove-server", "remove_server name=nodeB"},
     {"demote-voter", "demote_voter name=nodeB"},
     {"transfer-leadership", "transfer_leadership"},
+    {"change-member", "change_member action=1 peer_address=hostD:4712"},
     {"set-role", "set_role role.name=r"},
     {"remove-role", "remove_role name=r"},
     {"set-user", "set_user user.name=u"},

@@ -13,6 +13,7 @@
 void etcd_add_auth(struct etcd *etcd, struct rpc_server *server);
 void etcd_add_auth_changes(struct etcd *etcd, struct rpc_server *server);
 void etcd_add_cluster(struct etcd *etcd, struct rpc_server *server);
+void etcd_add_member_changes(struct etcd *etcd, struct rpc_server *server);
 void etcd_add_maintenance(struct etcd *etcd, struct rpc_server *server);
 void etcd_add_snapshot(struct etcd *etcd, struct rpc_server *server);
 void etcd_add_health(struct etcd *etcd, struct rpc_server *server, struct http_server *http);
@@ -29,6 +30,13 @@ void etcd_authorize_status(struct etcd_call *call, etcd_handler next);
 void etcd_read_access(struct etcd_call *call, etcd_done done);
 /* NULL: there is none. */
 const Raftkv__V1__User *etcd_find_user(const Raftkv__V1__AccessResponse *access, const char *name);
+/* "http://" or "https://". */
+const char *etcd_peer_scheme(const struct etcd *etcd);
+/* In the same order. The result points into `members`. */
+Etcd__Member **etcd_list_members(struct etcd_call *call,
+                                 const Raftkv__V1__MembersResponse *members);
+/* Replies with a MemberListResponse. */
+void etcd_reply_members(struct etcd_call *call, const Raftkv__V1__Response *response);
 /* Whether the member reports this alarm. */
 bool etcd_has_alarm(const Raftkv__V1__MemberStatus *member, Etcd__AlarmType alarm);
 const char *etcd_alarm_name(Etcd__AlarmType alarm);

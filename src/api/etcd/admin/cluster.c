@@ -1,4 +1,4 @@
-/* Members and leadership. */
+/* The list of members, and leadership. */
 #include <stdio.h>
 
 #include "api/etcd/admin/admin.h"
@@ -7,33 +7,52 @@
 struct listed_member {
     Etcd__Member message;
     char *peer_urls[1];
-    char peer_url[sizeof "raftkv://" + ADDRESS_MAX];
+    char peer_url[sizeof "https://" + ADDRESS_MAX];
 };
 
+const char *etcd_peer_scheme(const struct etcd *etcd) {
+    return etcd->peer_tls ? "https://" : "http://";
+}
+
+static uint64_t public_id(const Raftkv__V1__Member *member) {
+    return member->reservation_id ?: member->id;
+}
+
+/* A member that was added as a voter is never a learner, although it votes only once it has caught
+ * up. etcd's clients recognize an unstarted member by its empty name. */
 static Etcd__Member *list_member(struct etcd_call *call, Raftkv__V1__Member *member) {
     struct listed_member *listed = etcd_alloc(call, sizeof *listed);
 
-    snprintf(listed->peer_url, sizeof listed->peer_url, "raftkv://%s", member->peer_address);
+    snprintf(listed->peer_url, sizeof listed->peer_url, "%s%s", etcd_peer_scheme(call->etcd),
+             member->next_peer_address[0] ? member->next_peer_address : member->peer_address);
     listed->peer_urls[0] = listed->peer_url;
     etcd__member__init(&listed->message);
-    listed->message.id = member->id;
-    listed->message.name = member->name;
+    listed->message.id = public_id(member);
+    if (!member->reserved)
+        listed->message.name = member->name;
     listed->message.peerurls = listed->peer_urls;
     listed->message.n_peerurls = 1;
     listed->message.clienturls = &member->etcd_url;
     listed->message.n_clienturls = member->etcd_url[0] ? 1 : 0;
-    listed->message.islearner = member->role != RAFTKV__V1__ROLE__ROLE_VOTER;
+    listed->message.islearner = member->role != RAFTKV__V1__ROLE__ROLE_VOTER && !member->promoting;
     return &listed->message;
 }
 
-static void reply_members(struct etcd_call *call, const Raftkv__V1__Response *response) {
+Etcd__Member **etcd_list_members(struct etcd_call *call,
+                                 const Raftkv__V1__MembersResponse *members) {
+    Etcd__Member **listed = etcd_pointers(rpc_arena(call->rpc), members->n_members);
+
+    for (size_t i = 0; i < members->n_members; i++)
+        listed[i] = list_member(call, members->members[i]);
+    return listed;
+}
+
+void etcd_reply_members(struct etcd_call *call, const Raftkv__V1__Response *response) {
     Etcd__MemberListResponse reply = ETCD__MEMBER_LIST_RESPONSE__INIT;
 
     reply.header = etcd_header(call, 0);
     reply.n_members = response->members->n_members;
-    reply.members = etcd_alloc(call, reply.n_members * sizeof *reply.members);
-    for (size_t i = 0; i < reply.n_members; i++)
-        reply.members[i] = list_member(call, response->members->members[i]);
+    reply.members = etcd_list_members(call, response->members);
     etcd_reply(call, &reply.base);
 }
 
@@ -51,7 +70,7 @@ static void compare_lists(struct etcd_call *call, const Raftkv__V1__Response *re
     bool is_current =
         response->members->configuration_index >= leaders->members->configuration_index;
 
-    reply_members(call, is_current ? response : leaders);
+    etcd_reply_members(call, is_current ? response : leaders);
 }
 
 static void free_list(struct etcd_call *call) {
@@ -64,10 +83,14 @@ static void keep_list(struct etcd_call *call, const Raftkv__V1__Response *respon
     read_members(call, true, compare_lists);
 }
 
+/* In etcd, even a local list shows the changes that the same member has acknowledged. */
 static void list_members(struct etcd_call *call) {
     const Etcd__MemberListRequest *request = call->request;
+    struct service_position position = service_position(call->etcd->service);
+    bool is_behind = position.applied < call->etcd->configuration_index && position.leader != 0;
+    bool stale = !request->linearizable && !is_behind;
 
-    read_members(call, !request->linearizable, request->linearizable ? keep_list : reply_members);
+    read_members(call, stale, stale ? etcd_reply_members : keep_list);
 }
 
 static void handle_member_list(struct etcd_call *call) {
@@ -87,7 +110,7 @@ static void move_leader(struct etcd_call *call, const Raftkv__V1__Response *resp
     for (size_t i = 0; i < response->members->n_members; i++) {
         const Raftkv__V1__Member *member = response->members->members[i];
 
-        if (member->id == request->targetid && member->role == RAFTKV__V1__ROLE__ROLE_VOTER)
+        if (public_id(member) == request->targetid && member->role == RAFTKV__V1__ROLE__ROLE_VOTER)
             transfer.name = member->name;
     }
     if (transfer.name[0])
@@ -103,17 +126,6 @@ static void handle_move_leader(struct etcd_call *call) {
 static const struct rpc_method methods[] = {
     ETCD_UNARY("/etcdserverpb.Cluster/MemberList", member_list_request, handle_member_list,
                "cluster/member/list"),
-    ETCD_UNIMPLEMENTED("/etcdserverpb.Cluster/MemberAdd",
-                       "raftkv: use \"raftkvctl add-voter\" or \"raftkvctl add-nonvoter\"",
-                       "cluster/member/add"),
-    ETCD_UNIMPLEMENTED("/etcdserverpb.Cluster/MemberRemove",
-                       "raftkv: use \"raftkvctl remove-server\"", "cluster/member/remove"),
-    ETCD_UNIMPLEMENTED(
-        "/etcdserverpb.Cluster/MemberUpdate",
-        "raftkv: change AdvertisePeers=, restart the node, and check with \"raftkvctl members\"",
-        "cluster/member/update"),
-    ETCD_UNIMPLEMENTED("/etcdserverpb.Cluster/MemberPromote", "raftkv: use \"raftkvctl add-voter\"",
-                       "cluster/member/promote"),
     ETCD_UNARY("/etcdserverpb.Maintenance/MoveLeader", move_leader_request, handle_move_leader,
                "maintenance/transfer-leadership"),
 };

@@ -42,7 +42,8 @@ static void reply_status(struct etcd_call *call, const Raftkv__V1__Response *res
     reply.header = etcd_header(call, 0);
     reply.version = without_const(ETCD_VERSION);
     reply.dbsize = reply.dbsizeinuse = (int64_t)self->state_bytes;
-    reply.leader = service_position(call->etcd->service).leader;
+    reply.leader =
+        service_public_id(call->etcd->service, service_position(call->etcd->service).leader);
     reply.raftindex = self->commit_index;
     reply.raftterm = self->term;
     reply.raftappliedindex = self->applied_index;
@@ -53,8 +54,8 @@ static void reply_status(struct etcd_call *call, const Raftkv__V1__Response *res
     for (Etcd__AlarmType alarm = NOSPACE; alarm <= CORRUPT; alarm++) {
         if (!etcd_has_alarm(self, alarm))
             continue;
-        snprintf(texts[alarm], sizeof *texts, "memberID:%" PRIu64 " alarm:%s ", self->id,
-                 etcd_alarm_name(alarm));
+        snprintf(texts[alarm], sizeof *texts, "memberID:%" PRIu64 " alarm:%s ",
+                 reply.header->member_id, etcd_alarm_name(alarm));
         errors[reply.n_errors++] = texts[alarm];
     }
     etcd_reply(call, &reply.base);
@@ -96,15 +97,16 @@ static Etcd__AlarmResponse *select_alarms(struct etcd_call *call,
     for (size_t i = 0; i < status->n_members; i++)
         for (Etcd__AlarmType alarm = NOSPACE; alarm <= CORRUPT; alarm++) {
             const Raftkv__V1__MemberStatus *member = status->members[i];
+            uint64_t id = service_public_id(call->etcd->service, member->id);
             Etcd__AlarmMember *found;
 
-            if ((request->memberid != 0 && request->memberid != member->id) ||
+            if ((request->memberid != 0 && request->memberid != id) ||
                 (request->alarm != ETCD__ALARM_TYPE__NONE && request->alarm != alarm) ||
                 !is_raised(status, member, alarm))
                 continue;
             found = reply->alarms[reply->n_alarms++] = etcd_alloc(call, sizeof *found);
             etcd__alarm_member__init(found);
-            found->memberid = member->id;
+            found->memberid = id;
             found->alarm = alarm;
         }
     return reply;
@@ -118,7 +120,8 @@ static void reply_alarms(struct etcd_call *call, const Raftkv__V1__Response *res
     etcd_reply(call, &reply->base);
 }
 
-static void disarm(struct etcd_call *call, const Etcd__AlarmResponse *raised) {
+static void disarm(struct etcd_call *call, const Etcd__AlarmResponse *raised,
+                   const Raftkv__V1__StatusResponse *status) {
     Raftkv__V1__UpdateMembersRequest body = RAFTKV__V1__UPDATE_MEMBERS_REQUEST__INIT;
 
     body.n_updates = raised->n_alarms;
@@ -132,7 +135,10 @@ static void disarm(struct etcd_call *call, const Etcd__AlarmResponse *raised) {
         }
         body.updates[i] = etcd_alloc(call, sizeof **body.updates);
         raftkv__v1__member_update__init(body.updates[i]);
-        body.updates[i]->id = raised->alarms[i]->memberid;
+        for (size_t j = 0; j < status->n_members; j++)
+            if (service_public_id(call->etcd->service, status->members[j]->id) ==
+                raised->alarms[i]->memberid)
+                body.updates[i]->id = status->members[j]->id;
         body.updates[i]->attribute_case = RAFTKV__V1__MEMBER_UPDATE__ATTRIBUTE_DIFFERS;
     }
     etcd_submit(call, NATIVE(UPDATE_MEMBERS, update_members, &body), reply_alarms);
@@ -144,7 +150,7 @@ static void alarms_collected(struct etcd_call *call, const Raftkv__V1__Response 
 
     call->data = raised;
     if (request->action == ETCD__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE && raised->n_alarms > 0)
-        disarm(call, raised);
+        disarm(call, raised, response->status);
     else
         reply_alarms(call, response);
 }

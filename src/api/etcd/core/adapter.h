@@ -20,6 +20,9 @@ struct etcd {
     struct service *service;
     bool status_requires_user;
     uint64_t revision; /* the highest in any response */
+    /* The newest that a change of members on this port has returned. */
+    uint64_t configuration_index;
+    bool peer_tls;
     struct list calls;
     uv_timer_t tick; /* runs while there are calls */
     struct list tasks;
