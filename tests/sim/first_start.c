@@ -1,28 +1,24 @@
-#include "first_start.h"
-
+/*
+ * The first start of two to five machines with InitialCluster=: in any order, with crashes, pauses,
+ * partitions and wiped disks. Exactly one cluster must form, and all machines must become voters.
+ */
 #include <string.h>
 
-#include "base/memory.h"
-#include "network.h"
 #include "node/parts.h"
 #include "oracle.h"
-#include "proto/copy.h"
-#include "store/fs/hooks.h"
+#include "scenario.h"
 
 static struct {
     uint64_t cluster_id;          /* the first that any node had */
     bool wiped[MACHINES_MAX + 1]; /* its present disk is not its first */
-    uint64_t start_at[MACHINES_MAX + 1];
-    bool changing; /* a request of the administrator is in flight */
+    bool changing;                /* a request of the administrator is in flight */
 } story;
 
 static const struct identity *identity_of(const struct machine *machine) {
     return node_identity(machine->node);
 }
 
-/* ---- what must hold after each event, besides the oracle's rules ---- */
-
-static void check_one_cluster(void) {
+void scenario_check(void) {
     for (unsigned i = 1; i <= machine_count; i++) {
         uint64_t id = machines[i].node ? identity_of(&machines[i])->cluster_id : 0;
 
@@ -32,47 +28,14 @@ static void check_one_cluster(void) {
     }
 }
 
-static void nothing(struct happening *happening) {
-    free(happening);
-}
-
-static void pass(uint64_t time) {
-    uint64_t end = world_now() + time;
-
-    world_at(end, xcalloc(1, sizeof(struct happening)), nothing);
-    while (world_now() < end) {
-        must(world_step(), "nothing is left to happen");
-        check_one_cluster();
-    }
-}
-
-static void start_those_due(void) {
-    for (unsigned i = 1; i <= machine_count; i++)
-        if (!machines[i].node && world_now() >= story.start_at[i])
-            machine_start(&machines[i]);
-}
-
-static void wait_for(bool (*condition)(void), unsigned seconds, const char *complaint) {
-    for (unsigned i = 0; !condition(); i++) {
-        must(i < seconds * 10, "%s", complaint);
-        start_those_due();
-        pass(100 * MS);
-    }
-}
-
 /* ---- faults ---- */
-
-static bool is_member_with_data(const struct machine *machine) {
-    return machine->node && configuration_find(member_configuration(node_member(machine->node)),
-                                               identity_of(machine)->member_id);
-}
 
 /* Within the guarantee: the disk has had no part yet, or a majority keeps the cluster. */
 static bool may_wipe(const struct machine *victim) {
     unsigned others = 0, wiped = 0;
 
     for (unsigned i = 1; i <= machine_count; i++) {
-        others += &machines[i] != victim && is_member_with_data(&machines[i]);
+        others += &machines[i] != victim && scenario_own_server(&machines[i]);
         wiped += story.wiped[i];
     }
     if (!victim->node || wiped >= (machine_count - 1) / 2)
@@ -82,35 +45,14 @@ static bool may_wipe(const struct machine *victim) {
                                           !victim->node->forming->founder->writing);
 }
 
-static void isolate(unsigned number, bool isolated) {
-    for (unsigned i = 1; i <= machine_count; i++) {
-        network_block(number, i, isolated && i != number);
-        network_block(i, number, isolated && i != number);
-    }
-}
-
 static void inject_fault(bool wipes) {
-    unsigned number = (unsigned)chance_between(1, machine_count);
-    unsigned other = (unsigned)chance_between(1, machine_count);
-    struct machine *machine = &machines[number];
-    uint64_t kind = chance_below(8);
+    struct machine *victim = &machines[chance_between(1, machine_count)];
 
-    if (kind == 0 && machine->node) {
-        machine_crash(machine, "the power fails");
-        story.start_at[number] = world_now() + chance_latency(MS, 8 * (uint64_t)SECOND);
-    } else if (kind == 1 && machine->node) {
-        machine_crash_at_write(machine, chance_between(1, 20));
-    } else if (kind == 2 && other != number) {
-        network_block(number, other, true);
-    } else if (kind == 3) {
-        isolate(number, chance_one_in(2));
-    } else if (kind == 4 && wipes && may_wipe(machine)) {
-        machine_wipe(machine);
-        story.wiped[number] = true;
-    } else if (kind == 5 && machine_up(machine)) {
-        machine_pause(machine, chance_latency(MS, 3 * (uint64_t)SECOND));
-    } else if (kind >= 6) {
-        network_heal();
+    if (wipes && chance_one_in(8) && may_wipe(victim)) {
+        machine_wipe(victim);
+        story.wiped[victim->number] = true;
+    } else {
+        scenario_inject_fault();
     }
 }
 
@@ -120,32 +62,11 @@ static bool isolate_founder(bool at_proposal) {
         const struct founding *own = machines[i].node ? &identity_of(&machines[i])->founding : NULL;
 
         if (own && (at_proposal ? own->accepted : own->existing_id) != 0) {
-            isolate(i, true);
+            scenario_isolate(i, true);
             return true;
         }
     }
     return false;
-}
-
-static void ignore_response(void *data, const Raftkv__V1__Response *response) {
-    (void)data, (void)response;
-}
-
-static void ask(struct machine *machine, Raftkv__V1__Request *request, service_reply reply) {
-    service_handle_for(node_service(machine->node), message_copy(&request->base),
-                       &(struct service_caller){.door = "", .asker.machine = true, .reply = reply});
-    machine_turn(machine);
-}
-
-/* Gives the oracle committed entries that a later leader must have. */
-static void write_something(void) {
-    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
-    Raftkv__V1__BarrierRequest barrier = RAFTKV__V1__BARRIER_REQUEST__INIT;
-
-    request.body_case = RAFTKV__V1__REQUEST__BODY_BARRIER;
-    request.barrier = &barrier;
-    if (oracle_leader())
-        ask(oracle_leader(), &request, ignore_response);
 }
 
 static void run_with_faults(bool wipes) {
@@ -154,20 +75,17 @@ static void run_with_faults(bool wipes) {
     bool strikes = chance_one_in(2), at_proposal = chance_one_in(2);
 
     while (world_now() < end) {
-        start_those_due();
+        scenario_start_those_due();
         if (strikes && story.cluster_id == 0)
             strikes = !isolate_founder(at_proposal);
         if (chance_one_in(rarity))
             inject_fault(wipes);
         if (chance_one_in(20))
-            write_something();
-        pass(20 * MS);
+            scenario_write();
+        scenario_pass(20 * MS);
     }
-    network_heal();
-    for (unsigned i = 1; i <= machine_count; i++) {
-        machine_crash_at_write(&machines[i], 0);
-        story.start_at[i] = 0;
-    }
+    scenario_heal();
+    memset(scenario_start_at, 0, sizeof scenario_start_at);
 }
 
 /* ---- the end ---- */
@@ -221,7 +139,7 @@ static void replace(struct machine *machine) {
         request.add_voter = &addition;
     }
     story.changing = true;
-    ask(oracle_leader(), &request, changed);
+    scenario_ask(oracle_leader(), &request, changed);
 }
 
 /* As the administrator, replaces the members whose disks were wiped. */
@@ -245,13 +163,13 @@ static void lose_majority(void) {
     for (unsigned i = 1; i <= machine_count; i++)
         if (i != survivor)
             machine_wipe(&machines[i]);
-    start_those_due();
-    pass(10 * SECOND);
+    scenario_start_those_due();
+    scenario_pass(10 * SECOND);
     for (unsigned i = 1; i <= machine_count; i++)
         machine_crash(&machines[i], "the power fails");
-    story.start_at[survivor] = UINT64_MAX;
-    start_those_due();
-    pass(15 * SECOND);
+    scenario_start_at[survivor] = UINT64_MAX;
+    scenario_start_those_due();
+    scenario_pass(15 * SECOND);
     for (unsigned i = 1; i <= machine_count; i++)
         must(i == survivor || identity_of(&machines[i])->cluster_id == 0,
              "%s has joined by itself after the loss of its disk", machines[i].name);
@@ -261,11 +179,11 @@ static void lose_majority(void) {
 static void move_all(void) {
     for (unsigned i = 1; i <= machine_count; i++) {
         machine_move(&machines[i]);
-        story.start_at[i] = world_now() + chance_below(5 * SECOND);
+        scenario_start_at[i] = world_now() + chance_below(5 * SECOND);
     }
     memset(story.wiped, 0, sizeof story.wiped);
     run_with_faults(false);
-    wait_for(all_are_voters, 300, "the cluster does not return at its new addresses");
+    scenario_wait_for(all_are_voters, 300, "the cluster does not return at its new addresses");
 }
 
 static bool has_leader(void) {
@@ -274,28 +192,25 @@ static bool has_leader(void) {
 
 static void start_bare_majority(void) {
     for (unsigned late = 0; late < (machine_count - 1) / 2; late++)
-        story.start_at[chance_between(1, machine_count)] = UINT64_MAX;
-    wait_for(has_leader, 30, "a majority is up, and forms no cluster");
-    memset(story.start_at, 0, sizeof story.start_at);
+        scenario_start_at[chance_between(1, machine_count)] = UINT64_MAX;
+    scenario_wait_for(has_leader, 30, "a majority is up, and forms no cluster");
+    memset(scenario_start_at, 0, sizeof scenario_start_at);
 }
 
-void first_start_run(uint64_t seed, bool trace) {
-    store_hooks_init();
-    world_init(seed, trace);
-    oracle_init();
+void scenario_run(void) {
     machine_count = chance_one_in(2) ? 3 : (unsigned)chance_between(2, 5);
     for (unsigned i = 1; i <= machine_count; i++) {
         machine_init(&machines[i], i);
         machines[i].initial_cluster = true;
         machines[i].allow_join = chance_one_in(2) ? JOIN_NO : JOIN_ASK;
         machines[i].snapshot_entries = machines[i].trailing_entries = chance_between(2, 30);
-        story.start_at[i] = world_now() + chance_below(chance_one_in(2) ? SECOND : 10 * SECOND);
+        scenario_start_at[i] = world_now() + chance_below(chance_one_in(2) ? SECOND : 10 * SECOND);
     }
     if (chance_one_in(5))
         start_bare_majority();
     run_with_faults(chance_one_in(2));
-    wait_for(all_are_voters_or_lost, 300, "not all nodes become voters by themselves");
-    wait_for(all_are_voters, 120, "a member that lost its disk cannot be replaced");
+    scenario_wait_for(all_are_voters_or_lost, 300, "not all nodes become voters by themselves");
+    scenario_wait_for(all_are_voters, 120, "a member that lost its disk cannot be replaced");
     if (chance_one_in(4))
         move_all();
     if (chance_one_in(4))

@@ -59,8 +59,8 @@ foreach name : [
   'node/core/random_id', 'node/forming/agreement', 'node/forming/founding',
   'node/messages', 'node/peers/admission', 'node/peers/copies', 'node/peers/incarnations',
   'node/peers/second_cluster', 'node/storage/compaction', 'node/storage/storage', 'node/transfer/snapshot_streams',
-  'raft/apply', 'raft/codec', 'raft/entries', 'raft/failover', 'raft/guard', 'raft/member', 'raft/send', 'raft/withdrawal',
-  'raft/write',
+  'raft/adding', 'raft/apply', 'raft/codec', 'raft/entries', 'raft/failover', 'raft/guard', 'raft/member', 'raft/send',
+  'raft/withdrawal', 'raft/write',
   'service/core/flow_control', 'service/core/forward', 'service/core/known_roles', 'service/core/pinning',
   'service/core/read_batch', 'service/core/reader_lanes',
   'service/core/read_index', 'service/core/stream', 'service/core/write_queue', 'service/inspect/hash',
@@ -261,7 +261,7 @@ endforeach
 
 test_first_start = executable(
   'test_first_start',
-  ['test_first_start.c', 'first_start.c', 'defects.c'],
+  ['scenario_main.c', 'scenario.c', 'first_start.c', 'defects.c'],
   objects: lib_defects.extract_objects('../../src/node/forming/agreement.c', '../../src/node/forming/founding.c'),
   c_args: ['-DRAFTKV_DEFECTS'],
   link_whole: lib_sim,
@@ -275,6 +275,27 @@ test('first-start', test_first_start, args: ['1', '60'], suite: 'sim', timeout: 
 foreach defect : ['founded-without-majority', 'founding-forgotten']
   test('finds-' + defect, test_first_start, args: ['1', '3000', defect], suite: ['sim', 'rotating', 'without-sanitizers'], timeout: 300)
 endforeach
+
+test_reservations = executable(
+  'test_reservations',
+  ['scenario_main.c', 'scenario.c', 'reservations.c', 'defects.c'],
+  objects: lib_defects.extract_objects('../../src/raft/adding.c'),
+  c_args: ['-DRAFTKV_DEFECTS'],
+  link_whole: lib_sim,
+  link_args: sim_link_args,
+  link_with: [node_libraries, lib_peer],
+  dependencies: [dep_proto, node_dependencies],
+  include_directories: includes,
+)
+test('reservations', test_reservations, args: ['1', '20'], suite: 'sim', timeout: 300)
+# A node that fills a reservation votes before it has caught up. Symptom: its crash costs the quorum.
+test(
+  'finds-newcomer-votes-at-once',
+  test_reservations,
+  args: ['1', '300', 'newcomer-votes-at-once'],
+  suite: ['sim', 'rotating', 'without-sanitizers'],
+  timeout: 300,
+)
 
 if cmocka.found()
   test_failover = executable(

@@ -1,4 +1,4 @@
-/* Runs the seeds FIRST to LAST of first_start.h. With a DEFECT, one of them has to fail. A single
+/* Runs the seeds FIRST to LAST of a scenario. With a DEFECT, one of them has to fail. A single
  * seed is traced. */
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,7 +8,9 @@
 #include "base/check.h"
 #include "base/journal.h"
 #include "defects.h"
-#include "first_start.h"
+#include "oracle.h"
+#include "scenario.h"
+#include "store/fs/hooks.h"
 #include "world.h"
 
 static void journal_line(void *data, int priority, const char *message, const char *const *fields,
@@ -23,7 +25,10 @@ static bool passes(unsigned long seed, bool trace) {
 
     check(child >= 0);
     if (child == 0) {
-        first_start_run(seed, trace);
+        store_hooks_init();
+        world_init(seed, trace);
+        oracle_init();
+        scenario_run();
         fflush(NULL);
         _exit(EXIT_SUCCESS); /* crashed nodes leave Berkeley DB's memory behind */
     }

@@ -1,0 +1,37 @@
+/*
+ * What the scenarios share in which machines form or join a cluster: time, starts, faults and
+ * requests. A program consists of one scenario, scenario.c and scenario_main.c.
+ */
+#pragma once
+
+#include "machine.h"
+
+/* ---- each scenario defines these ---- */
+
+/* Once in a process. A violation ends it. */
+void scenario_run(void);
+/* What must hold after each event, besides the oracle's rules. */
+void scenario_check(void);
+
+/* ---- for the scenarios ---- */
+
+/* By number: the time from which a machine that is off is started. */
+extern uint64_t scenario_start_at[MACHINES_MAX + 1];
+
+void scenario_pass(uint64_t time);
+void scenario_start_those_due(void);
+void scenario_wait_for(bool (*condition)(void), unsigned seconds, const char *complaint);
+
+void scenario_isolate(unsigned number, bool isolated);
+/* A crash, pause or partition, or the end of all partitions. */
+void scenario_inject_fault(void);
+/* Ends all partitions, and cancels the crashes that have not happened yet. */
+void scenario_heal(void);
+
+/* As an administrator. There is no reply if the machine crashes. */
+void scenario_ask(struct machine *machine, Raftkv__V1__Request *request, service_reply reply);
+/* Gives the oracle committed entries that a later leader must have. */
+void scenario_write(void);
+
+/* The machine's server in its own configuration; NULL if it is off or no member. */
+const struct server *scenario_own_server(const struct machine *machine);
