@@ -3,6 +3,7 @@
 subdir('base')
 subdir('metrics')
 subdir('format')
+subdir('archive')
 subdir('backup_source')
 subdir('store')
 subdir('kv')

@@ -1,0 +1,95 @@
+/*
+ * archive: the files of a continuous archive (docs/internals/archive.md): their names and contents,
+ * the spans that they cover, and the state at a point. It never talks to a cluster and never
+ * prints. May use base, proto and format.
+ *
+ * This header lists a directory. Functions return 0, or a positive enum error_code with a failure
+ * that names the file; a full disk is ERROR_NO_SPACE.
+ */
+#pragma once
+
+#include "base/error.h"
+#include "base/memory.h"
+
+/* A place in a cluster's history. No change up to `revision` is later than `time`. At the end of a
+ * file, also no change after it is earlier, so all seconds before `time` are complete. */
+struct archive_position {
+    uint64_t revision;
+    uint64_t time; /* seconds since the epoch, on the cluster's clock */
+};
+
+/* Within a timeline. Returns as memcmp(). */
+int archive_position_compare(struct archive_position a, struct archive_position b);
+
+enum archive_kind {
+    ARCHIVE_BASE,    /* a backup */
+    ARCHIVE_CHANGES, /* all changes after one position, through another */
+    ARCHIVE_GAP,     /* why no changes follow a position */
+};
+
+enum archive_health {
+    ARCHIVE_UNREAD,
+    ARCHIVE_SOUND,
+    ARCHIVE_DAMAGED, /* or gone; it is part of no span */
+};
+
+/* A file, as its name describes it. */
+struct archive_file {
+    enum archive_kind kind;
+    enum archive_health health;
+    uint64_t cluster_id;
+    /* Above 0, and higher after each gap. Revisions and times can repeat in another timeline. */
+    uint64_t timeline;
+    struct archive_position after, through; /* equal for a base and a gap */
+    uint64_t size;                          /* 0: not known yet */
+    uint64_t last_change; /* once it is sound: the revision of its last change; 0: it has none */
+};
+
+static inline bool archive_same_timeline(const struct archive_file *a,
+                                         const struct archive_file *b) {
+    return a->timeline == b->timeline && a->cluster_id == b->cluster_id;
+}
+
+enum { ARCHIVE_NAME_SIZE = 136 };
+struct archive_name {
+    char text[ARCHIVE_NAME_SIZE];
+};
+struct archive_name archive_name_of(const struct archive_file *file);
+bool archive_name_parse(const char *name, struct archive_file *ret);
+
+struct archive {
+    char *path;
+    int fd;
+    /* By timeline, then by `after`, then with the longest first. */
+    struct archive_file *files;
+    size_t count;
+};
+#define ARCHIVE_NULL ((struct archive){.fd = -1})
+
+/* Opens and lists an existing directory. Other names in it are ignored. */
+int archive_open(struct archive *ret, const char *path, struct failure *failure);
+/* Lists it again, and keeps what is known of the files that are still there. Writing and removing
+ * files does not update the list. */
+int archive_list(struct archive *archive, struct failure *failure);
+void archive_deinit(struct archive *archive);
+
+/* The number for a new timeline that starts at this time. */
+uint64_t archive_next_timeline(const struct archive *archive, uint64_t time);
+/* The index after the last file of the timeline that has the file at `index`. */
+size_t archive_timeline_end(const struct archive *archive, size_t index);
+/* Describes the errno of an action, such as "read", on a file. `name` NULL: on the directory. */
+int archive_fail(const struct archive *archive, const char *action, const char *name, int error,
+                 struct failure *failure);
+
+/* A base and the unbroken changes after it. It may contain further bases. */
+struct archive_span {
+    uint64_t cluster_id, timeline;
+    struct archive_position first, last;
+    const struct archive_file *base; /* the first one */
+    const struct archive_file *gap;  /* the record of a gap at its end, or NULL */
+    const struct archive_file *next; /* the timeline's next file if changes are missing, or NULL */
+};
+
+/* Oldest first, so an archiver continues at the `last` position of the last one. The caller frees
+ * the array, which points into the list. */
+struct archive_span *archive_spans(const struct archive *archive, size_t *ret_count);
