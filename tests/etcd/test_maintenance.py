@@ -31,10 +31,10 @@ def urls(client):
 
 def test_status_version_and_health(cluster, etcd):
     node, status = cluster.followers()[0], etcd.call("Status")
-    assert (status.version, status.leader, status.errors) == ("3.5.24", cluster.leader().status().id, [])
+    assert (status.version, status.leader, status.errors) == ("3.5.30", cluster.leader().status().id, [])
     assert status.header.member_id == node.status().id
     assert status.raftIndex >= status.raftAppliedIndex > 0 and status.dbSize >= status.dbSizeInUse > 0
-    assert page(node, "/version") == (200, {"etcdserver": "3.5.24", "etcdcluster": "3.5.0"})
+    assert page(node, "/version") == (200, {"etcdserver": "3.5.30", "etcdcluster": "3.5.0"})
     assert page(node, "/health") == HEALTHY
     assert etcd.call_json("Health.Check") == {"status": "SERVING"}
     assert error_of(etcd.call, "Health.Check", service="other")[0] == 5

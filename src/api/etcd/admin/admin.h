@@ -5,10 +5,7 @@
 #pragma once
 
 #include "api/etcd/core/call.h"
-
-/* The level of etcd's protocol that the port offers. Clients choose features by it. */
-#define ETCD_VERSION "3.5.24"
-#define ETCD_CLUSTER_VERSION "3.5.0"
+#include "base/version.h"
 
 void etcd_add_auth(struct etcd *etcd, struct rpc_server *server);
 void etcd_add_auth_changes(struct etcd *etcd, struct rpc_server *server);
