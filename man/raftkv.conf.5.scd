@@ -105,6 +105,10 @@ Changes require a restart, unless the description of the key mentions a reload (
 	must be removed and added again. A majority of empty nodes that reaches no member forms a new cluster. A member uses
 	the addresses like those of _Join_=. The setting cannot be combined with _Bootstrap=yes_ or _Join_=. Default: none.
 
+*InitialClusterToken*=
+	A label for the new cluster, of less than 256 bytes. Nodes with _InitialCluster_= form a cluster only if they have the
+	same token. It is no secret, and has no effect on joins or on members. Default: none.
+
 *AllowJoin*=
 	How this node handles join requests while it is the leader. _no_ refuses them. _ask_ holds them for an administrator to
 	accept or reject (see *raftkvctl members --pending*). _nonvoter_ and _voter_ add the node automatically, so anyone who
@@ -202,6 +206,10 @@ Changes require a restart, unless the description of the key mentions a reload (
 	Requests that take at least this long are logged with their user, their address and where the time went, at most five
 	in 10 s. 0 disables this. Takes a time span from 0s to 1h. Default: _500ms_.
 	Changes take effect on reload.
+
+*LogLevel*=
+	The least important messages to log: _emerg_, _alert_, _crit_, _err_, _warning_, _notice_, _info_ or _debug_.
+	*systemctl service-log-level* changes it while the node runs. Default: _info_.
 
 To change a member's addresses, see *Members* in *raftkv*(7).
 

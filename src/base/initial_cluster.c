@@ -47,6 +47,12 @@ int initial_cluster_parse(const char *text, struct initial_cluster *ret) {
     return 0;
 }
 
+void initial_cluster_add_token(struct initial_cluster *cluster, const char *token) {
+    uint64_t length = (cluster->checksum >> 32) + strlen(token);
+
+    cluster->checksum = length << 32 | crc32c((uint32_t)cluster->checksum, token, strlen(token));
+}
+
 const struct initial_member *initial_cluster_find(const struct initial_cluster *cluster,
                                                   const char *name) {
     for (size_t i = 0; i < cluster->count; i++)

@@ -23,6 +23,8 @@ struct initial_cluster {
 /* Parses entries NAME=HOST:PORT, separated by white space or commas. Returns -EINVAL unless there
  * are 1 to INITIAL_MEMBERS_MAX valid ones, with different names and different addresses. */
 int initial_cluster_parse(const char *text, struct initial_cluster *ret);
+/* Makes the token part of the checksum. An empty one changes nothing. */
+void initial_cluster_add_token(struct initial_cluster *cluster, const char *token);
 /* Returns NULL if the name is not listed. */
 const struct initial_member *initial_cluster_find(const struct initial_cluster *cluster,
                                                   const char *name);

@@ -51,6 +51,9 @@ const struct option_key option_keys[KEY_COUNT] = {
         {"Node", "InitialCluster", OPTION_MEMBERS, AT(initial_cluster), "<none>", 0, 0,
          "Form a cluster of these voters (NAME=HOST:PORT ...) if the data directory is empty.",
          .reloads = false},
+    [KEY_INITIAL_CLUSTER_TOKEN] =
+        {"Node", "InitialClusterToken", OPTION_TEXT, AT(initial_cluster_token), "<none>", 0, 0,
+         "Form a cluster only with nodes that have the same token.", .reloads = false},
     [KEY_ALLOW_JOIN] =
         {"Node", "AllowJoin", OPTION_POLICY, AT(allow_join), "ask", 0, 0,
          "How this node, as leader, handles requests to join: no, ask, nonvoter or voter.",
@@ -119,6 +122,8 @@ const struct option_key option_keys[KEY_COUNT] = {
     [KEY_SLOW_REQUEST] = {"Node", "SlowRequestSec", OPTION_SPAN, AT(slow_request), "500ms", 0,
                           3600000, "Log requests that take at least this long. 0 disables.",
                           .reloads = true},
+    [KEY_LOG_LEVEL] = {"Node", "LogLevel", OPTION_LOG_LEVEL, AT(log_level), "info", 0, 0,
+                       "The least important messages to log.", .reloads = false},
     [KEY_ELECTION_TIMEOUT] =
         {"Raft", "ElectionTimeoutSec", OPTION_SPAN, AT(election_timeout), "1s", 50, 60000,
          "How long a follower waits for the leader before it starts an election.",
@@ -289,6 +294,12 @@ const char *option_allowed(const struct option_key *key, char *buffer, size_t si
         break;
     case OPTION_LEADERSHIP:
         snprintf(buffer, size, "allow or avoid");
+        break;
+    case OPTION_LOG_LEVEL:
+        snprintf(buffer, size, "emerg, alert, crit, err, warning, notice, info or debug");
+        break;
+    case OPTION_TEXT:
+        snprintf(buffer, size, "a text of less than %d bytes", OPTION_TEXT_SIZE);
         break;
     case OPTION_TLS_VERSION:
         snprintf(buffer, size, "1.2 or 1.3");

@@ -6,9 +6,11 @@
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
+#include <syslog.h>
 
 #include "base/check.h"
 #include "base/join_policy.h"
+#include "base/log_levels.h"
 #include "config/options.h"
 #include "tls/tls.h"
 
@@ -84,6 +86,17 @@ int leadership_parse(const char *text, uint64_t *ret) {
 const char *leadership_format(uint64_t leadership) {
     check(leadership <= LEADERSHIP_AVOID);
     return leaderships[leadership];
+}
+
+static const char *const log_levels[] = {LOG_LEVEL_NAMES, NULL};
+
+int log_level_parse(const char *text, uint64_t *ret) {
+    return word_parse(log_levels, text, ret);
+}
+
+const char *log_level_format(uint64_t level) {
+    check(level <= LOG_DEBUG);
+    return log_levels[level];
 }
 
 static const char *const tls_versions[] = {

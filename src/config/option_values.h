@@ -16,6 +16,9 @@ const char *demand_format(uint64_t demand);
 /* An enum leadership: allow or avoid. -EINVAL. */
 int leadership_parse(const char *text, uint64_t *ret);
 const char *leadership_format(uint64_t leadership);
+/* A syslog priority, by its name. -EINVAL. */
+int log_level_parse(const char *text, uint64_t *ret);
+const char *log_level_format(uint64_t level);
 /* An enum tls_version: 1.2 or 1.3. -EINVAL. */
 int tls_version_parse(const char *text, uint64_t *ret);
 const char *tls_version_format(uint64_t version);

@@ -26,6 +26,7 @@ static void loading_deinit(struct loading *loading) {
 static int text_set(struct options *options, const struct option_key *key, const char *value) {
     size_t size = key->type == OPTION_NAME   ? sizeof options->name
                   : key->type == OPTION_PATH ? sizeof options->data_directory
+                  : key->type == OPTION_TEXT ? OPTION_TEXT_SIZE
                                              : ADDRESS_MAX + 1;
 
     if (strlen(value) >= size)
@@ -135,6 +136,10 @@ static int value_set(struct options *options, const struct option_key *key, cons
         return demand_parse(value, (uint64_t *)(void *)((char *)options + key->offset));
     case OPTION_LEADERSHIP:
         return leadership_parse(value, &options->leadership);
+    case OPTION_LOG_LEVEL:
+        return log_level_parse(value, &options->log_level);
+    case OPTION_TEXT:
+        return text_set(options, key, value);
     case OPTION_TLS_VERSION:
         return tls_version_parse(value, (uint64_t *)(void *)((char *)options + key->offset));
     case OPTION_WORDS:

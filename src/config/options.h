@@ -15,6 +15,7 @@
 /* Bytes for the addresses of one Listen...=, with one blank between two. */
 enum { OPTION_LISTEN_SIZE = LISTEN_ADDRESSES_MAX * (ADDRESS_MAX + 1) };
 
+enum { OPTION_TEXT_SIZE = 256 };   /* bytes, with the NUL */
 enum { OPTION_WORDS_SIZE = 4096 }; /* bytes for a list of names, with a comma between two */
 
 /* HistorySec=infinity: a century, with which times cannot overflow. */
@@ -35,6 +36,7 @@ struct options {
     bool bootstrap;
     char join[JOIN_ADDRESSES_MAX * (ADDRESS_MAX + 1)]; /* one blank between two */
     char initial_cluster[INITIAL_CLUSTER_SIZE];        /* sorted by name */
+    char initial_cluster_token[OPTION_TEXT_SIZE];
     uint64_t allow_join;                               /* enum join_policy */
     uint64_t max_connections;
     uint64_t max_in_flight;
@@ -53,6 +55,7 @@ struct options {
     uint64_t scrub_interval;              /* ms; 0: never */
     char listen_metrics[OPTION_LISTEN_SIZE]; /* empty: off */
     uint64_t slow_request;                /* ms; 0: off */
+    uint64_t log_level;                   /* a syslog priority */
     uint64_t election_timeout;            /* ms */
     uint64_t heartbeat;                   /* ms */
     uint64_t leadership;                  /* enum leadership */
@@ -108,6 +111,8 @@ enum option_type {
     OPTION_POLICY,    /* of AllowJoin= */
     OPTION_DEMAND,    /* of ClientCertificates= */
     OPTION_LEADERSHIP,
+    OPTION_LOG_LEVEL,
+    OPTION_TEXT,
     OPTION_TLS_VERSION,
     OPTION_WORDS, /* separated by commas */
     OPTION_BOOLEAN,
@@ -129,6 +134,7 @@ enum {
     KEY_BOOTSTRAP,
     KEY_JOIN,
     KEY_INITIAL_CLUSTER,
+    KEY_INITIAL_CLUSTER_TOKEN,
     KEY_ALLOW_JOIN,
     KEY_LEADERSHIP,
     KEY_MAX_CONNECTIONS,
@@ -148,6 +154,7 @@ enum {
     KEY_SCRUB,
     KEY_LISTEN_METRICS,
     KEY_SLOW_REQUEST,
+    KEY_LOG_LEVEL,
     KEY_ELECTION_TIMEOUT,
     KEY_HEARTBEAT,
     KEY_SNAPSHOT_ENTRIES,

@@ -23,6 +23,7 @@ const char *option_value(const struct options *options, const struct option_key 
     case OPTION_URL:
     case OPTION_ADDRESSES:
     case OPTION_MEMBERS:
+    case OPTION_TEXT:
     case OPTION_WORDS:
     case OPTION_PATH:
         return place;
@@ -32,6 +33,8 @@ const char *option_value(const struct options *options, const struct option_key 
         return demand_format(number_of(options, key));
     case OPTION_LEADERSHIP:
         return leadership_format(number_of(options, key));
+    case OPTION_LOG_LEVEL:
+        return log_level_format(number_of(options, key));
     case OPTION_TLS_VERSION:
         return tls_version_format(number_of(options, key));
     case OPTION_BOOLEAN:

@@ -285,6 +285,7 @@ static struct node_options node_options(const struct options *options) {
         .join = options->join,
         .hints = options->join,
         .initial_cluster = options->initial_cluster,
+        .initial_cluster_token = options->initial_cluster_token,
         .allow_join = (enum join_policy)options->allow_join,
         .election_timeout = options->election_timeout,
         .heartbeat = options->heartbeat,

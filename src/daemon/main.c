@@ -102,6 +102,7 @@ int main(int argc, char **argv) {
     if (arguments.work != WORK_RUN)
         return run_tool(&options, &arguments);
     log_sink_install(options.name);
+    journal_set_level((int)options.log_level);
     return daemon_run(&(struct daemon_start){
         .options = &options,
         .file = file,

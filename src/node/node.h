@@ -29,6 +29,7 @@ struct node_options {
     const char *hints;
     /* A valid value of InitialCluster= that has this name and peer address; NULL or empty: none. */
     const char *initial_cluster;
+    const char *initial_cluster_token; /* NULL or empty: none */
     enum join_policy allow_join;  /* who asks this node, as leader */
     bool bootstrap;               /* makes a cluster of one out of an empty directory */
     uint64_t election_timeout;    /* ms */

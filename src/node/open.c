@@ -107,6 +107,8 @@ static int open_peer_lists(struct node *node, const struct node_options *options
     struct initial_cluster list;
 
     check(!is_set || initial_cluster_parse(options->initial_cluster, &list) == 0);
+    if (is_set && options->initial_cluster_token)
+        initial_cluster_add_token(&list, options->initial_cluster_token);
     relocation_init(node, is_set ? NULL : options->hints, options->election_timeout);
     for (size_t i = 0; is_set && i < list.count; i++)
         relocation_add_hint(node, list.members[i].address);

@@ -90,6 +90,12 @@ static void look_at(const struct options *options, const struct option_key *key)
     case OPTION_LEADERSHIP:
         look_at_word(options, key, LEADERSHIP_AVOID);
         break;
+    case OPTION_LOG_LEVEL:
+        look_at_word(options, key, LOG_DEBUG);
+        break;
+    case OPTION_TEXT:
+        check(strlen(text) < OPTION_TEXT_SIZE);
+        break;
     case OPTION_TLS_VERSION:
         look_at_word(options, key, TLS_VERSION_1_3);
         break;

@@ -79,7 +79,8 @@ static bool report_obstacle(struct founder *founder) {
     if (node) {
         report(founder, LOG_ERR,
                "InitialCluster= differs between this node and %s at %s. No cluster is formed until "
-               "both list the same names and addresses, in any order.",
+               "both list the same names and addresses, in any order, and have the same "
+               "InitialClusterToken=.",
                node->name, node->peer_address);
         return true;
     }

@@ -156,7 +156,7 @@ def keys_that_reload(raftkvd):
 def allowed_values(raftkvd, heading, key, directory):
     """What --check-config says is allowed, when a value is wrong."""
     file = Path(directory) / "wrong.conf"
-    file.write_text(f"[{heading}]\n{key}=!\n")
+    file.write_text(f"[{heading}]\n{key}={'!' * 300}\n")
     return re.search(r"expected (.*)", output(raftkvd, f"--config={file}", "--check-config", "wrong", status=78))[1]
 
 
@@ -201,7 +201,7 @@ def check_journal(page, ids, catalog):
 
 # Who may say something that has no id: nothing there is about elections, the membership, states or peers.
 PLAIN = ("src/base/", "src/api/dbus/", "src/daemon/", "src/service/", "src/node/storage/space.c", "src/node/storage/storage.c",
-         "src/net/backpressure.c")  # fmt: skip
+         "src/net/backpressure.c", "src/etcd_command/")  # fmt: skip
 
 
 def check_ids_of_messages(repository):

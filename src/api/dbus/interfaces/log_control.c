@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/journal.h"
+#include "base/log_levels.h"
 #include "base/memory.h"
 #include "api/dbus/core/call.h"
 
@@ -11,8 +12,7 @@
 #define LOG_CONTROL_INTERFACE "org.freedesktop.LogControl1"
 #define PROPERTIES_INTERFACE "org.freedesktop.DBus.Properties"
 
-static const char *const level_names[] = {"emerg",   "alert",  "crit", "err",
-                                          "warning", "notice", "info", "debug"};
+static const char *const level_names[] = {LOG_LEVEL_NAMES};
 
 static int get_property(sd_bus *connection, const char *path, const char *interface,
                         const char *property, sd_bus_message *reply, void *userdata,
