@@ -3,6 +3,7 @@ pages = {
   'libraftkv.3': files('libraftkv.3.scd'),
   'raftkv-bench.1': files('raftkv-bench.1.scd'),
   'raftkv-client.conf.5': files('raftkv-client.conf.5.scd'),
+  'raftkv-etcd.8': files('raftkv-etcd.8.scd'),
   'raftkv.7': files('raftkv.7.scd'),
   'raftkv.conf.5': files('raftkv.conf.5.scd'),
   'raftkvctl.1': files('raftkvctl.1.scd'),

@@ -524,4 +524,4 @@ RAFTKV_TAKEN_OVER, RAFTKV_WAITING
 
 # SEE ALSO
 
-*raftkv*(7), *raftkv.conf*(5), *raftkvctl*(1), *org.raftkv1*(5)
+*raftkv*(7), *raftkv.conf*(5), *raftkvctl*(1), *raftkv-etcd*(8), *org.raftkv1*(5)

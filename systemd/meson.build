@@ -34,6 +34,12 @@ renew_unit = configure_file(
   configuration: {'BINDIR': get_option('prefix') / get_option('bindir')},
   install_dir: unit_directory,
 )
+etcd_unit = configure_file(
+  input: 'raftkv-etcd.service.in',
+  output: 'raftkv-etcd.service',
+  configuration: {'BINDIR': get_option('prefix') / get_option('bindir')},
+  install_dir: unit_directory,
+)
 subdir('user')
 raftkv_units = [raftkv_unit, files('raftkv.target'), backup_unit, files('raftkv-backup@.timer'), renew_unit]
 raftkv_catalog = files('raftkv.catalog')

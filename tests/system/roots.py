@@ -22,6 +22,7 @@ FOR_TESTS = [
 # What raftkv and raftkv-client depend on; Debian 13's longer names provide these.
 DEPENDENCIES = [
     "libdb5.3", "libhttp-parser2.9", "libjson-c5", "libnghttp2-14", "libprotobuf-c1", "libraft0", "libssl3", "libuv1",
+    "libyaml-0-2",
     "zlib1g",
 ]  # fmt: skip
 

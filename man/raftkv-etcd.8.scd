@@ -1,0 +1,334 @@
+raftkv-etcd(8)
+
+# NAME
+
+raftkv-etcd - run a raftkv node with the settings of etcd
+
+# SYNOPSIS
+
+*raftkv-etcd* [*--print-config*] [_FLAG_...]
+
+*raftkv-etcd* [*--print-config*] *--config-file*=_FILE_
+
+# DESCRIPTION
+
+*raftkv-etcd* translates the settings of etcd 3.5 and 3.6 into a *raftkv.conf*(5), and replaces itself with *raftkvd*(8).
+It also works through a link or a copy named _etcd_. It uses the *raftkvd* in its own directory, or else the installed one.
+
+The node opens only the ports that the settings name, and does not use D-Bus. *raftkvctl*(1) connects to its client port,
+with the same certificates as etcd's clients. All members of a cluster must run raftkv.
+
+Each setting is honoured, logged as having no effect, or refused. One that restricts access is never ignored: for
+example, *--client-cert-auth* is refused unless the node listens on an https URL.
+
+## Flags, variables and the file
+
+A flag has one or two dashes. Its value follows after "=" or as the next argument, but that of a boolean only after "=".
+An unknown flag is refused. Each flag is also a variable, such as _ETCD_DATA_DIR_ for *--data-dir*; setting both is an
+error. An empty value selects the default.
+
+With *--config-file* or _ETCD_CONFIG_FILE_, only that YAML file applies. Its keys are the names of the flags. The settings
+for TLS go into the sections _client-transport-security_ and _peer-transport-security_, where an unknown key is refused.
+Other unknown keys and variables are logged.
+
+## URLs and names
+
+A URL is _http://HOST:PORT_ or _https://HOST:PORT_; Unix sockets are not supported. A member advertises one client URL
+and one peer URL, and all peer URLs of a cluster have the same scheme. A name has the form of a host name, with up to 63
+characters.
+
+## The data directory
+
+The default of *--data-dir* is _NAME.etcd_. The node's data is in its subdirectory _raftkv_, and other files may lie next to
+that. A process that runs as root switches to the owner of the data, who must then be able to read the keys for TLS.
+
+If the directory holds etcd's _member/snap_ or _member/wal_, *raftkv-etcd* changes nothing and exits. To move the data, save
+a snapshot with *etcdctl snapshot save*, and stop all members. On each machine, move _member_ out of the directory, and run
+*raftkv-etcd snapshot restore* with the member's *--name*, *--data-dir* and *--initial-\** flags.
+
+## Restarts
+
+Once the node is a member, *--initial-cluster*, its state and its token may be out of date or left out. Unlike etcd, the
+node still reads *--initial-advertise-peer-urls*: a new value moves the member to that address. Without the flag, it keeps
+the address of its last start.
+
+## The service
+
+_raftkv-etcd.service_ reads the variables in _/etc/default/raftkv-etcd_, runs as the user raftkv, and keeps its data in
+_/var/lib/raftkv-etcd_. The package does not enable it. The node reports readiness once it listens, and does not wait for a
+leader.
+
+# OPTIONS
+
+*--print-config*
+	Print the equivalent *raftkv.conf*(5) and exit. The messages about the settings are comments in it. *raftkvd --config*
+	takes the file unchanged, also with *--verify* and *--salvage*.
+
+*--version*
+	Show the version of etcd's API that raftkv reports, and raftkv's own.
+
+*--help*
+	List the flags.
+
+# HONOURED SETTINGS
+
+Most of these become a key of *raftkv.conf*(5). A number outside the key's range is replaced by the nearest one, with a warning.
+
+*--config-file*
+	Read all settings from this YAML file.
+
+*--name*
+	Name=. Default: _default_.
+
+*--data-dir*
+	DataDirectory=, which is its subdirectory raftkv.
+
+*--initial-advertise-peer-urls*
+	AdvertisePeers=.
+
+*--initial-cluster*
+	InitialCluster= or Join=. Default: _default=http://localhost:2380_.
+
+*--initial-cluster-state*=new|existing
+	InitialCluster= if new, Join= if existing. Default: _new_.
+
+*--initial-cluster-token*
+	InitialClusterToken=. Default: _etcd-cluster_.
+
+*--force-new-cluster*
+	Run raftkvd --recover before the start.
+
+*--listen-peer-urls*
+	ListenPeers=. Default: _http://localhost:2380_.
+
+*--listen-client-urls*
+	ListenEtcd=. Default: _http://localhost:2379_.
+
+*--listen-client-http-urls*
+	ListenEtcd=; each address serves both gRPC and HTTP.
+
+*--advertise-client-urls*
+	AdvertiseEtcd=.
+
+*--listen-metrics-urls*
+	ListenMetrics=.
+
+*--cert-file*
+	EtcdCertificate=.
+
+*--key-file*
+	EtcdKey=.
+
+*--auto-tls*
+	SelfSignedEtcd=.
+
+*--trusted-ca-file*
+	EtcdAuthority=, ClientCertificates=.
+
+*--client-cert-auth*
+	ClientCertificates=, CertificateUsers=.
+
+*--client-crl-file*
+	EtcdRevocationList=.
+
+*--client-cert-allowed-hostname*
+	AllowedClientHosts=.
+
+*--peer-cert-file*
+	Certificate=.
+
+*--peer-key-file*
+	Key=.
+
+*--peer-client-cert-file*
+	OutgoingCertificate=.
+
+*--peer-client-key-file*
+	OutgoingKey=.
+
+*--peer-auto-tls*
+	SelfSignedPeers=.
+
+*--peer-trusted-ca-file*
+	Authority=, PeerCertificates=.
+
+*--peer-client-cert-auth*
+	PeerCertificates=.
+
+*--peer-crl-file*
+	RevocationList=.
+
+*--peer-cert-allowed-cn*
+	AllowedPeerNames=.
+
+*--peer-cert-allowed-hostname*
+	AllowedPeerHosts=.
+
+*--peer-skip-client-san-verification*, *--experimental-peer-skip-client-san-verification*
+	CheckPeerAddress=.
+
+*--cipher-suites*
+	CipherSuites=.
+
+*--tls-min-version*=TLS1.2|TLS1.3
+	MinVersion=. Default: _TLS1.2_.
+
+*--tls-max-version*=TLS1.2|TLS1.3
+	MaxVersion=. Default: _TLS1.3_.
+
+*--auth-token-ttl*
+	EtcdTokenLifetimeSec=. Default: _300_.
+
+*--heartbeat-interval*
+	HeartbeatSec=. Default: _100_.
+
+*--election-timeout*
+	ElectionTimeoutSec=. Default: _1000_.
+
+*--snapshot-count*
+	SnapshotEntries=.
+
+*--snapshot-catchup-entries*, *--experimental-snapshot-catchup-entries*
+	TrailingEntries=.
+
+*--max-request-bytes*
+	EtcdMaxRequestBytes=. Default: _1572864_.
+
+*--max-txn-ops*
+	EtcdMaxTxnOps=. Default: _128_.
+
+*--max-concurrent-streams*
+	EtcdMaxStreams=.
+
+*--quota-backend-bytes*
+	HistoryBytes=; writes fail only when the disk is full. Default: _2147483648_.
+
+*--auto-compaction-mode*=periodic|revision
+	HistorySec= if periodic, HistoryRevisions= if revision. Default: _periodic_.
+
+*--auto-compaction-retention*
+	HistorySec= or HistoryRevisions=.
+
+*--watch-progress-notify-interval*, *--experimental-watch-progress-notify-interval*
+	EtcdProgressSec=. Default: _10m_.
+
+*--corrupt-check-time*, *--experimental-corrupt-check-time*
+	VerifySec=.
+
+*--warning-unary-request-duration*, *--experimental-warning-unary-request-duration*
+	SlowRequestSec=.
+
+*--log-level*=debug|info|warn|error|dpanic|panic|fatal
+	LogLevel=. Default: _info_.
+
+*--log-outputs*
+	Log to the journal, stderr, stdout or a file. Default: _default_.
+
+# SETTINGS WITHOUT EFFECT
+
+Each of these is logged once at the start if it is given.
+
+*--wal-dir*
+	The log is always in the data directory.
+
+*--max-snapshots*, *--max-wals*, *--backend-bbolt-freelist-type*, *--backend-batch-interval*, *--backend-batch-limit*,
+*--bootstrap-defrag-threshold-megabytes*, *--experimental-bootstrap-defrag-threshold-megabytes*,
+*--compaction-batch-limit*, *--experimental-compaction-batch-limit*, *--compaction-sleep-interval*,
+*--experimental-compaction-sleep-interval*, *--memory-mlock*, *--experimental-memory-mlock*,
+*--experimental-stop-grpc-service-on-defrag*, *--experimental-txn-mode-write-with-shared-buffer*
+	raftkv manages its files by itself.
+
+*--unsafe-no-fsync*
+	raftkv always syncs its writes.
+
+*--experimental-initial-corrupt-check*, *--experimental-compact-hash-check-enabled*, *--compact-hash-check-time*,
+*--experimental-compact-hash-check-time*
+	raftkv verifies its files and compares its members by itself.
+
+*--experimental-enable-lease-checkpoint*, *--experimental-enable-lease-checkpoint-persist*
+	raftkv always keeps the remaining time of leases.
+
+*--feature-gates*
+	The features that etcd has gates for are built in, or do not apply.
+
+*--initial-election-tick-advance*, *--pre-vote*, *--strict-reconfig-check*, *--max-learners*, *--downgrade-check-time*,
+*--experimental-downgrade-check-time*
+	raftkv has fixed rules for elections and for changes of members.
+
+*--grpc-keepalive-min-time*, *--grpc-keepalive-interval*, *--grpc-keepalive-timeout*, *--raft-read-timeout*,
+*--raft-write-timeout*, *--socket-reuse-port*, *--socket-reuse-address*
+	raftkv has fixed options and timeouts for its connections.
+
+*--client-cert-file*, *--client-key-file*
+	raftkv does not connect to its own client port.
+
+*--self-signed-cert-validity*
+	Generated certificates are replaced at each start.
+
+*--bcrypt-cost*
+	raftkv has its own hash for passwords.
+
+*--cors*
+	raftkv lets no other origin read its responses.
+
+*--metrics*
+	raftkv has one set of metrics.
+
+*--logger*, *--log-format*, *--enable-log-rotation*, *--log-rotation-config-json*
+	raftkv logs lines of text, and does not rotate them.
+
+*--warning-apply-duration*, *--experimental-warning-apply-duration*
+	raftkv logs slow requests as a whole.
+
+*--enable-pprof*, *--enable-distributed-tracing*, *--experimental-enable-distributed-tracing*,
+*--distributed-tracing-address*, *--experimental-distributed-tracing-address*, *--distributed-tracing-service-name*,
+*--experimental-distributed-tracing-service-name*, *--distributed-tracing-instance-id*,
+*--experimental-distributed-tracing-instance-id*, *--distributed-tracing-sampling-rate*,
+*--experimental-distributed-tracing-sampling-rate*
+	raftkv has no profiling and no tracing.
+
+*--enable-v2*, *--experimental-enable-v2v3*, *--v2-deprecation*, *--proxy-failure-wait*, *--proxy-refresh-interval*,
+*--proxy-dial-timeout*, *--proxy-write-timeout*, *--proxy-read-timeout*
+	raftkv has no v2 API.
+
+*--discovery-fallback*, *--discovery-proxy*, *--discovery-srv-name*, *--discovery-token*, *--discovery-dial-timeout*,
+*--discovery-request-timeout*, *--discovery-keepalive-time*, *--discovery-keepalive-timeout*,
+*--discovery-insecure-transport*, *--discovery-insecure-skip-tls-verify*, *--discovery-cert*, *--discovery-key*,
+*--discovery-cacert*, *--discovery-user*, *--discovery-password*
+	raftkv has no discovery, and needs --initial-cluster.
+
+*--cluster-active-size*, *--cluster-remove-delay*, *--cluster-sync-interval*, *--config*, *--force*,
+*--max-result-buffer*, *--max-retry-attempts*, *--peer-heartbeat-interval*, *--peer-election-timeout*,
+*--retry-interval*, *--snapshot*, *--v*, *--vv*
+	etcd ignores it too.
+
+# REFUSED SETTINGS
+
+These are accepted only with their default.
+
+*--discovery*, *--discovery-srv*, *--discovery-endpoints*
+	raftkv has no discovery, and needs --initial-cluster.
+
+*--proxy*=off|readonly|on
+	raftkv cannot run as a proxy. Default: _off_.
+
+*--auth-token*
+	raftkv issues its own tokens, which all members accept. Default: _simple_.
+
+*--host-whitelist*
+	raftkv does not check the Host header. Default: _\*_.
+
+*--enable-grpc-gateway*
+	raftkv always serves JSON on the client port. Default: _true_.
+
+*--client-cert-allowed-cn*
+	raftkv can check the host names of clients, but not their common names.
+
+# EXIT STATUS
+
+2 for an invalid command line, 78 for invalid or refused settings and for a data directory of etcd, and otherwise that
+of *raftkvd*(8).
+
+# SEE ALSO
+
+*raftkvd*(8), *raftkv.conf*(5), *raftkvctl*(1), *raftkv*(7)

@@ -1,0 +1,106 @@
+#include "etcd_command/data_directory.h"
+
+#include <errno.h>
+#include <libgen.h>
+#include <sys/stat.h>
+
+#include "base/address.h"
+#include "store/fs/files.h"
+#include "store/fs/sync.h"
+
+/* A restart may leave out --initial-advertise-peer-urls, and that must not move the member. */
+#define ADDRESS_FILE "peer-address"
+
+static int find_wal(void *data, const char *name) {
+    const char *suffix = strrchr(name, '.');
+
+    (void)data;
+    return suffix && strcmp(suffix, ".wal") == 0;
+}
+
+int data_directory_check(const struct settings *settings, struct failure *failure) {
+    _cleanup_free_ char *top = translate_data_dir(settings);
+    const char *wal = settings_text(settings, "wal-dir");
+    struct stat status;
+
+    for (size_t i = 0; i < 2; i++) {
+        _cleanup_free_ char *path = xasprintf("%s/member/%s", top, i == 0 ? "snap" : "wal");
+
+        if (stat(path, &status) < 0 && (errno == ENOENT || errno == ENOTDIR))
+            continue;
+        if (stat(path, &status) < 0)
+            return failure_set(failure, ERROR_INVALID_ARGUMENT, "Cannot access %s: %s.", path,
+                               strerror(errno));
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "%.150s/member holds data of etcd; nothing was changed. To move it to "
+                           "raftkv, run `etcdctl snapshot save FILE` while etcd runs, stop all "
+                           "members, move each `member` directory away, and on each machine run "
+                           "`raftkv-etcd snapshot restore FILE` with its --name, --data-dir and "
+                           "--initial-* flags. See raftkv-etcd(8).",
+                           top);
+    }
+    if (*wal && store_each_entry(wal, find_wal, NULL) > 0)
+        return settings_refuse(settings, "wal-dir", failure,
+                               "%.200s holds a log of etcd; nothing was changed. Move it away once "
+                               "the data is in raftkv. See raftkv-etcd(8).",
+                               wal);
+    return 0;
+}
+
+static void read_address(const char *top, char ret[static ADDRESS_MAX + 1]) {
+    _cleanup_free_ char *text = NULL;
+
+    if (store_read_file(top, ADDRESS_FILE, &text) < 0 ||
+        store_text_get(text, "address", ret, ADDRESS_MAX + 1) < 0 || !address_valid(ret))
+        ret[0] = 0;
+}
+
+/* What is wrong with a file that cannot be read is reported by raftkvd. */
+bool data_directory_read(const struct settings *settings, struct stored_member *ret) {
+    _cleanup_free_ char *top = translate_data_dir(settings);
+    _cleanup_free_ char *directory = translate_data_directory(settings), *identity = NULL;
+    uint64_t cluster_id = 0;
+
+    if (store_read_file(directory, "identity", &identity) < 0 ||
+        store_text_get_number(identity, "cluster", &cluster_id) < 0 || cluster_id == 0)
+        return false;
+    read_address(top, ret->peer_address);
+    return true;
+}
+
+/* Each new directory is synced in its parent: the data would be lost with it. */
+static int make_directories(const char *path) {
+    _cleanup_free_ char *copy = xstrdup(path);
+    const char *parent = dirname(copy);
+    struct stat status;
+    int r;
+
+    if (stat(path, &status) == 0)
+        return S_ISDIR(status.st_mode) ? 0 : -ENOTDIR;
+    if (errno != ENOENT || strcmp(parent, path) == 0)
+        return -errno;
+    r = make_directories(parent);
+    if (r == 0 && mkdir(path, 0700) < 0 && errno != EEXIST)
+        r = -errno;
+    return r < 0 ? r : store_sync_directory(parent);
+}
+
+int data_directory_create(const struct translation *translation, struct failure *failure) {
+    const char *directory = translation->values[KEY_DATA_DIRECTORY];
+    const char *address = translation->values[KEY_ADVERTISE_PEERS];
+    _cleanup_free_ char *copy = xstrdup(directory), *text = xasprintf("address=%s\n", address);
+    const char *top = dirname(copy);
+    char recorded[ADDRESS_MAX + 1];
+    int r = make_directories(directory);
+
+    if (r < 0)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT, "Cannot create %s: %s.", directory,
+                           strerror(-r));
+    read_address(top, recorded);
+    if (strcmp(recorded, address) != 0)
+        r = store_replace_file(top, ADDRESS_FILE, text);
+    if (r < 0)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT, "Cannot write %s/" ADDRESS_FILE ": %s.",
+                           top, strerror(-r));
+    return 0;
+}

@@ -1,0 +1,5 @@
+/* --help and --version. */
+#pragma once
+
+void help_print(void);
+void version_print(void);

@@ -1,0 +1,71 @@
+#include "etcd_command/launch.h"
+
+#include <errno.h>
+#include <libgen.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <syslog.h>
+#include <unistd.h>
+
+static void keep_first_error(void *data, int priority, const char *file, unsigned line,
+                             const char *message) {
+    struct failure *failure = data;
+
+    (void)file;
+    (void)line;
+    if (priority <= LOG_ERR && failure->code == ERROR_OK)
+        failure_set(failure, ERROR_INVALID_ARGUMENT,
+                    "The settings give an invalid raftkv.conf(5): %s.", message);
+}
+
+/* The descriptor stays open for the life of the node, which reads the file again at a reload. */
+int launch_prepare(struct launch *ret, const struct translation *translation,
+                   struct failure *failure) {
+    _cleanup_free_ char *text = translation_format(translation);
+    int fd = memfd_create("raftkv.conf", 0);
+
+    if (fd < 0 || dprintf(fd, "%s", text) < 0)
+        return failure_set(failure, ERROR_INTERNAL, "Cannot store the configuration: %s.",
+                           strerror(errno));
+    snprintf(ret->file, sizeof ret->file, "/proc/self/fd/%d", fd);
+    if (access(ret->file, F_OK) < 0)
+        return failure_set(failure, ERROR_INTERNAL, "Cannot access %s: %s. Is /proc mounted?",
+                           ret->file, strerror(errno));
+    failure->code = ERROR_OK;
+    return options_load(&ret->options, NULL, ret->file, keep_first_error, failure);
+}
+
+/* The one next to this program, or else the installed one: installers copy `etcd` elsewhere. */
+static char *find_daemon(void) {
+    _cleanup_free_ char *self = realpath("/proc/self/exe", NULL);
+    _cleanup_free_ char *neighbour = self ? xasprintf("%s/raftkvd", dirname(self)) : NULL;
+
+    return neighbour && access(neighbour, X_OK) == 0 ? TAKE(neighbour) : xstrdup(DAEMON_PATH);
+}
+
+int launch_recover(const struct launch *launch, struct failure *failure) {
+    _cleanup_free_ char *daemon = find_daemon(), *config = xasprintf("--config=%s", launch->file);
+    char recover[] = "--recover", yes[] = "--yes";
+    int status = 0;
+    pid_t pid;
+    int error = posix_spawn(&pid, daemon, NULL, NULL,
+                            (char *[]){daemon, config, recover, yes, NULL}, environ);
+
+    if (error == 0 && waitpid(pid, &status, 0) < 0)
+        error = errno;
+    if (error != 0)
+        return failure_set(failure, ERROR_INTERNAL, "Cannot run %s: %s.", daemon, strerror(error));
+    if (status != 0)
+        return failure_set(failure, ERROR_INTERNAL,
+                           "No new cluster was created: raftkvd --recover has failed.");
+    return 0;
+}
+
+int launch_node(const struct launch *launch, struct failure *failure) {
+    _cleanup_free_ char *daemon = find_daemon(), *config = xasprintf("--config=%s", launch->file);
+
+    execl(daemon, daemon, config, "--bus=none", (char *)NULL);
+    return failure_set(failure, ERROR_INTERNAL, "Cannot run %s: %s.", daemon, strerror(errno));
+}

@@ -1,0 +1,17 @@
+/* Hands a configuration to raftkvd. */
+#pragma once
+
+#include "etcd_command/translation.h"
+
+struct launch {
+    char file[32]; /* the path of the configuration, which lives in this process's memory */
+    struct options options;
+};
+
+/* Stores the configuration, and checks it as raftkvd will. */
+int launch_prepare(struct launch *ret, const struct translation *translation,
+                   struct failure *failure);
+/* Runs raftkvd --recover, and waits for it. */
+int launch_recover(const struct launch *launch, struct failure *failure);
+/* Replaces this process with raftkvd. Returns only if that fails. */
+int launch_node(const struct launch *launch, struct failure *failure);

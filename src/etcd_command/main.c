@@ -1,0 +1,102 @@
+#include <fcntl.h>
+#include <stdio.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "daemon/arguments.h"
+#include "base/escape.h"
+#include "base/journal.h"
+#include "daemon/systemd/log_sink.h"
+#include "etcd_command/data_directory.h"
+#include "etcd_command/help.h"
+#include "etcd_command/launch.h"
+#include "etcd_command/log_output.h"
+#include "etcd_command/snapshot.h"
+#include "etcd_command/sources.h"
+
+static int fail(const struct failure *failure, int status) {
+    char text[4 * sizeof failure->message];
+
+    fprintf(stderr, "raftkv-etcd: %s\n", escape_line(text, sizeof text, failure->message));
+    if (status == EXIT_WRONG_USAGE)
+        fputs("Try raftkv-etcd --help.\n", stderr);
+    return status;
+}
+
+static int finish_output(void) {
+    if (fflush(stdout) == 0 && !ferror(stdout))
+        return EXIT_SUCCESS;
+    perror("raftkv-etcd: Cannot write the output");
+    return EXIT_FAILURE;
+}
+
+static int print_config(const struct settings *settings, const struct translation *translation) {
+    _cleanup_free_ char *text = translation_format(translation);
+
+    for (size_t i = 0; i < settings->notes_count; i++)
+        printf("# %s\n", settings->notes[i].text);
+    printf("%s%s", settings->notes_count > 0 ? "\n" : "", text);
+    return finish_output();
+}
+
+/* Returns only if the node cannot be started. */
+static int run_node(struct settings *settings, const struct translation *translation,
+                    const struct launch *launch) {
+    struct failure failure;
+
+    if (log_output_open(settings, &failure) != 0)
+        return fail(&failure, EX_CONFIG);
+    log_sink_install(launch->options.name);
+    journal_set_level((int)launch->options.log_level);
+    for (size_t i = 0; i < settings->notes_count; i++)
+        journal(settings->notes[i].priority, "%s", settings->notes[i].text);
+    if (data_directory_create(translation, &failure) == 0 &&
+        (!translation->recovers || launch_recover(launch, &failure) == 0))
+        launch_node(launch, &failure);
+    return fail(&failure, EXIT_FAILURE);
+}
+
+static int use_settings(struct settings *settings, enum action action) {
+    static struct launch launch;
+    _cleanup_(translation_deinit) struct translation translation = {0};
+    struct stored_member stored;
+    struct failure failure;
+    int r = sources_complete(settings, environ, &failure);
+
+    if (r == 0 && action == ACTION_RUN)
+        r = data_directory_check(settings, &failure);
+    if (r == 0)
+        r = translate(settings, data_directory_read(settings, &stored) ? &stored : NULL,
+                      &translation, &failure);
+    if (r == 0)
+        r = launch_prepare(&launch, &translation, &failure);
+    if (r != 0)
+        return fail(&failure, r == ERROR_INVALID_ARGUMENT ? EX_CONFIG : EXIT_FAILURE);
+    if (action == ACTION_PRINT_CONFIG)
+        return print_config(settings, &translation);
+    return run_node(settings, &translation, &launch);
+}
+
+int main(int argc, char **argv) {
+    _cleanup_(settings_deinit) struct settings settings = {0};
+    struct failure failure;
+    enum action action;
+
+    if (argc < 1)
+        return EXIT_WRONG_USAGE;
+    /* Otherwise the configuration could become standard error. */
+    for (int fd = 0; fd <= STDERR_FILENO; fd++)
+        if (fcntl(fd, F_GETFD) < 0 && open("/dev/null", O_RDWR) != fd)
+            return EXIT_FAILURE;
+    if (argc > 1 && strcmp(argv[1], "snapshot") == 0)
+        return snapshot_command(argc - 1, argv + 1);
+    if (flags_parse(&settings, argv + 1, &action, &failure) != 0)
+        return fail(&failure, EXIT_WRONG_USAGE);
+    if (action == ACTION_HELP)
+        help_print();
+    else if (action == ACTION_VERSION)
+        version_print();
+    else
+        return use_settings(&settings, action);
+    return finish_output();
+}

@@ -1,0 +1,45 @@
+# The translation alone. Unit tests and fuzzers link it.
+lib_etcd_settings = static_library(
+  'etcd_settings',
+  [
+    'settings.c',
+    'sources.c',
+    'table.c',
+    'translate.c',
+    'translate_limits.c',
+    'translate_member.c',
+    'translate_ports.c',
+    'translation.c',
+    'urls.c',
+    'values.c',
+    'yaml_settings.c',
+  ],
+  link_with: [lib_config, lib_base],
+  dependencies: [libyaml],
+  include_directories: includes,
+)
+
+# raftkv-etcd runs the raftkvd next to it, so in a build directory it needs this link.
+daemon_link = custom_target(
+  'daemon-link',
+  output: 'raftkvd',
+  command: ['ln', '-sfr', raftkvd, '@OUTPUT@'],
+)
+
+raftkv_etcd = executable(
+  'raftkv-etcd',
+  ['data_directory.c', 'help.c', 'launch.c', 'log_output.c', 'main.c', 'snapshot.c'],
+  c_args: '-DDAEMON_PATH="@0@"'.format(get_option('prefix') / get_option('sbindir') / 'raftkvd'),
+  link_with: [lib_etcd_settings, lib_daemon, lib_store, lib_base],
+  link_depends: daemon_link,
+  dependencies: [threads],
+  include_directories: includes,
+  install: true,
+)
+
+install_data(
+  'completion/raftkv-etcd.bash',
+  rename: 'raftkv-etcd',
+  install_dir: get_option('datadir') / 'bash-completion' / 'completions',
+)
+install_data('completion/_raftkv-etcd', install_dir: get_option('datadir') / 'zsh' / 'vendor-completions')

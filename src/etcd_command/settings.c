@@ -1,0 +1,243 @@
+#include "etcd_command/settings.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <syslog.h>
+
+#include "base/check.h"
+#include "base/escape.h"
+#include "etcd_command/values.h"
+
+enum { NOTE_SIZE = 1024, NOTES_MAX = 1000 };
+
+void settings_deinit(struct settings *settings) {
+    for (size_t i = 0; i < setting_count; i++) {
+        free(settings->values[i].text);
+        free(settings->values[i].origin);
+    }
+    for (size_t i = 0; i < settings->notes_count; i++)
+        free(settings->notes[i].text);
+    free(settings->notes);
+    *settings = (struct settings){0};
+}
+
+char *list_next(char **list) {
+    for (char *entry; (entry = strsep(list, ","));) {
+        size_t length;
+
+        entry += strspn(entry, " \t\r\n");
+        for (length = strlen(entry); length > 0 && strchr(" \t\r\n", entry[length - 1]); length--)
+            entry[length - 1] = 0;
+        if (length > 0)
+            return entry;
+    }
+    return NULL;
+}
+
+/* ---- setting values ---- */
+
+static bool is_choice(const char *choices, const char *text) {
+    _cleanup_free_ char *copy = xstrdup(choices);
+
+    for (char *rest = copy, *choice; (choice = strsep(&rest, "|"));)
+        if (strcmp(choice, text) == 0)
+            return true;
+    return false;
+}
+
+/* Returns NULL, or what is expected instead. */
+static const char *parse(const struct setting *setting, const char *text, int64_t *ret) {
+    *ret = 0;
+    switch (setting->type) {
+    case SETTING_CHOICE:
+        return !*text || is_choice(setting->choices, text) ? NULL : setting->choices;
+    case SETTING_BOOLEAN:
+        return go_boolean_parse(text, ret) ? NULL : "true or false";
+    case SETTING_COUNT:
+        return go_integer_parse(text, ret) && *ret >= 0 ? NULL : "a whole number from 0";
+    case SETTING_INTEGER:
+        return go_integer_parse(text, ret) ? NULL : "a whole number";
+    case SETTING_DURATION:
+        return go_duration_parse(text, ret) ? NULL : "a duration such as 500ms, 5s or 1h30m";
+    case SETTING_TEXT:
+    case SETTING_LIST:
+    case SETTING_OBSOLETE:
+        break;
+    }
+    return NULL;
+}
+
+int settings_set(struct settings *settings, const char *name, const char *text, const char *origin,
+                 struct failure *failure) {
+    bool is_twin;
+    const struct setting *setting = setting_find(name, &is_twin);
+    struct setting_value *value;
+    const char *expected;
+    int64_t number;
+
+    check(setting);
+    value = &settings->values[setting - setting_table];
+    expected = parse(setting, text, &number);
+    if (expected)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "%s: the value \"%.100s\" is invalid; expected %s.", origin, text,
+                           expected);
+    if (value->text && value->is_twin != is_twin)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "%s and %s are the same setting; use only one of them.", value->origin,
+                           origin);
+    free(value->text);
+    free(value->origin);
+    *value = (struct setting_value){0};
+    if (*text)
+        *value = (struct setting_value){xstrdup(text), number, xstrdup(origin), is_twin};
+    return 0;
+}
+
+/* ---- reading values ---- */
+
+static size_t index_of(const char *name) {
+    const struct setting *setting = setting_find(name, NULL);
+
+    check(setting);
+    return (size_t)(setting - setting_table);
+}
+
+static int64_t preset_number(const struct setting *setting) {
+    int64_t number;
+
+    check(!parse(setting, setting->preset, &number));
+    return number;
+}
+
+bool settings_has(const struct settings *settings, const char *name) {
+    return settings->values[index_of(name)].text != NULL;
+}
+
+const char *settings_text(const struct settings *settings, const char *name) {
+    size_t i = index_of(name);
+
+    return settings->values[i].text ?: setting_table[i].preset;
+}
+
+int64_t settings_number(const struct settings *settings, const char *name) {
+    size_t i = index_of(name);
+
+    return settings->values[i].text ? settings->values[i].number : preset_number(&setting_table[i]);
+}
+
+bool settings_differs(const struct settings *settings, const char *name) {
+    const struct setting *setting = &setting_table[index_of(name)];
+
+    if (setting->type >= SETTING_BOOLEAN && setting->type <= SETTING_DURATION)
+        return settings_number(settings, name) != preset_number(setting);
+    return strcmp(settings_text(settings, name), setting->preset) != 0;
+}
+
+/* ---- messages ---- */
+
+static char *origin_of(const struct settings *settings, const char *name) {
+    const char *origin = settings->values[index_of(name)].origin;
+
+    return origin ? xstrdup(origin) : xasprintf("--%s", name);
+}
+
+void settings_note(struct settings *settings, int priority, const char *format, ...) {
+    char raw[NOTE_SIZE], text[NOTE_SIZE];
+    va_list arguments;
+
+    if (settings->notes_count == NOTES_MAX)
+        return;
+    va_start(arguments, format);
+    vsnprintf(raw, sizeof raw, format, arguments);
+    va_end(arguments);
+    settings->notes =
+        xrealloc(settings->notes, (settings->notes_count + 1) * sizeof *settings->notes);
+    settings->notes[settings->notes_count++] =
+        (struct note){priority, xstrdup(escape_line(text, sizeof text, raw))};
+}
+
+void settings_remark(struct settings *settings, const char *name, const char *format, ...) {
+    _cleanup_free_ char *origin = origin_of(settings, name);
+    char text[NOTE_SIZE];
+    va_list arguments;
+
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    settings_note(settings, LOG_WARNING, "%s: %s", origin, text);
+}
+
+void settings_ignore(struct settings *settings, const char *name, const char *reason) {
+    const char *origin = settings->values[index_of(name)].origin;
+
+    if (origin)
+        settings_note(settings, LOG_NOTICE, "%s has no effect: %s.", origin, reason);
+}
+
+int settings_refuse(const struct settings *settings, const char *name, struct failure *failure,
+                    const char *format, ...) {
+    _cleanup_free_ char *origin = origin_of(settings, name);
+    char text[NOTE_SIZE];
+    va_list arguments;
+
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    return failure_set(failure, ERROR_INVALID_ARGUMENT, "%s: %s", origin, text);
+}
+
+/* ---- the review ---- */
+
+static int review_gate(const struct settings *settings, char *entry, struct failure *failure) {
+    static const struct {
+        const char *name, *flag;
+    } gates[] = {
+        {"AllAlpha", NULL},
+        {"AllBeta", NULL},
+        {"CompactHashCheck", "experimental-compact-hash-check-enabled"},
+        {"FastLeaseKeepAlive", NULL},
+        {"InitialCorruptCheck", "experimental-initial-corrupt-check"},
+        {"LeaseCheckpoint", "experimental-enable-lease-checkpoint"},
+        {"LeaseCheckpointPersist", "experimental-enable-lease-checkpoint-persist"},
+        {"PriorityRequest", NULL},
+        {"SetMemberLocalAddr", NULL},
+        {"StopGRPCServiceOnDefrag", "experimental-stop-grpc-service-on-defrag"},
+        {"TxnModeWriteWithSharedBuffer", "experimental-txn-mode-write-with-shared-buffer"},
+    };
+    char *left = strsep(&entry, "=");
+    const char *name = list_next(&left), *value = list_next(&entry);
+    int64_t is_on;
+
+    if (!name || !value || !go_boolean_parse(value, &is_on))
+        return settings_refuse(settings, "feature-gates", failure,
+                               "expected NAME=true or NAME=false, separated by commas.");
+    for (size_t i = 0; i < sizeof gates / sizeof *gates; i++) {
+        if (strcmp(name, gates[i].name) != 0)
+            continue;
+        if (gates[i].flag && settings_has(settings, gates[i].flag))
+            return settings_refuse(settings, gates[i].flag, failure,
+                                   "the feature gate %s is also set; use only one of them.", name);
+        return 0;
+    }
+    return settings_refuse(settings, "feature-gates", failure,
+                           "%.100s is not a known feature gate.", name);
+}
+
+int settings_review(struct settings *settings, struct failure *failure) {
+    _cleanup_free_ char *gates = xstrdup(settings_text(settings, "feature-gates"));
+    int r = 0;
+
+    for (size_t i = 0; i < setting_count; i++) {
+        const struct setting *setting = &setting_table[i];
+
+        if (setting->treatment == NO_EFFECT)
+            settings_ignore(settings, setting->name, setting->note);
+        if (setting->treatment == REFUSED && settings_differs(settings, setting->name))
+            return settings_refuse(settings, setting->name, failure, "not supported: %s.",
+                                   setting->note);
+    }
+    for (char *rest = gates, *entry; r == 0 && (entry = list_next(&rest));)
+        r = review_gate(settings, entry, failure);
+    return r;
+}

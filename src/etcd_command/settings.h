@@ -1,0 +1,65 @@
+/*
+ * etcd_command: raftkv-etcd, which translates etcd's flags, variables and configuration file into a
+ * raftkv.conf, and then becomes raftkvd. It never serves a request, and never changes etcd's data.
+ * It may use base, config, store, offline, the daemon's log sink, and libyaml.
+ *
+ * This file holds the values of the settings. Functions that take a `struct failure` return 0 or
+ * ERROR_INVALID_ARGUMENT.
+ */
+#pragma once
+
+#include <stdint.h>
+
+#include "base/error.h"
+#include "base/memory.h"
+#include "etcd_command/table.h"
+
+struct setting_value {
+    char *text;     /* NULL: not given */
+    int64_t number; /* of a boolean, an integer, or a duration in nanoseconds */
+    char *origin;   /* for messages: "--name", "ETCD_NAME" or "FILE:LINE: name" */
+    bool is_twin;
+};
+
+/* A message for the log, which can be written only when the settings for logging are known. */
+struct note {
+    int priority;
+    char *text;
+};
+
+struct settings {
+    struct setting_value values[SETTINGS_MAX]; /* in the order of the table */
+    struct note *notes;
+    size_t notes_count;
+};
+
+void settings_deinit(struct settings *settings);
+
+/* Parses and stores a value, replacing an earlier one. An empty text selects the default. */
+int settings_set(struct settings *settings, const char *name, const char *text, const char *origin,
+                 struct failure *failure);
+/* Refuses or notes the given settings that are not honoured, and checks the feature gates. */
+int settings_review(struct settings *settings, struct failure *failure);
+
+/* In these, `name` must be in the table. */
+bool settings_has(const struct settings *settings, const char *name);
+/* Whether it is given, with another value than its default. */
+bool settings_differs(const struct settings *settings, const char *name);
+/* The value or the default. Never NULL. */
+const char *settings_text(const struct settings *settings, const char *name);
+int64_t settings_number(const struct settings *settings, const char *name);
+/* Sets the message "ORIGIN: ...". */
+int settings_refuse(const struct settings *settings, const char *name, struct failure *failure,
+                    const char *format, ...) __attribute__((format(printf, 4, 5)));
+/* Notes "ORIGIN has no effect: REASON." if the setting is given. */
+void settings_ignore(struct settings *settings, const char *name, const char *reason);
+/* Notes "ORIGIN: ...". */
+void settings_remark(struct settings *settings, const char *name, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+void settings_note(struct settings *settings, int priority, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/* Cuts the next entry off a list, in place, without the blanks around it. Skips empty entries, and
+ * returns NULL at the end. */
+char *list_next(char **list);

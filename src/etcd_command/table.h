@@ -1,0 +1,46 @@
+/* The settings of etcd 3.5 and 3.6, and what becomes of each. */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+
+enum setting_type {
+    SETTING_TEXT,
+    SETTING_LIST,   /* texts, separated by commas */
+    SETTING_CHOICE, /* one of `choices` */
+    SETTING_BOOLEAN,
+    SETTING_COUNT, /* not negative */
+    SETTING_INTEGER,
+    SETTING_DURATION,
+    SETTING_OBSOLETE, /* like a boolean, but with any value */
+};
+
+enum treatment {
+    HONOURED,  /* the translation reads it */
+    NO_EFFECT, /* logged if it is given */
+    REFUSED,   /* unless it has its default */
+};
+
+enum {
+    SETTING_TWIN = 1,      /* also has a name that starts with "experimental-" */
+    SETTING_RESTRICTS = 2, /* can restrict access, so it must never be ignored */
+};
+
+struct setting {
+    const char *name;
+    enum setting_type type;
+    const char *preset; /* the default */
+    enum treatment treatment;
+    const char *note; /* what it becomes, or the reason for its treatment */
+    unsigned flags;
+    const char *choices; /* separated by "|" */
+};
+
+enum { SETTINGS_MAX = 160 };
+
+/* Ordered by treatment. */
+extern const struct setting setting_table[];
+extern const size_t setting_count;
+
+/* Finds a setting by the name of its flag, or returns NULL. ret_is_twin may be NULL. */
+const struct setting *setting_find(const char *name, bool *ret_is_twin);

@@ -1,0 +1,140 @@
+/* Timeouts, limits, the history and the log level. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "config/option_values.h"
+#include "etcd_command/translation.h"
+#include "etcd_command/values.h"
+
+enum { NS_PER_MS = 1000000, HOUR_MS = 3600 * 1000, ELECTION_MAX_MS = 50000 };
+
+/* A setting that is 0 or less has its default, and a default of 0 leaves the key unset. */
+static const struct number {
+    const char *name;
+    int key;
+    unsigned factor; /* to the key's unit; durations are converted by their type */
+} numbers[] = {
+    {"heartbeat-interval", KEY_HEARTBEAT, 1},
+    {"election-timeout", KEY_ELECTION_TIMEOUT, 1},
+    {"auth-token-ttl", KEY_ETCD_TOKEN_LIFETIME, 1000},
+    {"snapshot-count", KEY_SNAPSHOT_ENTRIES, 1},
+    {"snapshot-catchup-entries", KEY_TRAILING_ENTRIES, 1},
+    {"max-request-bytes", KEY_ETCD_MAX_REQUEST_BYTES, 1},
+    {"max-txn-ops", KEY_ETCD_MAX_TXN_OPS, 1},
+    {"max-concurrent-streams", KEY_ETCD_MAX_STREAMS, 1},
+    {"quota-backend-bytes", KEY_HISTORY_BYTES, 1},
+    {"watch-progress-notify-interval", KEY_ETCD_PROGRESS, 1},
+    {"corrupt-check-time", KEY_VERIFY, 1},
+    {"warning-unary-request-duration", KEY_SLOW_REQUEST, 1},
+};
+
+/* Uses the nearest value that the key allows. */
+static void set_number(struct settings *settings, const char *name, int index, uint64_t wanted,
+                       struct translation *translation) {
+    const struct option_key *key = &option_keys[index];
+    uint64_t number = wanted < key->minimum   ? key->minimum
+                      : wanted > key->maximum ? key->maximum
+                                              : wanted;
+    char text[VALUE_TEXT_MAX];
+
+    if (key->type == OPTION_SIZE)
+        size_format(number, text);
+    else if (key->type == OPTION_SPAN)
+        span_format(number, text);
+    else
+        snprintf(text, sizeof text, "%" PRIu64, number);
+    translation_set(translation, index, text);
+    if (number != wanted)
+        settings_remark(settings, name, "raftkv's %s, %s, is used instead.",
+                        number < wanted ? "maximum" : "minimum", text);
+}
+
+static uint64_t milliseconds(int64_t ns) {
+    return (uint64_t)(ns / NS_PER_MS + (ns % NS_PER_MS > 0));
+}
+
+static uint64_t multiply(uint64_t number, uint64_t factor) {
+    uint64_t product;
+
+    return __builtin_mul_overflow(number, factor, &product) ? UINT64_MAX : product;
+}
+
+static void translate_number(struct settings *settings, const struct number *row,
+                             struct translation *translation) {
+    static const struct settings defaults;
+    int64_t number = settings_number(settings, row->name);
+    bool is_duration = setting_find(row->name, NULL)->type == SETTING_DURATION;
+
+    if (number <= 0)
+        number = settings_number(&defaults, row->name);
+    if (number > 0)
+        set_number(settings, row->name, row->key,
+                   is_duration ? milliseconds(number) : multiply((uint64_t)number, row->factor),
+                   translation);
+}
+
+static int check_timeouts(const struct settings *settings, struct failure *failure) {
+    int64_t heartbeat = settings_number(settings, "heartbeat-interval");
+    int64_t election = settings_number(settings, "election-timeout");
+
+    if (heartbeat == 0)
+        return settings_refuse(settings, "heartbeat-interval", failure, "expected at least 1 ms.");
+    if (election / 5 < heartbeat || election > ELECTION_MAX_MS)
+        return settings_refuse(settings, "election-timeout", failure,
+                               "%" PRId64 " ms is invalid; expected at least 5 times the "
+                               "--heartbeat-interval of %" PRId64 " ms, and at most %d ms.",
+                               election, heartbeat, ELECTION_MAX_MS);
+    return 0;
+}
+
+static int translate_retention(struct settings *settings, struct translation *translation,
+                               struct failure *failure) {
+    const char *name = "auto-compaction-retention", *text = settings_text(settings, name);
+    bool by_revision = settings_differs(settings, "auto-compaction-mode");
+    uint64_t count = 0;
+    int64_t ns = 0;
+
+    if (count_parse(text, &count) < 0 && (by_revision || !go_duration_parse(text, &ns) || ns < 0))
+        return settings_refuse(settings, name, failure, "\"%.100s\" is invalid; expected %s.", text,
+                               by_revision ? "a number of revisions"
+                                           : "a number of hours, or a duration such as 30m");
+    if (count == 0 && ns == 0) {
+        translation_set(translation, KEY_HISTORY, "infinity");
+    } else if (by_revision) {
+        translation_set(translation, KEY_HISTORY, "5min"); /* how often etcd compacts */
+        set_number(settings, name, KEY_HISTORY_REVISIONS, count, translation);
+    } else {
+        set_number(settings, name, KEY_HISTORY,
+                   ns > 0 ? milliseconds(ns) : multiply(count, HOUR_MS), translation);
+    }
+    return 0;
+}
+
+static void translate_log_level(const struct settings *settings, struct translation *translation) {
+    const char *level = settings_text(settings, "log-level");
+
+    /* The reason for a failed start is an error, and has to be logged at all levels. */
+    if (settings_differs(settings, "log-level"))
+        translation_set(translation, KEY_LOG_LEVEL,
+                        strcmp(level, "debug") == 0  ? "debug"
+                        : strcmp(level, "warn") == 0 ? "warning"
+                                                     : "err");
+}
+
+int translate_limits(struct settings *settings, struct translation *translation,
+                     struct failure *failure) {
+    int r = check_timeouts(settings, failure);
+
+    if (r != 0)
+        return r;
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+        translate_number(settings, &numbers[i], translation);
+    if (settings_number(settings, "max-request-bytes") > VALUE_SIZE_MAX)
+        settings_remark(settings, "max-request-bytes", "one value still has at most %d bytes.",
+                        VALUE_SIZE_MAX);
+    if (settings_has(settings, "quota-backend-bytes"))
+        settings_remark(settings, "quota-backend-bytes",
+                        "this limits the history. Writes fail only when the disk is full.");
+    translate_log_level(settings, translation);
+    return translate_retention(settings, translation, failure);
+}

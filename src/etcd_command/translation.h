@@ -1,0 +1,49 @@
+/* Translates the settings into the keys of raftkv.conf. It reads and writes no file. */
+#pragma once
+
+#include "config/options.h"
+#include "etcd_command/settings.h"
+
+struct translation {
+    char *values[KEY_COUNT]; /* NULL: raftkvd's default */
+    bool recovers;           /* raftkvd --recover has to run first */
+};
+
+/* What the data directory of a cluster's member says. */
+struct stored_member {
+    char peer_address[ADDRESS_MAX + 1]; /* of the last start; may be empty */
+};
+
+void translation_deinit(struct translation *translation);
+
+/* Translates all settings. `stored` is NULL unless the node already belongs to a cluster. */
+int translate(struct settings *settings, const struct stored_member *stored,
+              struct translation *translation, struct failure *failure);
+/* The text of raftkv.conf. Malloc'd. */
+char *translation_format(const struct translation *translation);
+
+/* The absolute path of --data-dir, and of DataDirectory= in it. Malloc'd. */
+char *translate_data_dir(const struct settings *settings);
+char *translate_data_directory(const struct settings *settings);
+
+/* ---- the parts of translate() ---- */
+
+/* The name, the data directory, the peer address, and how the node finds its cluster. */
+int translate_member(struct settings *settings, const struct stored_member *stored,
+                     struct translation *translation, struct failure *failure);
+/* The ports and TLS. */
+int translate_ports(struct settings *settings, struct translation *translation,
+                    struct failure *failure);
+/* Timeouts, limits, the history and the log level. */
+int translate_limits(struct settings *settings, struct translation *translation,
+                     struct failure *failure);
+
+/* ---- for those parts ---- */
+
+void translation_set(struct translation *translation, int key, const char *value);
+/* Sets a key to arbitrary text, which comes from the setting `name`. Empty text sets nothing. */
+int translation_set_text(struct translation *translation, int key, const char *text,
+                         const struct settings *settings, const char *name,
+                         struct failure *failure);
+/* Resolves a relative path against the working directory. Malloc'd. */
+char *absolute_path(const char *path);

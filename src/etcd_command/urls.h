@@ -1,0 +1,28 @@
+/* The URLs in etcd's settings. */
+#pragma once
+
+#include "base/limits.h"
+#include "etcd_command/settings.h"
+
+struct url {
+    bool is_https;
+    char address[ADDRESS_MAX + 1]; /* HOST:PORT */
+};
+
+struct urls {
+    struct url items[LISTEN_ADDRESSES_MAX];
+    size_t count;
+};
+
+/* Parses one URL from the value of the setting `name`. */
+int url_parse(const struct settings *settings, const char *name, const char *text, struct url *ret,
+              struct failure *failure);
+/* Appends the URLs of a setting that are not in the list yet. */
+int urls_add(struct urls *urls, const struct settings *settings, const char *name,
+             struct failure *failure);
+size_t urls_count_https(const struct urls *urls);
+/* With blanks between them. Malloc'd. */
+char *urls_format(const struct urls *urls);
+const char *url_scheme(const struct url *url);
+/* The first URL that other machines can connect to, or else the first. NULL if there is none. */
+const struct url *urls_choose(const struct urls *urls);
