@@ -57,6 +57,7 @@ libhttp_parser = cc.find_library('http_parser', has_headers: ['http_parser.h'])
 zlib = dependency('zlib')
 libyaml = dependency('yaml-0.1')
 openssl = dependency('openssl', version: '>= 3.0')
+libcrypt = dependency('libcrypt', version: '>= 4.4')
 threads = dependency('threads')
 libdb = cc.find_library('db-5.3', required: true, has_headers: ['db.h'])
 

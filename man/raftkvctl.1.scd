@@ -263,7 +263,7 @@ unless it is a number.
 		As for *list*.
 
 *import* _FILE_
-	Writes the keys in _FILE_ ("-" for standard input) and prints how many. The input is a raftkv backup or the output of
+	Writes the keys in _FILE_ ("-" for standard input) and prints how many. The input is a raftkv backup, a snapshot of etcd, or the output of
 	*raftkvctl list --output=json*, *etcdctl get -w json* or *consul kv export*; the format is detected automatically. Existing
 	keys are overwritten, and keys that are not in the input are unchanged. Keys that have a lease in the input, such as locks,
 	are skipped because they would never expire.
@@ -771,6 +771,9 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 *check* _FILE_
 	Verifies the backup in _FILE_, or on standard input for "-". Shows what it holds, when it was taken (in UTC) and whether it
 	is possibly stale. Needs no node. A damaged backup fails with _InvalidArgument_.
+
+	_FILE_ may also be a snapshot of etcd, or _member/snap/db_ of a stopped member. It is converted in *$TMPDIR* or /var/tmp
+	as for a restore, with the same warnings.
 
 ## Certificates
 

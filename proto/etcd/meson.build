@@ -1,6 +1,6 @@
 etcd_proto_sources = []
 etcd_proto_headers = []
-foreach name : ['auth', 'cluster', 'concurrency', 'kv', 'lease', 'watch']
+foreach name : ['auth', 'cluster', 'concurrency', 'kv', 'lease', 'storage', 'watch']
   generated = custom_target(
     'etcd-proto-' + name,
     input: name + '.proto',

@@ -19,7 +19,8 @@ static int fail_errno(struct failure *failure) {
 
 /* A pipe may deliver less than a magic number at first. */
 bool backup_source_matches(struct bytes head) {
-    return memcmp(head.data, BACKUP_MAGIC, MIN(head.size, (size_t)BACKUP_MAGIC_SIZE)) == 0;
+    return bolt_matches(head) ||
+           memcmp(head.data, BACKUP_MAGIC, MIN(head.size, (size_t)BACKUP_MAGIC_SIZE)) == 0;
 }
 
 /* Reads until the buffer has `size` bytes, or the input ends. */
@@ -71,12 +72,35 @@ static bool is_whole_file(const struct backup_source *source) {
            lseek(source->keys.fd, 0, SEEK_CUR) == (off_t)source->head.size;
 }
 
-static int prepare(struct backup_source *source, bool only_verify, struct failure *failure) {
+static int open_etcd_file(struct backup_source *source, const struct backup_source_options *options,
+                          struct failure *failure) {
+    const struct backup_context *context = &source->context;
+    int output, r = is_whole_file(source) ? 0 : copy_to_temporary_file(source, failure);
+
+    source->kind = BACKUP_SOURCE_ETCD;
+    if (r == 0)
+        r = etcd_file_open(&source->etcd, source->keys.fd, options->etcd_digest, context, failure);
+    if (r != 0 || options->keep_etcd_file)
+        return r;
+    output = temporary_open(context->temporary, failure);
+    if (output < 0)
+        return output;
+    r = etcd_file_convert(&source->etcd, output, context, &source->etcd_contents, failure);
+    replace_file(source, output);
+    return r;
+}
+
+static int prepare(struct backup_source *source, const struct backup_source_options *options,
+                   struct failure *failure) {
     int r = fill(source->keys.fd, &source->head, HEAD_SIZE, failure);
 
-    if (r != 0 || is_whole_file(source))
+    if (r != 0)
         return r;
-    if (!only_verify && source->head.size > 0)
+    if (bolt_matches(buffer_bytes(&source->head)))
+        return open_etcd_file(source, options, failure);
+    if (is_whole_file(source))
+        return 0;
+    if (!options->only_verify && source->head.size > 0)
         return copy_to_temporary_file(source, failure);
     source->keys.head = buffer_bytes(&source->head);
     return 0;
@@ -93,7 +117,7 @@ int backup_source_open_fd(struct backup_source *source, int fd, struct bytes hea
                           const struct backup_source_options *options, struct failure *failure) {
     init(source, fd, &options->context);
     buffer_append(&source->head, head.data, head.size);
-    return prepare(source, options->only_verify, failure);
+    return prepare(source, options, failure);
 }
 
 int backup_source_open(struct backup_source *source, const char *path,
@@ -106,7 +130,7 @@ int backup_source_open(struct backup_source *source, const char *path,
             return fail_errno(failure);
         replace_file(source, fd);
     }
-    return prepare(source, options->only_verify, failure);
+    return prepare(source, options, failure);
 }
 
 void backup_source_close(struct backup_source *source) {

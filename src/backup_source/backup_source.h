@@ -1,22 +1,26 @@
 /*
  * backup_source: anything that can be restored, checked, imported or compared, presented as a
  * backup. This is the one place that recognises what a path is. Other kinds than a raftkv backup
- * are converted into one, in an unnamed temporary file. It never prints. May use base, proto and
- * format.
+ * are converted into one, in an unnamed temporary file. It never prints. May use base, proto,
+ * format and etcd_snapshot.
  *
  * All errors come with a message in `failure`. A negative errno is that of a file.
  */
 #pragma once
 
+#include "etcd_snapshot/etcd_snapshot.h"
 #include "format/backup_keys.h"
 
 enum backup_source_kind {
     BACKUP_SOURCE_BACKUP,
+    BACKUP_SOURCE_ETCD, /* a snapshot, or the database of a stopped member */
 };
 
 struct backup_source_options {
     struct backup_context context; /* `temporary` may be NULL for temporary_directory() */
     bool only_verify;              /* a backup in a pipe then needs no temporary copy */
+    enum digest_policy etcd_digest;
+    bool keep_etcd_file; /* do not convert it; only `etcd` can be used then */
 };
 
 /* Must not be moved once it is open. Zeroed, it is closed. */
@@ -24,6 +28,8 @@ struct backup_source {
     enum backup_source_kind kind;
     /* Use backup_keys_verify() and backup_keys_next(), or read the backup from keys.fd. */
     struct backup_keys keys;
+    struct etcd_file etcd; /* its descriptor is closed by the conversion */
+    struct etcd_contents etcd_contents;
 
     struct backup_context context;
     struct buffer head;

@@ -1,7 +1,7 @@
 lib_backup_source = static_library(
   'backup-source',
   'backup_source.c',
-  link_with: [lib_archive, lib_format],
+  link_with: [lib_archive, lib_etcd_snapshot, lib_format],
   dependencies: dep_proto,
   include_directories: includes,
 )

@@ -40,7 +40,7 @@ static const struct command_option options[OPTIONS_COUNT] = {
     [CHECK_CONFIG] = {"check-config", .help = "Check the configuration and exit"},
     [VERIFY] = {"verify", .help = "Verify the data directory of a stopped node and exit"},
     [RESTORE] = {"restore", "FILE",
-                 .help = "Restore a backup into an empty data directory and exit. The node becomes "
+                 .help = "Restore a backup or a snapshot of etcd into an empty data directory and exit. The node becomes "
                          "the only member of a new cluster"},
     [RECOVER] = {"recover",
                  .help = "After the permanent loss of a majority, make this stopped node the only "

@@ -1,14 +1,14 @@
 /*
  * format: what raftkv's files and streams of a whole state look like, for those who write them and
  * those who read them. It knows no database and no network, and reads nothing but the descriptor
- * that backup_check() is given. May use base and proto; store, node and client use it.
+ * that backup_check() is given. May use base, proto, libcrypto and libcrypt.
  *
  * backup: one file that holds a snapshot of the state, without its history. All numbers are
  * little-endian.
  *
  *   8 bytes   "RAFTKVBK"
  *   4         format: 1; 2 with transactions or leases; 3 with users or roles; 4 with lease
- *             checkpoints; 5 with data of protocol version 5
+ *             checkpoints; 5 with data of protocol version 5; 6 with passwords from etcd
  *   4         size of the header
  *   ...       the header: an encoded BackupHeader (proto/snapshot.proto)
  *   4         CRC-32C of all bytes before
@@ -37,7 +37,8 @@ enum {
     BACKUP_FORMAT_OF_USERS = 3,
     BACKUP_FORMAT_OF_LEASE_CHECKPOINTS = 4,
     BACKUP_FORMAT_OF_CHOSEN_LEASES = 5,
-    BACKUP_FORMAT_MAX = 5,
+    BACKUP_FORMAT_OF_BCRYPT = 6,
+    BACKUP_FORMAT_MAX = 6,
     BACKUP_VERSION_MAX = 63, /* characters of the software's version */
 };
 

@@ -44,6 +44,8 @@ void backup_header_encode(const struct backup_header *header, struct buffer *buf
 
 /* The oldest format that can hold the state, so that older releases read what they understand. */
 static uint32_t format_of(uint32_t protocol) {
+    if (protocol >= PROTOCOL_V6)
+        return BACKUP_FORMAT_OF_BCRYPT;
     if (protocol >= PROTOCOL_V5)
         return BACKUP_FORMAT_OF_CHOSEN_LEASES;
     if (protocol >= PROTOCOL_V4)

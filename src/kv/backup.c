@@ -1,5 +1,6 @@
 #include "kv/backup.h"
 
+#include "kv/access/access.h"
 #include "kv/core/shared.h"
 
 bool kv_backup_omits(struct bytes name) {
@@ -32,10 +33,27 @@ static bool raise_protocol(void *data, struct bytes name, struct bytes content) 
     return *protocol < PROTOCOL_V5;
 }
 
+/* An earlier release would restore a password from etcd, but then refuse every login. */
+static int raise_for_passwords(struct state *state, uint32_t *protocol) {
+    const Raftkv__V1__StoredUser *user;
+    struct kv_access *access;
+    int r = kv_get_access(state, &access);
+
+    if (r != 0)
+        return r;
+    for (size_t i = 0; (user = kv_user_at(access, i)); i++)
+        if (user->password && user->password->bcrypt_cost > 0)
+            *protocol = PROTOCOL_V6;
+    kv_access_unref(access);
+    return 0;
+}
+
 int kv_open_backup(struct snapshot **ret, struct state *state) {
     uint32_t protocol = 0, applied = state_protocol(state);
     int r = state_walk_shared(state, (struct bytes){0}, raise_protocol, &protocol);
 
+    if (r == 0)
+        r = raise_for_passwords(state, &protocol);
     if (r == 0)
         r = snapshot_open(ret, state);
     if (r == 0)

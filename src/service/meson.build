@@ -109,7 +109,7 @@ lib_service = static_library(
     'watch/watcher.c',
     'watch/watches.c',
   ],
-  link_with: lib_statistics,
+  link_with: [lib_statistics, lib_format],
   dependencies: [dep_proto, libraft, openssl],
   include_directories: includes,
 )

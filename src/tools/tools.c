@@ -168,22 +168,33 @@ static int refuse_restore(const struct tool_options *options, int r, const struc
     return refuse(r, failure);
 }
 
-static int restore(const struct tool_options *options, int backup) {
+static void report_restored(const struct backup_source *source,
+                            const struct backup_summary *backup) {
+    const struct etcd_contents *etcd = &source->etcd_contents;
+
+    printf("Restored %" PRIu64 " keys, %" PRIu64 " bytes of keys and values, of revision %" PRIu64,
+           backup->records, backup->bytes, backup->header.snapshot.index);
+    if (source->kind == BACKUP_SOURCE_ETCD)
+        printf(" of etcd, with %" PRIu64 " leases, %" PRIu64 " users and %" PRIu64
+               " roles. Authentication is %s.\n",
+               etcd->leases, etcd->users, etcd->roles, etcd->auth_enabled ? "on" : "off");
+    else
+        printf(" of cluster %016" PRIx64 ".\n", backup->header.cluster_id);
+}
+
+static int restore(const struct tool_options *options, const struct backup_source *source) {
     const struct revision_options revision = revision_options_now(options);
     struct identity identity = new_identity(options);
     struct restored restored;
     struct progress progress = progress_begin();
     struct failure failure = {0};
-    int r = offline_restore(backup, options->data_directory, &identity, &revision, progress_show,
-                            &progress, &restored, &failure);
+    int r = offline_restore(source->keys.fd, options->data_directory, &identity, &revision,
+                            progress_show, &progress, &restored, &failure);
 
     progress_end(&progress);
     if (r != 0)
         return refuse_restore(options, r, &failure);
-    printf("Restored %" PRIu64 " keys, %" PRIu64 " bytes of keys and values, of revision %" PRIu64
-           " of cluster %016" PRIx64 ".\n",
-           restored.backup.records, restored.backup.bytes, restored.backup.header.snapshot.index,
-           restored.backup.header.cluster_id);
+    report_restored(source, &restored.backup);
     backup_summary_deinit(&restored.backup);
     report_start(&restored.start, options);
     say_what_next(options, &identity);
@@ -207,12 +218,14 @@ int tools_restore(const struct tool_options *options) {
         .context = {.warn = warn, .progress = show_phase, .data = &progress}};
     _cleanup_(backup_source_close) struct backup_source source = {0};
     struct failure failure = {0};
-    int r = backup_source_open(&source, options->backup, &source_options, &failure);
+    int r = directory_check_restorable(options->data_directory, &failure);
 
+    if (r == 0)
+        r = backup_source_open(&source, options->backup, &source_options, &failure);
     progress_end(&progress);
     if (r != 0)
         return refuse_restore(options, r, &failure);
-    return become_owner(options) ? restore(options, source.keys.fd) : EXIT_FAILURE;
+    return become_owner(options) ? restore(options, &source) : EXIT_FAILURE;
 }
 
 /* ---- --recover ---- */

@@ -584,6 +584,7 @@ int main(int count, char **arguments) {
     }
     logs();
     seeds_of_snapshots();
+    seeds_of_etcd_snapshots();
     small_files();
     write_dictionary(
         "small_files",

@@ -12,6 +12,9 @@ void write_with(const char *target, const void *first, size_t first_size, const 
 /* seeds_snapshot.c: of the targets snapshot and backup */
 void seeds_of_snapshots(void);
 
+/* seeds_etcd_snapshot.c */
+void seeds_of_etcd_snapshots(void);
+
 /* seeds_http.c */
 void seeds_of_http(void);
 

@@ -1,7 +1,8 @@
 # Fixtures and fakes that tests share. Each is a library of its own, because some replace functions of src or of libc.
 
-# The simulator and the fuzz targets use it too, and are built without cmocka.
+# The simulator and the fuzz targets use these too, and are built without cmocka.
 lib_fake_host = static_library('fake_host', 'fake_host.c', include_directories: includes)
+lib_etcd_sample = static_library('etcd_sample', 'etcd_sample.c', dependencies: dep_etcd_proto, include_directories: includes)
 
 if not cmocka.found()
   subdir_done()

@@ -87,6 +87,7 @@ unit_tests = [
     'timeout': 240,
   },
 
+  {'folder': 'offline', 'names': ['etcd_snapshot'], 'link': [lib_etcd_sample, lib_backup_source, proto_libraries]},
   {
     'folder': 'offline',
     'names': ['offline_disaster', 'offline_revision', 'offline_verify'],

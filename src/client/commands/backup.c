@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "client/commands/backup_rotation.h"
 #include "client/output/backup_target.h"
+#include "client/output/output_etcd_file.h"
 #include "client/commands/commands.h"
 #include "client/commands/catch_up.h"
 #include "format/backup.h"
@@ -339,6 +340,9 @@ int run_check(struct invocation *invocation, const struct arguments *arguments) 
     }
     if (r > 0)
         return report_failure(invocation->errors, &failure);
-    output_backup(&invocation->output, &source.keys.summary);
+    if (source.kind == BACKUP_SOURCE_ETCD)
+        output_etcd_file(&invocation->output, &source);
+    else
+        output_backup(&invocation->output, &source.keys.summary);
     return 0;
 }

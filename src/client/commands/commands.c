@@ -332,7 +332,7 @@ const struct command commands[] = {
      "raftkvctl backup --keep=7 /var/backups/shop"},
     {"check", "FILE", "Verify a backup",
      "Verifies the backup in FILE, or on standard input for \"-\", and shows what it holds and "
-     "when it was taken. Needs no node. A damaged backup fails with InvalidArgument.",
+     "when it was taken. FILE may also be a snapshot of etcd. Needs no node. A damaged backup fails with InvalidArgument.",
      NULL, 1, 1, run_check, GROUP_BACKUP, "raftkvctl check saved.raftkv"},
     {"backup-etcd", "URL FILE", "Save a running etcd as a backup",
      "Copies all keys of the etcd at URL, with their revisions, versions and leases, into a backup "

@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "base/token.h"
+#include "format/bcrypt_password.h"
 #include "proto/bytes.h"
 #include "service/auth/auth.h"
 #include "service/auth/ticket.h"
@@ -32,7 +33,8 @@ struct password_job {
     struct ticket_secret secret;
     bool has_old_secret;
     uint32_t cost;
-    uint64_t revision; /* of the password to compare with; 0: there is none */
+    struct bcrypt_hash bcrypt; /* with a cost above 0, it replaces scrypt */
+    uint64_t revision;         /* of the password to compare with; 0: there is none */
     bool made_it;
     void (*next)(struct call *call); /* exactly one of these two is set */
     password_checked checked;
@@ -41,10 +43,14 @@ struct password_job {
 static void hash_work(struct job *job) {
     struct password_job *work = container_of(job, struct password_job, job);
 
-    work->made_it = EVP_PBE_scrypt(work->password, strlen(work->password), work->salt, SALT_SIZE,
-                                   1ull << work->cost, BLOCK_SIZE, 1,
-                                   (uint64_t)(MEMORY_OF_COST + 1024) << work->cost, work->made,
-                                   sizeof work->made) == 1;
+    _Static_assert(sizeof work->made == BCRYPT_DERIVED_SIZE, "both derive the same");
+    if (work->bcrypt.cost > 0)
+        work->made_it = bcrypt_derive(&work->bcrypt, work->password, work->made);
+    else
+        work->made_it = EVP_PBE_scrypt(work->password, strlen(work->password), work->salt,
+                                       SALT_SIZE, 1ull << work->cost, BLOCK_SIZE, 1,
+                                       (uint64_t)(MEMORY_OF_COST + 1024) << work->cost, work->made,
+                                       sizeof work->made) == 1;
     if (!work->has_old_secret)
         memcpy(work->secret.bytes, work->made + HASH_SIZE, TICKET_SECRET_SIZE);
 }
@@ -230,11 +236,15 @@ void password_check(struct call *call, const char *password, const Raftkv__V1__S
     struct password_job work = {.cost = cost_of(password), .checked = checked};
     const Raftkv__V1__PasswordHash *hash = user ? user->password : NULL;
 
-    /* The duration depends only on the password that was sent, and does not reveal which users
-     * exist. */
-    if (hash && (hash->cost == COST_OF_TOKEN) == is_token(password) &&
-        hash->salt.len == SALT_SIZE && hash->hash.len == HASH_SIZE && hash->cost > 0 &&
-        hash->cost <= COST_MAX) {
+    /* Except for a password from etcd, the duration depends only on the password that was sent, and
+     * does not reveal which users exist. */
+    if (hash && bcrypt_load(hash, &work.bcrypt)) {
+        memcpy(work.expected, hash->hash.data, HASH_SIZE);
+        work.cost = COST; /* it is slow, whatever it looks like */
+        work.revision = user->password_revision;
+    } else if (hash && (hash->cost == COST_OF_TOKEN) == is_token(password) &&
+               hash->salt.len == SALT_SIZE && hash->hash.len == HASH_SIZE && hash->cost > 0 &&
+               hash->cost <= COST_MAX) {
         memcpy(work.salt, hash->salt.data, SALT_SIZE);
         memcpy(work.expected, hash->hash.data, HASH_SIZE);
         work.cost = hash->cost;

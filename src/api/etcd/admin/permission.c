@@ -1,5 +1,6 @@
 #include "api/etcd/admin/permission.h"
 
+#include "format/etcd_range.h"
 #include "kv/kv.h"
 #include "proto/bytes.h"
 
@@ -14,31 +15,6 @@ static ProtobufCBinaryData copy_bytes(struct etcd_call *call, struct bytes bytes
                        bytes.size);
 }
 
-/* Prefers a prefix, which raftkvctl can show and set. */
-static bool convert_range(struct etcd_call *call, const Etcd__Permission *permission,
-                          Raftkv__V1__KeyRange *range) {
-    const struct bytes key = bytes_of(permission->key), end = bytes_of(permission->range_end);
-    _cleanup_free_ uint8_t *memory = NULL;
-
-    if (bytes_compare(end, zero_byte) == 0) {
-        if (bytes_compare(key, zero_byte) > 0)
-            range->from = permission->key;
-        return true;
-    }
-    if (key.size == 0 || (end.size > 0 && bytes_compare(key, end) >= 0))
-        return false;
-    if (end.size == 0
-            ? key.size == KEY_SIZE_MAX
-            : bytes_compare(end, range_end(&(struct kv_range){.prefix = key}, &memory)) == 0) {
-        range->prefix = permission->key;
-        return true;
-    }
-    range->from = permission->key;
-    range->to = end.size > 0 ? permission->range_end
-                             : bytes_field(copy_bytes(call, key).data, key.size + 1);
-    return true;
-}
-
 Raftkv__V1__Permission *permission_from_etcd(struct etcd_call *call,
                                              const Etcd__Permission *permission) {
     Raftkv__V1__Permission *native = etcd_alloc(call, sizeof *native);
@@ -47,8 +23,10 @@ Raftkv__V1__Permission *permission_from_etcd(struct etcd_call *call,
     native->read = permission->permtype == TYPE(READ) || permission->permtype == TYPE(READWRITE);
     native->write = permission->permtype == TYPE(WRITE) || permission->permtype == TYPE(READWRITE);
     native->range = etcd_alloc(call, sizeof *native->range);
-    raftkv__v1__key_range__init(native->range);
-    return convert_range(call, permission, native->range) ? native : NULL;
+    if (!range_from_etcd(bytes_of(permission->key), bytes_of(permission->range_end),
+                         etcd_alloc(call, permission->key.len + 1), native->range))
+        return NULL;
+    return native;
 }
 
 static Etcd__Permission *to_etcd(struct etcd_call *call, const Raftkv__V1__Permission *native) {

@@ -1,0 +1,7 @@
+lib_etcd_snapshot = static_library(
+  'etcd-snapshot',
+  ['accounts.c', 'bolt.c', 'convert.c', 'file.c', 'keys.c', 'schema.c', 'status.c'],
+  link_with: lib_format,
+  dependencies: [dep_etcd_proto, openssl],
+  include_directories: includes,
+)
