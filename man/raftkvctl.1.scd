@@ -753,20 +753,11 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	use etcdctl, and need the URL of raftkv's etcd port in the shell variable RAFTKV\_URL.
 
 	Keys, values and leases above raftkv's limits are listed, and the command fails with _TooLarge_. If etcd compacts the
-	revision, the copy starts again, for five attempts in all. The timeout applies to each request. The options *--user*=
-	and *--password-file*= log in to etcd; their environment variables are ignored.
+	revision, the copy starts again, for five attempts in all. The timeout applies to each request. The options *--user*=,
+	*--password-file*=, *--cacert*=, *--cert*= and *--key*= are for etcd; their environment variables are ignored.
 
 	The JSON output has _cluster\_id_, _revision_, _keys_, _bytes_, _size_, _leases_, _expired\_leases_, _latest\_revision_,
 	_written\_meanwhile_ and, if they could be read, _users_, _roles_ and _commands_.
-
-	*--cacert*=_PATH_
-		The CA of etcd's certificate. By default, the system's CAs are trusted.
-
-	*--cert*=_PATH_
-		The client certificate for etcd.
-
-	*--key*=_PATH_
-		The private key of that certificate.
 
 *check* _FILE_
 	Verifies the backup in _FILE_, or on standard input for "-". Shows what it holds, when it was taken (in UTC) and whether it
@@ -887,6 +878,16 @@ is an error. An option that would have no effect causes a warning, or an error i
 	Read the password from the first line of this UTF-8 file. Default: $RAFTKV_PASSWORD_FILE, or prompt on the terminal. Without TLS, a
 	node accepts passwords only from its own machine, unless _PlainPasswords_= is enabled in *raftkv.conf*(5).
 
+*--cacert*=_PATH_
+	Use TLS with the CAs in this file, instead of the files of $RAFTKV_TLS. The node's certificate is checked as etcdctl does it,
+	and TLS 1.2 is allowed. Default: $RAFTKV_CACERT, or with *--cert*= the system's CAs.
+
+*--cert*=_PATH_
+	Present this client certificate. Default: $RAFTKV_CERT.
+
+*--key*=_PATH_
+	The private key of that certificate. Default: $RAFTKV_KEY.
+
 *--config*=_FILE_
 	Read this file instead of the default ones of *raftkv-client.conf*(5), or no file for _none_. Default: $RAFTKV_CONFIG.
 
@@ -959,6 +960,9 @@ _RAFTKV_ENDPOINTS_
 
 _RAFTKV_USER_, _RAFTKV_PASSWORD_FILE_
 	The defaults for *--user*= and *--password-file*=. Ignored with *--bus*=.
+
+_RAFTKV_CACERT_, _RAFTKV_CERT_, _RAFTKV_KEY_
+	The defaults for *--cacert*=, *--cert*= and *--key*=. Ignored if _RAFTKV_TLS_ is set.
 
 _RAFTKV_CONFIG_
 	The default for *--config*=.

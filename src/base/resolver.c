@@ -45,8 +45,18 @@ bool resolve_literal(const char *host, struct host_addresses *ret) {
     return ret->error == 0;
 }
 
+static void resolve_address(const char *address, struct host_addresses *ret) {
+    struct host_addresses numeric;
+
+    *ret = (struct host_addresses){.error = EAI_NONAME};
+    if (address[0] && resolve_literal(address, &numeric))
+        ret->error = getnameinfo((struct sockaddr *)numeric.addresses, sizeof *numeric.addresses,
+                                 ret->name, sizeof ret->name, NULL, 0, NI_NAMEREQD);
+}
+
 struct query {
     char *host;
+    void (*resolve)(const char *host, struct host_addresses *ret);
     resolver_cb done;
     void *data;
 };
@@ -60,20 +70,20 @@ static void *run_query(void *data) {
     struct query *query = data;
     struct host_addresses found;
 
-    resolve_host(query->host, &found);
+    query->resolve(query->host, &found);
     query->done(query->data, &found);
     query_free(query);
     return NULL;
 }
 
-int resolver_start(const char *host, resolver_cb done, void *data) {
+static int start_query(struct query asked) {
     struct query *query = xmalloc(sizeof *query);
     pthread_attr_t attributes;
     sigset_t all, before;
     pthread_t thread;
     int r;
 
-    *query = (struct query){xstrdup(host), done, data};
+    *query = asked;
     check(pthread_attr_init(&attributes) == 0);
     check(pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED) == 0);
     sigfillset(&all);
@@ -84,4 +94,12 @@ int resolver_start(const char *host, resolver_cb done, void *data) {
     if (r != 0)
         query_free(query);
     return -r;
+}
+
+int resolver_start(const char *host, resolver_cb done, void *data) {
+    return start_query((struct query){xstrdup(host), resolve_host, done, data});
+}
+
+int resolver_start_reverse(const char *address, resolver_cb done, void *data) {
+    return start_query((struct query){xstrdup(address), resolve_address, done, data});
 }

@@ -12,6 +12,7 @@ struct host_addresses {
     int error;    /* for gai_strerror(3); 0: there is at least one address */
     size_t count; /* in order of preference, without duplicates, with port 0 */
     struct sockaddr_storage addresses[HOST_ADDRESSES_MAX];
+    char name[256]; /* of a reverse query, which finds no addresses; otherwise empty */
 };
 
 /* May block for a long time. An empty host has the wildcard addresses. */
@@ -28,3 +29,5 @@ typedef void (*resolver_cb)(void *data, const struct host_addresses *found);
  * negative errno, in which case done() is not called.
  */
 int resolver_start(const char *host, resolver_cb done, void *data);
+/* The same for the name of a numeric address, with getnameinfo(3). */
+int resolver_start_reverse(const char *address, resolver_cb done, void *data);

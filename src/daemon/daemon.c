@@ -18,6 +18,7 @@
 #include "daemon/exit_status.h"
 #include "daemon/host/host_uv.h"
 #include "daemon/ports/ports.h"
+#include "daemon/ports/refresh.h"
 #include "daemon/ports/renewal.h"
 #include "daemon/systemd/notify.h"
 #include "store/fs/owner.h"
@@ -47,6 +48,7 @@ struct daemon {
     struct notify notify;
     struct certificates certificates;
     struct renewal renewal;
+    struct refresh refresh;
     uv_prepare_t prepare;
     uv_check_t check;
     uv_signal_t terminate, interrupt, hang_up;
@@ -121,6 +123,7 @@ static void close_doors(struct daemon *daemon) {
     host_uv_set_node(&daemon->host, NULL);
     host_uv_set_links(&daemon->host, NULL);
     renewal_stop(&daemon->renewal);
+    refresh_stop(&daemon->refresh);
     ports_close(&daemon->ports);
 }
 
@@ -130,6 +133,7 @@ static void close_rest(struct daemon *daemon) {
     host_uv_close(&daemon->host);
     notify_close(&daemon->notify);
     renewal_close(&daemon->renewal);
+    refresh_close(&daemon->refresh);
     certificates_close(&daemon->certificates);
     uv_close((uv_handle_t *)&daemon->prepare, NULL);
     uv_close((uv_handle_t *)&daemon->check, NULL);
@@ -405,6 +409,7 @@ static void init_handles(struct daemon *daemon) {
     renewal_init(&daemon->renewal, &daemon->loop, &daemon->certificates, daemon->options);
     daemon->ports = (struct ports){
         .loop = &daemon->loop, .options = daemon->options, .certificates = &daemon->certificates};
+    refresh_init(&daemon->refresh, &daemon->ports, &daemon->certificates);
     check(uv_prepare_init(&daemon->loop, &daemon->prepare) == 0);
     check(uv_check_init(&daemon->loop, &daemon->check) == 0);
     check(uv_signal_init(&daemon->loop, &daemon->terminate) == 0);
@@ -452,6 +457,7 @@ static void start(struct daemon *daemon) {
         return;
     }
     check(uv_signal_start(&daemon->hang_up, told_to_reload, SIGHUP) == 0);
+    refresh_start(&daemon->refresh, &daemon->host.host);
     ports_warn_of_listeners(&daemon->ports);
     say_ready(options, node_service(daemon->node));
     notify_ready(&daemon->notify);

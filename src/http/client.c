@@ -128,10 +128,24 @@ static bool detect_protocol(struct http_client *client, struct bytes input) {
     return true;
 }
 
+/* A connection that is no longer trusted is only closed. */
+static void pass_on(struct http_client *client, struct bytes input) {
+    const struct http_server *server = client->server;
+
+    if (client->close_at == 0)
+        server->successor(server->successor_data, &client->connection, input);
+    http_close_now(client);
+}
+
 static void on_input(struct connection *connection, const uint8_t *data, size_t size) {
     struct http_client *client = client_of(connection);
     struct bytes input = {data, size};
 
+    if (!client->protocol && client->preface_matched == 0 && data[0] == 0 &&
+        client->server->successor) {
+        pass_on(client, input);
+        return;
+    }
     if (!client->protocol && !detect_protocol(client, input))
         return;
     client->protocol->receive(client, input);
@@ -159,6 +173,11 @@ static void on_turn(struct connection *connection) {
 static void on_refused(struct connection *connection, const char *reason) {
     static const uint8_t response[] = "HTTP/1.0 400 Bad Request\r\n\r\nThis port requires TLS.\n";
 
+    if (!connection_wants_tls(connection) && connection->secure.first_byte == 0 &&
+        client_of(connection)->server->successor) {
+        pass_on(client_of(connection), (struct bytes){0});
+        return;
+    }
     http_log_closed(client_of(connection), reason);
     if (!connection_wants_tls(connection))
         connection_write(connection, (struct bytes){response, sizeof response - 1});

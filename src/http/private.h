@@ -18,7 +18,10 @@ struct http_server {
     size_t page_count;
     http_handler fallback;
     void *fallback_data;
-    http_refuser refuser; /* NULL: plain text */
+    http_refuser refuser;     /* NULL: plain text */
+    http_successor successor; /* may be NULL */
+    void *successor_data;
+    unsigned max_streams;
 
     struct list clients; /* that have not ended */
     struct list timed;   /* streams with a timeout or an awaited request */

@@ -26,6 +26,7 @@ int http_server_open(struct http_server **ret, const struct http_server_options 
     if (r != 0)
         return r;
     server->name = options->name;
+    server->max_streams = options->max_streams ?: HTTP_STREAMS_MAX;
     server->port.max_connections = options->max_connections;
     server->port.network.carries_http = true;
     server->request_timeout_ms = HTTP_REQUEST_TIMEOUT_MS;
@@ -36,6 +37,11 @@ int http_server_open(struct http_server **ret, const struct http_server_options 
     port_set_rules(&server->port, &options->rules);
     *ret = TAKE(server);
     return 0;
+}
+
+void http_server_set_successor(struct http_server *server, http_successor successor, void *data) {
+    server->successor = successor;
+    server->successor_data = data;
 }
 
 struct port *http_server_port(struct http_server *server) {

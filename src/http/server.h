@@ -19,6 +19,7 @@ struct http_server_options {
     const char *name;   /* for the journal, such as "metrics"; static */
     const char *listen; /* HOST:PORT; port 0 picks a free one */
     unsigned max_connections;
+    unsigned max_streams;      /* on one connection; 0: HTTP_STREAMS_MAX */
     struct secure_rules rules; /* all zero: no TLS. The credentials remain the caller's */
 };
 
@@ -38,6 +39,11 @@ void http_server_add_page(struct http_server *server, const char *path, http_han
 void http_server_set_fallback(struct http_server *server, http_handler handler, void *data);
 /* Replaces the plain text with which the server refuses a request by itself. */
 void http_server_set_refuser(struct http_server *server, http_refuser refuser);
+
+/* Must call connection_take_over(), or leave the connection to be closed. */
+typedef void (*http_successor)(void *data, struct connection *connection, struct bytes input);
+/* Passes on the connections whose first byte is 0, as that of a frame is. No HTTP request's is. */
+void http_server_set_successor(struct http_server *server, http_successor successor, void *data);
 
 /* For its number, limit, TLS rules and counters. */
 struct port *http_server_port(struct http_server *server);

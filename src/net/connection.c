@@ -1,10 +1,12 @@
 #include "net/connection.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "proto/encode.h"
@@ -402,6 +404,40 @@ int connection_start(struct connection *c, enum connection_way way, unsigned dea
     return r;
 }
 
+/* libuv cannot move a socket to another handle, so it is duplicated. */
+int connection_take_over(struct connection *c, struct connection *from, unsigned dead_after_s) {
+    uv_os_fd_t old;
+    int fd, r = uv_fileno((uv_handle_t *)&from->tcp, &old);
+
+    if (r < 0)
+        return r;
+    if (uv_stream_get_write_queue_size((uv_stream_t *)&from->tcp) > 0)
+        return -EPROTO; /* the other side has not even read the handshake */
+    fd = fcntl(old, F_DUPFD_CLOEXEC, 0);
+    if (fd < 0)
+        return -errno;
+    r = uv_tcp_open(&c->tcp, fd);
+    if (r < 0) {
+        close(fd);
+        return r;
+    }
+    r = connection_start(c, CONNECTION_TAKEN_OVER, dead_after_s);
+    if (r < 0)
+        return r;
+    c->received = from->received;
+    c->sent = from->sent;
+    secure_take_over(c, from);
+    connection_touch(c);
+    return 0;
+}
+
+void connection_deliver(struct connection *c, struct bytes input) {
+    if (c->closing || c->finishing || c->paused || c->secure.refused)
+        return;
+    frame_reader_feed(&c->reader, input.data, input.size);
+    deliver(c);
+}
+
 bool connection_wants_tls(const struct connection *c) {
     return c->secure.state != SECURE_PLAIN;
 }
@@ -411,7 +447,7 @@ bool connection_is_secure(const struct connection *c) {
 }
 
 const char *connection_peer_name(const struct connection *c) {
-    return c->secure.tls ? tls_peer_name(c->secure.tls) : NULL;
+    return c->secure.tls && !c->network->rules.ignores_names ? tls_peer_name(c->secure.tls) : NULL;
 }
 
 static bool get_tcp_info(const struct connection *c, struct tcp_info *ret) {

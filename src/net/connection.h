@@ -78,18 +78,28 @@ enum connection_way {
     CONNECTION_ACCEPTED, /* speaks TLS if the rules of the network say so */
     CONNECTION_DIALLED,  /* the same */
     CONNECTION_DIALLED_PLAIN,
+    CONNECTION_TAKEN_OVER,
 };
 
 /* Begins to read, once connected. A silent end of the other side is noticed after about
  * dead_after_s seconds. */
 int connection_start(struct connection *connection, enum connection_way way, unsigned dead_after_s);
 
+/*
+ * Instead of being accepted and started: continues an accepted connection of another network.
+ * Call it within that one's first frame() or refused() event, and close that afterwards. Events may occur before it returns 0 or a negative errno.
+ */
+int connection_take_over(struct connection *connection, struct connection *from,
+                         unsigned dead_after_s);
+/* Then delivers the input of that event, unless the connection has been refused, paused or ended. */
+void connection_deliver(struct connection *connection, struct bytes input);
+
 /* Whether it is not plain, or may turn out not to be. */
 bool connection_wants_tls(const struct connection *connection);
 /* Whether the other side has shown that it speaks TLS. */
 bool connection_is_secure(const struct connection *connection);
-/* The name in the certificate of the other side; NULL: the connection is plain; empty: it has shown
- * no certificate, or one without a single name. */
+/* The name in the certificate of the other side; NULL: the connection is plain, or names are
+ * ignored; empty: it has shown no certificate, or one without a single name. */
 const char *connection_peer_name(const struct connection *connection);
 
 /* Whether what was sent is repeated in vain: not even the other machine's kernel answers. That of a

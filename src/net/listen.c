@@ -69,6 +69,7 @@ static void on_connection(uv_stream_t *stream, int status) {
         return;
     }
     listener->waiting = stream;
+    listener->network->accepting = listener->schemes[(uv_tcp_t *)stream - listener->sockets];
     listener->incoming(listener);
 }
 
@@ -136,28 +137,48 @@ static struct sockaddr_storage address_of(int fd) {
     return address;
 }
 
-/* Adds a socket for the address, unless one covers it. It replaces those that it covers itself,
- * because the kernel allows no overlap. A port of 0 is set to the one that was chosen. */
-static int add_socket(struct listen_sockets *sockets, struct sockaddr_storage *address) {
+static bool same_schemes(struct schemes a, struct schemes b) {
+    return a.http == b.http && a.https == b.https;
+}
+
+/*
+ * Adds a socket for the address, unless one covers it. It replaces those that it covers itself,
+ * because the kernel allows no overlap. That would extend a scheme to other addresses, so with
+ * different schemes only equal addresses share a socket, and others fail to bind. A port of 0 is
+ * set to the one that was chosen.
+ */
+static int add_socket(struct listen_sockets *sockets, struct sockaddr_storage *address,
+                      struct schemes schemes) {
     size_t kept = 0;
     int r;
 
     for (size_t i = 0; i < sockets->count; i++) {
         struct sockaddr_storage bound = address_of(sockets->fds[i]);
+        struct schemes *other = &sockets->schemes[i];
 
-        if (covers(&bound, address))
+        if (!covers(&bound, address))
+            continue;
+        if (same_schemes(*other, schemes))
             return 0;
+        if (covers(address, &bound) && (other->http || other->https) &&
+            (schemes.http || schemes.https)) {
+            *other = (struct schemes){true, true};
+            return 0;
+        }
     }
     for (size_t i = 0; i < sockets->count; i++) {
         struct sockaddr_storage bound = address_of(sockets->fds[i]);
 
-        if (covers(address, &bound))
+        if (covers(address, &bound) && same_schemes(sockets->schemes[i], schemes)) {
             close(sockets->fds[i]);
-        else
-            sockets->fds[kept++] = sockets->fds[i];
+            continue;
+        }
+        sockets->schemes[kept] = sockets->schemes[i];
+        sockets->fds[kept++] = sockets->fds[i];
     }
     sockets->count = kept;
     check(kept < LISTEN_SOCKETS_MAX);
+    sockets->schemes[kept] = schemes;
     r = bind_one(address, &sockets->fds[kept]);
     if (r == 0)
         *address = address_of(sockets->fds[sockets->count++]);
@@ -166,7 +187,7 @@ static int add_socket(struct listen_sockets *sockets, struct sockaddr_storage *a
 
 /* At every address that this machine has, of this family or of any. */
 static int bind_all(const struct host_addresses *found, int family, unsigned port,
-                    struct listen_sockets *sockets) {
+                    struct schemes schemes, struct listen_sockets *sockets) {
     int r = -EADDRNOTAVAIL;
     bool any = false;
 
@@ -176,7 +197,7 @@ static int bind_all(const struct host_addresses *found, int family, unsigned por
         if (family != AF_UNSPEC && address.ss_family != family)
             continue;
         *port_of(&address) = htons((uint16_t)port);
-        r = add_socket(sockets, &address);
+        r = add_socket(sockets, &address, schemes);
         if (r == -EADDRNOTAVAIL || r == -EAFNOSUPPORT)
             continue;
         /* In use or not allowed: listening elsewhere only would hide it. */
@@ -190,11 +211,13 @@ static int bind_all(const struct host_addresses *found, int family, unsigned por
 }
 
 /* The empty host is every address of the machine, which one IPv6 socket can be. */
-static int bind_wildcard(const struct host_addresses *found, unsigned port,
+static int bind_wildcard(const struct host_addresses *found, unsigned port, struct schemes schemes,
                          struct listen_sockets *sockets) {
-    int r = bind_all(found, AF_INET6, port, sockets);
+    int r = bind_all(found, AF_INET6, port, schemes, sockets);
 
-    return r == -EADDRNOTAVAIL || r == -EAFNOSUPPORT ? bind_all(found, AF_INET, port, sockets) : r;
+    return r == -EADDRNOTAVAIL || r == -EAFNOSUPPORT
+               ? bind_all(found, AF_INET, port, schemes, sockets)
+               : r;
 }
 
 static int refuse_address(const char *address, struct failure *failure) {
@@ -202,8 +225,11 @@ static int refuse_address(const char *address, struct failure *failure) {
                        "'%.300s' is not a valid listen address; use HOST:PORT.", address);
 }
 
-static int bind_address(const char *address, struct listen_sockets *sockets,
+static int bind_address(const char *url, struct listen_sockets *sockets,
                         struct failure *failure) {
+    enum url_scheme scheme;
+    const char *address = address_without_scheme(url, &scheme);
+    const struct schemes schemes = {scheme == SCHEME_HTTP, scheme == SCHEME_HTTPS};
     struct host_addresses found;
     char host[ADDRESS_MAX + 1];
     unsigned port;
@@ -215,7 +241,8 @@ static int bind_address(const char *address, struct listen_sockets *sockets,
     if (found.error)
         return failure_set(failure, ERROR_UNAVAILABLE, "Cannot listen on %s: %s.", address,
                            gai_strerror(found.error));
-    r = host[0] ? bind_all(&found, AF_UNSPEC, port, sockets) : bind_wildcard(&found, port, sockets);
+    r = host[0] ? bind_all(&found, AF_UNSPEC, port, schemes, sockets)
+                : bind_wildcard(&found, port, schemes, sockets);
     if (r < 0)
         return failure_set(failure, ERROR_UNAVAILABLE, "Cannot listen on %s: %s.", address,
                            strerror(-r));
@@ -250,6 +277,8 @@ static void open_socket(struct listener *listener, uv_tcp_t *tcp, int fd) {
     if (listener->port == 0)
         listener->port = ntohs(*port_of(&name));
     listener->only_loopback = listener->only_loopback && listen_is_loopback(&name);
+    if (listener->schemes[tcp - listener->sockets].http && !listen_is_loopback(&name))
+        listener->exposes_http = true;
 }
 
 void listener_open(struct listener *listener, struct network *network,
@@ -260,6 +289,8 @@ void listener_open(struct listener *listener, struct network *network,
                                   .count = sockets->count,
                                   .only_loopback = true,
                                   .open = true};
-    for (size_t i = 0; i < sockets->count; i++)
+    for (size_t i = 0; i < sockets->count; i++) {
+        listener->schemes[i] = sockets->schemes[i];
         open_socket(listener, &listener->sockets[i], sockets->fds[i]);
+    }
 }

@@ -1,4 +1,5 @@
-/* listen: the listening sockets of a port, at a list of addresses given as HOST:PORT. */
+/* listen: the listening sockets of a port, at a list of addresses given as HOST:PORT, each perhaps
+ * after http:// or https://. */
 #pragma once
 
 #include <stdbool.h>
@@ -15,22 +16,25 @@ enum { LISTEN_SOCKETS_MAX = LISTEN_ADDRESSES_MAX * HOST_ADDRESSES_MAX };
 struct listen_sockets {
     size_t count;
     int fds[LISTEN_SOCKETS_MAX];
+    struct schemes schemes[LISTEN_SOCKETS_MAX];
 };
 
 struct listener {
     uv_tcp_t sockets[LISTEN_SOCKETS_MAX];
+    struct schemes schemes[LISTEN_SOCKETS_MAX];
     size_t count;
     struct network *network;
     void (*incoming)(struct listener *listener); /* a connection waits for listener_accept() */
     uv_stream_t *waiting;                        /* where, within incoming() */
     unsigned port;      /* of the first socket */
     bool only_loopback; /* no other machine reaches any of the sockets */
+    bool exposes_http;  /* they reach one that was given with http:// */
     bool open;
 };
 
 /*
  * Resolves up to LISTEN_ADDRESSES_MAX addresses (blocking: for the time before the loop runs), and
- * listens at all results that this machine has. They may overlap. Returns 0, or
+ * listens at all results that this machine has. Those with the same scheme may overlap. Returns 0, or
  * ERROR_INVALID_ARGUMENT or ERROR_UNAVAILABLE with a failure that names the address and the reason;
  * no socket is open then.
  */

@@ -28,6 +28,7 @@ struct lookup {
 struct host_name {
     LIST_ENTRY(host_name) entry;
     char name[ADDRESS_MAX + 1];
+    bool reverse;
     size_t threads;
     LIST_HEAD(, lookup) waiting;
     struct host_addresses late;
@@ -48,17 +49,18 @@ static void forget_if_unused(struct host_name *host) {
     free(host);
 }
 
-static struct host_name *find_host(const char *name) {
+static struct host_name *find_host(const char *name, bool reverse) {
     struct host_name *host, *next;
 
     for (host = LIST_FIRST(&hosts); host; host = next) {
         next = LIST_NEXT(host, entry);
-        if (strcmp(host->name, name) == 0)
+        if (strcmp(host->name, name) == 0 && host->reverse == reverse)
             return host;
         forget_if_unused(host);
     }
     host = xcalloc(1, sizeof *host);
     strcpy(host->name, name);
+    host->reverse = reverse;
     LIST_INIT(&host->waiting);
     LIST_INSERT_HEAD(&hosts, host, entry);
     return host;
@@ -107,7 +109,8 @@ static void begin(struct host_name *host) {
         return;
     }
     if (threads < (host->threads > 0 ? THREADS_MAX / 2 : THREADS_MAX) &&
-        resolver_start(host->name, on_resolved, host) == 0) {
+        (host->reverse ? resolver_start_reverse : resolver_start)(host->name, on_resolved, host) ==
+            0) {
         threads++;
         host->threads++;
     } else if (host->threads == 0) {
@@ -132,7 +135,7 @@ static void on_wake(uv_async_t *wake) {
     lookup->done(lookup->data, &lookup->found);
 }
 
-struct lookup *lookup_start(struct network *network, const char *host_name,
+static struct lookup *start(struct network *network, const char *host_name, bool reverse,
                             void (*done)(void *data, const struct host_addresses *found),
                             void *data) {
     struct lookup *lookup = xcalloc(1, sizeof *lookup);
@@ -145,12 +148,24 @@ struct lookup *lookup_start(struct network *network, const char *host_name,
     lookup->wake.data = lookup;
     network_hold(network);
     pthread_mutex_lock(&mutex);
-    host = find_host(host_name);
+    host = find_host(host_name, reverse);
     LIST_INSERT_HEAD(&host->waiting, lookup, entry);
     lookup->waiting = true;
     begin(host);
     pthread_mutex_unlock(&mutex);
     return lookup;
+}
+
+struct lookup *lookup_start(struct network *network, const char *host,
+                            void (*done)(void *data, const struct host_addresses *found),
+                            void *data) {
+    return start(network, host, false, done, data);
+}
+
+struct lookup *lookup_start_reverse(struct network *network, const char *address,
+                                    void (*done)(void *data, const struct host_addresses *found),
+                                    void *data) {
+    return start(network, address, true, done, data);
 }
 
 struct lookup *lookup_cancel(struct lookup *lookup) {

@@ -15,5 +15,9 @@ struct lookup;
 struct lookup *lookup_start(struct network *network, const char *host,
                             void (*done)(void *data, const struct host_addresses *found),
                             void *data);
+/* The same for the name of a numeric address. */
+struct lookup *lookup_start_reverse(struct network *network, const char *address,
+                                    void (*done)(void *data, const struct host_addresses *found),
+                                    void *data);
 /* done() will not be called. Accepts NULL, and returns NULL. */
 struct lookup *lookup_cancel(struct lookup *lookup);

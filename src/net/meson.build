@@ -9,6 +9,7 @@ lib_net = static_library(
     'listen.c',
     'lookup.c',
     'network.c',
+    'origin.c',
     'port.c',
     'recheck.c',
     'secure.c',

@@ -49,6 +49,7 @@ struct network {
     uint8_t *scratch;          /* NETWORK_SCRATCH_SIZE bytes, used within one read callback */
     struct buffer plain;       /* what they say, where they are TLS */
     struct secure_rules rules; /* the owner sets them */
+    struct schemes accepting;  /* of the socket whose connection is being accepted */
     bool carries_http;         /* see struct tls_options */
     struct handshakes handshakes;
     LIST_HEAD(, secure) to_recheck; /* see recheck.h */

@@ -54,7 +54,7 @@ static void log_turned_away(struct port *port) {
                  port->connections, port->max_connections);
 }
 
-static enum port_admission admit(struct port *port) {
+enum port_admission port_admit(struct port *port) {
     if (port->connections < port->max_connections) {
         port->connections++;
         port->accepted_ever++;
@@ -71,13 +71,13 @@ static void on_incoming(struct listener *listener) {
     if (port->last_accepted < LAST_ACCEPTED_MAX)
         port->last_looks = 0;
     port->last_accepted += port->closing;
-    port->events->incoming(port, admit(port));
+    port->events->incoming(port, port_admit(port));
 }
 
 int port_open(struct port *port, uv_loop_t *loop, const char *address,
               const struct port_events *events, struct failure *failure) {
-    struct listen_sockets sockets;
-    int r = listen_bind(address, &sockets, failure);
+    struct listen_sockets sockets = {0};
+    int r = address ? listen_bind(address, &sockets, failure) : 0;
 
     if (r != 0)
         return r;

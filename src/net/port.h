@@ -40,9 +40,12 @@ struct port {
     unsigned last_accepted;     /* while closing */
 };
 
-/* For a zero-initialised port. Fails like listen_bind(), and then needs no port_close(). */
+/* For a zero-initialised port. Fails like listen_bind(), and then needs no port_close(). With
+ * a NULL address it does not listen, and gets its connections from another port. */
 int port_open(struct port *port, uv_loop_t *loop, const char *address,
               const struct port_events *events, struct failure *failure);
+/* Counts a connection that does not come from the listener, as for events->incoming(). */
+enum port_admission port_admit(struct port *port);
 /* Counts the input of a new connection. For `evict`, see struct holder. */
 void port_count_input(struct port *port, struct connection *connection,
                       bool (*evict)(struct holder *holder));

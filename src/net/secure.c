@@ -1,5 +1,6 @@
 #include "net/secure.h"
 
+#include "base/check.h"
 #include "base/limits.h"
 #include "net/connection.h"
 #include "net/recheck.h"
@@ -9,6 +10,8 @@ enum {
     TURN_NS = 5 * 1000 * 1000, /* time for handshakes in one turn of the loop */
     SLOW_MS = 1000,            /* a younger handshake is never evicted */
 };
+
+#define NEEDS_TLS "the connection is plain, and this port requires TLS"
 
 /* ---- limits on handshakes ---- */
 
@@ -99,21 +102,38 @@ void secure_network_init(struct network *network, size_t handshakes_max) {
 
 void secure_accept(struct connection *c) {
     const struct secure_rules *rules = &c->network->rules;
+    struct schemes schemes = c->network->accepting;
 
-    if (!rules->credentials)
+    check(rules->credentials || !schemes.https);
+    if (!rules->credentials || (schemes.http && !schemes.https))
         return;
     c->secure.state = SECURE_UNDECIDED;
+    c->secure.needs_tls = schemes.https ? !schemes.http : !rules->plain_too;
     /* A plain client may stay silent indefinitely. */
-    if (!rules->plain_too)
+    if (c->secure.needs_tls)
         start_counting(c);
 }
 
 void secure_dial(struct connection *c) {
     const struct secure_rules *rules = &c->network->rules;
+    const struct tls_options options = {.role = rules->nodes ? TLS_DIALS_NODE : TLS_DIALS_HOST,
+                                        .host = TAKE(c->secure.host)};
 
     c->secure.state = SECURE_GREETING;
-    c->secure.tls = tls_new(rules->credentials, &(struct tls_options){.role = TLS_DIALS_NODE});
+    c->secure.tls = tls_new(rules->outgoing ?: rules->credentials, &options);
     connection_touch(c);
+}
+
+void secure_take_over(struct connection *c, struct connection *from) {
+    c->secure.state = from->secure.state;
+    c->secure.answered = from->secure.answered;
+    c->secure.tls = TAKE(from->secure.tls);
+    if (from->secure.recheck != RECHECK_NONE)
+        c->secure.recheck = RECHECK_AFTER_HANDSHAKE;
+    if (from->secure.refused)
+        refuse(c, NEEDS_TLS);
+    else
+        recheck_after_handshake(c);
 }
 
 void secure_close(struct connection *c) {
@@ -127,6 +147,7 @@ void secure_close(struct connection *c) {
 
 /* Chooses between TLS and plain by the first byte received. */
 static void decide(struct connection *c, uint8_t first) {
+    c->secure.first_byte = first;
     if (tls_begins_with(first)) {
         c->secure.state = SECURE_GREETING;
         start_counting(c);
@@ -135,8 +156,8 @@ static void decide(struct connection *c, uint8_t first) {
     c->secure.state = SECURE_PLAIN;
     stop_counting(c);
     connection_touch(c); /* pending output may have waited for this decision */
-    if (!c->network->rules.plain_too)
-        refuse(c, "the connection is plain, and this port requires TLS");
+    if (c->secure.needs_tls)
+        refuse(c, NEEDS_TLS);
 }
 
 static struct tls *new_tls(const struct connection *c) {

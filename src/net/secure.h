@@ -27,6 +27,11 @@ enum secure_state {
     SECURE_FAILED,
 };
 
+/* The schemes with which a listen address was given. With neither, the port's rules decide. */
+struct schemes {
+    bool http, https;
+};
+
 struct secure {
     enum secure_state state;
     struct tls *tls;           /* NULL: none yet */
@@ -36,6 +41,9 @@ struct secure {
     uint64_t since;            /* when it was added to that list */
     struct buffer waiting;     /* input deferred to a later turn of the loop */
     bool admits_guests;        /* the owner may set it before input arrives; see tls_is_guest() */
+    bool needs_tls;            /* of an accepted connection */
+    uint8_t first_byte;        /* that it received, if the port has TLS */
+    const char *host;          /* to be dialled; the owner sets it for connection_start() */
     bool refused;              /* further input is ignored */
     enum { RECHECK_NONE, RECHECK_QUEUED, RECHECK_AFTER_HANDSHAKE } recheck;
     LIST_ENTRY(secure) recheck_entry; /* of network->to_recheck */
@@ -45,14 +53,20 @@ struct secure {
 struct secure_rules {
     const struct tls_credentials *credentials; /* NULL: all connections are plain */
     bool plain_too; /* accept plain connections, and redial without TLS if a peer lacks it */
-    bool nodes;     /* both ends are nodes; set for links */
-    enum tls_demand demand; /* what clients must present */
+    bool nodes;     /* both ends present node certificates; otherwise the dialler is a client */
+    enum tls_demand demand;                 /* what clients must present */
+    const struct tls_credentials *outgoing; /* NULL: it dials with `credentials` */
+    bool ignores_names;                     /* a common name identifies no node or user */
+    bool checks_origin;                     /* of links; see origin.h */
 };
 
 /* Sets up an accepted connection. */
 void secure_accept(struct connection *connection);
 /* Sets up a dialled connection, and starts the handshake. */
 void secure_dial(struct connection *connection);
+/* Moves the session of an accepted connection to a new one. Its owner is notified if the
+ * connection has been refused, or is no longer trusted. */
+void secure_take_over(struct connection *connection, struct connection *from);
 void secure_close(struct connection *connection);
 
 enum secure_result {

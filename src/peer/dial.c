@@ -53,7 +53,7 @@ struct connector_poll {
  */
 struct dial {
     struct dial_options options;
-    char address[ADDRESS_MAX + 1];
+    char address[ADDRESS_MAX + 1], host[ADDRESS_MAX + 1];
     unsigned port;
     enum state state;
     struct deadline deadline; /* of the name, then of all the rest */
@@ -385,6 +385,7 @@ static void greet(struct dial *dial, int fd) {
     attempt->dial = dial;
     dial->greeted = attempt;
     connection_init(connection, dial->options.network, &events, FRAME_CHECKED, LINK_FRAME_SIZE_MAX);
+    connection->secure.host = dial->host;
     r = uv_tcp_open(&connection->tcp, fd);
     if (r < 0)
         close(fd);
@@ -487,7 +488,7 @@ static void begin(struct dial *dial) {
     bool asked = options->purpose == RAFTKV__V1__LINK_PURPOSE__LINK_PURPOSE_IDENTIFY &&
                  options->timeout_ms >= HELLO_TIMEOUT_MS;
     struct host_addresses found;
-    char host[ADDRESS_MAX + 1];
+    char *host = dial->host;
 
     if (!address_valid(options->address) ||
         address_split(options->address, host, &dial->port) < 0) {

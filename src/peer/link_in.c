@@ -8,6 +8,7 @@
 #include "base/address.h"
 #include "base/check.h"
 #include "base/complaints.h"
+#include "net/origin.h"
 #include "peer/hello.h"
 #include "peer/links_private.h"
 
@@ -33,6 +34,8 @@ static void leave(struct link_in *link) {
 
     move(link, LINK_IN_CLOSED);
     deadline_stop(&link->deadline);
+    link->origin = origin_check_cancel(link->origin);
+    buffer_deinit(&link->first_frame);
     for (int i = 0; i < 2; i++) {
         link->links->assembling -= link->assembly[i].capacity;
         buffer_deinit(&link->assembly[i]);
@@ -244,8 +247,7 @@ static void take_fragment(struct link_in *link, const Raftkv__V1__Fragment *frag
     buffer_deinit(&message);
 }
 
-static void on_frame(struct connection *connection, const uint8_t *data, size_t size) {
-    struct link_in *link = container_of(connection, struct link_in, connection);
+static void take_frame(struct link_in *link, const uint8_t *data, size_t size) {
     ARENA_ON_STACK(arena, 256);
     Raftkv__V1__LinkFrame *frame;
     const char *reason;
@@ -262,6 +264,37 @@ static void on_frame(struct connection *connection, const uint8_t *data, size_t 
     else
         reject(link, link->state == LINK_IN_UP ? "it sent a frame that is not a message fragment."
                                                : "its first frame is not a hello.");
+}
+
+static void on_origin_checked(void *data, bool passed) {
+    struct link_in *link = data;
+    _cleanup_(buffer_deinit) struct buffer frame = link->first_frame;
+    struct failure failure;
+
+    link->origin = NULL;
+    link->first_frame = BUFFER_NULL;
+    if (!passed) {
+        failure_set(&failure, ERROR_UNAUTHENTICATED,
+                    "The certificate is not valid for %s, where the connection comes from.",
+                    link->address);
+        refuse(link, &failure);
+        return;
+    }
+    take_frame(link, frame.data, frame.size);
+    connection_resume(&link->connection);
+}
+
+static void on_frame(struct connection *connection, const uint8_t *data, size_t size) {
+    struct link_in *link = container_of(connection, struct link_in, connection);
+
+    if (link->state == LINK_IN_GREETING && size > 0 && connection->network->rules.checks_origin)
+        link->origin = origin_check_start(connection, on_origin_checked, link);
+    if (!link->origin) {
+        take_frame(link, data, size);
+        return;
+    }
+    buffer_append(&link->first_frame, data, size);
+    connection_pause(connection);
 }
 
 static void on_too_large(struct connection *connection, size_t size) {
@@ -312,8 +345,10 @@ static void on_ended(struct connection *connection, int status) {
 }
 
 static void on_deadline(struct deadline *deadline) {
-    reject(container_of(deadline, struct link_in, deadline),
-           "timed out waiting for its hello message.");
+    struct link_in *link = container_of(deadline, struct link_in, deadline);
+
+    reject(link, link->origin ? "timed out looking up the host names in its certificate."
+                              : "timed out waiting for its hello message.");
 }
 
 static void on_closed(struct connection *connection) {

@@ -19,6 +19,8 @@ struct link_in {
     uint64_t member_id;                 /* once up */
     char peer_address[ADDRESS_MAX + 1]; /* as its hello says */
     struct buffer assembly[2];          /* messages that are not whole yet, bulk and urgent */
+    struct origin_check *origin;        /* while the first frame waits for it ... */
+    struct buffer first_frame;          /* ... in here */
     char address[64];                   /* of the other side */
 };
 

@@ -281,13 +281,14 @@ int links_open(struct links **ret, const struct links_options *options, struct f
 }
 
 void links_set_rules(struct links *links, const struct secure_rules *rules) {
-    const struct tls_credentials *before = links->network.rules.credentials;
+    const struct tls_credentials *before =
+        links->network.rules.outgoing ?: links->network.rules.credentials;
     struct link_out *link;
 
     links->network.rules = *rules;
-    links->network.rules.nodes = true;
+    links->network.rules.nodes = !rules->ignores_names;
     recheck_all(&links->network);
-    if (!before || tls_credentials_same_chain(before, rules->credentials))
+    if (!before || tls_credentials_same_chain(before, rules->outgoing ?: rules->credentials))
         return;
     LIST_FOREACH(link, &links->outgoing, entry)
     link_out_certificate_changed(link);
@@ -295,6 +296,10 @@ void links_set_rules(struct links *links, const struct secure_rules *rules) {
 
 unsigned links_port(const struct links *links) {
     return links->listener.port;
+}
+
+bool links_expose_http(const struct links *links) {
+    return links->listener.exposes_http;
 }
 
 bool links_only_local(const struct links *links) {

@@ -47,6 +47,8 @@ int links_open(struct links **ret, const struct links_options *options, struct f
 void links_set_rules(struct links *links, const struct secure_rules *rules);
 /* Whether it listens on loopback only, where no other machine reaches it. */
 bool links_only_local(const struct links *links);
+/* Whether other machines can reach an address that was given with http://. */
+bool links_expose_http(const struct links *links);
 unsigned links_port(const struct links *links);
 
 /*

@@ -45,9 +45,9 @@ static int read_certificates(const char *path, STACK_OF(X509) * *ret, STACK_OF(X
     return in_file(path, r, failure);
 }
 
-static int read_key(const char *path, EVP_PKEY **ret, struct failure *failure) {
+static int read_key(const char *path, bool secret, EVP_PKEY **ret, struct failure *failure) {
     _cleanup_(secret_buffer_deinit) struct buffer text = BUFFER_NULL;
-    int r = tls_read_file(path, true, &text, failure);
+    int r = tls_read_file(path, secret, &text, failure);
 
     if (r != 0)
         return r;
@@ -66,15 +66,18 @@ static int read_crls(const char *path, STACK_OF(X509_CRL) * *crls, struct failur
 int tls_contents_read(struct tls_contents *contents, const struct tls_files *files,
                       struct failure *failure) {
     struct trust *trust = &contents->trust;
-    int r = read_certificates(files->authority, &trust->authorities, &trust->crls, failure);
+    int r = 0;
 
+    if (!trust->authorities)
+        r = read_certificates(files->authority, &trust->authorities,
+                              contents->like_etcd ? NULL : &trust->crls, failure);
     for (size_t i = 0; r == 0 && i < TLS_CRL_FILES_MAX; i++)
         if (files->crls[i])
             r = read_crls(files->crls[i], &trust->crls, failure);
     if (r != 0 || !files->certificate)
         return r;
     r = read_certificates(files->certificate, &contents->chain, NULL, failure);
-    return r != 0 ? r : read_key(files->key, &contents->key, failure);
+    return r != 0 ? r : read_key(files->key, !contents->like_etcd, &contents->key, failure);
 }
 
 void tls_contents_deinit(struct tls_contents *contents) {

@@ -104,11 +104,13 @@ int tls_credentials_new(struct tls_credentials **ret, const struct tls_contents 
                         const struct tls_files *files, struct failure *failure) {
     _cleanup_(tls_credentials_freep) struct tls_credentials *credentials =
         xcalloc(1, sizeof *credentials);
-    int r;
+    int r = 0;
 
     credentials->context = tls_context_new();
-    r = use_authorities(credentials->context, contents->trust.authorities, files->authority,
-                        failure);
+    /* etcd trusts whatever its CA file has, and sends only the chain of its certificate file. */
+    if (!contents->like_etcd)
+        r = use_authorities(credentials->context, contents->trust.authorities, files->authority,
+                            failure);
     if (r == 0 && contents->chain)
         r = use_chain(credentials->context, contents, files, failure);
     if (r == 0)
@@ -141,6 +143,7 @@ struct tls_credentials *tls_credentials_free(struct tls_credentials *credentials
     SSL_CTX_free(credentials->context);
     certificates_free(&credentials->chain);
     trust_deinit(&credentials->trust);
+    tls_checks_deinit(&credentials->checks);
     free(credentials->certificate_path);
     free(credentials->authority_path);
     free(credentials);

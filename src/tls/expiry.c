@@ -41,7 +41,8 @@ void tls_visit_expiries(const struct tls_credentials *credentials, tls_expiry_cb
     /* A certificate stops working with its issuer, so the issuer needs at least as much notice. */
     for (int i = 1; i < sk_X509_num(path); i++)
         report_certificate(visitor, TLS_ISSUING_CA, sk_X509_value(path, i), lifetime_of(own));
-    for (int i = 0; i < sk_X509_num(trust->authorities); i++)
+    for (int i = 0; !credentials->has_system_authorities && i < sk_X509_num(trust->authorities);
+         i++)
         if (!certificates_contain(path, sk_X509_value(trust->authorities, i)))
             report_certificate(visitor, TLS_OTHER_CA, sk_X509_value(trust->authorities, i), 0);
     for (int i = 0; i < sk_X509_CRL_num(trust->crls); i++) {

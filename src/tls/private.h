@@ -6,10 +6,35 @@
 #include "tls/contents.h"
 #include "tls/tls.h"
 
+/* As far as HTTP/2 permits (RFC 9113, section 9.2). A ticket would bypass certificate checks. */
+#define TLS_1_2_CIPHERS "ECDHE+AESGCM:ECDHE+CHACHA20"
+#define TLS_1_2_OPTIONS (SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET | SSL_OP_NO_COMPRESSION)
+/* How Go matches a host name. */
+#define TLS_HOST_FLAGS (X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS)
+
+enum { TLS_NOT_ALLOWED = X509_V_ERR_CERT_REJECTED }; /* by the lists of a policy */
+
+/* What a policy (policy.h) changes about verifying the other side. All zero: raftkv's rules. */
+struct tls_checks {
+    bool like_etcd;
+    bool skips_hosts;    /* a dialled host is not verified at all */
+    char *names, *hosts; /* NULL: any */
+};
+
+struct tls_checks tls_checks_copy(const struct tls_checks *checks);
+void tls_checks_deinit(struct tls_checks *checks);
+/* For a verified path, and the certificates that were sent. Returns an X509_V_ code. */
+int tls_checks_apply(const struct tls_checks *checks, const struct trust *trust,
+                     STACK_OF(X509) * path, STACK_OF(X509) * presented);
+/* NULL: the other side has shown none. */
+X509 *tls_peer_certificate(const struct tls *tls);
+
 struct tls_credentials {
     SSL_CTX *context;
     STACK_OF(X509) * chain; /* NULL: no certificate */
     struct trust trust;
+    bool has_system_authorities;
+    struct tls_checks checks;
     char *certificate_path, *authority_path; /* for messages */
 };
 

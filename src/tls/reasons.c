@@ -20,6 +20,8 @@ const char *tls_explain_certificate(long error, enum tls_role role) {
         return role == TLS_ACCEPTS_CLIENT
                    ? "the certificate of the other side is not for clients (clientAuth)"
                    : "the certificate of the other side is not a node certificate (serverAuth)";
+    case TLS_NOT_ALLOWED:
+        return "the certificate of the other side has none of the allowed names";
     case X509_V_ERR_HOSTNAME_MISMATCH:
     case X509_V_ERR_IP_ADDRESS_MISMATCH:
         return "the certificate of the other side does not match the host name or address";
@@ -62,6 +64,8 @@ static const char *of_error(SSL *ssl, int reason) {
     case SSL_R_UNSUPPORTED_PROTOCOL:
     case SSL_R_NO_PROTOCOLS_AVAILABLE:
     case SSL_R_VERSION_TOO_LOW:
+        if (SSL_get_max_proto_version(ssl) == TLS1_2_VERSION)
+            return "the other side does not support TLS 1.2, which is required";
         return SSL_get_min_proto_version(ssl) == TLS1_2_VERSION
                    ? "the other side supports neither TLS 1.2 nor TLS 1.3"
                    : "the other side does not support TLS 1.3, which is required";

@@ -25,7 +25,8 @@ struct tls {
     bool admitted_guest; /* no certificate is verified, even if a second hello lacks the protocol */
     uint8_t fingerprint[TLS_FINGERPRINT_SIZE]; /* for TLS_DIALS_AS_GUEST */
     struct trust trust;                        /* until the handshake is done */
-    struct bytes input;                        /* not read by OpenSSL yet, within tls_receive() */
+    struct tls_checks checks;
+    struct bytes input; /* not read by OpenSSL yet, within tls_receive() */
     struct buffer output;
     struct tls_failure failure;
     bool greeted; /* the handshake is done */
@@ -106,8 +107,14 @@ void tls_common_name(X509 *certificate, char ret[static TLS_NAME_MAX + 1]) {
 
 static int verify(const struct tls *tls, const struct trust *trust, X509 *certificate,
                   STACK_OF(X509) * intermediates) {
-    int error = trust_verify(trust, certificate, intermediates, SSL_get0_param(tls->ssl), NULL);
+    _cleanup_(certificates_free) STACK_OF(X509) *path = NULL;
+    int error;
 
+    if (tls->checks.skips_hosts && tls->role == TLS_DIALS_HOST)
+        return X509_V_OK;
+    error = trust_verify(trust, certificate, intermediates, SSL_get0_param(tls->ssl), &path);
+    if (error == X509_V_OK && tls->checks.like_etcd)
+        return tls_checks_apply(&tls->checks, trust, path, intermediates);
     if (error == X509_V_OK && tls->role != TLS_ACCEPTS_CLIENT &&
         !certificate_is_of_node(certificate))
         return X509_V_ERR_INVALID_PURPOSE;
@@ -157,7 +164,7 @@ const char *tls_recheck(struct tls *tls, const struct tls_credentials *credentia
         return demand == TLS_REQUIRES_CERTIFICATE ? "a client certificate is now required" : NULL;
     /* After a missed renewal, the reload that repairs one node must not cut it off from the rest.
      */
-    if (tls->role != TLS_ACCEPTS_CLIENT)
+    if (tls->role != TLS_ACCEPTS_CLIENT || tls->checks.like_etcd)
         X509_VERIFY_PARAM_set_flags(SSL_get0_param(tls->ssl), X509_V_FLAG_NO_CHECK_TIME);
     error = verify(tls, &credentials->trust, certificate, SSL_get_peer_cert_chain(tls->ssl));
     return error == X509_V_OK ? NULL : tls_explain_certificate(error, tls->role);
@@ -188,11 +195,10 @@ int tls_select_protocol(SSL *ssl, const unsigned char **ret, unsigned char *ret_
     return SSL_TLSEXT_ERR_OK;
 }
 
-/* As far as HTTP/2 permits (RFC 9113, section 9.2). A ticket would bypass certificate checks. */
 static void allow_version_1_2(SSL *ssl) {
     check(SSL_set_min_proto_version(ssl, TLS1_2_VERSION) == 1);
-    check(SSL_set_cipher_list(ssl, "ECDHE+AESGCM:ECDHE+CHACHA20") == 1);
-    SSL_set_options(ssl, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET | SSL_OP_NO_COMPRESSION);
+    check(SSL_set_cipher_list(ssl, TLS_1_2_CIPHERS) == 1);
+    SSL_set_options(ssl, TLS_1_2_OPTIONS);
 }
 
 /* ---- creating and freeing ---- */
@@ -221,6 +227,7 @@ struct tls *tls_new(const struct tls_credentials *credentials, const struct tls_
     SSL_set_bio(tls->ssl, bio, bio);
     if (options->role != TLS_DIALS_ETCD && options->role != TLS_DIALS_AS_GUEST)
         tls->trust = trust_copy(&credentials->trust);
+    tls->checks = tls_checks_copy(&credentials->checks);
     check(SSL_set_app_data(tls->ssl, tls) == 1);
     SSL_set_verify(tls->ssl, verify_mode(options), NULL);
     check(SSL_set_purpose(tls->ssl, options->role == TLS_ACCEPTS_CLIENT
@@ -231,10 +238,11 @@ struct tls *tls_new(const struct tls_credentials *credentials, const struct tls_
     if (options->role == TLS_DIALS_AS_GUEST)
         check(SSL_set_alpn_protos(tls->ssl, guest_protocol, sizeof guest_protocol - 1) == 0);
     tls->http = options->http;
-    if (options->http)
+    if (options->http && !tls->checks.like_etcd)
         allow_version_1_2(tls->ssl);
     if (options->role == TLS_DIALS_HOST) /* only alternative names count, not the common name */
-        SSL_set_hostflags(tls->ssl, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
+        SSL_set_hostflags(tls->ssl, tls->checks.like_etcd ? TLS_HOST_FLAGS
+                                                          : X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
     if (options->role == TLS_DIALS_HOST || (options->role == TLS_DIALS_ETCD && options->host))
         expect_host(tls->ssl, options->host);
     if (options->role == TLS_ACCEPTS_CLIENT || options->role == TLS_ACCEPTS_NODE) {
@@ -261,6 +269,7 @@ struct tls *tls_free(struct tls *tls) {
         return NULL;
     SSL_free(tls->ssl);
     trust_deinit(&tls->trust);
+    tls_checks_deinit(&tls->checks);
     buffer_deinit(&tls->output);
     free(tls);
     return NULL;
@@ -357,6 +366,10 @@ bool tls_is_untrusted(const struct tls *tls) {
 
 const char *tls_peer_name(const struct tls *tls) {
     return tls->peer_name;
+}
+
+X509 *tls_peer_certificate(const struct tls *tls) {
+    return SSL_get0_peer_certificate(tls->ssl);
 }
 
 bool tls_is_guest(const struct tls *tls) {

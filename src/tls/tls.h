@@ -80,7 +80,8 @@ const char *tls_peer_name(const struct tls *tls);
 bool tls_is_guest(const struct tls *tls);
 
 /* Verifies the other side of an open session again, against new credentials. Returns NULL if it is
- * still trusted, or a reason like tls_reason(). The expiry of a node certificate is ignored. */
+ * still trusted, or a reason like tls_reason(). Expiry is ignored, except that of a client under
+ * raftkv's rules. */
 const char *tls_recheck(struct tls *tls, const struct tls_credentials *credentials,
                         enum tls_demand demand);
 

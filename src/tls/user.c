@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "tls/policy.h"
 
 #define OF_MACHINE "/etc/raftkv/client"
 
@@ -34,6 +35,30 @@ static int load(const char *directory, struct tls_credentials **ret, struct fail
     return tls_credentials_load(ret, &files, failure);
 }
 
+static const char *variable(const char *name) {
+    const char *value = getenv(name);
+
+    return value && *value ? value : NULL;
+}
+
+bool tls_files_are_named(void) {
+    return !variable("RAFTKV_TLS") &&
+           (variable(TLS_VARIABLE_AUTHORITY) || variable(TLS_VARIABLE_CERTIFICATE));
+}
+
+static int load_named(struct tls_credentials **ret, struct failure *failure) {
+    const struct tls_policy policy = {.verifies = true, .max_version = TLS_VERSION_1_3};
+    const struct tls_files files = {.certificate = variable(TLS_VARIABLE_CERTIFICATE),
+                                    .key = variable(TLS_VARIABLE_KEY),
+                                    .authority = variable(TLS_VARIABLE_AUTHORITY)};
+
+    if (!files.certificate != !files.key)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "$" TLS_VARIABLE_CERTIFICATE " and $" TLS_VARIABLE_KEY
+                           " must be set together.");
+    return tls_credentials_load_with_policy(ret, &files, &policy, NULL, failure);
+}
+
 char *tls_directory_in_home(void) {
     const char *home = getenv("HOME");
     _cleanup_free_ char *own = home && *home ? xasprintf("%s/.config/raftkv", home) : NULL;
@@ -44,10 +69,12 @@ char *tls_directory_in_home(void) {
 }
 
 char *tls_directory_of_user(void) {
-    const char *given = getenv("RAFTKV_TLS");
+    const char *given = variable("RAFTKV_TLS");
     char *own;
 
-    if (given && *given)
+    if (tls_files_are_named())
+        return NULL;
+    if (given)
         return strcmp(given, TLS_OF_NOBODY) == 0 ? NULL : xstrdup(given);
     own = tls_directory_in_home();
     if (own)
@@ -59,5 +86,7 @@ int tls_credentials_of_user(struct tls_credentials **ret, struct failure *failur
     _cleanup_free_ char *directory = tls_directory_of_user();
 
     *ret = NULL;
+    if (tls_files_are_named())
+        return load_named(ret, failure);
     return directory ? load(directory, ret, failure) : 0;
 }

@@ -6,13 +6,21 @@
 /* The value of $RAFTKV_TLS that turns TLS off. */
 #define TLS_OF_NOBODY "no"
 
+/* The variables of raftkvctl's --cacert, --cert and --key. */
+#define TLS_VARIABLE_AUTHORITY "RAFTKV_CACERT"
+#define TLS_VARIABLE_CERTIFICATE "RAFTKV_CERT"
+#define TLS_VARIABLE_KEY "RAFTKV_KEY"
+
+/* Whether those variables select the files, under etcd's rules. $RAFTKV_TLS overrides them. */
+bool tls_files_are_named(void);
 /* Returns ~/.config/raftkv (malloc'd) if it has a ca.crt, or else NULL. */
 char *tls_directory_in_home(void);
 /* Returns $RAFTKV_TLS, or else the first of ~/.config/raftkv and /etc/raftkv/client that has a
- * ca.crt (malloc'd). If neither has one, or with RAFTKV_TLS=no, returns NULL: there is no TLS. */
+ * ca.crt (malloc'd). If neither has one, with RAFTKV_TLS=no, or if the files are named, returns
+ * NULL. */
 char *tls_directory_of_user(void);
 
-/* Loads ca.crt from that directory, and ca.crl, tls.crt and tls.key if they exist. *ret is NULL if
- * there is no TLS. Returns 0, or ERROR_INVALID_ARGUMENT with a failure that names the file and the
- * cause. */
+/* Loads the named files, or ca.crt from that directory, and ca.crl, tls.crt and tls.key if they
+ * exist. *ret is NULL if there is no TLS. Returns 0, or ERROR_INVALID_ARGUMENT with a failure that
+ * names the file and the cause. */
 int tls_credentials_of_user(struct tls_credentials **ret, struct failure *failure);

@@ -12,6 +12,7 @@
 #include "base/address.h"
 #include "fuzz.h"
 #include "net/listen.h"
+#include "net/origin.h"
 #include "peer/hello.h"
 #include "peer/links_private.h"
 
@@ -57,6 +58,25 @@ void connection_send(struct connection *connection, const ProtobufCMessage *mess
     /* What this side says is something that the other side understands. */
     check(frame && size <= connection->reader.frame_max);
     free(data);
+}
+
+/* These links have no TLS, so their origin is not checked. */
+struct origin_check *origin_check_start(const struct connection *connection,
+                                        void (*done)(void *data, bool passed), void *data) {
+    (void)connection, (void)done, (void)data;
+    return NULL;
+}
+
+struct origin_check *origin_check_cancel(struct origin_check *origin) {
+    return origin;
+}
+
+void connection_pause(struct connection *connection) {
+    connection->paused = true;
+}
+
+void connection_resume(struct connection *connection) {
+    connection->paused = false;
 }
 
 void connection_finish(struct connection *connection) {

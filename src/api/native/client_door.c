@@ -20,16 +20,27 @@ static void turn_away(struct client_door *door, struct client_session *session) 
         client_session_reject(session, ERROR_BUSY, text);
 }
 
-static void on_incoming(struct port *port, enum port_admission admission) {
-    struct client_door *door = container_of(port, struct client_door, sessions.port);
-    struct client_session *session = client_session_accept(&door->sessions, admission);
-
+static void admit_session(struct client_door *door, struct client_session *session) {
     if (session->ended)
         return;
     if (door->sessions.draining)
         client_session_drain(session);
-    else if (admission != PORT_ADMITTED)
+    else if (session->admission != PORT_ADMITTED)
         turn_away(door, session);
+}
+
+static void on_incoming(struct port *port, enum port_admission admission) {
+    struct client_door *door = container_of(port, struct client_door, sessions.port);
+
+    admit_session(door, client_session_accept(&door->sessions, admission));
+}
+
+void client_door_adopt(struct client_door *door, struct connection *from, struct bytes input) {
+    struct client_session *session =
+        client_session_adopt(&door->sessions, port_admit(&door->sessions.port), from);
+
+    admit_session(door, session);
+    connection_deliver(&session->connection, input);
 }
 
 static void on_closed(struct port *port) {

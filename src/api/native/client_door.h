@@ -20,7 +20,7 @@ struct client_door_options {
     uv_loop_t *loop;
     struct service *service;
     const char *listen; /* HOST:PORT, of which the host may be a name, IPv4, IPv6 or a wildcard;
-                           port 0: any free one */
+                           port 0: any free one. NULL: only client_door_adopt() brings connections */
     unsigned max_connections; /* further ones are told Busy and closed */
     unsigned max_in_flight; /* requests under way on one connection; above it the connection is not
                                read */
@@ -32,6 +32,8 @@ struct client_door_options {
  * host ...). */
 int client_door_open(struct client_door **ret, const struct client_door_options *options,
                      struct failure *failure);
+/* Serves a connection of a port with the same TLS rules; see connection_take_over(). */
+void client_door_adopt(struct client_door *door, struct connection *from, struct bytes input);
 /* Takes over the two limits of the options. Connections that are open stay. */
 void client_door_set_limits(struct client_door *door, unsigned max_connections,
                             unsigned max_in_flight);

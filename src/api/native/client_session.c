@@ -478,8 +478,8 @@ static const struct connection_events events = {
     .closed = on_closed,
 };
 
-struct client_session *client_session_accept(struct client_sessions *sessions,
-                                             enum port_admission admission) {
+static struct client_session *new_session(struct client_sessions *sessions,
+                                          enum port_admission admission) {
     struct client_session *session = xcalloc(1, sizeof *session);
 
     session->sessions = sessions;
@@ -491,8 +491,25 @@ struct client_session *client_session_accept(struct client_sessions *sessions,
     LIST_INSERT_HEAD(&sessions->open, session, entry);
     connection_init(&session->connection, &sessions->port.network, &events, FRAME_PLAIN,
                     CLIENT_FRAME_SIZE_MAX);
-    session->connection.secure.admits_guests = service_admits_guests(sessions->service);
     port_count_input(&sessions->port, &session->connection, evict);
+    return session;
+}
+
+struct client_session *client_session_adopt(struct client_sessions *sessions,
+                                            enum port_admission admission,
+                                            struct connection *from) {
+    struct client_session *session = new_session(sessions, admission);
+
+    if (connection_take_over(&session->connection, from, DEAD_AFTER_S) < 0)
+        client_session_close(session);
+    return session;
+}
+
+struct client_session *client_session_accept(struct client_sessions *sessions,
+                                             enum port_admission admission) {
+    struct client_session *session = new_session(sessions, admission);
+
+    session->connection.secure.admits_guests = service_admits_guests(sessions->service);
     if (listener_accept(&sessions->port.listener, &session->connection.tcp) < 0 ||
         connection_start(&session->connection, CONNECTION_ACCEPTED, DEAD_AFTER_S) < 0)
         client_session_close(session);

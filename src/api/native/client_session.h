@@ -50,6 +50,9 @@ struct client_session {
 /* Accepts what waits at the listener. The session has ended already if that fails. */
 struct client_session *client_session_accept(struct client_sessions *sessions,
                                              enum port_admission admission);
+/* The same for a connection of another port. */
+struct client_session *client_session_adopt(struct client_sessions *sessions,
+                                            enum port_admission admission, struct connection *from);
 /* Sends an error with id 0, then closes; requests under way are cancelled. */
 void client_session_reject(struct client_session *session, enum error_code code,
                            const char *message);

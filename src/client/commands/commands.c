@@ -337,9 +337,9 @@ const struct command commands[] = {
     {"backup-etcd", "URL FILE", "Save a running etcd as a backup",
      "Copies all keys of the etcd at URL, with their revisions, versions and leases, into a backup "
      "for \"raftkvd --restore\". Verifies the copy, reports whether etcd was written to meanwhile, "
-     "and prints the commands that create its users and roles. --user and --password-file log in "
-     "to etcd. Needs no node, and does not change etcd.",
-     OPTIONS(OPTION_CACERT, OPTION_CERT, OPTION_KEY), 2, 2, run_backup_etcd, GROUP_BACKUP,
+     "and prints the commands that create its users and roles. --user, --password-file, --cacert, "
+     "--cert and --key are for etcd. Needs no node, and does not change etcd.",
+     NULL, 2, 2, run_backup_etcd, GROUP_BACKUP,
      "raftkvctl backup-etcd http://etcd1.example:2379 etcd.raftkv\n"
      "raftkvctl backup-etcd https://etcd1.example:2379 etcd.raftkv --cacert=ca.crt"},
     {"verify", "", "Compare the data of all members",

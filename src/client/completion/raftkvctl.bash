@@ -20,13 +20,12 @@ __raftkvctl_listed() {
 
 _raftkvctl() {
     local commands='accept add-nonvoter add-voter auth await backup backup-etcd barrier cancel certificate check clients compact delete demote-voter elect get health help history import init invitation invite join lease list lock member members metrics operations put reject remove-server role snapshot stats status transfer-leadership txn usage user verify verify-leader watch whoami'
-    local global='--endpoints= --bus= --node= --output= --timeout= --user= --password-file= --config= --help --version'
+    local global='--endpoints= --bus= --node= --output= --timeout= --user= --password-file= --cacert= --cert= --key= --config= --help --version'
     local -A own=(
         [accept]='--nonvoter --expected-index='
         [add-nonvoter]='--expected-index='
         [add-voter]='--expected-index='
         [backup]='--keep= --require-leader --stale'
-        [backup-etcd]='--cacert= --cert= --key='
         [certificate]='--address= --authority= --days= --directory= --follow --force'
         [clients]='--limit='
         [delete]='--if-revision= --previous --prefix= --from= --to='

@@ -25,7 +25,7 @@ struct hint {
 static const struct hint of_errors[] = {
     {ERROR_UNAUTHENTICATED, "this port requires TLS",
      "Put ca.crt, and your certificate and key, in ~/.config/raftkv or "
-     "$RAFTKV_TLS. " GET_CERTIFICATE},
+     "$RAFTKV_TLS, or use --cacert, --cert and --key. " GET_CERTIFICATE},
     {ERROR_UNAUTHENTICATED, "There is no user ",
      "The name in your certificate is not a user. An administrator can add it with \"raftkvctl "
      "user set NAME ROLE\"; on a node's machine, root can with --bus=system --node=NODE."},

@@ -22,6 +22,9 @@ enum option_id {
     OPTION_TIMEOUT,
     OPTION_USER,
     OPTION_PASSWORD_FILE,
+    OPTION_CACERT,
+    OPTION_CERT,
+    OPTION_KEY,
     OPTION_CONFIG,
     OPTION_HELP,
     OPTION_VERSION,
@@ -67,9 +70,6 @@ enum option_id {
     OPTION_DAYS,
     OPTION_DIRECTORY,
     OPTION_ACCOUNT,
-    OPTION_CACERT,
-    OPTION_CERT,
-    OPTION_KEY,
     OPTION_NODE_NAME,
     OPTION_PORT,
     OPTION_ETCD_PORT,
@@ -158,7 +158,7 @@ struct arguments {
     bool nonblock, kill_descendants, show, follow;
     char *addresses; /* of a certificate, all that were given, with commas; NULL: none */
     const char *authority, *directory;
-    const char *cacert, *cert, *key; /* files for TLS to etcd */
+    const char *cacert, *cert, *key; /* instead of the usual TLS files */
     uint64_t days;                   /* 0: not given */
     uint32_t account;                /* 0: none */
     const char *name, *invitee;

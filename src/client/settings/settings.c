@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <syslog.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "base/memory.h"
@@ -23,7 +24,18 @@ static void report(void *data, int priority, const char *file, unsigned line, co
 static bool tls_is_chosen(void) {
     const char *value = getenv("RAFTKV_TLS");
 
-    return value && *value;
+    return (value && *value) || tls_files_are_named();
+}
+
+/* The path is made absolute, because a command that raftkvctl runs may change its directory. */
+static void export_path(const char *variable, const char *path) {
+    _cleanup_free_ char *directory = path && path[0] != '/' ? getcwd(NULL, 0) : NULL;
+    _cleanup_free_ char *absolute = directory ? xasprintf("%s/%s", directory, path) : NULL;
+
+    if (!path)
+        return;
+    setenv(variable, absolute ?: path, true);
+    unsetenv("RAFTKV_TLS");
 }
 
 /* The variable reaches libraftkv, here and in the commands that lock, elect and watch run. */
@@ -40,6 +52,13 @@ static void apply_tls(const struct client_options *options, bool writes_tls) {
 int settings_load(struct settings *settings, const struct arguments *arguments, bool writes_tls) {
     const char *file = arguments->config;
 
+    if (!arguments->cert != !arguments->key) {
+        fputs("raftkvctl: --cert and --key must be given together.\n", stderr);
+        return EXIT_STATUS_USAGE;
+    }
+    export_path(TLS_VARIABLE_AUTHORITY, arguments->cacert);
+    export_path(TLS_VARIABLE_CERTIFICATE, arguments->cert);
+    export_path(TLS_VARIABLE_KEY, arguments->key);
     if (file && strcmp(file, CONFIG_NONE) == 0)
         return 0;
     if (client_options_load(&settings->options, file, report, NULL) != 0)

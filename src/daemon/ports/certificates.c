@@ -225,11 +225,32 @@ static void bring_up_to_date(const struct options *options, const struct certifi
         renew(loaded, &ignored);
 }
 
+struct tls_credentials **certificates_of_side(struct certificates *certificates,
+                                              enum tls_side side) {
+    return side == SIDE_PEERS      ? &certificates->credentials
+           : side == SIDE_OUTGOING ? &certificates->outgoing
+                                   : &certificates->etcd;
+}
+
+static int load_like_etcd(const struct options *options, struct certificates *ret,
+                          struct failure *failure) {
+    int r = 0;
+
+    for (enum tls_side side = 0; r == 0 && side < SIDES; side++) {
+        ret->stamps[side] = etcd_rules_stamp(options, side);
+        r = etcd_rules_load(options, side, NULL, certificates_of_side(ret, side), failure);
+    }
+    return r;
+}
+
 /* The caller releases *ret, even after an error. */
 static int load(const struct options *options, const char *file, const struct certificates *current,
                 struct certificates *ret, struct failure *failure) {
-    int r = load_node(options, file, &ret->credentials, failure);
+    int r;
 
+    if (options->etcd_rules)
+        return load_like_etcd(options, ret, failure);
+    r = load_node(options, file, &ret->credentials, failure);
     if (r == 0 && options->signing_directory[0])
         load_signer(options, ret);
     if (r == 0 && ret->credentials)
@@ -270,33 +291,58 @@ static int validate(const struct tls_credentials *credentials,
 /* `advertised` is the value of the setting `key`: HOST:PORT or a URL. */
 static void review_address(const struct tls_credentials *credentials, const char *key,
                            const char *advertised) {
-    static const char scheme[] = "https://";
-    bool is_url = strncmp(advertised, scheme, strlen(scheme)) == 0;
+    enum url_scheme scheme;
+    const char *address = address_without_scheme(advertised, &scheme);
     char host[ADDRESS_MAX + 1];
     struct failure failure;
     unsigned port;
 
-    /* An http:// URL does not split, and its clients see no certificate. */
-    if (credentials &&
-        address_split(advertised + (is_url ? strlen(scheme) : 0), host, &port) == 0 &&
+    if (credentials && scheme != SCHEME_HTTP && address_split(address, host, &port) == 0 &&
         tls_validate_host(credentials, host, &failure) != 0)
         journal(LOG_WARNING, "%s Add the address, or change %s=.", failure.message, key);
 }
 
-/* Peers are not affected: they verify a member's name instead of its address. */
+/* Under raftkv's rules, peers verify a member's name instead of its address. */
 static void review_addresses(const struct certificates *loaded, const struct options *options) {
-    review_address(loaded->credentials, "AdvertiseClients", options->advertise_clients);
-    if (options->listen_etcd[0])
-        review_address(loaded->etcd ?: loaded->credentials, "AdvertiseEtcd",
+    if (options->etcd_rules && !options->self_signed_peers)
+        review_address(loaded->credentials, "AdvertisePeers", options->advertise_peers);
+    if (!options->etcd_rules && !options->clients_on_etcd_port)
+        review_address(loaded->credentials, "AdvertiseClients", options->advertise_clients);
+    if (options->listen_etcd[0] && !options->self_signed_etcd)
+        review_address(certificates_etcd_rules(loaded, options).credentials, "AdvertiseEtcd",
                        options->advertise_etcd);
+}
+
+static int check_schemes(const struct certificates *loaded, const struct options *options,
+                         struct failure *failure) {
+    bool serves_clients = certificates_etcd_rules(loaded, options).credentials;
+    const char *key = NULL;
+
+    if (!loaded->credentials && strstr(options->listen_peers, "https://"))
+        key = "ListenPeers";
+    else if (!serves_clients && strstr(options->listen_etcd, "https://"))
+        key = "ListenEtcd";
+    else if (!serves_clients && strstr(options->listen_metrics, "https://"))
+        key = "ListenMetrics";
+    if (!key)
+        return 0;
+    return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                       "%s= has an https:// address, but there is no certificate for it.", key);
+}
+
+/* The name that the node's certificate must have, or NULL. */
+static const char *certified_name(const struct options *options) {
+    return options->etcd_rules ? NULL : options->name;
 }
 
 static int load_valid(const struct options *options, const char *file, enum tls_verdict tolerated,
                       struct certificates *ret, struct failure *failure) {
     int r = load(options, file, NULL, ret, failure);
 
+    if (r == 0)
+        r = check_schemes(ret, options, failure);
     if (r == 0 && ret->credentials)
-        r = validate(ret->credentials, NULL, options->name, tolerated, failure);
+        r = validate(ret->credentials, NULL, certified_name(options), tolerated, failure);
     if (r == 0 && ret->etcd)
         r = validate(ret->etcd, NULL, NULL, tolerated, failure);
     if (r == 0)
@@ -335,7 +381,8 @@ int certificates_reread(const struct certificates *certificates, const struct op
     int r = load(options, file, certificates, ret, failure);
 
     if (r == 0)
-        r = validate_change(&ret->credentials, certificates->credentials, options->name, failure);
+        r = validate_change(&ret->credentials, certificates->credentials, certified_name(options),
+                            failure);
     if (!ret->credentials)
         ret->signer = signer_free(ret->signer);
     if (r == 0)
@@ -395,6 +442,8 @@ static void check_expiries(uv_timer_t *timer) {
 
     if (certificates->credentials)
         tls_visit_expiries(certificates->credentials, check_expiry, &survey);
+    if (certificates->outgoing)
+        tls_visit_expiries(certificates->outgoing, check_expiry, &survey);
     if (certificates->etcd)
         tls_visit_expiries(certificates->etcd, check_expiry, &survey);
     memcpy(certificates->expiries, survey.expiries, sizeof survey.expiries);
@@ -446,22 +495,39 @@ static struct secure_rules rules_with(const struct tls_credentials *credentials,
         .credentials = credentials,
         .plain_too = credentials && options->allow_plain,
         .demand = (enum tls_demand)options->client_certificates,
+        .ignores_names = !options->certificate_users,
     };
 }
 
-struct secure_rules certificates_rules(const struct certificates *certificates,
-                                       const struct options *options) {
+struct secure_rules certificates_peer_rules(const struct certificates *certificates,
+                                            const struct options *options) {
+    struct secure_rules rules = rules_with(certificates->credentials, options);
+
+    rules.outgoing = certificates->outgoing;
+    rules.demand = (enum tls_demand)options->peer_certificates;
+    rules.ignores_names = options->etcd_rules;
+    rules.checks_origin = options->etcd_rules && options->check_peer_address;
+    return rules;
+}
+
+struct secure_rules certificates_client_rules(const struct certificates *certificates,
+                                              const struct options *options) {
+    if (options->etcd_rules || options->clients_on_etcd_port)
+        return certificates_etcd_rules(certificates, options);
     return rules_with(certificates->credentials, options);
 }
 
 struct secure_rules certificates_etcd_rules(const struct certificates *certificates,
                                             const struct options *options) {
-    return rules_with(certificates->etcd ?: certificates->credentials, options);
+    bool has_own = certificates->etcd || options->etcd_rules;
+
+    return rules_with(has_own ? certificates->etcd : certificates->credentials, options);
 }
 
 void certificates_release(struct certificates *certificates) {
     certificates->credentials = tls_credentials_free(certificates->credentials);
     certificates->etcd = tls_credentials_free(certificates->etcd);
+    certificates->outgoing = tls_credentials_free(certificates->outgoing);
     certificates->signer = signer_free(certificates->signer);
     buffer_deinit(&certificates->renewed);
 }
@@ -470,6 +536,8 @@ void certificates_replace(struct certificates *certificates, struct certificates
     certificates_release(certificates);
     certificates->credentials = TAKE(newer->credentials);
     certificates->etcd = TAKE(newer->etcd);
+    certificates->outgoing = TAKE(newer->outgoing);
+    memcpy(certificates->stamps, newer->stamps, sizeof newer->stamps);
     certificates->signer = TAKE(newer->signer);
     certificates->renewed = newer->renewed;
     certificates->unsaved = newer->unsaved;

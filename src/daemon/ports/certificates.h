@@ -4,6 +4,7 @@
 #include <uv.h>
 
 #include "config/options.h"
+#include "daemon/ports/etcd_rules.h"
 #include "net/secure.h"
 #include "service/service.h"
 #include "tls/expiry.h"
@@ -12,6 +13,8 @@
 struct certificates {
     struct tls_credentials *credentials; /* NULL: TLS is disabled */
     struct tls_credentials *etcd;        /* NULL: the etcd port uses those of the node */
+    struct tls_credentials *outgoing;    /* NULL: links are dialled with those of the node */
+    uint32_t stamps[SIDES];              /* with EtcdRules=: of the files that are in use */
     struct signer *signer;               /* NULL: no usable SigningDirectory= */
     struct buffer renewed;               /* the node's own certificate, if that is a renewed one */
     bool unsaved;                        /* that is not in the data directory yet */
@@ -45,9 +48,14 @@ void certificates_watch(struct certificates *certificates, struct service *servi
 int certificates_renew(struct certificates *certificates, struct failure *failure);
 void certificates_add_statistics(const struct certificates *certificates,
                                  struct statistics *statistics);
-/* The TLS rules for the client and peer ports, and for the etcd port. */
-struct secure_rules certificates_rules(const struct certificates *certificates,
-                                       const struct options *options);
+/* Where the credentials of a side are, with EtcdRules=. */
+struct tls_credentials **certificates_of_side(struct certificates *certificates,
+                                              enum tls_side side);
+/* The TLS rules for the peer port, the client port and the etcd port. */
+struct secure_rules certificates_peer_rules(const struct certificates *certificates,
+                                            const struct options *options);
+struct secure_rules certificates_client_rules(const struct certificates *certificates,
+                                              const struct options *options);
 struct secure_rules certificates_etcd_rules(const struct certificates *certificates,
                                             const struct options *options);
 /* Takes over the credentials of `newer`, once the ports use them. */

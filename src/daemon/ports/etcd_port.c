@@ -1,18 +1,21 @@
 #include "daemon/ports/etcd_port.h"
 
 #include "api/etcd/etcd.h"
+#include "api/native/client_door.h"
 #include "base/journal.h"
 #include "metrics/statistics.h"
 
 static void warn_if_unprotected(struct etcd_port *port, const struct etcd_port_options *how) {
-    if (http_server_port(port->http)->listener.only_loopback ||
-        (how->rules.credentials && !how->rules.plain_too))
+    const struct listener *listener = &http_server_port(port->http)->listener;
+
+    if (listener->only_loopback ||
+        (how->rules.credentials && !how->rules.plain_too && !listener->exposes_http))
         return;
     journal(LOG_WARNING,
             "ListenEtcd=%s is not loopback, and %s: anyone who can reach this port can read and "
             "write everything",
             how->options->listen_etcd,
-            how->rules.credentials ? "AllowPlain=yes is set" : "there is no TLS");
+            how->rules.plain_too ? "AllowPlain=yes is set" : "there is no TLS");
     service_set_unprotected(how->service);
 }
 
@@ -31,6 +34,10 @@ static void configure(struct etcd_port *port, const struct options *options) {
                                });
 }
 
+static void pass_to_clients(void *clients, struct connection *connection, struct bytes input) {
+    client_door_adopt(clients, connection, input);
+}
+
 int etcd_port_open(struct etcd_port *port, const struct etcd_port_options *how,
                    struct failure *failure) {
     const struct http_server_options http_options = {
@@ -38,6 +45,7 @@ int etcd_port_open(struct etcd_port *port, const struct etcd_port_options *how,
         .name = "etcd",
         .listen = how->options->listen_etcd,
         .max_connections = how->max_connections,
+        .max_streams = (unsigned)how->options->etcd_max_streams,
         .rules = how->rules,
     };
     int r;
@@ -47,6 +55,8 @@ int etcd_port_open(struct etcd_port *port, const struct etcd_port_options *how,
     r = http_server_open(&port->http, &http_options, failure);
     if (r != 0)
         return r;
+    if (how->options->clients_on_etcd_port)
+        http_server_set_successor(port->http, pass_to_clients, how->clients);
     advertise(how);
     warn_if_unprotected(port, how);
     port->rpc = rpc_server_new(port->http, how->service, how->options->plain_passwords);
@@ -56,12 +66,11 @@ int etcd_port_open(struct etcd_port *port, const struct etcd_port_options *how,
 }
 
 void etcd_port_reload(struct etcd_port *port, const struct options *options,
-                      unsigned max_connections, const struct secure_rules *rules) {
+                      unsigned max_connections) {
     if (!port->http)
         return;
     http_server_port(port->http)->max_connections = max_connections;
     configure(port, options);
-    port_set_rules(http_server_port(port->http), rules);
 }
 
 void etcd_port_add_statistics(const struct etcd_port *port, struct statistics *statistics) {

@@ -16,14 +16,14 @@ struct etcd_port_options {
     const struct options *options;
     unsigned max_connections;
     struct secure_rules rules;
+    struct client_door *clients; /* for ClientsOnEtcdPort= */
 };
 
 /* Returns 0, or an error code with a failure. */
 int etcd_port_open(struct etcd_port *port, const struct etcd_port_options *how,
                    struct failure *failure);
-/* Call it before the old credentials are freed. */
 void etcd_port_reload(struct etcd_port *port, const struct options *options,
-                      unsigned max_connections, const struct secure_rules *rules);
+                      unsigned max_connections);
 void etcd_port_add_statistics(const struct etcd_port *port, struct statistics *statistics);
 void etcd_port_drain(struct etcd_port *port);
 /* After etcd_port_drain(): whether a response is incomplete. */

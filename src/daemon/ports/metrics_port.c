@@ -1,6 +1,7 @@
 #include "daemon/ports/metrics_port.h"
 
 #include "api/etcd/etcd.h"
+#include "base/address.h"
 #include "daemon/ports/probes.h"
 #include "service/monitor/probes.h"
 
@@ -39,17 +40,31 @@ void metrics_port_add_pages(struct metrics_port *port, struct http_server *serve
     probes_add_pages(server, port->service);
 }
 
-int metrics_port_open(struct metrics_port *port, uv_loop_t *loop, const char *address,
-                      struct failure *failure) {
+/* Malloc'd. */
+static char *with_default_scheme(const char *addresses) {
+    char address[ADDRESS_MAX + 1], *urls = xstrdup("");
+
+    while (address_list_next(&addresses, address)) {
+        _cleanup_free_ char *before = urls;
+
+        urls = xasprintf("%s %s%s", before, strchr(address, '/') ? "" : "http://", address);
+    }
+    return urls;
+}
+
+int metrics_port_open(struct metrics_port *port, uv_loop_t *loop, const char *addresses,
+                      const struct secure_rules *rules, struct failure *failure) {
+    _cleanup_free_ char *urls = with_default_scheme(addresses);
     const struct http_server_options options = {
         .loop = loop,
         .name = "metrics",
-        .listen = address,
+        .listen = urls,
+        .rules = *rules,
         .max_connections = METRICS_CONNECTIONS_MAX,
     };
     int r;
 
-    if (!address[0])
+    if (!addresses[0])
         return 0;
     r = http_server_open(&port->http, &options, failure);
     if (r != 0)

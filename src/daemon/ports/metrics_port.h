@@ -15,9 +15,10 @@ struct metrics_port {
     struct http_server *http; /* NULL: not open, or closed */
 };
 
-/* Does nothing if the address is empty. Returns 0, or an error code with a failure. */
-int metrics_port_open(struct metrics_port *port, uv_loop_t *loop, const char *address,
-                      struct failure *failure);
+/* Does nothing if the list is empty. The rules are for its https:// addresses. Returns 0, or an
+ * error code with a failure. */
+int metrics_port_open(struct metrics_port *port, uv_loop_t *loop, const char *addresses,
+                      const struct secure_rules *rules, struct failure *failure);
 /* Serves the pages on another server too, which must be closed before the service. */
 void metrics_port_add_pages(struct metrics_port *port, struct http_server *server);
 /* port->http becomes NULL once all connections have closed. */

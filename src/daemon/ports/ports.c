@@ -86,18 +86,18 @@ int ports_open(struct ports *ports, struct node *node, unsigned max_connections,
                 .receive = peer_receive,
                 .describe = peer_describe,
             },
-        .rules = certificates_rules(ports->certificates, options),
+        .rules = certificates_peer_rules(ports->certificates, options),
     };
     const struct client_door_options clients = {
         .loop = ports->loop,
         .service = node_service(node),
-        .listen = options->listen_clients,
+        .listen = options->clients_on_etcd_port ? NULL : options->listen_clients,
         .max_connections = max_connections,
         .max_in_flight = (unsigned)options->max_in_flight,
-        .rules = links.rules,
+        .rules = certificates_client_rules(ports->certificates, options),
         .plain_passwords = options->plain_passwords,
     };
-    const struct etcd_port_options etcd = {
+    struct etcd_port_options etcd = {
         .loop = ports->loop,
         .service = node_service(node),
         .options = options,
@@ -109,6 +109,7 @@ int ports_open(struct ports *ports, struct node *node, unsigned max_connections,
     ports->service = ports->metrics.service = node_service(node);
     if (r == 0)
         r = client_door_open(&ports->clients, &clients, failure);
+    etcd.clients = ports->clients;
     if (r == 0)
         r = etcd_port_open(&ports->etcd, &etcd, failure);
     if (r != 0)
@@ -117,7 +118,8 @@ int ports_open(struct ports *ports, struct node *node, unsigned max_connections,
         etcd_set_peer_tls(ports->etcd.etcd, links.rules.credentials != NULL);
         metrics_port_add_pages(&ports->metrics, ports->etcd.http);
     }
-    return metrics_port_open(&ports->metrics, ports->loop, options->listen_metrics, failure);
+    return metrics_port_open(&ports->metrics, ports->loop, options->listen_metrics, &etcd.rules,
+                             failure);
 }
 
 /* By where the sockets are, as a name may stand for loopback: Debian has 127.0.1.1 for the name of
@@ -137,32 +139,57 @@ static void warn_of_listener(const char *key, const char *listen, const char *ad
                 key, listen, advertised, advertise_key, key);
 }
 
+/* NULL: it requires TLS. */
+static const char *why_plain(struct secure_rules rules) {
+    return !rules.credentials ? "there is no TLS"
+           : rules.plain_too  ? "AllowPlain=yes is set"
+                              : NULL;
+}
+
 void ports_warn_of_listeners(const struct ports *ports) {
     const struct options *options = ports->options;
-    const char *plain = !ports->certificates->credentials ? "there is no TLS"
-                        : options->allow_plain            ? "AllowPlain=yes is set"
-                                                          : NULL;
+    const char *clients = why_plain(certificates_client_rules(ports->certificates, options));
+    const char *peers = why_plain(certificates_peer_rules(ports->certificates, options));
+    bool trusts_any_peer = options->peer_certificates != TLS_REQUIRES_CERTIFICATE;
 
-    warn_of_listener("ListenClients", options->listen_clients, "AdvertiseClients",
-                     options->advertise_clients, client_door_only_local(ports->clients), plain);
+    if (links_expose_http(ports->links))
+        peers = "there is no TLS";
+    if (!options->clients_on_etcd_port)
+        warn_of_listener("ListenClients", options->listen_clients, "AdvertiseClients",
+                         options->advertise_clients, client_door_only_local(ports->clients),
+                         clients);
     warn_of_listener("ListenPeers", options->listen_peers, "AdvertisePeers",
-                     options->advertise_peers, links_only_local(ports->links), plain);
-    if (plain && !(client_door_only_local(ports->clients) && links_only_local(ports->links)))
+                     options->advertise_peers, links_only_local(ports->links),
+                     peers
+                         ?: trusts_any_peer ? "peers need no certificate"
+                                            : NULL);
+    if ((clients && !client_door_only_local(ports->clients)) ||
+        (peers && !links_only_local(ports->links)))
         service_set_unprotected(ports->service);
 }
 
 /* ---- while they are open ---- */
 
+void ports_set_rules(struct ports *ports, const struct certificates *certificates) {
+    const struct secure_rules clients = certificates_client_rules(certificates, ports->options);
+    const struct secure_rules peers = certificates_peer_rules(certificates, ports->options);
+    const struct secure_rules etcd = certificates_etcd_rules(certificates, ports->options);
+
+    client_door_set_rules(ports->clients, &clients);
+    links_set_rules(ports->links, &peers);
+    if (ports->etcd.http)
+        port_set_rules(http_server_port(ports->etcd.http), &etcd);
+    if (ports->metrics.http)
+        port_set_rules(http_server_port(ports->metrics.http), &etcd);
+}
+
 void ports_reload(struct ports *ports, const struct certificates *newer) {
     const struct options *options = ports->options;
-    struct secure_rules rules = certificates_rules(newer, options);
-    struct secure_rules etcd_rules = certificates_etcd_rules(newer, options);
     unsigned max_connections = ports_raise_descriptor_limit(options);
 
     client_door_set_limits(ports->clients, max_connections, (unsigned)options->max_in_flight);
-    client_door_set_rules(ports->clients, &rules);
-    links_set_rules(ports->links, &rules);
-    etcd_port_reload(&ports->etcd, options, max_connections, &etcd_rules);
+    etcd_port_reload(&ports->etcd, options, max_connections);
+    ports_set_rules(ports, newer);
 }
 
 void ports_add_statistics(struct ports *ports, struct statistics *statistics) {

@@ -30,6 +30,8 @@ int ports_open(struct ports *ports, struct node *node, unsigned max_connections,
                struct failure *failure);
 /* Logs a warning if the client or peer port is unprotected or unreachable. */
 void ports_warn_of_listeners(const struct ports *ports);
+/* Call it before the old certificates are freed. */
+void ports_set_rules(struct ports *ports, const struct certificates *certificates);
 /* Applies the reloaded options and certificates. Call it before the old ones are freed. */
 void ports_reload(struct ports *ports, const struct certificates *newer);
 void ports_add_statistics(struct ports *ports, struct statistics *statistics);

@@ -1,0 +1,17 @@
+/*
+ * origin: whether an accepted connection comes from a host that its certificate names, by etcd's
+ * rule. The address may be in the certificate, resolve to one of its host names, or be an address
+ * of one of them. Names are looked up in the background.
+ */
+#pragma once
+
+#include "net/connection.h"
+
+struct origin_check;
+
+/* Returns NULL if the connection passes without a lookup. Otherwise done() is called once, never
+ * before this returns, and the check is then freed. There is no time limit. */
+struct origin_check *origin_check_start(const struct connection *connection,
+                                        void (*done)(void *data, bool passed), void *data);
+/* done() will not be called. Accepts NULL, and returns NULL. */
+struct origin_check *origin_check_cancel(struct origin_check *origin);
