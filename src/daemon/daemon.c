@@ -301,6 +301,7 @@ static struct node_options node_options(const struct options *options) {
         .trailing_bytes = options->trailing_bytes,
         .history_ms = options->history_ms,
         .history_changes = options->history_changes,
+        .history_revisions = options->history_revisions,
         .history_bytes = options->history_bytes,
         .reserve_bytes = options->reserve_bytes,
         .scrub_ms = options->scrub_interval,

@@ -147,6 +147,8 @@ static uint32_t protocol_of_user(const Raftkv__V1__SetUserCommand *command) {
 
 /* The version of the peers' protocol that came with a command that is not plain. */
 static uint32_t protocol_of(const Raftkv__V1__Command *command) {
+    if (command->shares_leases)
+        return PROTOCOL_V6;
     switch (command->body_case) {
     case RAFTKV__V1__COMMAND__BODY_SET_ROLE:
     case RAFTKV__V1__COMMAND__BODY_REMOVE_ROLE:
@@ -213,6 +215,7 @@ static int apply_command(struct writer *writer, const struct log_entry *entry,
         return r < 0 ? r : 0;
     }
     writer->user = command->user;
+    writer->shares_leases = command->shares_leases;
     writer->extended = command->protocol >= PROTOCOL_V5;
     writer->response_limit = command->response_limit;
     if (is_plain(command) && !command->session)

@@ -149,6 +149,13 @@ void kv_encode_asker(uint64_t user, uint64_t access, uint8_t **data, size_t *siz
     append_fields(&command, data, size);
 }
 
+void kv_encode_sharing(uint8_t **data, size_t *size) {
+    Raftkv__V1__Command command = RAFTKV__V1__COMMAND__INIT;
+
+    command.shares_leases = true;
+    append_fields(&command, data, size);
+}
+
 void kv_encode_rules(uint32_t protocol, uint32_t response_limit, uint8_t **data, size_t *size) {
     Raftkv__V1__Command command = RAFTKV__V1__COMMAND__INIT;
 

@@ -87,7 +87,11 @@ static void send_trial(struct connection *connection) {
 
 static void take_status(void *data, Raftkv__V1__Response **response,
                         const struct failure *failure) {
-    if (failure)
+    /* Only nodes of version 6 or later can restrict the status. They check options themselves. */
+    if (failure && *response &&
+        (failure->code == ERROR_UNAUTHENTICATED || failure->code == ERROR_PERMISSION_DENIED))
+        conclude(data, PROTOCOL_V6);
+    else if (failure)
         try_another_connection(data, failure);
     else if ((*response)->status->protocol > 0)
         conclude(data, (*response)->status->protocol);

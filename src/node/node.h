@@ -47,6 +47,7 @@ struct node_options {
     uint32_t log_file_size;       /* bytes of one file of the log; 0: the default */
     uint64_t history_ms;          /* HistorySec=; 0: the default */
     uint64_t history_changes;     /* the newest changes, which do not expire by age */
+    uint64_t history_revisions;   /* before the last change, which do not either */
     uint64_t history_bytes;       /* HistoryBytes=; 0: the default */
     unsigned auto_promote_voters; /* how many voters are to answer; 0: any number */
     uint64_t auto_promote_after;  /* ms of silence after which a voter is replaced */

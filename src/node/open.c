@@ -206,6 +206,7 @@ void node_set_limits(struct node *node, const struct node_options *options) {
         options->trailing_bytes ? options->trailing_bytes : TRAILING_BYTES_DEFAULT;
     node->storage->history.max_age = options->history_ms ?: HISTORY_MS_DEFAULT;
     node->storage->history.min_changes = options->history_changes;
+    node->storage->history.min_revisions = options->history_revisions;
     node->storage->history.max_bytes = options->history_bytes ?: HISTORY_BYTES_DEFAULT;
     node->storage->space.reserve = reserve_of(options);
     node->storage->scrubbing.interval = options->scrub_ms;

@@ -51,6 +51,9 @@ struct asker_ticket {
     uint64_t cluster_id; /* of this node */
 };
 
+/* Who may ask about the cluster. With the last, lists such as that of the members need a user. */
+enum status_rule { STATUS_IS_OPEN, STATUS_NEEDS_USER, STATUS_NEEDS_ADMINISTRATOR };
+
 /* Who asks, as a door has found out. All zero: nobody that is known. */
 struct asker {
     char user[USER_NAME_MAX + 1]; /* a user's name; may be empty */
@@ -63,6 +66,7 @@ struct asker {
     bool unencrypted; /* the same, even if PlainPasswords= allows passwords */
     bool guest;       /* has connected with TLS only to present the token of an invitation */
     bool outsider;  /* a TCP client on another machine, or with TLS but no certificate */
+    uint8_t status_rule; /* enum status_rule of the port; it is not forwarded */
     /* The IP address of a TCP client, for the journal; otherwise empty. */
     char address[46]; /* INET6_ADDRSTRLEN */
 };
@@ -199,6 +203,9 @@ void service_set_signer(struct service *service, const struct signer *signer);
 void service_set_unprotected(struct service *service);
 /* Publishes this node's etcd URL to the other members. The string is copied. */
 void service_set_etcd_url(struct service *service, const char *url);
+/* Before the first request: users share their leases (lease/barred.h), and each use of a ticket
+ * restarts its lifetime. */
+void service_use_etcd_access_rules(struct service *service);
 /* How often this node compares the members' data while it leads; 0, the default: never. */
 void service_set_verify_interval(struct service *service, uint64_t milliseconds);
 

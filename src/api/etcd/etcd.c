@@ -24,6 +24,8 @@ struct etcd *etcd_new(uv_loop_t *loop, struct service *service, struct rpc_serve
     struct etcd *etcd = xcalloc(1, sizeof *etcd);
 
     etcd->service = service;
+    etcd->settings.max_write_bytes = REQUEST_SIZE_MAX;
+    etcd->settings.max_txn_operations = OPERATIONS_OF_TRANSACTION_MAX;
     list_init(&etcd->calls);
     list_init(&etcd->tasks);
     open_timer(etcd, loop, &etcd->tick);
@@ -47,7 +49,7 @@ struct etcd *etcd_new(uv_loop_t *loop, struct service *service, struct rpc_serve
 
 void etcd_configure(struct etcd *etcd, const struct etcd_settings *settings) {
     ticket_set_lifetime(etcd->service, settings->token_lifetime_ms);
-    etcd->status_requires_user = settings->status_requires_user;
+    etcd->settings = *settings;
 }
 
 void etcd_add_statistics(const struct etcd *etcd, struct statistics *statistics) {

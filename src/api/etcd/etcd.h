@@ -7,6 +7,7 @@
 
 #include <uv.h>
 
+#include "api/etcd/core/settings.h"
 #include "api/rpc/rpc.h"
 
 struct etcd;
@@ -15,10 +16,6 @@ struct etcd;
 struct etcd *etcd_new(uv_loop_t *loop, struct service *service, struct rpc_server *rpc,
                       struct http_server *http);
 
-struct etcd_settings {
-    uint64_t token_lifetime_ms; /* 0: unlimited */
-    bool status_requires_user;
-};
 /* Applies to the calls that start afterwards. */
 void etcd_configure(struct etcd *etcd, const struct etcd_settings *settings);
 /* Whether the links between members use TLS, which decides the scheme of their peer URLs. */

@@ -71,6 +71,7 @@ int client_door_open(struct client_door **ret, const struct client_door_options 
         return r;
     client_door_set_limits(door, options->max_connections, options->max_in_flight);
     door->sessions.plain_passwords = options->plain_passwords;
+    door->sessions.status_rule = options->status_rule;
     door->sessions.service = options->service;
     LIST_INIT(&door->sessions.open);
     TAILQ_INIT(&door->sessions.guests);

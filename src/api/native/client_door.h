@@ -26,6 +26,7 @@ struct client_door_options {
                                read */
     struct secure_rules rules; /* the credentials stay the caller's */
     bool plain_passwords;      /* also from other machines, though they can be read on their way */
+    enum status_rule status_rule;
 };
 
 /* Listens. ERROR_UNAVAILABLE with a failure that names the address and the reason (in use, no such

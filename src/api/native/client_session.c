@@ -213,6 +213,7 @@ static void identify(struct client_session *session) {
     connection_describe(&session->connection, asker->address, sizeof asker->address);
     asker->unencrypted = caller_is_exposed(&session->connection);
     asker->exposed = asker->unencrypted && !session->sessions->plain_passwords;
+    asker->status_rule = (uint8_t)session->sessions->status_rule;
     asker->outsider = caller_is_outsider(&session->connection);
     snprintf(asker->user, sizeof asker->user, "%s", caller_user(&session->connection));
 }

@@ -26,6 +26,7 @@ struct client_sessions {
     unsigned max_in_flight; /* requests under way on one connection */
     struct complaints complaints;
     bool plain_passwords; /* as of the door's options */
+    enum status_rule status_rule; /* the same */
     bool draining;        /* a session ends as soon as none of its requests is under way */
 };
 

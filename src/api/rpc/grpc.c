@@ -34,6 +34,10 @@ static bool has_gzip(const struct rpc_call *call) {
     return strcmp(rpc_metadata(call, "grpc-encoding") ?: "", "gzip") == 0;
 }
 
+static int size_limit(const struct rpc_call *call) {
+    return call->size_limit > 0 ? (int)call->size_limit : RPC_MESSAGE_SIZE_MAX;
+}
+
 /* Sets call->expected once the prefix is there and acceptable. */
 static void read_prefix(struct rpc_call *call, struct bytes input, struct rpc_error *error) {
     uint32_t size;
@@ -46,10 +50,9 @@ static void read_prefix(struct rpc_call *call, struct bytes input, struct rpc_er
         rpc_error_set(error, RPC_UNIMPLEMENTED,
                       "A compressed message needs the header \"grpc-encoding: gzip\"; no other "
                       "compression is supported.");
-    else if (size > RPC_MESSAGE_SIZE_MAX) /* clients match this text */
+    else if (size > (uint32_t)size_limit(call)) /* clients match this text */
         rpc_error_set(error, RPC_RESOURCE_EXHAUSTED,
-                      "grpc: received message larger than max (%u vs. %d)", size,
-                      RPC_MESSAGE_SIZE_MAX);
+                      "grpc: received message larger than max (%u vs. %d)", size, size_limit(call));
     else
         call->expected = PREFIX_SIZE + size;
 }
@@ -72,7 +75,7 @@ static size_t measure(struct bytes input) {
 /* The requests of a stream do not wait for a turn, so they may only inflate to a small size. */
 static bool inflate_message(const struct rpc_call *call, struct bytes *message, struct arena *arena,
                             struct rpc_error *error) {
-    int max = call->method->kind == RPC_BIDIRECTIONAL ? RPC_SMALL_SIZE_MAX : RPC_MESSAGE_SIZE_MAX;
+    int max = call->method->kind == RPC_BIDIRECTIONAL ? RPC_SMALL_SIZE_MAX : size_limit(call);
     size_t size = gzip_inflated_size(*message);
     uint8_t *inflated;
 

@@ -44,6 +44,7 @@ struct rpc_server {
     const struct rpc_gate *gate;
     struct service *service;
     bool plain_passwords;
+    uint32_t size_limit; /* of a gRPC message; 0: RPC_MESSAGE_SIZE_MAX */
 };
 
 enum { RPC_CALL_SIZE = 1024 }; /* with space for a small request */
@@ -57,6 +58,7 @@ struct rpc_call {
     struct rpc_client *client;
     struct http_stream *stream; /* NULL once the call has ended */
     void *data;
+    uint32_t size_limit; /* that of the server */
     uint64_t timeout_ms;
     uint64_t begun_ns;
     bool started;        /* the method knows of it */

@@ -89,6 +89,8 @@ void rpc_server_add(struct rpc_server *server, const struct rpc_method *methods,
                     void *context);
 /* Static. Without one, all callers share an account. */
 void rpc_server_set_gate(struct rpc_server *server, const struct rpc_gate *gate);
+/* Refuses larger gRPC messages in later calls. RPC_MESSAGE_SIZE_MAX applies in any case. */
+void rpc_server_limit_messages(struct rpc_server *server, size_t size);
 /* Adds the counts of each method's calls. */
 void rpc_server_add_statistics(const struct rpc_server *server, struct statistics *statistics);
 /* After http_server_close(). Takes NULL; returns NULL. */

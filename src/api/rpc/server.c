@@ -1,4 +1,5 @@
 /* Finds the method and the encoding of a request, and keeps browsers out. */
+#include "api/rpc/limits.h"
 #include "api/rpc/private.h"
 
 struct rpc_route {
@@ -91,9 +92,11 @@ static void on_request(void *data, struct http_stream *stream) {
     } else {
         client =
             rpc_client_get(http_stream_client(stream), server->service, server->plain_passwords);
-        rpc_call_start(
-            rpc_call_new(client, stream, grpc ? &grpc_encoding : &gateway_encoding, route->served),
-            server->gate);
+        struct rpc_call *call =
+            rpc_call_new(client, stream, grpc ? &grpc_encoding : &gateway_encoding, route->served);
+
+        call->size_limit = server->size_limit;
+        rpc_call_start(call, server->gate);
     }
 }
 
@@ -120,6 +123,10 @@ void rpc_server_add(struct rpc_server *server, const struct rpc_method *methods,
         for (size_t i = 0; i < RPC_JSON_PATHS_MAX; i++)
             add_route(&server->json, (struct rpc_route){method->json_paths[i], served});
     }
+}
+
+void rpc_server_limit_messages(struct rpc_server *server, size_t size) {
+    server->size_limit = size < RPC_MESSAGE_SIZE_MAX ? (uint32_t)size : 0;
 }
 
 void rpc_server_set_gate(struct rpc_server *server, const struct rpc_gate *gate) {

@@ -28,9 +28,16 @@ static void advertise(const struct etcd_port_options *how) {
 }
 
 static void configure(struct etcd_port *port, const struct options *options) {
+    enum { MESSAGE_OVERHEAD = 512 * 1024 }; /* as in etcd */
+
+    rpc_server_limit_messages(port->rpc, options->etcd_max_request_bytes + MESSAGE_OVERHEAD);
     etcd_configure(port->etcd, &(struct etcd_settings){
                                    .token_lifetime_ms = options->etcd_token_lifetime,
                                    .status_requires_user = options->etcd_status_requires_user,
+                                   .access_rules = options->etcd_access_rules,
+                                   .max_write_bytes = options->etcd_max_request_bytes,
+                                   .max_txn_operations = options->etcd_max_txn_ops,
+                                   .progress_ms = options->etcd_progress_ms,
                                });
 }
 

@@ -69,6 +69,15 @@ unsigned ports_raise_descriptor_limit(const struct options *options) {
     return (unsigned)left;
 }
 
+/* On the etcd port, the native protocol must not reveal what etcd's API withholds. */
+static enum status_rule status_rule_of(const struct options *options) {
+    if (!options->clients_on_etcd_port)
+        return STATUS_IS_OPEN;
+    if (options->etcd_access_rules)
+        return STATUS_NEEDS_ADMINISTRATOR;
+    return options->etcd_status_requires_user ? STATUS_NEEDS_USER : STATUS_IS_OPEN;
+}
+
 int ports_open(struct ports *ports, struct node *node, unsigned max_connections,
                struct failure *failure) {
     const struct options *options = ports->options;
@@ -96,6 +105,7 @@ int ports_open(struct ports *ports, struct node *node, unsigned max_connections,
         .max_in_flight = (unsigned)options->max_in_flight,
         .rules = certificates_client_rules(ports->certificates, options),
         .plain_passwords = options->plain_passwords,
+        .status_rule = status_rule_of(options),
     };
     struct etcd_port_options etcd = {
         .loop = ports->loop,
@@ -107,6 +117,8 @@ int ports_open(struct ports *ports, struct node *node, unsigned max_connections,
     int r = links_open(&ports->links, &links, failure);
 
     ports->service = ports->metrics.service = node_service(node);
+    if (options->etcd_access_rules)
+        service_use_etcd_access_rules(ports->service);
     if (r == 0)
         r = client_door_open(&ports->clients, &clients, failure);
     etcd.clients = ports->clients;

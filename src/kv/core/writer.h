@@ -14,7 +14,8 @@ struct writer {
     struct kv_result *result; /* of the entry */
     struct buffer *records;   /* names of shared records that it has changed, for the history */
     uint64_t revision;
-    uint64_t user; /* as in Command; decides which leases may be used */
+    uint64_t user;      /* as in Command; decides which leases may be used */
+    bool shares_leases; /* the same */
     /* The features and limits of protocol 5 apply. An older leader copies fields that it does not
      * know into the log, where all members must ignore them. */
     bool extended;

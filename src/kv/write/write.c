@@ -43,12 +43,44 @@ static int remove_deleted(const struct writer *writer, struct bytes key,
     return r != 0 ? r : deletes_write(writer->state, deleted_by);
 }
 
+/* The user may have lost the permission to write a key since attaching it to the lease. */
+static int check_keys_of_lease(const struct writer *writer, struct bytes names) {
+    struct kv_access *access;
+    struct bytes name;
+    int r = kv_get_access(writer->state, &access);
+
+    if (r != 0)
+        return r;
+    while (r == 0 && shared_next_name(&names, &name))
+        if (!kv_may_write(access, writer->user, shared_key_of(name)))
+            r = ERROR_PERMISSION_DENIED;
+    kv_access_unref(access);
+    return r;
+}
+
+/* As lease_read_for(). If leases are shared, another user's is not foreign to a writer who may
+ * write all of its keys. */
+static int read_usable_lease(const struct writer *writer, uint64_t lease,
+                             Raftkv__V1__StoredLease *ret) {
+    _cleanup_(buffer_deinit) struct buffer names = BUFFER_NULL;
+    int r = lease_read_for(writer->state, writer->user, lease, ret);
+
+    if (r != KV_FOREIGN_LEASE || !writer->shares_leases)
+        return r;
+    r = shared_find(writer->state, SHARED_KEY, lease, &names);
+    if (r == 0)
+        r = check_keys_of_lease(writer, buffer_bytes(&names));
+    if (r == 0)
+        r = lease_read_for(writer->state, 0, lease, ret);
+    return r == ERROR_PERMISSION_DENIED ? KV_FOREIGN_LEASE : r;
+}
+
 /* Checks that the writer may use the lease. An administrator may use any, even with a key that the
  * owner may not write; the result then reports the lease. */
 static int check_lease(const struct writer *writer, struct bytes key, uint64_t lease) {
     Raftkv__V1__StoredLease stored;
     struct kv_access *access;
-    int r = lease_read_for(writer->state, writer->user, lease, &stored);
+    int r = read_usable_lease(writer, lease, &stored);
 
     if (r != 0 || stored.user == writer->user)
         return r;
@@ -137,27 +169,12 @@ int write_delete(const struct writer *writer, struct bytes key, bool *ret_existe
     return 0;
 }
 
-/* The user may have lost the permission to write a key since attaching it to the lease. */
-static int check_keys_of_lease(const struct writer *writer, struct bytes names) {
-    struct kv_access *access;
-    struct bytes name;
-    int r = kv_get_access(writer->state, &access);
-
-    if (r != 0)
-        return r;
-    while (r == 0 && shared_next_name(&names, &name))
-        if (!kv_may_write(access, writer->user, shared_key_of(name)))
-            r = ERROR_PERMISSION_DENIED;
-    kv_access_unref(access);
-    return r;
-}
-
 int write_end_lease(const struct writer *writer, uint64_t lease, uint64_t *ret_deleted) {
     _cleanup_(buffer_deinit) struct buffer names = BUFFER_NULL;
     Raftkv__V1__StoredLease stored;
     struct bytes rest, name;
     uint64_t deleted = 0;
-    int r = lease_read_for(writer->state, writer->user, lease, &stored);
+    int r = read_usable_lease(writer, lease, &stored);
 
     if (r == 0 && stored.keys > 0)
         r = shared_find(writer->state, SHARED_KEY, lease, &names);

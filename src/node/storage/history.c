@@ -93,6 +93,14 @@ void history_start(struct node *node) {
     set_extent(node, history->loaded.extent);
 }
 
+/* If nothing expires by age, only a full disk needs the timeline, and only its recent marks. */
+static uint64_t resolution_of(const struct node_history *history) {
+    const uint64_t longest_finite = UINT64_C(365) * 24 * 3600 * 1000;
+
+    return history->max_age > longest_finite ? FULL_DISK_AGE_MS / 2
+                                             : 1 + history->max_age / (TIMELINE_MARKS_MAX / 2);
+}
+
 void history_applied(struct node *node, const struct service_batch *batch,
                      struct history_extent extent) {
     struct node_history *history = &node->storage->history;
@@ -107,7 +115,7 @@ void history_applied(struct node *node, const struct service_batch *batch,
     }
     if (changed > 0)
         timeline_add(&history->timeline, (struct timeline_mark){changed, now_of(node)},
-                     1 + history->max_age / (TIMELINE_MARKS_MAX / 2));
+                     resolution_of(history));
     history->compactions += extent.state.floor > history->extent.state.floor;
     set_extent(node, extent);
 }
@@ -152,11 +160,13 @@ static void propose(struct node *node, uint64_t floor) {
 
 /* Damage to expired history must not keep it from being removed, so read errors are ignored. */
 static uint64_t find_expired(struct state *state, struct node_history *history) {
-    uint64_t expired = 0, floor;
+    uint64_t expired = 0, floor, last = history->plan.last_change;
 
     if (history->plan.time > 0)
         (void)kv_revision_at(state, history->plan.time, &expired);
     floor = expired = MAX(history->plan.floor, MIN(expired, history->plan.inherited));
+    if (history->plan.retention.revisions > 0)
+        floor = MIN(floor, last - MIN(last, history->plan.retention.revisions + 1));
     (void)kv_keep_tail(state, history->plan.retention.tail, &floor);
     history->plan.held = floor < expired;
     return floor;
@@ -243,13 +253,15 @@ static bool find_retention(struct node *node, struct retention *ret) {
         .age = history->max_age,
         .bytes = MIN(history->max_bytes, affordable_bytes(space)),
         .tail = {history->min_changes, UINT64_MAX},
+        .revisions = history->min_revisions,
     };
     /* The changes of new keys take space too, but only old versions count as bytes. What is too
      * small to matter stays, unless it has expired anyway. */
-    if (space.majority <= SPACE_MARGIN &&
-        (history->min_changes > 0 || now_of(node) < overdue_at(node, ret->age))) {
+    if (space.majority <= SPACE_MARGIN && (history->min_changes > 0 || history->min_revisions > 0 ||
+                                           now_of(node) < overdue_at(node, ret->age))) {
         ret->age = MIN(ret->age, FULL_DISK_AGE_MS);
         ret->tail = (struct kv_tail){UINT64_MAX, BYTES_MIN};
+        ret->revisions = 0;
     }
     if (view.serving && can_compact)
         return true;
@@ -264,6 +276,7 @@ static bool find_retention(struct node *node, struct retention *ret) {
         ret->age = 2 * MAX(history->max_age, HISTORY_MS_DEFAULT);
         ret->bytes = 2 * MAX(history->max_bytes, HISTORY_BYTES_DEFAULT);
         ret->tail = (struct kv_tail){history->min_changes, UINT64_MAX};
+        ret->revisions = history->min_revisions;
     }
     return true;
 }
@@ -278,7 +291,8 @@ static int64_t expiry_due_at(const struct node *node, const struct retention *re
     const struct retention *held = &history->held.retention;
     int64_t due = overdue_at(node, retention->age);
 
-    if (held->age != retention->age || held->tail.changes != retention->tail.changes)
+    if (held->age != retention->age || held->tail.changes != retention->tail.changes ||
+        held->revisions != retention->revisions)
         return due;
     return history->held.revision == last_change(history) ? INT64_MAX
                                                           : MAX(due, history->held.until);

@@ -22,11 +22,12 @@ struct history_extent {
 struct retention {
     uint64_t age, bytes;
     struct kv_tail tail; /* does not expire by age */
+    uint64_t revisions;  /* before the last change; they do not either */
     bool local;          /* trim without a command */
 };
 
 struct node_history {
-    uint64_t max_age, max_bytes, min_changes;
+    uint64_t max_age, max_bytes, min_changes, min_revisions;
     struct history_extent extent;  /* as last reported by the state lane */
     struct history_extent on_lane; /* belongs to the state lane */
     struct timeline timeline;

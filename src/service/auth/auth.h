@@ -27,9 +27,18 @@ struct renewals {
     uint64_t users[RENEWALS_PER_SECOND]; /* StoredUser.id; 0: none */
 };
 
+enum { TICKET_USE_SETS = 1024, TICKET_USES_IN_SET = 4 };
+
+/* When a valid ticket was last presented to this node. */
+struct ticket_use {
+    uint64_t ticket; /* the start of its proof */
+    uint64_t time;   /* on the wall clock; 0: the slot is free */
+};
+
 struct auth {
     struct complaints complaints;
     struct password_queue passwords;
     struct renewals renewals;
     uint64_t ticket_lifetime_ms; /* 0: unlimited */
+    struct ticket_use ticket_uses[TICKET_USE_SETS][TICKET_USES_IN_SET];
 };

@@ -13,6 +13,14 @@ const char *callers_account(const struct service *service, const struct asker *a
     return user ? user->stored->user->name : NULL;
 }
 
+bool callers_administer(const struct service *service, const struct asker *asker) {
+    return rights_administers(service->access, asker);
+}
+
+void service_use_etcd_access_rules(struct service *service) {
+    service->etcd_access_rules = true;
+}
+
 bool callers_refuse_upload(struct service *service, const struct asker *asker) {
     if (callers_account(service, asker) || !service->roles.known || service->seen.leader == 0)
         return false;

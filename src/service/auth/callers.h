@@ -6,6 +6,8 @@
 /* The name under which a port counts the caller's input: the user's, or the caller's address while
  * access control is off. NULL if the caller is not a user. Valid until the service runs again. */
 const char *callers_account(const struct service *service, const struct asker *asker);
+/* Whether the caller may do everything, by the roles that this node knows. */
+bool callers_administer(const struct service *service, const struct asker *asker);
 /*
  * Whether to refuse a large request unread, because the caller is no user; that is then logged. A
  * node whose roles may be out of date refuses nothing.

@@ -182,6 +182,21 @@ static int refuse_unknown(const struct asker *asker, struct failure *failure) {
         "This request requires a user; log in with a password, token or certificate.");
 }
 
+/* For a request that otherwise needs nothing. Statistics stay open, as /metrics is. */
+static enum request_needs needs_on_port(enum status_rule rule, const Raftkv__V1__Request *request) {
+    switch (request->body_case) {
+    case RAFTKV__V1__REQUEST__BODY_AUTHENTICATE:
+    case RAFTKV__V1__REQUEST__BODY_WHO_AM_I:
+    case RAFTKV__V1__REQUEST__BODY_STATS:
+    case RAFTKV__V1__REQUEST__BODY_METRICS:
+        return NEEDS_NOTHING;
+    case RAFTKV__V1__REQUEST__BODY_STATUS:
+        return rule == STATUS_NEEDS_USER ? NEEDS_USER : NEEDS_ADMINISTRATOR;
+    default:
+        return NEEDS_USER;
+    }
+}
+
 int rights_check(const struct kv_access *access, const struct asker *asker,
                  const struct request_handler *handler, const Raftkv__V1__Request *request,
                  struct failure *failure) {
@@ -191,6 +206,8 @@ int rights_check(const struct kv_access *access, const struct asker *asker,
     if (rights_administers(access, asker))
         return 0;
     needs = handler_needs(handler, request);
+    if (needs == NEEDS_NOTHING && asker->status_rule != STATUS_IS_OPEN)
+        needs = needs_on_port(asker->status_rule, request);
     if (needs == NEEDS_NOTHING)
         return 0;
     user = rights_find_user(access, asker);

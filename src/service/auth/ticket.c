@@ -142,6 +142,22 @@ static bool has_expired(const struct service *service, uint64_t issued) {
     return MAX(now, issued) - MIN(now, issued) >= lifetime;
 }
 
+/* The ticket's slot, or else the least recently used one of its set, or NULL if uses do not count.
+ * The holder of a ticket that was pushed out logs in again. */
+static struct ticket_use *find_use(const struct service *service, uint64_t ticket) {
+    struct ticket_use *set = service->auth->ticket_uses[ticket % TICKET_USE_SETS], *oldest = set;
+
+    if (!service->etcd_access_rules)
+        return NULL;
+    for (struct ticket_use *use = set; use < set + TICKET_USES_IN_SET; use++) {
+        if (use->ticket == ticket)
+            return use;
+        if (use->time < oldest->time)
+            oldest = use;
+    }
+    return oldest;
+}
+
 /* Returns the rest of the text, or NULL. */
 static const char *parse_hex(const char *text, void *data, size_t size) {
     for (size_t i = 0; i < size; i++, text += 2) {
@@ -176,16 +192,25 @@ void ticket_identify(const struct service *service, const char *ticket, struct a
     size_t length = strspn(ticket, USER_NAME_CHARACTERS);
     struct asker_ticket parsed = {.cluster_id = service->identity->cluster_id};
     const struct kv_user *user;
+    struct ticket_use *use;
+    uint64_t id;
 
     memset(asker->user, 0, sizeof asker->user);
     asker->password_revision = PASSWORD_UNVERIFIED;
     if (length > USER_NAME_MAX || ticket[length] != ':' ||
-        !parse_digits(ticket + length + 1, &parsed) || has_expired(service, parsed.issued))
+        !parse_digits(ticket + length + 1, &parsed))
+        return;
+    memcpy(&id, parsed.proof, sizeof id);
+    use = find_use(service, id);
+    if (has_expired(service, use && use->ticket == id ? use->time : parsed.issued))
         return;
     memcpy(asker->user, ticket, length);
     asker->ticket = parsed;
     /* From here on it is an ordinary login, which older leaders understand too. */
     user = kv_find_user(service->access, asker->user);
-    if (user && ticket_matches(asker, user->stored->password))
-        asker->password_revision = user->stored->password_revision;
+    if (!user || !ticket_matches(asker, user->stored->password))
+        return;
+    asker->password_revision = user->stored->password_revision;
+    if (use && parsed.issued > 0)
+        *use = (struct ticket_use){id, service->host->wall_clock(service->host)};
 }

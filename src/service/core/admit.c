@@ -98,6 +98,14 @@ static void begin(struct call *call) {
                        service->identity->name);
         return;
     }
+    /* The leader would not know the rule of the port. */
+    if (call->asker.status_rule != STATUS_IS_OPEN &&
+        handler_needs(call->handler, call->request) == NEEDS_NOTHING &&
+        service->authorizer->allows(service->access, &call->asker, call->handler, call->request,
+                                    &failure) != 0) {
+        service->authorizer->refuse(call, &failure);
+        return;
+    }
     call->writes = request_writes(call->request);
     call->grows = call->writes && request_grows(call->request);
     call->needs_leader = request_needs_leader(call->request);

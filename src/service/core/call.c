@@ -71,6 +71,8 @@ static void free_if_unused(struct call *call) {
     if (call->stream)
         stream_free(call->stream);
     free(call->profile);
+    if (call->shared_leases)
+        free(call->shared_leases);
     raftkv__v1__password_hash__free_unpacked(call->new_password, NULL);
     free(call);
 }

@@ -92,12 +92,15 @@ struct call {
     bool tried;                /* a session's write that an earlier attempt may have executed */
     bool doubted; /* the local roles refuse it; check again once the read index is applied */
 
+    uint64_t *shared_leases; /* of other users, that a renewal may renew; sorted, malloc'd */
+
     /* Belongs to the handler; starts as zero. */
     union {
         struct {
             uint64_t term, time; /* of its arrival; the time is on the lease clock */
             uint64_t item;       /* of a checkpoint, which must be applied before the answer */
             bool checked;        /* its barred leases have been checked again */
+            uint32_t shared;     /* the number of shared_leases */
         } renewal;
         struct {
             uint64_t range_delete; /* the revision of the range delete that it waits for */

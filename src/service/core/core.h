@@ -34,6 +34,7 @@ struct service {
     const struct service_node *node;
     const struct signer *signer; /* NULL: this node cannot sign; a reload replaces it */
     bool asks_to_join;
+    bool etcd_access_rules; /* never changes once there are requests */
 
     service_observer observer;
     void *observer_data;

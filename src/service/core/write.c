@@ -71,6 +71,15 @@ static uint64_t lease_owner(const struct call *call) {
     return call->service->authorizer->lease_owner(call->service->access, &call->asker);
 }
 
+static void encode_asker(const struct call *call, uint64_t access, uint8_t **data, size_t *size) {
+    uint64_t user = lease_owner(call);
+
+    kv_encode_asker(user, access, data, size);
+    if (user > 0 && call->service->etcd_access_rules &&
+        service_members_speak(call->service, PROTOCOL_V6))
+        kv_encode_sharing(data, size);
+}
+
 static const char *proposal_activity(const struct call *call) {
     const struct service *service = call->service;
     uint64_t index = call->proposal.index, durable, contact;
@@ -109,7 +118,7 @@ void write_propose(struct call *call, uint8_t *data, size_t size) {
     if (write.session > 0)
         kv_encode_session(&write, &data, &size);
     if (access > 0)
-        kv_encode_asker(lease_owner(call), access, &data, &size);
+        encode_asker(call, access, &data, &size);
     call->proposal = (struct proposal){
         .data = data,
         .size = size,

@@ -53,17 +53,17 @@ static int validate_count(const char *subject, size_t count, const char *unit, s
 }
 
 static int validate_level(const Raftkv__V1__TransactionRequest *transaction, size_t depth,
-                          size_t *parts, struct failure *failure) {
+                          size_t limit, size_t *parts, struct failure *failure) {
     size_t first = transaction->n_operations, second = transaction->n_otherwise;
     int r = validate_count("The transaction", depth, "levels", TRANSACTION_DEPTH_MAX, failure);
 
     *parts += transaction->n_compares + first + second;
     if (r == 0)
-        r = validate_count("The transaction", transaction->n_compares, "comparisons",
-                           OPERATIONS_OF_TRANSACTION_MAX, failure);
+        r = validate_count("The transaction", transaction->n_compares, "comparisons", limit,
+                           failure);
     if (r == 0)
         r = validate_count("A branch of the transaction", first > second ? first : second,
-                           "operations", OPERATIONS_OF_TRANSACTION_MAX, failure);
+                           "operations", limit, failure);
     if (r == 0 && transaction->stale && (depth > 1 || !transaction_only_reads(transaction)))
         r = failure_set(failure, ERROR_INVALID_ARGUMENT,
                         "Only an outermost transaction without writes can be stale.");
@@ -74,7 +74,7 @@ static int validate_level(const Raftkv__V1__TransactionRequest *transaction, siz
             i < first ? transaction->operations[i] : transaction->otherwise[i - first];
 
         r = operation_is_nested(operation)
-                ? validate_level(operation->transaction, depth + 1, parts, failure)
+                ? validate_level(operation->transaction, depth + 1, limit, parts, failure)
                 : validate_operation(operation, failure);
     }
     return r;
@@ -126,7 +126,7 @@ static bool operations_collide(const Raftkv__V1__TransactionOperation *operation
 }
 
 static int validate_branch_writes(struct branch branch, struct failure *failure) {
-    uint32_t hashes[OPERATIONS_OF_TRANSACTION_MAX];
+    uint32_t hashes[TRANSACTION_PARTS_MAX];
 
     for (size_t i = 0; i < branch.count; i++) {
         const Raftkv__V1__TransactionOperation *operation = branch.operations[i];
@@ -158,7 +158,8 @@ static int validate_writes(const Raftkv__V1__TransactionRequest *transaction,
 int validate_transaction(const Raftkv__V1__TransactionRequest *transaction,
                          struct failure *failure) {
     size_t parts = 0;
-    int r = validate_level(transaction, 1, &parts, failure);
+    size_t limit = transaction->long_lists ? TRANSACTION_PARTS_MAX : OPERATIONS_OF_TRANSACTION_MAX;
+    int r = validate_level(transaction, 1, limit, &parts, failure);
 
     if (r == 0 && parts == 0 && !transaction->always_respond)
         r = failure_set(failure, ERROR_INVALID_ARGUMENT,

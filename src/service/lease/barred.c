@@ -36,11 +36,25 @@ int barred_check(struct state *state, const struct kv_access *access, uint64_t l
 
 static const struct lease *find_barred(const struct call *call, uint64_t id) {
     const struct lease *lease = leases_find(call->service, id);
+    uint64_t user;
 
-    if (!lease || !lease->barred ||
-        lease->user != rights_lease_owner(call->service->access, &call->asker))
+    if (!lease || !(lease->barred || call->service->etcd_access_rules))
         return NULL;
-    return lease;
+    user = rights_lease_owner(call->service->access, &call->asker);
+    if (lease->user == user)
+        return lease->barred ? lease : NULL;
+    return user > 0 && call->service->etcd_access_rules ? lease : NULL;
+}
+
+static int order_ids(const void *a, const void *b) {
+    const uint64_t *first = a, *second = b;
+
+    return (*first > *second) - (*first < *second);
+}
+
+bool barred_lease_is_shared(const struct call *call, uint64_t id) {
+    return call->shared_leases &&
+           bsearch(&id, call->shared_leases, call->renewal.shared, sizeof id, order_ids);
 }
 
 bool barred_lease_is_named(const struct call *call) {
@@ -53,7 +67,7 @@ bool barred_lease_is_named(const struct call *call) {
 }
 
 struct barred_lease {
-    uint64_t id, granted, owner;
+    uint64_t id, granted, user;
     bool barred;
 };
 
@@ -64,6 +78,7 @@ struct barred_read {
 
 static void prepare(struct read *read) {
     const Raftkv__V1__RenewLeasesRequest *renew = read->call->request->renew_leases;
+    uint64_t user = rights_lease_owner(read->call->service->access, &read->call->asker);
     struct barred_read *found = read->data;
 
     found->leases = xmalloc(renew->n_leases * sizeof *found->leases);
@@ -72,7 +87,7 @@ static void prepare(struct read *read) {
 
         if (lease)
             found->leases[found->count++] =
-                (struct barred_lease){lease->id, lease->granted, lease->user, .barred = true};
+                (struct barred_lease){lease->id, lease->granted, user, .barred = true};
     }
 }
 
@@ -86,7 +101,7 @@ static int step(struct read *read, size_t *bytes) {
     for (size_t i = 0; r == 0 && i < found->count && keys < LEASE_KEYS_V5_MAX; i++) {
         struct barred_lease *lease = &found->leases[i];
 
-        r = barred_check(read->state, read->access, lease->id, lease->owner, &keys, &lease->barred);
+        r = barred_check(read->state, read->access, lease->id, lease->user, &keys, &lease->barred);
     }
     read->unsliced_work += keys;
     return r;
@@ -95,14 +110,23 @@ static int step(struct read *read, size_t *bytes) {
 /* Jobs of the lane end in their order, so a key that was put later bars its lease afterwards. */
 static void answer(struct read *read) {
     const struct barred_read *found = read->data;
+    struct call *call = read->call;
 
+    free(call->shared_leases);
+    call->shared_leases = xmalloc(found->count * sizeof *call->shared_leases);
+    call->renewal.shared = 0;
     for (size_t i = 0; i < found->count; i++) {
-        struct lease *lease = leases_find(read->call->service, found->leases[i].id);
+        struct lease *lease = leases_find(call->service, found->leases[i].id);
 
-        if (lease && lease->granted == found->leases[i].granted && !found->leases[i].barred)
+        if (!lease || lease->granted != found->leases[i].granted || found->leases[i].barred)
+            continue;
+        if (lease->user == found->leases[i].user)
             lease->barred = false;
+        else
+            call->shared_leases[call->renewal.shared++] = lease->id;
     }
-    read->call->handler->confirmed(read->call);
+    qsort(call->shared_leases, call->renewal.shared, sizeof *call->shared_leases, order_ids);
+    call->handler->confirmed(call);
 }
 
 static void release(struct read *read) {

@@ -243,8 +243,20 @@ static void answer_renewed(struct call *call) {
 
 /* ---- listing ---- */
 
+static void refuse_listing(struct call *call) {
+    const struct kv_user *user = rights_find_user(call->service->access, &call->asker);
+    struct failure failure;
+
+    failure_set(&failure, ERROR_PERMISSION_DENIED, "User %s is not an administrator.",
+                user ? user->stored->user->name : call->asker.user);
+    refuse_call(call, &failure);
+}
+
 static void execute_leases(struct call *call) {
-    if (call_require_protocol(call, PROTOCOL_V2, "leases") && leases_ready(call))
+    if (call->request->leases->lease == 0 && !call->service->etcd_access_rules &&
+        !rights_administers(call->service->access, &call->asker))
+        refuse_listing(call);
+    else if (call_require_protocol(call, PROTOCOL_V2, "leases") && leases_ready(call))
         read_index_wait(call);
 }
 
@@ -377,8 +389,36 @@ static int skip_unreadable_keys(struct read *read, struct buffer *next) {
 static bool is_visible(const struct read *read, const struct leases_read *found) {
     uint64_t user = rights_lease_owner(read->access, &read->call->asker);
 
-    return user == 0 || read->call->request->leases->lease == 0 || found->leases[0].user == user ||
+    return user == 0 || read->call->service->etcd_access_rules || found->leases[0].user == user ||
            found->keys.count > 0 || found->keys.next.size > 0;
+}
+
+static bool is_readable(void *data, struct bytes key) {
+    struct readable_search *search = data;
+    struct read *read = search->read;
+
+    search->found =
+        ++read->unsliced_work < LEASE_KEYS_V5_MAX &&
+        rights_may_read(read->access, &read->call->asker, bytes_field(key.data, key.size));
+    return search->found;
+}
+
+/* The list is for administrators. Under etcd's rules it is also for a user who may read all keys
+ * of the listed leases; so many keys that checking them would take long count as unreadable. */
+static int check_listed_keys(struct read *read, const struct leases_read *found) {
+    struct readable_search search = {.read = read, .found = true};
+    struct failure unused;
+    int r = 0;
+
+    if (rights_administers(read->access, &read->call->asker))
+        return 0;
+    if (!read->call->service->etcd_access_rules)
+        return ERROR_PERMISSION_DENIED;
+    if (rights_check_reading(read->access, &read->call->asker, &(struct kv_range){0}, &unused) == 0)
+        return 0;
+    for (size_t i = 0; r == 0 && search.found && i < found->count; i++)
+        r = kv_walk_lease_keys(read->state, found->leases[i].id, is_readable, &search);
+    return r == 0 && !search.found ? ERROR_PERMISSION_DENIED : r;
 }
 
 static int step_listing(struct read *read, size_t *bytes) {
@@ -389,6 +429,8 @@ static int step_listing(struct read *read, size_t *bytes) {
     hide_unreadable_keys(read, &found->keys);
     *bytes += found->count * sizeof *found->leases;
     found->revision = read->slice.revision;
+    if (r == 0 && read->call->request->leases->lease == 0)
+        return check_listed_keys(read, found);
     if (r == 0)
         r = skip_unreadable_keys(read, &found->keys.next);
     return r == 0 && !is_visible(read, found) ? ERROR_PERMISSION_DENIED : r;
@@ -397,6 +439,8 @@ static int step_listing(struct read *read, size_t *bytes) {
 static void answer_listing(struct read *read) {
     if (read->result == ERROR_NOT_FOUND)
         fail_missing(read->call, read->call->request->leases->lease);
+    else if (read->result == ERROR_PERMISSION_DENIED && read->call->request->leases->lease == 0)
+        refuse_listing(read->call);
     else if (read->result == ERROR_PERMISSION_DENIED)
         fail_foreign(read->call, read->call->request->leases->lease);
     else
@@ -465,11 +509,6 @@ static int validate_leases(const Raftkv__V1__Request *request, struct failure *f
     return validate_key(&leases->keys_from, failure);
 }
 
-/* Users may look at a single lease; see is_visible(). */
-static enum request_needs needs_of_leases(const Raftkv__V1__Request *request) {
-    return request->leases->lease > 0 ? NEEDS_USER : NEEDS_ADMINISTRATOR;
-}
-
 const struct request_handler lease_handlers[] = {
     {
         .body = RAFTKV__V1__REQUEST__BODY_GRANT_LEASE,
@@ -500,8 +539,7 @@ const struct request_handler lease_handlers[] = {
     },
     {
         .body = RAFTKV__V1__REQUEST__BODY_LEASES,
-        .needs = NEEDS_ADMINISTRATOR,
-        .needs_of = needs_of_leases,
+        .needs = NEEDS_USER, /* see is_visible() and check_listed_keys() */
         .validate = validate_leases,
         .execute = execute_leases,
         .reader = &listing_reader,

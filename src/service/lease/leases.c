@@ -67,7 +67,9 @@ struct lease *leases_find_for(const struct call *call, uint64_t id) {
 
     if (!lease || user == 0)
         return lease;
-    return lease->user == user && !lease->barred ? lease : NULL;
+    if (lease->user != user)
+        return barred_lease_is_shared(call, id) ? lease : NULL;
+    return lease->barred ? NULL : lease;
 }
 
 void leases_renew(struct call *call) {

@@ -190,6 +190,17 @@ def test_a_common_name_is_a_user_only_if_that_is_enabled(site, setting, user):
         assert client.call("who_am_i").user == user
 
 
+def test_under_etcds_access_rules_a_certificate_names_no_user_in_json(site):
+    node = site.start("[Node]", "EtcdAccessRules=yes")
+    wait_until("the user exists", lambda: site.ctl(node, "user", "set", "alice", "admin").returncode == 0)
+    assert site.ctl(node, "user", "token", "alice").returncode == 0
+    assert site.ctl(node, "role", "set", "admin", "administer").returncode == 0
+    assert site.ctl(node, "put", "key", "value").returncode == 0
+    with node.client() as client:
+        client.send_bytes(b'POST /v3/kv/range HTTP/1.0\r\nContent-Length: 14\r\n\r\n{"key":"a2V5"}')
+        assert b"user name is empty" in read_to_end(client.socket)
+
+
 def test_each_address_has_its_own_scheme(site):
     secure, plain, both, metrics, open_metrics = (free_port() for _ in range(5))
     node = site.make(

@@ -566,6 +566,11 @@ void kv_encode_session(const struct kv_session_write *write, uint8_t **data, siz
     *size = strlen((char *)*data);
 }
 
+void kv_encode_sharing(uint8_t **data, size_t *size) {
+    (void)data;
+    (void)size;
+}
+
 void kv_encode_asker(uint64_t user, uint64_t access, uint8_t **data, size_t *size) {
     free(*data);
     *data = (uint8_t *)xasprintf("by %llu at %llu", (unsigned long long)user,

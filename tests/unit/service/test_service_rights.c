@@ -605,6 +605,15 @@ static void a_ticket_is_bound_to_its_cluster_and_time(void **state) {
     assert_false(is_valid(bound) || is_valid(unbound));
     world.leader_protocol = PROTOCOL_V5;
     assert_true(is_valid(unbound));
+
+    service_use_etcd_access_rules(world.service);
+    world.now += 1000;
+    for (int use = 0; use < 3; use++) {
+        world.now += 999;
+        assert_true(is_valid(bound));
+    }
+    world.now += 1000;
+    assert_false(is_valid(bound));
 }
 
 /* ---- ranges ---- */

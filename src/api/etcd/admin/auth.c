@@ -50,7 +50,7 @@ static void on_identified(struct etcd_call *call, const Raftkv__V1__Response *re
 void etcd_authorize_status(struct etcd_call *call, etcd_handler next) {
     Raftkv__V1__WhoAmIRequest request;
 
-    if (!call->etcd->status_requires_user) {
+    if (!call->etcd->settings.status_requires_user && !call->etcd->settings.access_rules) {
         next(call);
         return;
     }

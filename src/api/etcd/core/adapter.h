@@ -3,6 +3,7 @@
 
 #include <uv.h>
 
+#include "api/etcd/core/settings.h"
 #include "api/rpc/rpc.h"
 #include "proto/etcd/messages.h"
 #include "service/position.h"
@@ -18,7 +19,7 @@ enum {
 
 struct etcd {
     struct service *service;
-    bool status_requires_user;
+    struct etcd_settings settings;
     uint64_t revision; /* the highest in any response */
     /* The newest that a change of members on this port has returned. */
     uint64_t configuration_index;

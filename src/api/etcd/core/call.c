@@ -152,6 +152,8 @@ static const char *identify(struct rpc_call *rpc) {
         .has_token = token && token[0],
         .header = ETCD__RESPONSE_HEADER__INIT,
     };
+    if (call->etcd->settings.access_rules && rpc_is_json(rpc))
+        call->asker.user[0] = 0; /* etcd's gateway does not pass a certificate on */
     if (call->has_token)
         ticket_identify(call->etcd->service, without_scheme(token), &call->asker);
     rpc_set_data(rpc, call);

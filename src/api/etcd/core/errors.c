@@ -32,7 +32,7 @@ static const struct etcd_status by_code[ERROR_CODE_COUNT] = {
     [ERROR_NO_LEADER] = {RPC_UNAVAILABLE, ETCD_NO_LEADER},
     [ERROR_NOT_LEADER] = {RPC_UNAVAILABLE, "etcdserver: leader changed"},
     [ERROR_TIMEOUT] = {RPC_UNAVAILABLE, TIMED_OUT},
-    [ERROR_TOO_LARGE] = {RPC_INVALID_ARGUMENT, "etcdserver: request is too large"},
+    [ERROR_TOO_LARGE] = {RPC_INVALID_ARGUMENT, ETCD_TOO_LARGE},
     /* Clients do not retry etcd's "too many requests"; Go's knows that text under any code. */
     [ERROR_BUSY] = {RPC_UNAVAILABLE, NULL},
     [ERROR_NO_SPACE] = {RPC_RESOURCE_EXHAUSTED, "etcdserver: mvcc: database space exceeded"},

@@ -6,7 +6,9 @@
 #include "api/etcd/kv/responses.h"
 #include "api/etcd/kv/txn_reply.h"
 #include "api/etcd/kv/validate.h"
+#include "proto/encode.h"
 #include "proto/reason.h"
+#include "proto/requests.h"
 #include "proto/transactions.h"
 
 enum { SCRATCH_SIZE = 1024 }; /* enough for common requests and responses */
@@ -15,6 +17,16 @@ static bool refuses(struct etcd_call *call, const char *error) {
     if (error)
         etcd_fail(call, RPC_INVALID_ARGUMENT, error);
     return error != NULL;
+}
+
+static bool exceeds_write_limit(const struct etcd_call *call) {
+    size_t limit = call->etcd->settings.max_write_bytes;
+
+    return limit < REQUEST_SIZE_MAX && encoded_size(call->request) > limit;
+}
+
+static bool refuses_write(struct etcd_call *call, const char *error) {
+    return refuses(call, !error && exceeds_write_limit(call) ? ETCD_TOO_LARGE : error);
 }
 
 /* A leader of an older release gives no reason. Its writes can only miss a lease. */
@@ -99,7 +111,7 @@ static void on_put(struct etcd_call *call, const Raftkv__V1__Response *native) {
 static void handle_put(struct etcd_call *call) {
     Raftkv__V1__PutRequest *put;
 
-    if (refuses(call, etcd_validate_put(call->request)))
+    if (refuses_write(call, etcd_validate_put(call->request)))
         return;
     put = etcd_native_put(rpc_arena(call->rpc), call->request);
     etcd_try_in_place(call, NATIVE(PUT, put, put), on_put);
@@ -154,7 +166,7 @@ static void on_delete_attempted(struct etcd_call *call, const Raftkv__V1__Respon
 static void handle_delete(struct etcd_call *call) {
     ARENA_ON_STACK(arena, SCRATCH_SIZE);
 
-    if (!refuses(call, etcd_validate_delete(call->request)))
+    if (!refuses_write(call, etcd_validate_delete(call->request)))
         etcd_try(call, NATIVE(DELETE, delete_, etcd_native_delete(&arena, call->request)),
                  on_delete_attempted);
 }
@@ -177,6 +189,9 @@ static Raftkv__V1__TransactionRequest *native_txn(struct arena *arena,
 
     native->always_respond =
         !has_operations || (txn->n_failure == 0 && etcd_is_upgraded(call->etcd));
+    /* Only if it is needed, because older members do not know the option. */
+    native->long_lists = call->etcd->settings.max_txn_operations > OPERATIONS_OF_TRANSACTION_MAX &&
+                         etcd_validate_txn(txn, OPERATIONS_OF_TRANSACTION_MAX);
     native->stale = has_operations && are_serializable(txn->success, txn->n_success) &&
                     are_serializable(txn->failure, txn->n_failure) &&
                     unapplied_revision(call->etcd) == 0;
@@ -228,9 +243,13 @@ static bool hold_range(const Raftkv__V1__TransactionOperation *operation, void *
 static void handle_txn(struct etcd_call *call) {
     Raftkv__V1__TransactionRequest *transaction;
 
-    if (refuses(call, etcd_validate_txn(call->request)))
+    if (refuses(call, etcd_validate_txn(call->request, call->etcd->settings.max_txn_operations)))
         return;
     transaction = native_txn(rpc_arena(call->rpc), call);
+    if (exceeds_write_limit(call) && !transaction_only_reads(transaction)) {
+        refuses(call, ETCD_TOO_LARGE);
+        return;
+    }
     transaction_any(transaction, hold_range, call);
     etcd_try_in_place(call, NATIVE(TRANSACTION, transaction, transaction), on_txn);
 }

@@ -70,6 +70,6 @@ static const char *validate_level(const Etcd__TxnRequest *txn, size_t budget) {
     return error;
 }
 
-const char *etcd_validate_txn(const Etcd__TxnRequest *txn) {
-    return validate_level(txn, OPERATIONS_OF_TRANSACTION_MAX);
+const char *etcd_validate_txn(const Etcd__TxnRequest *txn, size_t max_operations) {
+    return validate_level(txn, max_operations);
 }

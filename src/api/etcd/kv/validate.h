@@ -9,4 +9,4 @@
 const char *etcd_validate_range(const Etcd__RangeRequest *range);
 const char *etcd_validate_put(const Etcd__PutRequest *put);
 const char *etcd_validate_delete(const Etcd__DeleteRangeRequest *request);
-const char *etcd_validate_txn(const Etcd__TxnRequest *txn);
+const char *etcd_validate_txn(const Etcd__TxnRequest *txn, size_t max_operations);

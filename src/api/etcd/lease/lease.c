@@ -1,6 +1,8 @@
 /* The unary methods. Lease ID 0 never exists, and natively it would mean "none" or "all". */
 #include "api/etcd/lease/lease.h"
 
+#include "service/auth/callers.h"
+
 enum { TTL_MIN_SECONDS = 2 }; /* etcd raises a shorter time to live to this, by default */
 
 /* ---- LeaseGrant ---- */
@@ -101,6 +103,16 @@ static bool collect_keys(struct etcd_call *call, const Raftkv__V1__Lease *lease)
 
 static void read_lease(struct etcd_call *call, ProtobufCBinaryData keys_from);
 
+/* The response omits keys that the caller may not read. Only a complete list reveals that. */
+static bool hides_keys(const struct etcd_call *call, const Raftkv__V1__LeasesResponse *response) {
+    const struct buffer *collected = call->data;
+
+    return call->etcd->settings.access_rules && collected->size == 0 &&
+           response->next_key.len == 0 &&
+           response->leases[0]->n_keys < response->leases[0]->key_count &&
+           !callers_administer(call->etcd->service, &call->asker);
+}
+
 static void on_lease(struct etcd_call *call, const Raftkv__V1__Response *native) {
     const Etcd__LeaseTimeToLiveRequest *request = call->request;
 
@@ -108,6 +120,8 @@ static void on_lease(struct etcd_call *call, const Raftkv__V1__Response *native)
         etcd_fail_native(call, native->error);
     else if (native->error || native->leases->n_leases == 0)
         reply_time_to_live(call, NULL, 0);
+    else if (request->keys && hides_keys(call, native->leases))
+        etcd_fail(call, RPC_PERMISSION_DENIED, ETCD_PERMISSION_DENIED);
     else if (request->keys && !collect_keys(call, native->leases->leases[0]))
         etcd_fail_assembly(call);
     else if (request->keys && native->leases->next_key.len > 0)

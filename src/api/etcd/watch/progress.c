@@ -53,13 +53,13 @@ void etcd_progress_request(struct etcd_stream *stream) {
 }
 
 static void notify(struct etcd_watch *watch) {
-    uint64_t revision;
+    uint64_t interval = watch->stream->call->etcd->settings.progress_ms, revision;
 
     watch->quiet_ms += ETCD_TICK_MS;
-    if (!watch->progress_notify || watch->quiet_ms < WATCH_PROGRESS_MS ||
+    if (!watch->progress_notify || watch->quiet_ms < (interval ?: WATCH_PROGRESS_MS) ||
         !is_current(watch, &revision) || !rpc_has_capacity(watch->stream->call->rpc))
         return;
-    if (revision == watch->sent_revision && watch->quiet_ms < REPEAT_MS)
+    if (interval == 0 && revision == watch->sent_revision && watch->quiet_ms < REPEAT_MS)
         return; /* some clients reload all their data when a revision repeats */
     watch->sent_revision = revision;
     watch->quiet_ms = 0;
