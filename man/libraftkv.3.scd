@@ -186,6 +186,9 @@ _RAFTKV_TLS_
 	The directory that contains _ca.crt_, _tls.crt_ and _tls.key_, if the program specifies no files; _no_ turns TLS off.
 	Default: the first of _~/.config/raftkv_ and _/etc/raftkv/client_ that contains _ca.crt_.
 
+_RAFTKV_CACERT_, _RAFTKV_CERT_, _RAFTKV_KEY_
+	Unless _RAFTKV_TLS_ is set: the files to use instead of that default, as for *--cacert*= in *raftkvctl*(1).
+
 # SEE ALSO
 
 *raftkv*(7), *raftkvctl*(1)

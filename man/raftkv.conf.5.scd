@@ -280,6 +280,7 @@ To change a member's addresses, see *Members* in *raftkv*(7).
 # [TLS] SECTION
 
 A node that has a certificate, its key and a CA certificate requires TLS 1.3, or on the etcd port at least TLS 1.2.
+This introduction does not apply with _EtcdRules=yes_.
 It looks for _tls.crt_, _tls.key_ and
 _ca.crt_ first among its credentials (LoadCredential= in *systemd.exec*(5)), then in _/etc/raftkv/NAME/_, next to its configuration
 file. *raftkvctl certificate* creates them. If none of them exists, TLS is disabled. If only some exist, or one is unusable, the node

@@ -753,8 +753,8 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	use etcdctl, and need the URL of raftkv's etcd port in the shell variable RAFTKV\_URL.
 
 	Keys, values and leases above raftkv's limits are listed, and the command fails with _TooLarge_. If etcd compacts the
-	revision, the copy starts again, for five attempts in all. The timeout applies to each request. The options *--user*=,
-	*--password-file*=, *--cacert*=, *--cert*= and *--key*= are for etcd; their environment variables are ignored.
+	revision, the copy starts again, for five attempts in all. The timeout applies to each request. The options *--user*=
+	and *--password-file*= log in to etcd, and *--cacert*=, *--cert*= and *--key*= are for its TLS; their environment variables are ignored.
 
 	The JSON output has _cluster\_id_, _revision_, _keys_, _bytes_, _size_, _leases_, _expired\_leases_, _latest\_revision_,
 	_written\_meanwhile_ and, if they could be read, _users_, _roles_ and _commands_.

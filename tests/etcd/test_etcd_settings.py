@@ -130,7 +130,8 @@ def test_a_lease_is_for_all_who_may_write_its_keys(follower, tokens, connect):
 
 
 def test_the_status_is_restricted_in_both_protocols(follower, tokens, connect, directory):
-    user, root = connect(follower, token=tokens("owner")), connect(follower, Json, authorization=tokens("root"))
+    user = connect(follower, token=tokens("owner"))
+    root = connect(follower, Json, authorization=tokens("root"))
     for method in ("Status", "MemberList", "Alarm"):
         assert error_of(connect(follower).call, method) == NO_USER
         root.call(method)
