@@ -29,7 +29,6 @@ THREAD_TESTS = [
 ]
 THREAD_TARGETS = [
     "src/daemon/raftkvd",
-    "src/etcd_command/raftkv-etcd",
     "src/client/raftkvctl",
     "bench/raftkv-bench",
     "tests/lib/programs/failing-disk.so",
