@@ -146,7 +146,7 @@ static int run(struct arguments *arguments) {
 static int run_renewal(struct settings *settings, struct arguments *arguments) {
     int status = renewal_prepare(arguments);
 
-    settings_deinit(settings);
+    client_settings_deinit(settings);
     *settings = (struct settings){0};
     if (status == 0 && !arguments->bus)
         status = settings_load(settings, arguments, false);
@@ -156,7 +156,7 @@ static int run_renewal(struct settings *settings, struct arguments *arguments) {
 }
 
 static int dispatch(struct arguments *arguments) {
-    _cleanup_(settings_deinit) struct settings settings = {0};
+    _cleanup_(client_settings_deinit) struct settings settings = {0};
     int status;
 
     if (arguments->version) {

@@ -51,9 +51,10 @@ const struct option_key option_keys[KEY_COUNT] = {
         {"Node", "InitialCluster", OPTION_MEMBERS, AT(initial_cluster), "<none>", 0, 0,
          "Form a cluster of these voters (NAME=HOST:PORT ...) if the data directory is empty.",
          .reloads = false},
-    [KEY_INITIAL_CLUSTER_TOKEN] =
-        {"Node", "InitialClusterToken", OPTION_TEXT, AT(initial_cluster_token), "<none>", 0, 0,
-         "Form a cluster only with nodes that have the same token.", .reloads = false},
+    [KEY_INITIAL_CLUSTER_TOKEN] = {"Node", "InitialClusterToken", OPTION_TEXT,
+                                   AT(initial_cluster_token), "<none>", 0, 0,
+                                   "Form a cluster only with nodes that have the same token.",
+                                   .reloads = false},
     [KEY_ALLOW_JOIN] =
         {"Node", "AllowJoin", OPTION_POLICY, AT(allow_join), "ask", 0, 0,
          "How this node, as leader, handles requests to join: no, ask, nonvoter or voter.",

@@ -38,7 +38,7 @@ static void print_settings(enum treatment treatment, const char *heading) {
     }
 }
 
-void help_print(void) {
+void print_etcd_help(void) {
     puts("Usage: raftkv-etcd [FLAG...]\n"
          "       raftkv-etcd --config-file=FILE\n"
          "       raftkv-etcd snapshot status|restore FILE [OPTION...]\n\n"
@@ -54,6 +54,6 @@ void help_print(void) {
 }
 
 /* Installers look for the first line. */
-void version_print(void) {
+void print_etcd_version(void) {
     printf("etcd Version: " ETCD_VERSION "\nraftkv Version: %s\n", raftkv_version);
 }

@@ -1,5 +1,5 @@
 /* --help and --version. */
 #pragma once
 
-void help_print(void);
-void version_print(void);
+void print_etcd_help(void);
+void print_etcd_version(void);

@@ -93,9 +93,9 @@ int main(int argc, char **argv) {
     if (flags_parse(&settings, argv + 1, &action, &failure) != 0)
         return fail(&failure, EXIT_WRONG_USAGE);
     if (action == ACTION_HELP)
-        help_print();
+        print_etcd_help();
     else if (action == ACTION_VERSION)
-        version_print();
+        print_etcd_version();
     else
         return use_settings(&settings, action);
     return finish_output();

@@ -130,7 +130,7 @@ int settings_apply(struct settings *settings, struct arguments *arguments, bool 
     return 0;
 }
 
-void settings_deinit(struct settings *settings) {
+void client_settings_deinit(struct settings *settings) {
     client_options_deinit(&settings->options);
     free(settings->node);
     free(settings->endpoints_origin);

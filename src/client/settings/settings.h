@@ -23,4 +23,4 @@ struct settings {
 int settings_load(struct settings *settings, const struct arguments *arguments, bool writes_tls);
 /* Fills in the user and the endpoints or bus, after settings_load(). Returns an exit status. */
 int settings_apply(struct settings *settings, struct arguments *arguments, bool needs_tcp);
-void settings_deinit(struct settings *settings);
+void client_settings_deinit(struct settings *settings);
