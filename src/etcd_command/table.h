@@ -28,8 +28,8 @@ enum {
 
 struct setting {
     const char *name;
-    enum setting_type type;
     const char *preset; /* the default */
+    enum setting_type type;
     enum treatment treatment;
     const char *note; /* what it becomes, or the reason for its treatment */
     unsigned flags;

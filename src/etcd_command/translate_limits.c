@@ -8,7 +8,7 @@
 
 enum { NS_PER_MS = 1000000, HOUR_MS = 3600 * 1000, ELECTION_MAX_MS = 50000 };
 
-/* A setting that is 0 or less has its default, and a default of 0 leaves the key unset. */
+/* A setting that is 0 has its default, and a default of 0 leaves the key unset. */
 static const struct number {
     const char *name;
     int key;
@@ -65,6 +65,8 @@ static void translate_number(struct settings *settings, const struct number *row
     int64_t number = settings_number(settings, row->name);
     bool is_duration = setting_find(row->name, NULL)->type == SETTING_DURATION;
 
+    if (number < 0 && !is_duration) /* no quota */
+        number = (int64_t)option_keys[row->key].maximum;
     if (number <= 0)
         number = settings_number(&defaults, row->name);
     if (number > 0)

@@ -162,8 +162,7 @@ static int check_schemes(const struct settings *settings, const struct url *own,
 
     if (r != 0)
         return r;
-    if (settings_has(settings, "listen-peer-urls") &&
-        (urls_count_https(&listened) > 0) != own->is_https)
+    if ((urls_count_https(&listened) > 0) != own->is_https)
         return settings_refuse(settings, "listen-peer-urls", failure,
                                "the node advertises %s%s. All peer URLs must have the same scheme.",
                                url_scheme(own), own->address);

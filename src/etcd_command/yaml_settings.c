@@ -40,7 +40,8 @@ struct reader {
     struct settings *settings;
     const char *file;
     yaml_document_t document;
-    unsigned nodes; /* visited so far */
+    unsigned nodes;               /* visited so far */
+    bool is_at_top[SETTINGS_MAX]; /* the setting is also given outside of the sections */
     struct failure *failure;
 };
 
@@ -160,6 +161,13 @@ static int take_setting(struct reader *reader, const struct section *section,
     if (!value)
         return failure_set(reader->failure, ERROR_INVALID_ARGUMENT, "%s: expected %s.", origin,
                            setting->type == SETTING_LIST ? "a list of texts" : "a single value");
+    if (section == &top_level)
+        reader->is_at_top[setting - setting_table] = true;
+    else if (reader->is_at_top[setting - setting_table] && setting->flags & SETTING_RESTRICTS &&
+             settings_differs(reader->settings, name) &&
+             strcmp(settings_text(reader->settings, name), value) != 0)
+        return settings_refuse(reader->settings, name, reader->failure,
+                               "%s has another value; use only that one.", section->name);
     return settings_set(reader->settings, name, value, origin, reader->failure);
 }
 
