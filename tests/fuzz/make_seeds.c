@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 
 #include "config/options.h"
+#include "etcd_command/table.h"
 #include "fuzz.h"
 #include "kv/kv.h"
 #include "proto/bytes.h"
@@ -561,6 +562,30 @@ static void options(void) {
     buffer_deinit(&dictionary);
 }
 
+static void etcd_settings(void) {
+    struct buffer dictionary = BUFFER_NULL;
+
+    for (size_t i = 0; i < setting_count; i++) {
+        _cleanup_free_ char *word = xasprintf("\"%s\"\n", setting_table[i].name);
+
+        buffer_append(&dictionary, word, strlen(word));
+    }
+    buffer_append(&dictionary, "", 1);
+    write_dictionary("etcd_settings", (const char *)dictionary.data);
+    buffer_deinit(&dictionary);
+    for (uint8_t member = 0; member <= 2; member += 2) {
+        write_text("etcd_settings", member,
+                   "-name\na\n--initial-cluster=a=http://a:2,b=http://[::1]:2\n--pre-vote\n"
+                   "--feature-gates=AllBeta=true\nETCD_SNAPSHOT_COUNT=0x10\nETCD_DATA_DIR=/a #b\n"
+                   "ETCD_AUTO_COMPACTION_RETENTION=1.5h\nETCD_INITIAL_CLUSTER_STATE=existing");
+        write_text("etcd_settings", member + 1,
+                   "listen-client-urls: https://a:1,http://0.0.0.0:3\n"
+                   "listen-peer-urls: https://a:2\ncipher-suites: [TLS_AES_128_GCM_SHA256]\n"
+                   "client-transport-security: &t\n  cert-file: c\n  key-file: '/k'\n"
+                   "  client-cert-auth: yes\npeer-transport-security: {<<: [*t], allowed-cn: [a]}\n");
+    }
+}
+
 int main(int count, char **arguments) {
     if (count != 2) {
         fprintf(stderr, "usage: fuzz-seeds DIRECTORY\n");
@@ -595,5 +620,6 @@ int main(int count, char **arguments) {
     applies();
     texts();
     options();
+    etcd_settings();
     return 0;
 }

@@ -25,6 +25,7 @@ fuzz_targets = {
   'client_frames': [[], [lib_peer] + fuzz_client, fuzz_store_dependencies + [libraft, libuv, openssl], 30000, 4096],
   'command': [[], [lib_kv, lib_proto, lib_proto_generated, lib_base], [dep_proto, libprotobuf_c, libdb], 30000, 4096],
   'configuration': [[], fuzz_raft, fuzz_raft_dependencies, 50000, 2048],
+  'etcd_settings': [[], [lib_etcd_settings], [libyaml], 5000, 1024],
   'etcd_snapshot': [[], [lib_etcd_sample, lib_etcd_snapshot] + fuzz_store, fuzz_store_dependencies, 5000, 8192],
   'founding': [[], node_libraries, fuzz_store_dependencies + [libraft, openssl], 10000, 256],
   'http': [[], [lib_rpc, lib_proto, lib_base], [dep_etcd_proto, libuv], 15000, 2048],
@@ -46,7 +47,7 @@ fuzz_targets = {
 fuzz_seeds = executable(
   'fuzz-seeds',
   ['make_seeds.c', 'seeds_etcd_snapshot.c', 'seeds_http.c', 'seeds_invitation.c', 'seeds_snapshot.c', 'seeds_tls_files.c'],
-  link_with: [lib_fuzz, lib_etcd_sample, lib_tls, lib_certificates, lib_peer, lib_kv, lib_raft, lib_store, lib_daemon, lib_format, lib_proto, lib_proto_generated, lib_base],
+  link_with: [lib_fuzz, lib_etcd_sample, lib_etcd_settings, lib_tls, lib_certificates, lib_peer, lib_kv, lib_raft, lib_store, lib_daemon, lib_format, lib_proto, lib_proto_generated, lib_base],
   dependencies: [dep_proto, libraft, libprotobuf_c, libdb, libuv, openssl, threads],
   include_directories: includes,
   link_args: ['-fsanitize=fuzzer-no-link'],

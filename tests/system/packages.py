@@ -9,8 +9,9 @@ NAMES = ("raftkv", "raftkv-client")
 
 
 class Packages:
-    def __init__(self, files):
+    def __init__(self, files, etcd=None):
         self.files = files  # one of each of NAMES
+        self.etcd = etcd  # raftkv-etcd, which releases before 0.3.0 lack
 
     def install(self, host):
         """apt finds the dependencies among what the root file system has in store."""
@@ -27,7 +28,7 @@ def in_directory(directory):
     """What scripts/package has put there."""
     files = [file for name in NAMES for file in directory.glob(f"{name}_*.deb")]
     assert len(files) == len(NAMES), f"{directory} is not from scripts/package: {files}"
-    return Packages(files)
+    return Packages(files, next(directory.glob("raftkv-etcd_*.deb"), None))
 
 
 def build(directory):

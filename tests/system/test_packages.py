@@ -9,7 +9,7 @@ import pytest
 from cluster import Cluster, Load, Node
 from hosts import Host, wait_until
 from lib.releases import LATEST, build_release
-from packages import in_directory
+from packages import Packages, in_directory
 
 
 @pytest.fixture
@@ -43,7 +43,7 @@ def released():
 @pytest.mark.skipif(not shutil.which("lintian"), reason="needs lintian, which scripts/deps system installs")
 def test_lintian_finds_no_error_in_the_packages(packages):
     result = subprocess.run(
-        ["lintian", "--fail-on=error", "--allow-root", *packages.files],
+        ["lintian", "--fail-on=error", "--allow-root", *packages.files, packages.etcd],
         stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=300,
     )  # fmt: skip
     assert result.returncode == 0, result.stdout
@@ -159,3 +159,24 @@ def test_what_was_removed_can_be_installed_again_with_its_data(host, packages):
     node.systemctl("start")
     wait_until("it leads", node.leads)
     assert node.ctl("get", "key").strip() == "value"
+
+
+def test_raftkv_etcd_runs_as_a_service_with_its_environment_file(host, packages):
+    unit, client = "raftkv-etcd.service", ("raftkvctl", "--endpoints=127.0.0.1:2379")
+    Packages([packages.etcd]).install(host)
+    assert [host.show(unit, name) for name in ("ActiveState", "UnitFileState")] == ["inactive", "disabled"]
+    host.write("/etc/default/raftkv-etcd", 'ETCD_NAME="etcd-1"\nETCD_MAX_WALS=5\n')
+    host.run("systemctl", "enable", "--now", unit)
+    host.run(*client, "put", "key", "value")
+    wait_until("it has logged", lambda: "ETCD_MAX_WALS has no effect" in host.journal(f"--unit={unit}"))
+
+    process = host.show(unit, "MainPID")
+    host.run("dpkg-reconfigure", "raftkv-etcd")
+    assert host.show(unit, "MainPID") not in (process, "0")
+    assert host.run(*client, "get", "key").strip() == "value"
+
+    host.run("apt-get", "-y", "remove", "raftkv-etcd", limit=120)
+    assert host.show(unit, "ActiveState") == "inactive"
+    host.run("test", "-e", "/var/lib/raftkv-etcd/raftkv/identity")
+    host.run("apt-get", "-y", "purge", "raftkv-etcd", limit=120)
+    host.run("test", "!", "-e", "/var/lib/raftkv-etcd")

@@ -54,6 +54,8 @@ unit_tests = [
   {'folder': 'daemon', 'names': ['start_timeout'], 'link': [lib_whole, lib_base]},
   {'folder': 'daemon', 'names': ['daemon'], 'link': daemon_libraries, 'timeout': 240},
 
+  {'folder': 'etcd_command', 'names': ['etcd-settings'], 'link': lib_etcd_settings},
+
   {
     'folder': 'kv',
     'names': ['kv', 'kv_access', 'kv_change_page', 'kv_history', 'kv_invitations', 'kv_lease_model', 'kv_leases', 'kv_range_deletes', 'kv_reader', 'kv_rules', 'kv_transactions'],
@@ -198,7 +200,7 @@ foreach name, row : {
   'function-names': ['project', root],
   'kv-layers': ['kv', root / 'src/kv'],
   'library-symbols': ['library', [root, libraftkv]],
-  'pages': ['project', [root, raftkvd, raftkvctl, raftkv_bench]],
+  'pages': ['project', [root, raftkvd, raftkvctl, raftkv_bench, raftkv_etcd]],
   'service-layers': ['service', root / 'src/service'],
   'units': ['project', [raftkv_units, raftkv_catalog, files('../../src/base/message_ids.h'), raftkvd]],
   'unrun': ['project', [root, meson.project_build_root()]],

@@ -11,9 +11,13 @@ import pytest
 
 from documents import REPOSITORY
 from lib.cluster import RAFTKVCTL, environment, run
+from lib.etcd_command import RAFTKV_ETCD
 from lib.waiting import LIMIT, wait_until
 
-COMPLETIONS = REPOSITORY / "src/client/completion"
+COMPLETIONS = {
+    "raftkvctl": REPOSITORY / "src/client/completion",
+    "raftkv-etcd": REPOSITORY / "src/etcd_command/completion",
+}
 # As the key TAB would, but for all that is possible.
 ZSH = """
 autoload -Uz compinit && fpath=({completions} $fpath) && compinit -u -d {dump}
@@ -33,7 +37,9 @@ class Completer:
     def __init__(self, node, directory):
         self.directory = directory
         self.variables = environment(
-            PATH=f"{RAFTKVCTL.parent}:{os.environ['PATH']}", RAFTKV_ENDPOINTS=node.client_address, TERM="dumb"
+            PATH=f"{RAFTKVCTL.parent}:{RAFTKV_ETCD.parent}:{os.environ['PATH']}",
+            RAFTKV_ENDPOINTS=node.client_address,
+            TERM="dumb",
         )
 
 
@@ -43,8 +49,9 @@ class Bash(Completer):
         # bash gives "=" and ":" as words of their own.
         split = [part for word in words for part in re.split(r"([=:])", word) if part or word == ""]
         line = " ".join(shlex.quote(word) for word in split)
-        command = f"compopt() {{ :; }}; . {COMPLETIONS}/raftkvctl.bash; COMP_WORDS=({line}); COMP_CWORD={len(split) - 1}; "
-        result = run("bash", "-c", command + '_raftkvctl; printf "%s\\n" "${COMPREPLY[@]}"', variables=self.variables)
+        script, function = COMPLETIONS[words[0]] / f"{words[0]}.bash", "_" + words[0].replace("-", "_")
+        command = f"compopt() {{ :; }}; . {script}; COMP_WORDS=({line}); COMP_CWORD={len(split) - 1}; {function}; "
+        result = run("bash", "-c", command + 'printf "%s\\n" "${COMPREPLY[@]}"', variables=self.variables)
         assert result.returncode == 0 and not result.stderr, result.stderr
         return result.stdout.split()
 
@@ -61,8 +68,8 @@ class Zsh(Completer):
     def offers(self, *words):
         line = " ".join(words)
         script, answer = self.directory / "complete.zsh", self.directory / "answer"
-        dump = self.directory / "dump"
-        script.write_text(ZSH.format(completions=COMPLETIONS, dump=dump, line=shlex.quote(line), answer=answer))
+        dump, folder = self.directory / "dump", COMPLETIONS[words[0]]
+        script.write_text(ZSH.format(completions=folder, dump=dump, line=shlex.quote(line), answer=answer))
         ours, theirs = pty.openpty()
         with subprocess.Popen(
             ["zsh", "-f", "-i"], stdin=theirs, stdout=theirs, stderr=theirs, env=self.variables, start_new_session=True
@@ -88,6 +95,12 @@ def completer(request, cluster, directory):
     if run("sh", "-c", f"command -v {shell}").returncode != 0:
         pytest.skip(f"needs {shell}")
     return request.param(cluster.nodes[0], directory)
+
+
+def test_the_flags_of_raftkv_etcd_are_completed(completer):
+    assert completer.offers("raftkv-etcd", "--data-d") == ["--data-dir="]
+    assert completer.offers("raftkv-etcd", "--initial-cluster-state=e") == ["existing"]
+    assert completer.offers("raftkv-etcd", "sn") == ["snapshot"]
 
 
 def test_commands_and_options_are_completed(completer):

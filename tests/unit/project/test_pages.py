@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Compares the manual pages and completions with what the programs say of themselves.
 
-Usage: test_pages.py REPOSITORY RAFTKVD RAFTKVCTL RAFTKV-BENCH
+Usage: test_pages.py REPOSITORY RAFTKVD RAFTKVCTL RAFTKV-BENCH RAFTKV-ETCD
 """
 
 import re
@@ -238,8 +238,27 @@ def check_bench(page, raftkv_bench):
     yield from compare("raftkv-bench.1", documented, known)
 
 
+def settings_of(text):
+    """Each flag of a list, with the explanation after its group and its default."""
+    entries = re.findall(r"((?:^ *--.*\n)+)(?:\t| {6})(.*)", text, re.MULTILINE)
+    for flags, note in entries:
+        note, _, default = note.removesuffix(".").partition(". Default: ")
+        for flag, own in re.findall(r"(--[a-z0-9-]+)(?:=[^,\s]+)?(?:  \(default: (.*)\))?", flags):
+            yield f"{flag} ({note.lower()}; default {own or default or 'none'})"
+
+
+def check_etcd_settings(page, raftkv_etcd):
+    options, *groups = output(raftkv_etcd, "--help").split("\n\n")[-4:]
+    documented = {plain(line) for line in re.findall(r"^\*--.*$", section(page, "OPTIONS"), re.MULTILINE)}
+    yield from compare("raftkv-etcd.8", documented, options_of(options))
+    for heading, group in zip(["HONOURED SETTINGS", "SETTINGS WITHOUT EFFECT", "REFUSED SETTINGS"], groups):
+        known = set(settings_of(group))
+        assert known, group
+        yield from compare(f"raftkv-etcd.8, {heading}", set(settings_of(plain(section(page, heading)))), known)
+
+
 def main():
-    repository, raftkvd, raftkvctl, raftkv_bench = Path(sys.argv[1]), *sys.argv[2:]
+    repository, raftkvd, raftkvctl, raftkv_bench, raftkv_etcd = Path(sys.argv[1]), *sys.argv[2:]
 
     def text(path):
         return (repository / path).read_text()
@@ -266,6 +285,7 @@ def main():
         *check_errors(bus_page, text("src/base/error.c")),
         *check_configuration(text("man/raftkv.conf.5.scd"), raftkvd),
         *check_bench(text("man/raftkv-bench.1.scd"), raftkv_bench),
+        *check_etcd_settings(text("man/raftkv-etcd.8.scd"), raftkv_etcd),
     ]
     print("\n".join(faults) or "The pages and completions say what the programs say.")
     sys.exit(1 if faults else 0)

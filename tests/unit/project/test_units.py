@@ -57,6 +57,16 @@ def check_renew_unit(directory, service):
     check_soundness(directory, instance)
 
 
+def check_etcd_unit(directory, service):
+    """It must never stop an etcd that runs on the machine."""
+    copy, text = Path(directory) / service.name, service.read_text()
+    copy.write_text(re.sub(r"=/\S*/bin/raftkv-etcd\n", "=/bin/true\n", text))
+    assert not re.search(r"^(Conflicts|Alias)=", text, re.MULTILINE)
+    check_restarts(text)
+    check_exposure(copy)
+    check_soundness(directory, copy)
+
+
 def check_catalog(catalog, ids):
     """Each id is explained once, with a subject and a text."""
     defined = re.findall(r'MESSAGE_\w+ "MESSAGE_ID=(.*)"', ids.read_text())
@@ -83,6 +93,7 @@ def main():
         check_soundness(directory, instance, Path(directory) / target.name)
         check_backup_units(directory, backup, timer)
         check_renew_unit(directory, renew)
+        check_etcd_unit(directory, unit.with_name("raftkv-etcd.service"))
     check_catalog(catalog, ids)
 
 

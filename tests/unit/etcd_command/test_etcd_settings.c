@@ -1,0 +1,371 @@
+/* etcd's flags, variables and YAML file, and the raftkv.conf that they become. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include <stdio.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "etcd_command/sources.h"
+#include "etcd_command/translation.h"
+#include "etcd_command/values.h"
+
+#define CLIENT_TLS "--listen-client-urls=https://h:1 --cert-file=/c --key-file=/k "
+#define PEER_TLS "--listen-peer-urls=https://h:2 --peer-cert-file=/pc --peer-key-file=/pk "
+#define NODE_A "--name=a --initial-advertise-peer-urls=http://10.0.0.1:2 "
+
+/* Flags and variables are separated by blanks. */
+struct run {
+    const char *flags, *variables, *yaml;
+    const struct stored_member *stored;
+};
+
+static void split(char *text, char **ret) {
+    for (char *word; (word = strsep(&text, " "));)
+        if (*word)
+            *ret++ = word;
+    *ret = NULL;
+}
+
+static char *make_file(const char *text, int *ret_fd) {
+    *ret_fd = memfd_create("test", MFD_CLOEXEC);
+    assert_int_equal(write(*ret_fd, text, strlen(text)), strlen(text));
+    return xasprintf("/proc/self/fd/%d", *ret_fd);
+}
+
+static void refuse_report(void *data, int priority, const char *file, unsigned line,
+                          const char *message) {
+    (void)data;
+    fail_msg("%s:%u: %s (priority %d)", file, line, message, priority);
+}
+
+/* Returns "error: MESSAGE", or the notes and the configuration, which raftkvd has to accept. */
+static const char *outcome(struct run run) {
+    static char text[16384];
+    static struct options options;
+    _cleanup_(settings_deinit) struct settings settings = {0};
+    _cleanup_(translation_deinit) struct translation translation = {0};
+    _cleanup_close_ int yaml_fd = -1, fd = -1;
+    _cleanup_free_ char *yaml = run.yaml ? make_file(run.yaml, &yaml_fd) : NULL;
+    _cleanup_free_ char *flags = xasprintf("%s --config-file=%s", run.flags ?: "", yaml ?: "");
+    _cleanup_free_ char *variables = xstrdup(run.variables ?: ""), *made = NULL, *file = NULL;
+    char *arguments[64], *environment[64], *end = text;
+    struct failure failure;
+    enum action action;
+
+    split(flags, arguments);
+    split(variables, environment);
+    if (flags_parse(&settings, arguments, &action, &failure) != 0 ||
+        sources_complete(&settings, environment, &failure) != 0 ||
+        translate(&settings, run.stored, &translation, &failure) != 0) {
+        snprintf(text, sizeof text, "error: %s", failure.message);
+        return text;
+    }
+    made = translation_format(&translation);
+    file = make_file(made, &fd);
+    assert_int_equal(options_load(&options, NULL, file, refuse_report, NULL), 0);
+    for (size_t i = 0; i < settings.notes_count; i++)
+        end += sprintf(end, "# %s\n", settings.notes[i].text);
+    sprintf(end, "%s%s", made, translation.recovers ? "# recovers\n" : "");
+    return text;
+}
+
+/* A text that starts with "!" must be absent. */
+static void expect(struct run run, bool is_error, const char *const *texts) {
+    const char *said = outcome(run);
+
+    if ((strncmp(said, "error: ", 7) == 0) != is_error)
+        fail_msg("%s %s: %s", run.flags ?: "", run.yaml ?: "", said);
+    for (; *texts; texts++)
+        if ((strstr(said, *texts + (**texts == '!')) == NULL) != (**texts == '!'))
+            fail_msg("expected %s in:\n%s", *texts, said);
+}
+
+#define RUN(...) ((struct run){.flags = __VA_ARGS__})
+#define FLAGS(text) RUN(text)
+#define YAML(text) RUN("", "", text)
+#define gives(run, ...) expect(run, false, (const char *const[]){__VA_ARGS__, NULL})
+#define fails(run, ...) expect(run, true, (const char *const[]){__VA_ARGS__, NULL})
+
+static void values_have_the_syntax_of_go(void **state) {
+    static const struct {
+        bool (*parse)(const char *text, int64_t *ret);
+        const char *text;
+        int64_t value; /* INT64_MIN: invalid */
+    } rows[] = {
+        {go_boolean_parse, "True", 1},
+        {go_boolean_parse, "f", 0},
+        {go_boolean_parse, "yes", INT64_MIN},
+        {go_integer_parse, "0", 0},
+        {go_integer_parse, "-1_000", -1000},
+        {go_integer_parse, "0x1F", 31},
+        {go_integer_parse, "010", 8},
+        {go_integer_parse, "18446744073709551615", INT64_MAX},
+        {go_integer_parse, "18446744073709551616", INT64_MIN},
+        {go_integer_parse, "0x", INT64_MIN},
+        {go_integer_parse, "1_", INT64_MIN},
+        {go_integer_parse, "8G", INT64_MIN},
+        {go_duration_parse, "0", 0},
+        {go_duration_parse, "1h30m", 5400000000000},
+        {go_duration_parse, "-.5s1ms", -501000000},
+        {go_duration_parse, "5", INT64_MIN},
+        {go_duration_parse, "1d", INT64_MIN},
+        {go_duration_parse, "9999999h", INT64_MIN},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        int64_t value = INT64_MIN;
+
+        assert_int_equal(rows[i].parse(rows[i].text, &value), rows[i].value != INT64_MIN);
+        assert_int_equal(value, rows[i].value);
+    }
+}
+
+static void no_settings_give_the_defaults_of_etcd(void **state) {
+    (void)state;
+    gives(FLAGS(""), "Name=default\n", "/default.etcd/raftkv", "ListenEtcd=http://localhost:2379\n",
+          "InitialCluster=default=localhost:2380\n", "InitialClusterToken=etcd-cluster\n",
+          "HistorySec=infinity\n", "EtcdMaxRequestBytes=1536K\n", "AllowJoin=no\n", "!# ");
+}
+
+static void flags_have_the_syntax_of_go(void **state) {
+    (void)state;
+    gives(FLAGS("-name x --name=y -data-dir /d/ --pre-vote -vv"), "Name=y\n", "=/d/raftkv\n");
+    gives(FLAGS("--name=x --name="), "Name=default\n");
+    fails(FLAGS("--pre-vote false"), "\"false\" is not a flag");
+    fails(FLAGS("--pre-vote=no"), "--pre-vote: the value \"no\" is invalid");
+    fails(FLAGS("--data-dri=/d"), "did you mean --data-dir?");
+    fails(FLAGS("--experimental-name=x"), "is not a known flag");
+    fails(FLAGS("--initial-cluster-state=old"), "expected new|existing");
+    fails(FLAGS("grpc-proxy start"), "is not a flag");
+}
+
+static void a_setting_has_one_of_its_names(void **state) {
+    (void)state;
+    gives(FLAGS("--experimental-watch-progress-notify-interval=5s"), "EtcdProgressSec=5s\n");
+    fails(FLAGS("--experimental-corrupt-check-time=1h --corrupt-check-time=1h"), "same setting");
+    gives(FLAGS("--feature-gates=InitialCorruptCheck=true,AllBeta=false"), "gates has no effect");
+    fails(FLAGS("--feature-gates=InitialCorruptCheck=true --experimental-initial-corrupt-check"),
+          "is also set");
+    fails(FLAGS("--feature-gates=Other=true"), "Other is not a known feature gate");
+    fails(FLAGS("--feature-gates=AllBeta"), "expected NAME=true");
+}
+
+static void variables_complete_the_flags(void **state) {
+    (void)state;
+    gives(RUN("--name=x", "ETCD_NAME= ETCD_DATA_DIR=/d ETCD_PROXY=off ETCDCTL_API=3 ETCD_CORS="),
+          "Name=x\n", "=/d/raftkv\n", "!# ");
+    gives(RUN("", "ETCD_PORT=secret ETCD_ENABLE_V2=True"), "# ETCD_PORT has no effect", "!secret",
+          "# ETCD_ENABLE_V2 has no effect: raftkv has no v2 API.");
+    fails(RUN("--name=x", "ETCD_NAME=x"), "--name: ETCD_NAME is also set");
+    fails(RUN("", "ETCD_PROXY=on"), "ETCD_PROXY: not supported");
+    fails(RUN("", "ETCD_CONFIG_FILE=/nonexistent/etcd.yaml"), "Cannot read /nonexistent/etcd.yaml");
+}
+
+static void the_file_replaces_flags_and_variables_unless_they_restrict_access(void **state) {
+    (void)state;
+    gives(RUN("--name=x", "ETCD_DATA_DIR=/d ETCD_MAX_WALS=x", "name: y"), "Name=y\n", "!=/d/",
+          "# --name has no effect", "# ETCD_DATA_DIR has no effect");
+    fails(RUN("--client-cert-auth", "", "name: y"), "--client-cert-auth: this restricts access");
+    fails(RUN("", "ETCD_TLS_MIN_VERSION=TLS1.3", ""), "this restricts access");
+    gives(RUN("", "ETCD_TLS_MIN_VERSION=TLS1.3", "tls-min-version: TLS1.3"), "MinVersion=1.3\n");
+}
+
+static void the_file_has_sections_lists_aliases_and_empty_values(void **state) {
+    (void)state;
+    gives(YAML("name: 1\n"
+               "data-dir:\n"
+               "wal-dir: ''\n"
+               "cors: null\n"
+               "listen-client-urls: https://h:1, http://127.0.0.1:1\n"
+               "listen-peer-urls: https://h:2\n"
+               "watch-progress-notify-interval: 5000000000\n"
+               "cipher-suites: [TLS_AES_128_GCM_SHA256, TLS_RSA_WITH_AES_128_CBC_SHA]\n"
+               "client-cert-auth: no\n"
+               "client-transport-security: &tls\n"
+               "  {cert-file: /c, key-file: /k, client-cert-auth: yes, ca-file: }\n"
+               "peer-transport-security:\n"
+               "  key-file: /pk\n"
+               "  <<: *tls\n"
+               "  allowed-cn: [a b, c]\n"
+               "other: 1\n"),
+          "Name=1\n", "ListenEtcd=https://h:1 http://127.0.0.1:1\n", "EtcdProgressSec=5s\n",
+          "SHA256,TLS_RSA", "ClientCertificates=require\n", "CertificateUsers=yes\n",
+          "\nCertificate=/c\n", "\nKey=/pk\n", "EtcdKey=/k\n", "PeerCertificates=require\n",
+          "AllowedPeerNames=a b,c\n", ":16: other has no effect", "!wal-dir");
+    gives(YAML("# nothing\n"), "Name=default\n");
+    fails(YAML("client-transport-security:\n  client-cert-aut: true"),
+          ":2: client-cert-aut is not");
+    fails(YAML("client-transport-security: {allowed-cn: [a]}"), "not supported");
+    fails(YAML("client-cert-auth: on\nclient-transport-security: {client-cert-auth: false}"),
+          "has another value");
+    fails(YAML("name: [a]"), ":1: name: expected a single value");
+    fails(YAML("name: \"a\\0b\""), "expected a single value");
+    fails(YAML("\nname: 'a"), ":2: invalid YAML");
+    fails(YAML("- a"), "expected lines");
+    fails(YAML("&a {<<: *a}"), "too many keys or aliases");
+}
+
+/* A value that is valid, and is not the default. */
+static const char *sample_of(const struct setting *setting) {
+    static const char *const samples[][2] = {
+        {"initial-cluster", "default=https://h:2,b=https://b:2"},
+        {"cipher-suites", "TLS_AES_128_GCM_SHA256"},
+        {"tls-max-version", "TLS1.2"},
+        {"election-timeout", "2000"},
+        {"auto-compaction-retention", "7"},
+        {"feature-gates", "AllBeta=true"},
+    };
+
+    for (size_t i = 0; i < sizeof samples / sizeof *samples; i++)
+        if (strcmp(samples[i][0], setting->name) == 0)
+            return samples[i][1];
+    if (setting->choices)
+        return strrchr(setting->choices, '|') + 1;
+    if (setting->type == SETTING_BOOLEAN)
+        return strcmp(setting->preset, "true") == 0 ? "false" : "true";
+    if (strstr(setting->name, "-urls"))
+        return "https://other:7";
+    return setting->type == SETTING_DURATION ? "7s" : setting->type >= SETTING_COUNT ? "77" : "x";
+}
+
+static void every_setting_is_treated_as_the_table_says(void **state) {
+    static const char base[] = CLIENT_TLS PEER_TLS "--trusted-ca-file=/a --peer-trusted-ca-file=/a "
+                                                   "--auto-compaction-retention=1";
+    _cleanup_free_ char *before = xstrdup(outcome(FLAGS(base)));
+
+    (void)state;
+    assert_null(strstr(before, "error: "));
+    for (const struct setting *s = setting_table; s < setting_table + setting_count; s++) {
+        _cleanup_free_ char *flags = xasprintf("%s --%s=%s", base, s->name, sample_of(s));
+        _cleanup_free_ char *noted =
+            xasprintf("# --%s has no effect: %s.\n%s", s->name, s->note, before);
+        /* The first two act outside of the translation; the CA file implies the third. */
+        bool is_exempt = strcmp(s->name, "config-file") == 0 ||
+                         strcmp(s->name, "log-outputs") == 0 ||
+                         strcmp(s->name, "peer-client-cert-auth") == 0;
+
+        assert_ptr_equal(setting_find(s->name, NULL), s);
+        assert_false(s->treatment == NO_EFFECT && s->flags & SETTING_RESTRICTS);
+        if (s->treatment == NO_EFFECT)
+            assert_string_equal(outcome(FLAGS(flags)), noted);
+        else if (s->treatment == REFUSED)
+            fails(FLAGS(flags), s->name, s->note);
+        else if (!is_exempt && strcmp(outcome(FLAGS(flags)), before) == 0)
+            fail_msg("--%s changes nothing", s->name);
+    }
+}
+
+static void a_restriction_that_would_not_apply_is_refused(void **state) {
+    (void)state;
+    fails(FLAGS("--client-cert-auth"), "--listen-client-urls has no https URL");
+    fails(FLAGS(CLIENT_TLS "--peer-trusted-ca-file=/a"), "--listen-peer-urls has no https URL");
+    fails(FLAGS("--client-crl-file=/r"), "would not restrict anyone");
+    fails(FLAGS(PEER_TLS "--peer-cert-allowed-cn=a"), "this needs --peer-client-cert-auth");
+    fails(FLAGS("--listen-peer-urls=https://h:2 --peer-auto-tls --peer-client-cert-auth"),
+          "peers cannot verify");
+    fails(FLAGS("--cipher-suites=TLS_RSA_WITH_NULL"), "not a known cipher suite");
+    gives(FLAGS(CLIENT_TLS "--listen-client-http-urls=http://h:3 --client-cert-auth"),
+          "http://h:3 accepts connections without a certificate");
+}
+
+static void the_schemes_decide_about_tls(void **state) {
+    (void)state;
+    gives(FLAGS("--cert-file=/c --key-file=/k --peer-cert-file=/c"), "--cert-file has no effect",
+          "!Certificate=");
+    gives(FLAGS(CLIENT_TLS), "EtcdCertificate=/c\n", "ClientCertificates=no\n", "!\nCertificate=");
+    gives(FLAGS(CLIENT_TLS "--trusted-ca-file=/a --client-cert-auth=false"),
+          "ClientCertificates=require\n", "CertificateUsers=no\n");
+    gives(FLAGS(PEER_TLS "--peer-client-cert-auth"), "PeerCertificates=require\n");
+    gives(FLAGS(PEER_TLS "--peer-auto-tls --listen-client-urls=https://h:1 --auto-tls"),
+          "SelfSignedEtcd=yes\n", "!SelfSignedPeers");
+    fails(FLAGS("--listen-client-urls=https://h:1"), "https needs --cert-file and --key-file");
+    fails(FLAGS("--listen-client-urls=https://h:1 --cert-file=/c"), "--key-file is missing");
+    fails(FLAGS(PEER_TLS "--initial-cluster=default=https://h:2,b=http://b:2"), "same scheme");
+    fails(FLAGS(PEER_TLS "--initial-advertise-peer-urls=http://h:2"), "same scheme");
+    fails(FLAGS("--initial-advertise-peer-urls=https://localhost:2380"), "same scheme");
+    fails(FLAGS("--listen-client-urls=unix://a:1"), "Unix sockets");
+    fails(FLAGS("--listen-client-urls=http://h:1/v3"), "expected http://HOST:PORT");
+    fails(FLAGS("--listen-peer-urls=,"), "expected at least one URL");
+}
+
+static void a_value_cannot_add_a_key(void **state) {
+    (void)state;
+    gives(YAML("data-dir: '/a ;b'\ninitial-cluster-token: '#\"'"),
+          "DataDirectory=\"/a ;b/raftkv\"\n", "InitialClusterToken='#\"'\n");
+    fails(FLAGS("--data-dir=/a\nBootstrap=yes"), "control characters");
+}
+
+static void an_empty_node_founds_or_joins(void **state) {
+    (void)state;
+    gives(FLAGS(NODE_A), "InitialCluster=a=10.0.0.1:2\n");
+    gives(FLAGS(NODE_A "--initial-cluster=b=http://c:2,a=http://10.0.0.1:2,b=http://b:2"),
+          "InitialCluster=a=10.0.0.1:2 b=b:2\n", "!Join=b");
+    gives(FLAGS(NODE_A "--initial-cluster=a=http://a.example:2"), "AdvertisePeers=a.example:2\n");
+    gives(FLAGS(NODE_A "--initial-cluster=a=http://10.0.0.1:2,=http://b:2,=http://c:2 "
+                       "--initial-cluster-state=existing"),
+          "\nJoin=b:2 c:2\n", "!InitialCluster=");
+    gives(FLAGS("--listen-peer-urls=http://0.0.0.0:2 --initial-cluster=default=http://0.0.0.0:2 "
+                "--initial-advertise-peer-urls=http://0.0.0.0:2 "
+                "--advertise-client-urls=http://0.0.0.0:1 --force-new-cluster"),
+          "InitialCluster=default=localhost:2\n", "!AdvertiseEtcd", "!recovers");
+    fails(FLAGS(NODE_A "--initial-cluster=b=http://b:2"), "this node, a, is not listed");
+    fails(FLAGS(NODE_A "--initial-cluster=a=http://10.0.0.2:2"), "a is listed at 10.0.0.2:2");
+    fails(FLAGS(NODE_A "--initial-cluster=a=http://10.0.0.1:2,b=http://10.0.0.1:2"), "different");
+    fails(FLAGS(NODE_A "--initial-cluster-state=existing"), "lists no member to join");
+    fails(FLAGS("--name=a/b"), "--name: \"a/b\" is invalid");
+}
+
+static void a_member_starts_with_stale_initial_settings(void **state) {
+    static const struct stored_member stored = {"old:2"};
+
+    (void)state;
+    gives(RUN(NODE_A "--initial-cluster=a=https://10.0.0.9:2,b=http://b:2", .stored = &stored),
+          "AdvertisePeers=10.0.0.1:2\n", "\nJoin=b:2\n", "!InitialCluster=");
+    gives(RUN(NODE_A "--initial-cluster=rubbish", .stored = &stored), "cluster has no effect");
+    gives(RUN("--initial-cluster-state=existing", .stored = &stored), "AdvertisePeers=old:2\n");
+    gives(RUN(NODE_A "--initial-cluster=b=http://b:2 --force-new-cluster", .stored = &stored),
+          "# recovers", "!\nJoin=", "!InitialCluster=");
+}
+
+static void limits_are_converted_and_kept_in_range(void **state) {
+    (void)state;
+    gives(FLAGS("--auto-compaction-retention=8"), "HistorySec=8h\n");
+    gives(FLAGS("--auto-compaction-retention=90m"), "HistorySec=1h 30min\n");
+    gives(FLAGS("--auto-compaction-retention=1000 --auto-compaction-mode=revision"),
+          "HistoryRevisions=1000\n");
+    fails(FLAGS("--auto-compaction-retention=1d"), "a number of hours");
+    gives(FLAGS("--snapshot-count=1 --max-request-bytes=33554432 --quota-backend-bytes=-1"),
+          "SnapshotEntries=10\n", "raftkv's minimum, 10,", "raftkv's maximum, 8M,",
+          "HistoryBytes=1T\n");
+    gives(FLAGS("--heartbeat-interval=1000 --election-timeout=5000 --log-level=warn"),
+          "HeartbeatSec=1s\n", "ElectionTimeoutSec=5s\n", "LogLevel=warning\n");
+    fails(FLAGS("--heartbeat-interval=250"), "--election-timeout: 1000 ms is invalid");
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(values_have_the_syntax_of_go),
+        cmocka_unit_test(no_settings_give_the_defaults_of_etcd),
+        cmocka_unit_test(flags_have_the_syntax_of_go),
+        cmocka_unit_test(a_setting_has_one_of_its_names),
+        cmocka_unit_test(variables_complete_the_flags),
+        cmocka_unit_test(the_file_replaces_flags_and_variables_unless_they_restrict_access),
+        cmocka_unit_test(the_file_has_sections_lists_aliases_and_empty_values),
+        cmocka_unit_test(every_setting_is_treated_as_the_table_says),
+        cmocka_unit_test(a_restriction_that_would_not_apply_is_refused),
+        cmocka_unit_test(the_schemes_decide_about_tls),
+        cmocka_unit_test(a_value_cannot_add_a_key),
+        cmocka_unit_test(an_empty_node_founds_or_joins),
+        cmocka_unit_test(a_member_starts_with_stale_initial_settings),
+        cmocka_unit_test(limits_are_converted_and_kept_in_range),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
