@@ -153,7 +153,7 @@ int tls_credentials_load_with_policy(struct tls_credentials **ret, const struct 
 /* ---- verifying ---- */
 
 static bool is_text(const char *word, void *text) {
-    return strcmp(word, text) == 0;
+    return word[0] && strcmp(word, text) == 0;
 }
 
 /* OpenSSL would take a leading dot for any subdomain. */
