@@ -27,7 +27,7 @@ def read_ledger(path: Path, *events: str) -> dict[str, str]:
 
 
 def unrun_pytest_tests(ledger: Path, long_folders: list[str]) -> list[str]:
-    ran, skipped = read_ledger(ledger, "ran"), read_ledger(ledger, "skipped")
+    ran, skipped = read_ledger(ledger, "ran", "waiting"), read_ledger(ledger, "skipped")
     found = [
         f"{test} ({skipped.get(test, 'never selected')})"
         for test in read_ledger(ledger, "found")

@@ -4,6 +4,8 @@ import os
 import signal
 from pathlib import Path
 
+import pytest
+
 from kubernetes_programs import cache
 from lib.releases import REPOSITORY
 from lib.waiting import BUILD, LIMIT
@@ -34,6 +36,7 @@ def test_mutex_election_stm_leasing_and_mirror_survive_the_leader(programs, make
     assert recipes.process.wait(LIMIT) == 0
 
 
+@pytest.mark.rotating
 def test_the_comparison_prints_its_rows_on_objects_and_storage(programs):
     """go-bench checks each response. The test's directory is no control group, so `uncached` is skipped."""
     output = programs.run(

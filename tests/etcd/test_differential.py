@@ -155,6 +155,7 @@ def comparison(make_cluster, real_etcd, connect, transport):
 
 
 @pytest.mark.parametrize("seed", [0] + [pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 20)])
+@pytest.mark.rotating
 def test_random_calls(comparison, transport, seed):
     calls = RandomCalls(f"{transport.__name__} {seed}")
     for _ in range(1200):

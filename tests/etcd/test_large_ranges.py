@@ -96,6 +96,7 @@ def test_a_response_breaks_off_when_the_user_loses_the_permission(node, connect)
         response.read()
 
 
+@pytest.mark.rotating
 def test_a_client_that_does_not_read_keeps_compacted_history_only_for_a_while(node, connect):
     client = connect(node)
     fill(client, b"big/", 600, VALUE)

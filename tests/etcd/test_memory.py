@@ -136,6 +136,7 @@ def open_streams(connection, token, count):
 
 
 @pytest.mark.parametrize("user, connections, limit", [(None, 6, 70), ("app", 14, 330)])
+@pytest.mark.rotating
 def test_open_streams_count_for_their_user(node, tokens, open_socket, connect, user, connections, limit):
     administrator = connect(node, token=tokens["root"])
     watch = administrator.stream("Watch", WATCH)

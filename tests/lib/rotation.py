@@ -4,8 +4,10 @@ scripts/test sets RAFTKV_ROTATION to a number that it derives from the commit, o
 Unset means 0."""
 
 import os
+import zlib
 
 SHARES = 8
+TURNS = 4
 
 
 def in_turn(choices, offset=0):
@@ -21,3 +23,9 @@ def share(items):
     """Returns the eighth of the items whose turn it is, or all of them."""
     turns = in_turn(range(SHARES))
     return [item for number, item in enumerate(items) if number % SHARES in turns]
+
+
+def has_turn(name):
+    """True for one commit in four, whichever share that selects."""
+    rotation = os.environ.get("RAFTKV_ROTATION", "0")
+    return rotation == "all" or (int(rotation) // SHARES + zlib.crc32(name.encode())) % TURNS == 0

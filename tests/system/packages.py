@@ -4,6 +4,8 @@ import os
 import subprocess
 from pathlib import Path
 
+from lib import rotation
+
 REPOSITORY = Path(__file__).resolve().parents[2]
 NAMES = ("raftkv", "raftkv-client")
 
@@ -32,7 +34,8 @@ def in_directory(directory):
 
 
 def build(directory):
-    """The same code as in a release, without the time for debug information."""
-    variables = {**os.environ, "DEB_BUILD_OPTIONS": "noautodbgsym", "DEB_CFLAGS_APPEND": "-g0"}
+    """Without debug information. The other suites test optimized code, so that only takes its turn here."""
+    options = "noautodbgsym" if rotation.has_turn("optimized packages") else "noautodbgsym noopt"
+    variables = {**os.environ, "DEB_BUILD_OPTIONS": options, "DEB_CFLAGS_APPEND": "-g0"}
     subprocess.run([REPOSITORY / "scripts/package", directory], env=variables, check=True, stdout=subprocess.DEVNULL)
     return in_directory(directory)

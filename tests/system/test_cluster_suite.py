@@ -47,6 +47,7 @@ def host(work, root, bare_hosts, packages):
     host.scrap()
 
 
+@pytest.mark.rotating
 def test_the_cluster_tests_pass_with_nodes_that_are_units(host, capsys):
     files = [f"tests/cluster/{name}" for name in rotation.share(SELECTED)]
     with capsys.disabled():

@@ -67,6 +67,7 @@ def waits_of_others(node: Node) -> Iterator[list[tuple[float, float]]]:
         waits.join()
 
 
+@pytest.mark.rotating
 def test_others_write_while_a_hundred_thousand_keys_are_deleted(cluster: Cluster) -> None:
     leader, follower = cluster.leader(), cluster.followers()[0]
     fill(leader, b"many/", 100000)

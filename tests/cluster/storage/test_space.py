@@ -43,6 +43,7 @@ def fill_leader(cluster, disks):
     return full, cluster.leader()
 
 
+@pytest.mark.rotating
 def test_a_leader_with_a_full_disk_hands_over_and_writes_go_on(small_disks):
     cluster, disks = small_disks
     writers = Writers(cluster.nodes, 4, 10**6).start()
@@ -148,6 +149,7 @@ def test_a_node_that_waits_for_space_can_be_stopped(small_disks):
     put(leader, b"after")
 
 
+@pytest.mark.rotating
 def test_a_disk_that_is_full_of_values_can_be_emptied_by_deleting_them(small_disks):
     cluster, disks = small_disks
     for disk in disks.values():
