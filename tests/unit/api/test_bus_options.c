@@ -320,6 +320,8 @@ static void keep_only_those_of(const struct mapped_method *method, Raftkv__V1__R
         clear_bytes(&request->create_invitation->secret_hash);
     if (method->body == RAFTKV__V1__REQUEST__BODY_INVITATIONS)
         clear_bytes(&request->invitations->secret_hash);
+    if (method->body == RAFTKV__V1__REQUEST__BODY_TRANSACTION)
+        request->transaction->long_lists = false; /* for the etcd port; the bus limits its arrays */
     if (method->body != RAFTKV__V1__REQUEST__BODY_DELETE)
         return;
     if (!has_name(method->arguments, "key")) {
