@@ -190,7 +190,8 @@ const char *address_without_scheme(const char *text, enum url_scheme *ret_scheme
     static const char *const prefixes[] = {"", "http://", "https://"};
     enum url_scheme scheme = SCHEME_HTTPS;
 
-    while (strncmp(text, prefixes[scheme], strlen(prefixes[scheme])) != 0)
+    while (scheme != SCHEME_NONE &&
+           strncmp(text, prefixes[scheme], strlen(prefixes[scheme])) != 0)
         scheme--;
     if (ret_scheme)
         *ret_scheme = scheme;

@@ -12,7 +12,7 @@ from lib.cluster import RAFTKVCTL, Node, free_port, run
 from lib.fake_member import checked_frame, receive_checked_frame
 from lib.http_clients import read_to_end
 from lib.protocol import peer
-from lib.secured import says, serial_number
+from lib.secured import reload, says, serial_number
 from lib.waiting import LIMIT, wait_until
 
 needs_root = pytest.mark.skipif(os.getuid() != 0, reason="needs root for a mount namespace")
@@ -366,3 +366,14 @@ def test_changed_files_are_used_without_a_reload_but_a_changed_ca_is_not(site):
             client.status()
     assert not serves(first.client_port, client_context(old_user))
     assert site.ctl(first, "put", "key", "value").returncode == 0
+
+    assert "read again" in reload(first)
+    assert not serves(first.client_port, first.tls)
+
+
+def test_without_a_ca_file_the_cas_of_the_system_apply(site):
+    node = site.make("EtcdAuthority=")
+    node.start(SSL_CERT_FILE=str(site.client_ca.certificate))
+    stranger = client_context(site.peer)
+    stranger.load_verify_locations(site.client_ca.certificate)
+    assert not serves(node.client_port, stranger)
