@@ -10,6 +10,10 @@ raftkv-etcd - run a raftkv node with the settings of etcd
 
 *raftkv-etcd* [*--print-config*] *--config-file*=_FILE_
 
+*raftkv-etcd snapshot status* _FILE_ [*--write-out*=_FORMAT_]
+
+*raftkv-etcd snapshot restore* _FILE_ [_OPTION_...]
+
 # DESCRIPTION
 
 *raftkv-etcd* translates the settings of etcd 3.5 and 3.6 into a *raftkv.conf*(5), and replaces itself with *raftkvd*(8).
@@ -69,6 +73,41 @@ leader.
 
 *--help*
 	List the flags.
+
+# SNAPSHOTS
+
+These commands replace those of *etcdutl* and *etcdctl*. _FILE_ is a snapshot of etcd 3.4 to 3.6, the file _member/snap/db_ of a
+stopped member, or a raftkv backup, which is what *etcdctl snapshot save* gets from raftkv. Options may precede *snapshot*.
+Those with which *etcdctl* connects to a server are accepted, and have no effect.
+
+*snapshot status* verifies the file's checksum, and prints its hash, revision, number of keys and size. For a file of etcd,
+these are what the *etcdutl* of its version prints.
+
+*--write-out*=simple|table|json|fields, *-w*
+	The format of the status.
+
+*snapshot restore* prepares one member of a new cluster. Run it on each member, with the same file, *--initial-cluster* and
+*--initial-cluster-token*. Stop all members of the old cluster before you start the first new one. The cluster forms once a
+majority runs, with the members that were given to the restore, whatever the nodes' own flags say. Members that were restored
+differently never form a cluster together; they log an error and wait. A member that was restored alone may be started
+with any name and URLs.
+
+Keys keep their revisions, leases their IDs, and users their passwords. What raftkv cannot represent of a user or role is left
+out with a warning. New revisions are far higher than the old ones. The conversion needs temporary room for the data, in
+*$TMPDIR* or else next to the data directory.
+
+The options *--name*, *--data-dir*, *--initial-cluster*, *--initial-cluster-token* and *--initial-advertise-peer-urls* are as
+for a node. The directory may hold other files, but no data of etcd or raftkv.
+
+*--skip-hash-check*
+	Do not require or check the SHA-256 of etcd's file. _member/snap/db_ has none, and may lack the last writes. The
+	checksums of a raftkv backup are always checked.
+
+*--bump-revision*=_N_
+	Make new revisions at least _N_ higher than the file's. This is needed only if the system clock is wrong.
+
+*--mark-compacted*, *--initial-memory-map-size*, *--wal-dir*
+	No effect. A restored cluster has no history, and its log is in the data directory.
 
 # HONOURED SETTINGS
 
@@ -327,7 +366,7 @@ These are accepted only with their default.
 # EXIT STATUS
 
 2 for an invalid command line, 78 for invalid or refused settings and for a data directory of etcd, and otherwise that
-of *raftkvd*(8).
+of *raftkvd*(8). The snapshot commands exit with 1 if they fail.
 
 # SEE ALSO
 

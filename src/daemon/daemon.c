@@ -56,6 +56,7 @@ struct daemon {
     struct ports ports;
     enum phase phase;
     bool told_to_stop; /* by a signal */
+    bool reopens;      /* it stops only to start again, in this process */
     int status;
     time_t started;
 };
@@ -110,7 +111,8 @@ static void node_stopped(void *data) {
 
 static void begin_stop(struct daemon *daemon, uint64_t timeout) {
     daemon->phase = PHASE_DRAINING;
-    notify_stopping(&daemon->notify, timeout);
+    if (!daemon->reopens)
+        notify_stopping(&daemon->notify, timeout);
     /* The ends of watches go out before the last word on their connections. */
     node_stop(daemon->node, timeout, node_stopped, daemon);
     ports_drain(&daemon->ports);
@@ -141,9 +143,11 @@ static void close_rest(struct daemon *daemon) {
     uv_close((uv_handle_t *)&daemon->interrupt, NULL);
     uv_close((uv_handle_t *)&daemon->hang_up, NULL);
     /* Without handles their usual effect is back, which would hide the exit status. */
+    signal(SIGHUP, SIG_IGN);
+    if (daemon->reopens)
+        return;
     signal(SIGTERM, SIG_IGN);
     signal(SIGINT, SIG_IGN);
-    signal(SIGHUP, SIG_IGN);
 }
 
 static void advance(struct daemon *daemon) {
@@ -163,6 +167,7 @@ static void told_to_stop(uv_signal_t *handle, int number) {
         _exit(EXIT_FAILURE);
     }
     daemon->told_to_stop = true;
+    daemon->reopens = false;
     journal(LOG_INFO, "Received %s, stopping", name);
     if (daemon->phase == PHASE_RUNNING) /* else it stops of its own accord already */
         begin_stop(daemon, daemon->options->stop_timeout);
@@ -196,11 +201,20 @@ static void stop_if_wrong_directory(struct daemon *daemon) {
     begin_stop(daemon, 0);
 }
 
+static void stop_to_reopen(struct daemon *daemon) {
+    if (daemon->phase != PHASE_RUNNING || !node_must_reopen(daemon->node))
+        return;
+    journal(LOG_INFO, "The restored members have agreed on a cluster; opening the restored data");
+    daemon->reopens = true;
+    begin_stop(daemon, 0);
+}
+
 /* ---- each turn of the loop ---- */
 
 static void end_of_turn(struct daemon *daemon) {
     stop_if_removed(daemon);
     stop_if_wrong_directory(daemon);
+    stop_to_reopen(daemon);
     if (daemon->phase == PHASE_DRAINING)
         node_delay_stop(daemon->node, etcd_port_is_responding(&daemon->ports.etcd));
     if (daemon->phase <= PHASE_DRAINING)
@@ -465,13 +479,17 @@ static void start(struct daemon *daemon) {
 }
 
 int daemon_run(const struct daemon_start *how) {
-    struct daemon daemon = {.start = how, .options = how->options, .status = EXIT_SUCCESS};
+    const time_t started = time(NULL);
+    struct daemon daemon;
 
-    daemon.started = time(NULL);
-    init_handles(&daemon);
-    start(&daemon);
-    check(uv_run(&daemon.loop, UV_RUN_DEFAULT) == 0);
-    check(uv_loop_close(&daemon.loop) == 0);
+    do {
+        daemon = (struct daemon){
+            .start = how, .options = how->options, .status = EXIT_SUCCESS, .started = started};
+        init_handles(&daemon);
+        start(&daemon);
+        check(uv_run(&daemon.loop, UV_RUN_DEFAULT) == 0);
+        check(uv_loop_close(&daemon.loop) == 0);
+    } while (daemon.reopens);
     if (daemon.status == EXIT_SUCCESS)
         journal(LOG_INFO, "%s has stopped", how->options->name);
     return daemon.status;

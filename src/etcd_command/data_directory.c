@@ -6,6 +6,7 @@
 
 #include "base/address.h"
 #include "store/fs/files.h"
+#include "store/fs/initial_state.h"
 #include "store/fs/sync.h"
 
 /* A restart may leave out --initial-advertise-peer-urls, and that must not move the member. */
@@ -59,10 +60,13 @@ static void read_address(const char *top, char ret[static ADDRESS_MAX + 1]) {
 bool data_directory_read(const struct settings *settings, struct stored_member *ret) {
     _cleanup_free_ char *top = translate_data_dir(settings);
     _cleanup_free_ char *directory = translate_data_directory(settings), *identity = NULL;
+    struct initial_state initial;
     uint64_t cluster_id = 0;
 
-    if (store_read_file(directory, "identity", &identity) < 0 ||
-        store_text_get_number(identity, "cluster", &cluster_id) < 0 || cluster_id == 0)
+    if (store_read_file(directory, "identity", &identity) == 0)
+        (void)store_text_get_number(identity, "cluster", &cluster_id);
+    ret->is_restored = cluster_id == 0 && initial_state_read(directory, &initial) == 0;
+    if (cluster_id == 0 && !ret->is_restored)
         return false;
     read_address(top, ret->peer_address);
     return true;

@@ -5,7 +5,7 @@
 
 /* Refuses a --data-dir or --wal-dir that holds etcd's data, and says how to move it. */
 int data_directory_check(const struct settings *settings, struct failure *failure);
-/* Returns whether the node already belongs to a cluster, and fills *ret if so. */
+/* Returns whether the node already belongs to a cluster or was restored, and fills *ret if so. */
 bool data_directory_read(const struct settings *settings, struct stored_member *ret);
 /* Creates DataDirectory= and its parents unless they exist, and records the peer address. */
 int data_directory_create(const struct translation *translation, struct failure *failure);

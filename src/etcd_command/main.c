@@ -88,8 +88,8 @@ int main(int argc, char **argv) {
     for (int fd = 0; fd <= STDERR_FILENO; fd++)
         if (fcntl(fd, F_GETFD) < 0 && open("/dev/null", O_RDWR) != fd)
             return EXIT_FAILURE;
-    if (argc > 1 && strcmp(argv[1], "snapshot") == 0)
-        return snapshot_command(argc - 1, argv + 1);
+    if (snapshot_is_requested(argc, argv))
+        return snapshot_command(argc, argv);
     if (flags_parse(&settings, argv + 1, &action, &failure) != 0)
         return fail(&failure, EXIT_WRONG_USAGE);
     if (action == ACTION_HELP)

@@ -1,11 +1,264 @@
 #include "etcd_command/snapshot.h"
 
+#include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
+
+#include "base/command_line.h"
+#include "base/escape.h"
+#include "daemon/arguments.h"
+#include "etcd_command/settings.h"
+#include "offline/revision.h"
+
+enum {
+    WRITE_OUT,
+    HELP,
+    /* Settings of a node */
+    NAME,
+    DATA_DIR,
+    INITIAL_CLUSTER,
+    INITIAL_CLUSTER_TOKEN,
+    ADVERTISE_PEER_URLS,
+    WAL_DIR,
+    /* The rest of restore */
+    SKIP_HASH_CHECK,
+    BUMP_REVISION,
+    MARK_COMPACTED,
+    MEMORY_MAP_SIZE,
+    /* etcdctl's options for a connection, which these commands do not use there either */
+    FIRST_UNUSED,
+};
+
+#define OPTION(name, argument, help, ...) \
+    { name, argument, help, REPEAT_OVERRIDES, .exact = true, __VA_ARGS__ }
+#define UNUSED(name, argument, ...) OPTION(name, argument, NULL, __VA_ARGS__)
+
+static const struct command_option options[] = {
+    [WRITE_OUT] =
+        OPTION("write-out", "simple|table|json|fields", "The format of the status", .letter = 'w'),
+    [HELP] = OPTION("help", NULL, "Show this help", .letter = 'h'),
+    [NAME] = OPTION("name", "NAME", "The name of this member"),
+    [DATA_DIR] = OPTION("data-dir", "DIRECTORY", "Where to restore to. Default: NAME.etcd"),
+    [INITIAL_CLUSTER] = OPTION("initial-cluster", "NAME=URL,...",
+                               "The members of the new cluster. Default: this one alone"),
+    [INITIAL_CLUSTER_TOKEN] =
+        OPTION("initial-cluster-token", "TOKEN", "Must be the same on all members"),
+    [ADVERTISE_PEER_URLS] =
+        OPTION("initial-advertise-peer-urls", "URL", "The peer URL of this member"),
+    [WAL_DIR] = OPTION("wal-dir", "DIRECTORY", "No effect: the log is in the data directory"),
+    [SKIP_HASH_CHECK] = OPTION("skip-hash-check", NULL,
+                               "Do not require or check etcd's SHA-256, as for member/snap/db"),
+    [BUMP_REVISION] = OPTION("bump-revision", "N", "Raise the revision by at least N"),
+    [MARK_COMPACTED] =
+        OPTION("mark-compacted", NULL, "No effect: earlier revisions are always compacted"),
+    [MEMORY_MAP_SIZE] = OPTION("initial-memory-map-size", "BYTES", "No effect"),
+    [FIRST_UNUSED] = UNUSED("endpoints", "URLS"),
+    UNUSED("cacert", "FILE"),
+    UNUSED("cert", "FILE"),
+    UNUSED("key", "FILE"),
+    UNUSED("user", "NAME"),
+    UNUSED("password", "PASSWORD"),
+    UNUSED("auth-jwt-token", "TOKEN"),
+    UNUSED("command-timeout", "TIME"),
+    UNUSED("dial-timeout", "TIME"),
+    UNUSED("keepalive-time", "TIME"),
+    UNUSED("keepalive-timeout", "TIME"),
+    UNUSED("max-request-bytes", "BYTES"),
+    UNUSED("max-recv-bytes", "BYTES"),
+    UNUSED("discovery-srv", "DOMAIN", .letter = 'd'),
+    UNUSED("discovery-srv-name", "NAME"),
+    UNUSED("insecure-discovery", NULL),
+    UNUSED("insecure-skip-tls-verify", NULL),
+    UNUSED("insecure-transport", NULL),
+    UNUSED("debug", NULL),
+    UNUSED("hex", NULL),
+};
+
+enum { OPTIONS_COUNT = sizeof options / sizeof *options, WORDS_MAX = 3 };
+
+struct snapshot_line {
+    struct command_line line;
+    const char *words[WORDS_MAX]; /* "snapshot", the subcommand, the file */
+    const char *values[OPTIONS_COUNT];
+};
+
+bool snapshot_is_requested(int argc, char **argv) {
+    static const char *const subcommands[] = {"status", "restore", "save"};
+
+    for (int i = 1; i + 1 < argc; i++)
+        for (size_t k = 0; k < sizeof subcommands / sizeof *subcommands; k++)
+            if (strcmp(argv[i], "snapshot") == 0 && strcmp(argv[i + 1], subcommands[k]) == 0)
+                return true;
+    return argc > 1 && strcmp(argv[1], "snapshot") == 0;
+}
+
+static int print_help(void) {
+    puts("Usage: raftkv-etcd snapshot status FILE [--write-out=FORMAT]\n"
+         "       raftkv-etcd snapshot restore FILE [OPTION...]\n\n"
+         "FILE is a snapshot of etcd or raftkv, or member/snap/db of a stopped etcd.\n"
+         "Restore the same file on each member, with the same --initial-cluster.\n");
+    for (size_t i = 0; i < FIRST_UNUSED; i++)
+        command_line_print_option(stdout, &options[i]);
+    puts("\netcdctl's options for a connection are accepted, and have no effect.");
+    return EXIT_SUCCESS;
+}
+
+static int wrong(const char *text) {
+    if (text)
+        fprintf(stderr, "raftkv-etcd: %s\n", text);
+    fputs("Try raftkv-etcd snapshot --help.\n", stderr);
+    return EXIT_WRONG_USAGE;
+}
+
+/* ---- the command line ---- */
+
+/* Returns the "=" in a word that gives a value to an option without one, or NULL. */
+static char *find_boolean_value(char *word) {
+    for (size_t i = 0; i < OPTIONS_COUNT && strncmp(word, "--", 2) == 0; i++) {
+        size_t length = strlen(options[i].name);
+
+        if (!options[i].argument && strncmp(word + 2, options[i].name, length) == 0 &&
+            word[2 + length] == '=')
+            return word + 2 + length;
+    }
+    return NULL;
+}
+
+/* Turns --NAME=true into --NAME, and drops --NAME=false. Returns the new argc. */
+static int resolve_booleans(int argc, char **argv) {
+    int kept = 1;
+
+    for (int i = 1; i < argc; i++) {
+        char *value = find_boolean_value(argv[i]);
+
+        if (value && (strcasecmp(value, "=false") == 0 || strcmp(value, "=0") == 0))
+            continue;
+        if (value && (strcasecmp(value, "=true") == 0 || strcmp(value, "=1") == 0))
+            *value = 0;
+        argv[kept++] = argv[i];
+    }
+    argv[kept] = NULL;
+    return kept;
+}
+
+/* Returns an exit status. */
+static int parse(struct snapshot_line *parsed, int argc, char **argv) {
+    size_t count = 0;
+    char *value;
+
+    parsed->line = (struct command_line){.program = "raftkv-etcd",
+                                         .options = options,
+                                         .options_count = OPTIONS_COUNT,
+                                         .argc = resolve_booleans(argc, argv),
+                                         .argv = argv};
+    for (int r; (r = command_line_next(&parsed->line, &value)) != COMMAND_LINE_END;) {
+        if (r == COMMAND_LINE_ERROR)
+            return wrong(NULL);
+        if (r != COMMAND_LINE_ARGUMENT)
+            parsed->values[r] = value;
+        else if (count == WORDS_MAX)
+            return wrong("snapshot takes a subcommand and one file.");
+        else
+            parsed->words[count++] = value;
+    }
+    return EXIT_SUCCESS;
+}
+
+static bool parse_format(const char *text, enum status_format *ret) {
+    static const char *const names[] = {[FORMAT_SIMPLE] = "simple",
+                                        [FORMAT_TABLE] = "table",
+                                        [FORMAT_JSON] = "json",
+                                        [FORMAT_FIELDS] = "fields"};
+
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        *ret = (enum status_format)i;
+        if (!text || strcmp(text, names[i]) == 0)
+            return true;
+    }
+    return false;
+}
+
+static bool parse_bump(const char *text, uint64_t *ret) {
+    *ret = text ? strtoull(text, NULL, 10) : 0;
+    return !text || (text[0] && !text[strspn(text, "0123456789")] && *ret <= REVISION_MINIMUM_MAX);
+}
+
+/* ---- running ---- */
+
+static void print_line(const char *prefix, const char *sentence) {
+    char text[4096];
+
+    fprintf(stderr, "raftkv-etcd: %s%s\n", prefix, escape_line(text, sizeof text, sentence));
+}
+
+static void warn(void *data, const char *sentence) {
+    (void)data;
+    print_line("warning: ", sentence);
+}
+
+static const struct backup_context context = {.warn = warn};
+
+static int finish(int r, const char *file, const struct failure *failure) {
+    _cleanup_free_ char *prefix = xasprintf("%s: ", file);
+
+    if (r != 0)
+        print_line(r < 0 ? prefix : "", failure->message[0] ? failure->message : strerror(-r));
+    else if (fflush(stdout) != 0 || ferror(stdout))
+        print_line("Cannot write the output: ", strerror(errno));
+    else
+        return EXIT_SUCCESS;
+    return EXIT_FAILURE;
+}
+
+static int run_status(const struct snapshot_line *parsed) {
+    const char *file = parsed->words[2];
+    struct failure failure = {0};
+    enum status_format format;
+
+    for (size_t i = NAME; i < FIRST_UNUSED; i++)
+        if (parsed->line.given[i])
+            return wrong("The only option of snapshot status is --write-out.");
+    if (!parse_format(parsed->values[WRITE_OUT], &format))
+        return wrong("--write-out must be simple, table, json or fields.");
+    return finish(snapshot_status(file, format, &context, &failure), file, &failure);
+}
+
+static int run_restore(const struct snapshot_line *parsed) {
+    _cleanup_(settings_deinit) struct settings settings = {0};
+    struct restore_request request = {.file = parsed->words[2],
+                                      .settings = &settings,
+                                      .skip_hash_check = parsed->line.given[SKIP_HASH_CHECK]};
+    struct failure failure = {0};
+    int r = 0;
+
+    if (!parse_bump(parsed->values[BUMP_REVISION], &request.bump))
+        return wrong("--bump-revision must be a number up to 2^52.");
+    for (size_t i = NAME; r == 0 && i <= WAL_DIR; i++) {
+        _cleanup_free_ char *origin = xasprintf("--%s", options[i].name);
+
+        if (parsed->values[i])
+            r = settings_set(&settings, options[i].name, parsed->values[i], origin, &failure);
+    }
+    if (r == 0)
+        r = snapshot_restore(&request, &context, &failure);
+    return finish(r, request.file, &failure);
+}
 
 int snapshot_command(int argc, char **argv) {
-    (void)argc;
-    (void)argv;
-    fputs("raftkv-etcd: Use raftkvctl check and raftkvd --restore for snapshots.\n", stderr);
-    return EXIT_FAILURE;
+    struct snapshot_line parsed = {0};
+    int status = parse(&parsed, argc, argv);
+    const char *subcommand = parsed.words[1] ?: "";
+
+    if (status != EXIT_SUCCESS)
+        return status;
+    if (parsed.line.given[HELP])
+        return print_help();
+    if (strcmp(subcommand, "save") == 0)
+        return wrong("To take a snapshot, use etcdctl snapshot save or raftkvctl backup.");
+    if (!parsed.words[2] || strcmp(parsed.words[0], "snapshot") != 0)
+        return wrong("Expected snapshot status FILE, or snapshot restore FILE.");
+    if (strcmp(subcommand, "status") == 0)
+        return run_status(&parsed);
+    if (strcmp(subcommand, "restore") == 0)
+        return run_restore(&parsed);
+    return wrong("The subcommands of snapshot are status and restore.");
 }

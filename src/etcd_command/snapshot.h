@@ -1,5 +1,32 @@
-/* raftkv-etcd snapshot status|restore. */
+/* raftkv-etcd snapshot status|restore, with the options of etcdutl and etcdctl. */
 #pragma once
 
-/* argv[0] is "snapshot". Returns the exit status. */
+#include <stdbool.h>
+
+#include "backup_source/backup_source.h"
+
+/* Whether the command line has the subcommand. As with etcdutl, options may precede it. */
+bool snapshot_is_requested(int argc, char **argv);
+/* Takes the whole command line, and may reorder it. Returns the exit status. */
 int snapshot_command(int argc, char **argv);
+
+/* ---- the subcommands ---- */
+
+enum status_format { FORMAT_SIMPLE, FORMAT_TABLE, FORMAT_JSON, FORMAT_FIELDS };
+
+/* snapshot_status.c: prints the status. */
+int snapshot_status(const char *file, enum status_format format,
+                    const struct backup_context *context, struct failure *failure);
+
+struct settings;
+
+struct restore_request {
+    const char *file;
+    struct settings *settings; /* the name, the data directory and the founders */
+    bool skip_hash_check;
+    uint64_t bump;
+};
+
+/* snapshot_restore.c */
+int snapshot_restore(const struct restore_request *request, const struct backup_context *context,
+                     struct failure *failure);

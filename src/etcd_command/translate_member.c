@@ -288,6 +288,10 @@ int translate_member(struct settings *settings, const struct stored_member *stor
     if (r != 0)
         return r;
     translation_set(translation, KEY_ADVERTISE_PEERS, own.address);
+    if (stored && stored->is_restored) {
+        settings_ignore(settings, "force-new-cluster", "the restore has chosen the members");
+        return 0;
+    }
     if (stored) {
         stay_in_cluster(settings, &entries, translation);
         return 0;

@@ -12,6 +12,7 @@ struct translation {
 /* What the data directory of a cluster's member says. */
 struct stored_member {
     char peer_address[ADDRESS_MAX + 1]; /* of the last start; may be empty */
+    bool is_restored; /* it has yet to found its cluster, with the members of the restore */
 };
 
 void translation_deinit(struct translation *translation);

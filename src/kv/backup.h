@@ -1,4 +1,4 @@
-/* What a backup contains of the state. */
+/* What a backup contains of the state, and how a cluster starts from it. */
 #pragma once
 
 #include "store/state/snapshot.h"
@@ -11,3 +11,9 @@
 int kv_open_backup(struct snapshot **ret, struct state *state);
 /* Whether a shared record is one of those. */
 bool kv_backup_omits(struct bytes name);
+
+/* Durably makes a state of any origin the start of a new cluster, as if it had been installed from
+ * a snapshot that ends with this encoded configuration. `index` is above the applied one. The
+ * history starts after it. */
+int kv_begin_cluster(struct state *state, struct bytes configuration, uint64_t index,
+                     uint64_t term);

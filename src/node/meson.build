@@ -7,6 +7,7 @@ lib_node = static_library(
     'forming/creation.c',
     'forming/founding.c',
     'forming/founding_file.c',
+    'forming/restored.c',
     'messages.c',
     'node.c',
     'open.c',

@@ -29,6 +29,10 @@ bool node_is_second_cluster(const struct node *node) {
     return node->peers->second.recorded;
 }
 
+bool node_must_reopen(const struct node *node) {
+    return node->forming->restored.must_reopen;
+}
+
 /* The newest configuration says whom to have links with, and where this node should be. */
 static void update_peers(struct node *node) {
     struct configuration configuration;
@@ -83,6 +87,7 @@ static const struct node_part parts[] = {
     {NULL, NULL, slow_disk_deadline, NULL, NULL},
     {NULL, NULL, NULL, measure_busy, NULL},
     {founding_tick, NULL, founding_deadline, NULL, founding_deinit},
+    {restored_tick, NULL, restored_deadline, NULL, NULL},
     {announce_tick, NULL, announce_deadline, NULL, NULL},
     {relocation_tick, relocation_flush, relocation_deadline, NULL, NULL},
     {copies_tick, NULL, copies_deadline, NULL, NULL},

@@ -64,7 +64,7 @@ struct node_options {
  * host's functions are called from here on; the loop need not run yet. Failures as
  * directory_open(), log_store_open() and state_open() say.
  */
-int node_open(struct node **ret, struct host *host, const struct node_options *options,
+int node_open(struct node **ret, struct host *host, const struct node_options *given,
               struct failure *failure);
 
 /* Takes over what can change while a node runs: allow_join, and the snapshot_, trailing_, history_,
@@ -83,6 +83,8 @@ bool node_is_copy(const struct node *node);
 /* Whether it has created a cluster in place of a member of another one, and has recorded that on
  * the disk. It can only be stopped then. */
 bool node_is_second_cluster(const struct node *node);
+/* Whether it has founded a cluster with restored data. It must be stopped and opened again then. */
+bool node_must_reopen(const struct node *node);
 
 /* The time asked for by host->wake_at() has come. */
 void node_tick(struct node *node);

@@ -109,6 +109,8 @@ static int open_peer_lists(struct node *node, const struct node_options *options
     check(!is_set || initial_cluster_parse(options->initial_cluster, &list) == 0);
     if (is_set && options->initial_cluster_token)
         initial_cluster_add_token(&list, options->initial_cluster_token);
+    if (is_set && restored_adapt_list(node, options, &list, failure) != 0)
+        return ERROR_INVALID_ARGUMENT;
     relocation_init(node, is_set ? NULL : options->hints, options->election_timeout);
     for (size_t i = 0; is_set && i < list.count; i++)
         relocation_add_hint(node, list.members[i].address);
@@ -124,12 +126,14 @@ static int open_stores(struct node *node, const struct node_options *options,
         .file_size = options->state_file_size,
         .merges_later = true,
     };
-    int result = state_open(&node->state, &state, failure);
+    int result = open_peer_lists(node, options, failure);
 
     if (result == 0)
-        result = open_log(node, options, recovery, failure);
+        result = restored_activate(node, failure) ?: state_open(&node->state, &state, failure);
     if (result == 0)
-        result = open_peer_lists(node, options, failure);
+        result = restored_begin_state(node, failure) ?: open_log(node, options, recovery, failure);
+    if (result == 0)
+        result = restored_begin_log(node, recovery, failure);
     if (result == 0)
         result = creation_at_start(node, options->bootstrap, recovery, failure);
     return result;
@@ -277,7 +281,6 @@ static struct node *allocate(struct host *host, const struct node_options *optio
     };
     space_init(node);
     slow_disk_init(node, options->election_timeout, options->heartbeat);
-    announce_init(node, options->join, options->election_timeout);
     node->limits.table_bytes = table_size_of(options);
     node->limits.state_file_bytes = options->state_file_size;
     node->limits.chunk_bytes =
@@ -285,11 +288,16 @@ static struct node *allocate(struct host *host, const struct node_options *optio
     return node;
 }
 
-int node_open(struct node **ret, struct host *host, const struct node_options *options,
+int node_open(struct node **ret, struct host *host, const struct node_options *given,
               struct failure *failure) {
+    struct node_options adapted = *given;
+    const struct node_options *options = &adapted;
     struct node *node = allocate(host, options);
-    int result = open_all(node, options, failure);
+    int result = restored_load(node, &adapted, failure);
 
+    announce_init(node, options->join, options->election_timeout);
+    if (result == 0)
+        result = open_all(node, options, failure);
     if (result != 0) {
         node_close(node);
         return result;

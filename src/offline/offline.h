@@ -105,3 +105,16 @@ struct restored {
 int offline_restore(int backup, const char *path, const struct identity *identity,
                     const struct revision_options *options, offline_progress progress, void *data,
                     struct restored *ret, struct failure *failure);
+
+/* A new cluster whose members are each restored from the same backup. */
+struct founders {
+    const char *name;       /* of this one */
+    const char *members;    /* from initial_cluster_format() */
+    const char *token;      /* may be empty */
+    uint64_t revision_step; /* new revisions are at least this far above the backup's */
+};
+
+/* Like offline_restore(), but the backup becomes an initial state (store/fs/initial_state.h).
+ * ret->start is only this node's proposal. `now_us` is as in struct revision_options. */
+int offline_restore_founder(int backup, const char *path, const struct founders *founders,
+                            uint64_t now_us, struct restored *ret, struct failure *failure);

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/memory.h"
-#include "kv/mvcc/history.h"
+#include "kv/backup.h"
 #include "raft/configuration.h"
 
 static void close_state(struct state **state) {
@@ -60,17 +60,10 @@ static int write_state(struct state *state, const struct directory *directory,
     size_t size;
     int r;
 
-    r = state_begin(state);
-    if (r != 0)
-        return r;
     encode_sole_voter(directory, identity, &data, &size);
-    state_set_configuration(state, index, data, size);
+    r = kv_begin_cluster(state, (struct bytes){data, size}, index, term);
     raft_free(data);
-    state_set_installed(state, index);
-    r = kv_restart_history(state, index);
-    if (r == 0)
-        r = state_commit(state, index, term);
-    return r == 0 ? state_flush(state) : r;
+    return r;
 }
 
 /* The state counts as installed, so opening the log begins it anew; only the term is missing. */

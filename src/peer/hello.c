@@ -37,6 +37,7 @@ static void put_founding(Raftkv__V1__Identity *message, const struct founding *f
     message->founding_proposed_id = founding->proposed_id;
     message->founding_configuration.data = without_const(founding->configuration);
     message->founding_configuration.len = founding->size;
+    message->founding_first_index = founding->first_index;
     message->founding_existing_id = founding->existing_id;
 }
 
@@ -46,6 +47,7 @@ static void get_founding(const Raftkv__V1__Identity *message, struct founding *r
     ret->promised = message->founding_promised;
     ret->accepted = message->founding_accepted;
     ret->proposed_id = message->founding_proposed_id;
+    ret->first_index = message->founding_first_index;
     ret->size = message->founding_configuration.len;
     if (ret->size > 0)
         memcpy(ret->configuration, message->founding_configuration.data, ret->size);

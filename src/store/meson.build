@@ -9,6 +9,7 @@ lib_store = static_library(
     'fs/files.c',
     'fs/gather.c',
     'fs/hooks.c',
+    'fs/initial_state.c',
     'fs/owner.c',
     'fs/space.c',
     'fs/sync.c',

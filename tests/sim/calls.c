@@ -9,6 +9,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <ftw.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -342,6 +343,33 @@ int closedir(DIR *directory) {
     free(directory->names);
     free(directory);
     return 0;
+}
+
+int remove(const char *path) {
+    return rmdir(path) == 0 ? 0 : errno == ENOTDIR ? unlink(path) : -1;
+}
+
+/* Only as store_remove_tree() uses it: depth first, for a visitor that needs just the path. */
+int nftw64(const char *path, __nftw64_func_t visit, int descriptors, int flags) {
+    const struct dirent *entry;
+    struct stat status;
+    struct disk *disk;
+    DIR *directory;
+    int result = 0;
+
+    if (!disk_path(path, &disk))
+        return nftw(path, (__nftw_func_t)(void (*)(void))visit, descriptors, flags);
+    if (stat(path, &status) < 0)
+        return -1;
+    directory = S_ISDIR(status.st_mode) ? opendir(path) : NULL;
+    while (directory && result == 0 && (entry = readdir(directory))) {
+        _cleanup_free_ char *child = xasprintf("%s/%s", path, entry->d_name);
+
+        result = nftw64(child, visit, descriptors, flags);
+    }
+    if (directory)
+        closedir(directory);
+    return result ?: visit(path, NULL, 0, NULL);
 }
 
 /* ---- what would differ between two runs ---- */

@@ -13,6 +13,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_VOTE_NOT_SYNCED] = "vote-not-synced",
     [DEFECT_FOUNDED_WITHOUT_MAJORITY] = "founded-without-majority",
     [DEFECT_FOUNDING_FORGOTTEN] = "founding-forgotten",
+    [DEFECT_RESTORED_DATA_NOT_COMPARED] = "restored-data-not-compared",
     [DEFECT_CHANGES_READ_STALE] = "changes-read-stale",
     [DEFECT_CHANGES_END_WITHIN_REVISION] = "changes-end-within-revision",
     [DEFECT_NEWCOMER_VOTES_AT_ONCE] = "newcomer-votes-at-once",

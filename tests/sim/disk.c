@@ -305,7 +305,24 @@ static void clear_names(struct names *names) {
         inode_unref(names->entries[--names->count].inode);
 }
 
+static void rename_children(struct names *names, const struct change *change) {
+    const size_t length = strlen(change->from);
+
+    for (struct entry *entry = names->entries; entry < names->entries + names->count; entry++) {
+        _cleanup_free_ char *path = NULL;
+
+        if (strncmp(entry->path, change->from, length) != 0 || entry->path[length] != '/')
+            continue;
+        path = xasprintf("%s%s", change->path, entry->path + length);
+        check(strlen(path) < sizeof entry->path);
+        strcpy(entry->path, path);
+        entry->hash = crc32c(0, path, strlen(path));
+    }
+}
+
 static void apply(struct names *names, const struct change *change) {
+    if (change->kind == CHANGE_RENAME && change->inode->directory)
+        rename_children(names, change);
     if (change->kind == CHANGE_UNLINK || change->kind == CHANGE_RENAME)
         unlink_name(names, change->kind == CHANGE_RENAME ? change->from : change->path);
     if (change->kind != CHANGE_UNLINK)

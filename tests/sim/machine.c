@@ -576,6 +576,10 @@ void machine_turn(struct machine *machine) {
     }
     must(!node_is_second_cluster(machine->node), "%s takes its cluster for a second one",
          machine->name);
+    if (node_must_reopen(machine->node)) {
+        machine_crash(machine, "it must be opened again");
+        return;
+    }
     if (old_disks_found(machine)) {
         machine_wipe(machine);
         return;

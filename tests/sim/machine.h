@@ -53,6 +53,7 @@ struct machine {
     char name[16], address[32], client_address[32], directory[32];
     bool bootstrap;
     bool initial_cluster; /* its InitialCluster= lists all machines */
+    bool restored;        /* its disk starts with an initial state without keys */
     bool second_cluster; /* see second_clusters.h */
     bool joins; /* with an empty disk it asks the others to be taken in (Join=) */
     enum join_policy allow_join;

@@ -56,7 +56,7 @@ foreach name : [
   'kv/access/access_write', 'kv/write/delete_range', 'kv/mvcc/gaps', 'kv/mvcc/interests', 'kv/core/range', 'kv/mvcc/times',
   'kv/mvcc/change_page', 'kv/invitation_records', 'kv/transaction/transaction',
   'net/frame',
-  'node/core/random_id', 'node/forming/agreement', 'node/forming/founding',
+  'node/core/random_id', 'node/forming/agreement', 'node/forming/founding', 'node/forming/restored',
   'node/messages', 'node/peers/admission', 'node/peers/copies', 'node/peers/incarnations',
   'node/peers/second_cluster', 'node/storage/compaction', 'node/storage/storage', 'node/transfer/snapshot_streams',
   'raft/adding', 'raft/apply', 'raft/codec', 'raft/entries', 'raft/failover', 'raft/guard', 'raft/member', 'raft/send',
@@ -275,6 +275,27 @@ test('first-start', test_first_start, args: ['1', '60'], suite: 'sim', timeout: 
 foreach defect : ['founded-without-majority', 'founding-forgotten']
   test('finds-' + defect, test_first_start, args: ['1', '3000', defect], suite: ['sim', 'rotating', 'without-sanitizers'], timeout: 300)
 endforeach
+
+test_restored_start = executable(
+  'test_restored_start',
+  ['scenario_main.c', 'scenario.c', 'restored_start.c', 'defects.c'],
+  objects: lib_defects.extract_objects('../../src/node/forming/restored.c'),
+  c_args: ['-DRAFTKV_DEFECTS'],
+  link_whole: lib_sim,
+  link_args: sim_link_args,
+  link_with: [node_libraries, lib_peer],
+  dependencies: [dep_proto, node_dependencies],
+  include_directories: includes,
+)
+test('restored-start', test_restored_start, args: ['1', '20'], suite: 'sim', timeout: 300)
+# Restored nodes agree on a cluster whatever their data is. Symptom: a member with other data.
+test(
+  'finds-restored-data-not-compared',
+  test_restored_start,
+  args: ['1', '100', 'restored-data-not-compared'],
+  suite: ['sim', 'rotating', 'without-sanitizers'],
+  timeout: 300,
+)
 
 test_reservations = executable(
   'test_reservations',

@@ -627,6 +627,21 @@ static void check_log_below_state(const struct machine *machine, const struct me
              machine->name, i, entries_term(&member->entries, i), term_at(&oracle.committed, i));
 }
 
+/* The first restored founder shows what was agreed on. No node ever had the entries before. */
+static void begin_restored_cluster(const struct machine *machine, uint64_t first, uint64_t term) {
+    struct log_entry entry = {.term = term, .type = ENTRY_BARRIER};
+    uint64_t index;
+
+    for (index = 1; index <= first; index++)
+        set_term(&oracle.committed, index, term);
+    for (index = 1; index < first; index++)
+        model_apply(index, &entry);
+    entry.type = ENTRY_CHANGE;
+    state_configuration(machine->node->state, &index, &entry.data, &entry.size);
+    model_apply(first, &entry);
+    note_configuration(first, &entry);
+}
+
 void oracle_started(struct machine *machine) {
     struct seen *seen = &oracle.seen[machine->number];
     const struct member *member = node_member(machine->node);
@@ -638,6 +653,8 @@ void oracle_started(struct machine *machine) {
     for (uint64_t i = member->entries.first_index; i <= member->durable_index; i++)
         set_term(&seen->durable, i, entries_term(&member->entries, i));
     state_applied(machine->node->state, &applied, &term);
+    if (machine->restored && applied > 0 && model_last() == 0)
+        begin_restored_cluster(machine, applied, term);
     must(applied <= model_last(), "%s has applied %" PRIu64 ", which nobody had", machine->name,
          applied);
     check_log_below_state(machine, member, applied);

@@ -9,6 +9,7 @@
 #include "raft/configuration.h"
 
 #define BALLOT_MAX (UINT64_C(1) << 62)
+#define FIRST_INDEX_LIMIT (UINT64_C(1) << 62)
 
 static bool is_majority(const struct initial_cluster *list, size_t count) {
     return count > list->count / 2;
@@ -37,7 +38,8 @@ static bool proposal_fits(const struct initial_cluster *list, const struct found
 }
 
 bool agreement_is_valid(const struct initial_cluster *list, const struct founding *founding) {
-    if (founding->promised > BALLOT_MAX || founding->accepted > founding->promised)
+    if (founding->promised > BALLOT_MAX || founding->accepted > founding->promised ||
+        founding->first_index >= FIRST_INDEX_LIMIT)
         return false;
     if (founding->accepted == 0)
         return founding->proposed_id == 0 && founding->size == 0;
@@ -121,6 +123,7 @@ static void accept_proposal(struct founding *next, const struct founding *from, 
     next->promised = MAX(next->promised, ballot);
     next->accepted = ballot;
     next->proposed_id = from->proposed_id;
+    next->first_index = from->first_index;
     next->size = from->size;
     memmove(next->configuration, from->configuration, from->size);
 }
@@ -139,11 +142,14 @@ static bool is_chosen(const struct agreement *agreement, const struct founding *
            (is_majority(&agreement->list, count) || DEFECT(FOUNDED_WITHOUT_MAJORITY));
 }
 
+/* A restored node is meant to replace the cluster that ran at these addresses before. */
 static uint64_t find_existing(const struct agreement *agreement) {
     for (size_t i = 0; i < agreement->list.count; i++) {
         const struct founding *state = state_at(agreement, i);
 
-        if (agreement->nodes[i] && agreement->nodes[i]->cluster_id != 0)
+        if (!agreement->nodes[i] || (agreement->first_index != 0 && !state))
+            continue;
+        if (agreement->nodes[i]->cluster_id != 0)
             return agreement->nodes[i]->cluster_id;
         if (state && state->existing_id != 0)
             return state->existing_id;
@@ -178,6 +184,7 @@ static void propose_new(const struct agreement *agreement, uint64_t id, struct f
     check(next->size <= sizeof next->configuration);
     memcpy(next->configuration, data, next->size);
     next->proposed_id = id;
+    next->first_index = agreement->first_index;
     next->accepted = next->promised;
 }
 

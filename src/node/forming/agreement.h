@@ -13,6 +13,8 @@
 struct agreement {
     struct initial_cluster list;
     size_t self; /* this node's place in the list */
+    /* With an initial state: the index that this node proposes for the first entry. Else 0. */
+    uint64_t first_index;
     /* By place: the latest answer, if agreement_takes() it; otherwise NULL. Includes this node. */
     const struct identity *nodes[INITIAL_MEMBERS_MAX];
 };

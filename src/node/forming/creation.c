@@ -28,8 +28,7 @@ static bool was_agreed(const struct node *node, uint64_t cluster_id) {
     return cluster_id == node->identity.founding.existing_id && creation_is_founder(node);
 }
 
-/* The chosen configuration, or else this node alone. The caller frees the entry's data. */
-static struct log_entry first_entry(const struct node *node, uint64_t cluster_id) {
+struct log_entry creation_first_entry(const struct node *node, uint64_t cluster_id) {
     const struct founding *own = &node->identity.founding;
     const struct server self = server_of_identity(&node->identity, MEMBER_VOTER);
     struct log_entry entry = {.term = 1, .type = ENTRY_CHANGE, .size = own->size};
@@ -50,6 +49,8 @@ static int write_cluster(struct creation *creation) {
     int result = directory_set_cluster(&node->directory, creation->cluster_id, true);
 
     creation->has_id = result == 0;
+    if (node->forming->restored.present)
+        return result; /* the next start does the rest */
     if (result == 0)
         result = log_store_set_vote(node->log, creation->term, 0);
     if (result == 0)
@@ -61,16 +62,19 @@ static int write_cluster(struct creation *creation) {
     return result;
 }
 
-static void note_created(struct node *node, uint64_t cluster_id) {
+void creation_announce(const struct node *node, const char *content) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_CLUSTER_BEGUN);
 
+    journal_field(&event, "RAFTKV_CLUSTER=%016" PRIx64, node->identity.cluster_id);
+    journal_with(LOG_NOTICE, event.fields, "Created the new cluster %016" PRIx64 " with %s.",
+                 node->identity.cluster_id, content);
+}
+
+static void note_created(struct node *node, uint64_t cluster_id) {
     node->identity.cluster_id = cluster_id;
     second_cluster_suspect(node);
-    journal_field(&event, "RAFTKV_CLUSTER=%016" PRIx64, cluster_id);
-    journal_with(LOG_NOTICE, event.fields, "Created the new cluster %016" PRIx64 " with %s.",
-                 cluster_id,
-                 was_agreed(node, cluster_id) ? "the members of InitialCluster="
-                                              : "this node as its first member");
+    creation_announce(node, was_agreed(node, cluster_id) ? "the members of InitialCluster="
+                                                         : "this node as its first member");
 }
 
 static int explain(const struct node *node, int error, struct failure *failure) {
@@ -87,7 +91,7 @@ static int create_now(struct node *node, struct log_recovery *recovery) {
         .node = node,
         .cluster_id = cluster_id,
         .term = MAX(recovery->term, 1),
-        .entry = first_entry(node, cluster_id),
+        .entry = creation_first_entry(node, cluster_id),
     };
     int result = write_cluster(&creation);
 
@@ -128,6 +132,10 @@ static void finish(struct creation *creation) {
         node_fatal(node, "Cannot write the first entry of the new cluster", creation->result);
         return;
     }
+    if (creation->result == 0 && node->forming->restored.present) {
+        node->forming->restored.must_reopen = true;
+        return;
+    }
     creation->in_flight = false;
     if (creation->result < 0) {
         explain(node, creation->result, &failure);
@@ -158,7 +166,7 @@ static void begin(struct node *node, uint64_t cluster_id) {
         .job = {.run = create_work, .done = create_done},
         .cluster_id = cluster_id,
         .term = MAX(view.term, 1), /* a leader that tried to add this node has raised it */
-        .entry = first_entry(node, cluster_id),
+        .entry = creation_first_entry(node, cluster_id),
     };
     node->host->submit(node->host, LANE_LOG, &creation->job);
 }
@@ -172,6 +180,10 @@ int creation_request(void *data, struct failure *failure) {
     uint64_t former = second_cluster_expected_by(node);
     struct member_view view;
 
+    if (node->forming->restored.present)
+        return failure_set(failure, ERROR_CONFIGURATION_CONFLICT,
+                           "%s has restored data, and waits for the other restored members.",
+                           node->identity.name);
     if (node->forming->creation.in_flight)
         return 0;
     member_get_view(node->member, &view);

@@ -6,6 +6,9 @@
 
 #include "node/forming/agreement.h"
 #include "node/peers/peers.h"
+#include "store/fs/initial_state.h"
+
+struct node_options;
 
 /* The write of entry 1 on a running node. */
 struct creation {
@@ -44,7 +47,21 @@ struct founder {
     int result;
 };
 
+/* The initial state that the node had at its start. */
+struct restored_data {
+    bool present;
+    bool alone; /* it lists one member, which is this node under any name and address */
+    bool must_reopen;
+    struct initial_state initial;
+
+    /* Its removal */
+    const char *directory; /* NULL: not begun */
+    struct job job;
+    int result;
+};
+
 struct forming {
+    struct restored_data restored;
     struct creation creation;
     struct founder *founder; /* NULL unless the node started empty, with InitialCluster= */
 };
@@ -60,6 +77,23 @@ int creation_request(void *data, struct failure *failure);
 bool creation_is_founder(const struct node *node);
 /* Begins to write that proposal. If the disk is full, the node stays empty. */
 void creation_found(struct node *node);
+/* The chosen configuration, or else this node alone. The caller frees the entry's data. */
+struct log_entry creation_first_entry(const struct node *node, uint64_t cluster_id);
+/* Logs that the node's cluster was created with `content`. */
+void creation_announce(const struct node *node, const char *content);
+
+/* restored.c, in the order of a start. Without an initial state, these do nothing. */
+/* Before the directory is opened. Overrides the options that say how the node finds a cluster. */
+int restored_load(struct node *node, struct node_options *options, struct failure *failure);
+int restored_adapt_list(const struct node *node, const struct node_options *options,
+                        struct initial_cluster *list, struct failure *failure);
+/* Before the state is opened, after that, and after the log is opened. */
+int restored_activate(struct node *node, struct failure *failure);
+int restored_begin_state(struct node *node, struct failure *failure);
+int restored_begin_log(struct node *node, struct log_recovery *recovery, struct failure *failure);
+/* These remove the initial state once the node has the cluster's. */
+void restored_tick(struct node *node);
+uint64_t restored_deadline(const struct node *node);
 
 /* founding.c */
 /* Reads the node's state into its identity. `list` is NULL without InitialCluster=. */

@@ -76,11 +76,18 @@ static bool report_obstacle(struct founder *founder) {
     const struct identity *node = agreement_find_dissenter(&founder->agreement);
     const char *reason;
 
+    if (node && founder->agreement.first_index != 0) {
+        report(founder, LOG_ERR,
+               "%s at %s was not restored from the same data as this node, with the same members "
+               "and token. This node waits until that one is stopped, or both are restored alike.",
+               node->name, node->peer_address);
+        return true;
+    }
     if (node) {
         report(founder, LOG_ERR,
                "InitialCluster= differs between this node and %s at %s. No cluster is formed until "
                "both list the same names and addresses, in any order, and have the same "
-               "InitialClusterToken=.",
+               "InitialClusterToken=, and either both or neither have restored data.",
                node->name, node->peer_address);
         return true;
     }
@@ -230,7 +237,8 @@ static void advance(struct founder *founder) {
     if (founder->writing || node->forming->creation.in_flight)
         return;
     *next = *own;
-    next->existing_id = own->existing_id ?: second_cluster_expected_by(node);
+    if (next->existing_id == 0 && !node->forming->restored.present)
+        next->existing_id = second_cluster_expected_by(node);
     agreement_learn(&founder->agreement, next);
     if (next->existing_id == 0)
         take_part(founder, next);
@@ -284,6 +292,7 @@ static struct founder *founder_new(struct node *node, const struct initial_clust
     founder->node = node;
     founder->turn_ms = MAX(election_timeout, WAITING_PAUSE_MS);
     agreement->list = *list;
+    agreement->first_index = node->forming->restored.initial.first_index;
     agreement->self = (size_t)(self - list->members);
     agreement->nodes[agreement->self] = &node->identity;
     for (size_t i = 0; i < list->count; i++)

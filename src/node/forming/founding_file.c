@@ -34,6 +34,7 @@ int founding_file_read(const char *directory, struct founding *ret) {
         store_text_get_number(text, "promised", &founding.promised) < 0 ||
         store_text_get_number(text, "accepted", &founding.accepted) < 0 ||
         store_text_get_number(text, "proposed", &founding.proposed_id) < 0 ||
+        store_text_get_number(text, "first", &founding.first_index) < 0 ||
         store_text_get_number(text, "existing", &founding.existing_id) < 0 ||
         parse_configuration(text, &founding) < 0)
         return -EBADMSG;
@@ -46,9 +47,10 @@ int founding_file_write(const char *directory, const struct founding *founding) 
     _cleanup_free_ char *text = NULL;
 
     base64_encode((struct bytes){founding->configuration, founding->size}, encoded);
-    text = xasprintf("list=%" PRIu64 "\npromised=%" PRIu64 "\naccepted=%" PRIu64
-                     "\nproposed=%" PRIu64 "\nexisting=%" PRIu64 "\nconfiguration=%s\n",
-                     founding->list, founding->promised, founding->accepted, founding->proposed_id,
-                     founding->existing_id, encoded);
+    text =
+        xasprintf("list=%" PRIu64 "\npromised=%" PRIu64 "\naccepted=%" PRIu64 "\nproposed=%" PRIu64
+                  "\nfirst=%" PRIu64 "\nexisting=%" PRIu64 "\nconfiguration=%s\n",
+                  founding->list, founding->promised, founding->accepted, founding->proposed_id,
+                  founding->first_index, founding->existing_id, encoded);
     return store_replace_file(directory, FOUNDING_FILE, text);
 }

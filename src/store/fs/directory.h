@@ -106,5 +106,7 @@ int directory_undo_restore(struct directory *directory);
 
 /* Durably takes the mark off: the directory is that of a node from now on. Negative errno. */
 int directory_finish(struct directory *directory);
+/* Ends a restore that has written only an initial state: the first start makes the identity. */
+int directory_finish_as_empty(struct directory *directory);
 
 #define DIRECTORY_NULL ((struct directory){.lock_fd = -1})

@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "store/fs/files.h"
+#include "store/fs/initial_state.h"
 #include "store/fs/sync.h"
 
 /* ---- an existing directory ---- */
@@ -108,16 +109,16 @@ static int remove_content(const struct directory *directory) {
     _cleanup_free_ char *identity_new = xasprintf("%s/" DIRECTORY_IDENTITY ".new", directory->path);
     const char *const paths[] = {directory->log_path, directory->state_path, identity_new,
                                  identity};
+    int r = initial_state_remove(directory->path);
 
-    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
-        int r = store_remove_tree(paths[i]);
+    for (size_t i = 0; r == 0 && i < sizeof paths / sizeof *paths; i++)
+        r = store_remove_tree(paths[i]) ?: store_sync_directory(directory->path);
+    return r;
+}
 
-        if (r == 0)
-            r = store_sync_directory(directory->path);
-        if (r < 0)
-            return r;
-    }
-    return 0;
+int directory_finish_as_empty(struct directory *directory) {
+    return store_remove_file(directory->path, DIRECTORY_IDENTITY)
+               ?: store_sync_directory(directory->path);
 }
 
 int directory_undo_restore(struct directory *directory) {
@@ -139,7 +140,13 @@ static int check_restorable(struct directory *directory, struct failure *failure
     if (stat(directory->path, &status) < 0 && errno == ENOENT)
         return 0;
     r = directory_read_identity(directory, NULL, failure);
-    if (r == 0 && (directory->fresh || directory->unfinished == DIRECTORY_RESTORING))
+    if (r == 0 && directory->fresh) {
+        int found = initial_state_exists(directory->path);
+
+        if (found <= 0)
+            return found < 0 ? directory_refused(failure, directory->path, "can't be read", found) : 0;
+    }
+    if (r == 0 && directory->unfinished == DIRECTORY_RESTORING)
         return 0;
     /* With an identity, a damaged one, or something else. */
     if (r == 0 || r == ERROR_INVALID_ARGUMENT)

@@ -41,7 +41,7 @@ static int become_owner(const char *path, struct failure *failure) {
 
 /* Others may lie beside them, such as lost+found where a disk begins. */
 static bool is_ours(const FTSENT *entry) {
-    static const char *const names[] = {"identity", "lock", "log", "state"};
+    static const char *const names[] = {"identity", "initial", "lock", "log", "state"};
 
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (strcmp(entry->fts_name, names[i]) == 0)

@@ -1,0 +1,90 @@
+/* Leaves an initial state in the data directory, with which the node founds the new cluster. */
+#include <inttypes.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "etcd_command/data_directory.h"
+#include "etcd_command/snapshot.h"
+#include "offline/offline.h"
+#include "store/fs/owner.h"
+
+/* A container may have no other place to write to. The caller frees the result. */
+static char *choose_temporary_directory(const char *data_directory) {
+    const char *variable = getenv("TMPDIR");
+    char *path = xstrdup(variable && *variable ? variable : data_directory);
+
+    while (!(variable && *variable) && access(path, F_OK) < 0) {
+        _cleanup_free_ char *child = path;
+
+        path = xstrdup(dirname(child));
+    }
+    return path;
+}
+
+static uint64_t now_us(void) {
+    struct timespec now;
+
+    clock_gettime(CLOCK_REALTIME, &now);
+    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+}
+
+static void report(const struct restored *restored, const struct translation *translation,
+                   const struct backup_context *context) {
+    printf("Restored %" PRIu64 " keys of revision %" PRIu64 " to %s.\n", restored->backup.records,
+           restored->backup.header.snapshot.index, translation->values[KEY_DATA_DIRECTORY]);
+    if (strchr(translation->values[KEY_INITIAL_CLUSTER], ' '))
+        puts("Restore the same file on the other members. Stop all old members before you start "
+             "the first new one.");
+    if (restored->start.doubt != REVISION_NO_DOUBT)
+        backup_warn(context,
+                    "The system clock does not fit this data, so new revisions may overlap "
+                    "with those of another restore. See --bump-revision.");
+}
+
+static int write_directory(int backup, const struct translation *translation, uint64_t bump,
+                           const struct backup_context *context, struct failure *failure) {
+    const char *directory = translation->values[KEY_DATA_DIRECTORY];
+    const struct founders founders = {
+        .name = translation->values[KEY_NAME],
+        .members = translation->values[KEY_INITIAL_CLUSTER],
+        .token = translation->values[KEY_INITIAL_CLUSTER_TOKEN] ?: "",
+        .revision_step = bump,
+    };
+    struct restored restored;
+    int r = data_directory_create(translation, failure) ?: owner_become(directory, failure);
+
+    if (r == 0)
+        r = offline_restore_founder(backup, directory, &founders, now_us(), &restored, failure);
+    if (r != 0)
+        return r;
+    report(&restored, translation, context);
+    backup_summary_deinit(&restored.backup);
+    return 0;
+}
+
+int snapshot_restore(const struct restore_request *request, const struct backup_context *context,
+                     struct failure *failure) {
+    _cleanup_(translation_deinit) struct translation translation = {0};
+    _cleanup_(backup_source_close) struct backup_source source = {0};
+    _cleanup_free_ char *temporary = NULL;
+    struct backup_source_options options = {
+        .context = *context,
+        .etcd_digest = request->skip_hash_check ? DIGEST_IGNORED : DIGEST_REQUIRED,
+    };
+    struct settings *settings = request->settings;
+    int r = data_directory_check(settings, failure)
+                ?: translate_member(settings, NULL, &translation, failure);
+
+    if (r == 0)
+        r = directory_check_restorable(translation.values[KEY_DATA_DIRECTORY], failure);
+    if (r != 0)
+        return r;
+    for (size_t i = 0; i < settings->notes_count; i++)
+        backup_warn(context, "%s", settings->notes[i].text);
+    options.context.temporary = temporary =
+        choose_temporary_directory(translation.values[KEY_DATA_DIRECTORY]);
+    r = backup_source_open(&source, request->file, &options, failure);
+    return r ?: write_directory(source.keys.fd, &translation, request->bump, context, failure);
+}

@@ -1,0 +1,93 @@
+/* From a backup to the initial state of one founder of a new cluster. */
+#include <endian.h>
+#include <errno.h>
+#include <openssl/evp.h>
+#include <openssl/sha.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "format/backup_read.h"
+#include "offline/sole_voter.h"
+#include "store/fs/initial_state.h"
+
+static void digest_freep(EVP_MD_CTX **digest) {
+    EVP_MD_CTX_free(*digest);
+}
+
+static int hash_chunk(void *digest, const uint8_t *chunk, size_t size, struct failure *failure) {
+    (void)failure;
+    check(EVP_DigestUpdate(digest, chunk, size) == 1);
+    return 0;
+}
+
+static int rewind_backup(int backup) {
+    return lseek(backup, 0, SEEK_SET) < 0 ? -errno : 0;
+}
+
+/* Checks the backup. The checksum covers what becomes the state, and not when or by which program
+ * the file was written. */
+static int describe(int backup, const struct founders *founders, uint64_t now_us,
+                    struct initial_state *ret, struct revision_choice *ret_start,
+                    struct failure *failure) {
+    _cleanup_(backup_summary_deinit) struct backup_summary summary = {0};
+    _cleanup_(digest_freep) EVP_MD_CTX *digest = EVP_MD_CTX_new();
+    const struct backup_visitor visitor = {.chunk = hash_chunk, .data = digest};
+    const struct snapshot_header *header = &summary.header.snapshot;
+    struct revision_options options = {.now_us = now_us};
+    uint8_t sum[SHA256_DIGEST_LENGTH];
+    int r;
+
+    check(digest && EVP_DigestInit(digest, EVP_sha256()) == 1);
+    r = rewind_backup(backup) ?: backup_read(backup, &visitor, NULL, NULL, &summary, failure);
+    if (r != 0)
+        return r;
+    options.minimum = header->index + founders->revision_step;
+    *ret_start = revision_choose(&options, header->index, summary.header.taken);
+    ret->first_index = ret_start->revision;
+    snprintf(ret->members, sizeof ret->members, "%s", founders->members);
+
+    const uint64_t numbers[] = {htole64(header->term), htole64(options.minimum)};
+    check(EVP_DigestUpdate(digest, numbers, sizeof numbers) == 1);
+    check(EVP_DigestUpdate(digest, founders->members, strlen(founders->members) + 1) == 1);
+    check(EVP_DigestUpdate(digest, founders->token, strlen(founders->token)) == 1);
+    check(EVP_DigestFinal(digest, sum, NULL) == 1);
+    memcpy(&ret->checksum, sum, sizeof ret->checksum);
+    ret->checksum = le64toh(ret->checksum) | 1;
+    return 0;
+}
+
+static int fill(int backup, struct directory *directory, const struct initial_state *initial,
+                struct backup_summary *ret, struct failure *failure) {
+    _cleanup_free_ char *state_path = NULL;
+    int r = rewind_backup(backup) ?: initial_state_begin(directory->path, &state_path);
+
+    if (r < 0)
+        return offline_unwritten(directory->path, r, failure);
+    r = backup_restore(backup, state_path, NULL, NULL, ret, failure);
+    if (r != 0)
+        return r;
+    r = initial_state_write(directory->path, initial) ?: directory_finish_as_empty(directory);
+    if (r == 0)
+        return 0;
+    backup_summary_deinit(ret);
+    return offline_unwritten(directory->path, r, failure);
+}
+
+int offline_restore_founder(int backup, const char *path, const struct founders *founders,
+                            uint64_t now_us, struct restored *ret, struct failure *failure) {
+    struct initial_state initial;
+    struct directory directory;
+    int r = describe(backup, founders, now_us, &initial, &ret->start, failure);
+
+    /* This identity only marks the restore as unfinished. */
+    if (r == 0)
+        r = directory_begin_restore(&directory, path, founders->name, 1, 1, failure);
+    if (r != 0)
+        return r;
+    r = fill(backup, &directory, &initial, &ret->backup, failure);
+    if (r != 0)
+        (void)directory_undo_restore(&directory);
+    directory_deinit(&directory);
+    return r;
+}

@@ -1,0 +1,28 @@
+/*
+ * initial_state: restored data with which the node is to found a cluster. It waits in the directory
+ * `initial` of an otherwise empty data directory, as a state and the file `cluster`. Functions take
+ * the path of the data directory, and return a negative errno.
+ */
+#pragma once
+
+#include "base/initial_cluster.h"
+
+#define INITIAL_STATE_DIRECTORY "initial"
+
+struct initial_state {
+    char members[INITIAL_CLUSTER_SIZE]; /* as InitialCluster= */
+    uint64_t checksum;    /* of the data and of all that the founders must agree on; never 0 */
+    uint64_t first_index; /* that this node proposes for the cluster's first entry */
+};
+
+/* Creates the empty directory for the state. The caller frees *ret_state_path. */
+int initial_state_begin(const char *directory, char **ret_state_path);
+int initial_state_write(const char *directory, const struct initial_state *initial);
+/* -ENOENT: there is none. -EBADMSG: it is damaged. */
+int initial_state_read(const char *directory, struct initial_state *ret);
+/* 1 if there is one, or a part of it; otherwise 0. */
+int initial_state_exists(const char *directory);
+/* Durably replaces the node's state, which must not be open. Does nothing the second time. */
+int initial_state_activate(const char *directory, const char *state_path);
+/* Removes what is left of it. */
+int initial_state_remove(const char *directory);

@@ -1,0 +1,135 @@
+"""raftkv-etcd snapshot status and restore, with files of the real etcd."""
+
+import json
+import os
+from types import SimpleNamespace
+
+import pytest
+
+from admin_client import ETCDCTL, etcdctl
+from etcd_client import Grpc, fill
+from lib.cluster import run
+from lib.etcd_command import RAFTKV_ETCD, Member, initial_cluster
+from lib.real_etcd import RealEtcd
+from lib.waiting import wait_until
+
+ETCDUTL = os.environ.get("RAFTKV_ETCDUTL", ETCDCTL)  # etcdctl 3.4 has these commands too
+FAST = {"heartbeat-interval": 20, "election-timeout": 200}
+
+
+def items(client):
+    return list(client.call("Range", key=b"\0", range_end=b"\0").kvs)
+
+
+def snapshot(*words, status=0):
+    result = run(RAFTKV_ETCD, "snapshot", *words)
+    assert result.returncode == status, result.stderr
+    return result.stdout if status == 0 else result.stderr
+
+
+def restore(member, file, members, *words, **keywords):
+    flags = [f"--{name}={member.settings[name]}" for name in ("name", "data-dir")]
+    flags += ["--initial-advertise-peer-urls", member.peer_url, "--initial-cluster", initial_cluster(members)]
+    return snapshot("restore", file, *flags, *words, **keywords)
+
+
+def is_founder(member):
+    return "is ready" in member.journal.read_text().partition("with the restored data")[2]
+
+
+@pytest.fixture(scope="module")
+def old(tmp_path_factory):
+    """Two snapshots, and the database that etcd has left."""
+    place = tmp_path_factory.mktemp("etcd")
+    old = SimpleNamespace(early=place / "early.db", file=place / "late.db")
+    old.database = place / "etcd/member/snap/db"
+    with RealEtcd(place, "--heartbeat-interval=10", "--election-timeout=100") as server:
+        client = Grpc(server.etcd_address)
+        fill(client, b"key/", 300, b"v" * 100)
+        etcdctl(server, "snapshot", "save", old.early)
+        client.call("Put", key=b"late", lease=client.call("LeaseGrant", TTL=900).ID)
+        etcdctl(server, "snapshot", "save", old.file)
+        old.items = items(client)
+        client.close()
+    return old
+
+
+@pytest.fixture
+def members(directory):
+    made = [Member(directory, name) for name in ("etcd-1", "etcd-2", "etcd-3")]
+    for member in made:
+        member.settings.update(FAST)
+    yield made
+    for member in made:
+        if member.is_running():
+            member.stop()
+
+
+@pytest.mark.parametrize("form", ["simple", "table", "json", "fields"])
+def test_the_status_is_that_of_etcdutl(old, form):
+    words = ["-w", form, "snapshot", "status", old.file]
+    assert run(RAFTKV_ETCD, *words).stdout == run(ETCDUTL, *words, check=True).stdout
+
+
+def test_members_form_one_cluster_only_with_the_same_data(old, members, connect):
+    first, second, odd = members
+    for member in members:
+        restore(member, old.early if member is odd else old.file, members)
+    # As on the machines of kubeadm, these flags are those of each member's very first start.
+    first.settings["initial-cluster"] = initial_cluster([first])
+    second.settings["initial-cluster"] = initial_cluster([first, second])
+    second.settings["initial-cluster-state"] = "existing"
+    for member in (odd, first, second):
+        member.start()
+    for member in members:
+        wait_until("it objects", lambda: "not restored from the same data" in member.journal.read_text())
+    odd.stop()
+    wait_until("two form the cluster", lambda: is_founder(first) and is_founder(second))
+    assert items(connect(first)) == items(connect(second)) == old.items
+    assert connect(first).call("Put", key=b"new").header.revision > 2**40
+
+    assert "not empty" in restore(odd, old.file, members, status=1)
+    odd.remove_data()
+    restore(odd, old.file, members)
+    odd.start()
+    wait_until("its own copy is removed", lambda: not (odd.data / "raftkv/initial").exists())
+    first.stop()
+    assert [item.key for item in items(connect(odd))[-2:]] == [b"late", b"new"]
+
+
+def test_one_member_takes_any_name_and_its_own_snapshot(old, members, connect, directory):
+    member, successor, _ = members
+    connection = ["--endpoints=https://127.0.0.1:1", "--cacert", "ca.crt", "--insecure-transport=false"]
+    run(RAFTKV_ETCD, *connection, "--data-dir", member.data, "snapshot", "restore", old.file, check=True)
+    member.start()
+    assert items(connect(member)) == old.items
+    saved = directory / "raftkv.db"
+    etcdctl(member, "snapshot", "save", saved)
+    status = json.loads(snapshot("status", saved, "--write-out=json"))
+    assert status["totalKey"] == len(old.items) and status["totalSize"] > 30000
+
+    restore(successor, saved, [successor], f"--bump-revision={2**51}", "--mark-compacted=true")
+    successor.start()
+    assert items(connect(successor)) == old.items
+    assert connect(successor).call("Put", key=b"new").header.revision > status["revision"] + 2**51
+
+
+def test_mistakes_are_refused(old, members, directory):
+    first, second, third = members
+    damaged = directory / "damaged.db"
+    damaged.write_bytes(old.file.read_bytes()[:-1] + bytes([old.file.read_bytes()[-1] ^ 1]))
+    assert "SHA-256" in snapshot("status", damaged, status=1)
+    assert "SHA-256" in restore(first, damaged, members, status=1)
+    assert "--skip-hash-check" in restore(first, old.database, members, "--skip-hash-check=false", status=1)
+    assert "not listed" in restore(first, old.file, [second, third], status=1)
+    assert "must be simple" in snapshot("status", old.file, "-w", "protobuf", status=2)
+    assert "etcdctl snapshot save" in snapshot("save", damaged, status=2)
+    assert not first.data.exists()
+    of_etcd = old.database.parents[2]
+    assert "holds data of etcd" in snapshot("restore", old.file, "--data-dir", of_etcd, status=1)
+
+    restore(first, damaged, members, "--skip-hash-check")
+    restore(second, old.database, members, "--skip-hash-check")
+    first.settings["name"] = "other"
+    assert "was restored for the members etcd-1=" in run(*first.command()).stderr
+    assert not (first.data / "raftkv/identity").exists()
