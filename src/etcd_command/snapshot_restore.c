@@ -83,8 +83,8 @@ int snapshot_restore(const struct restore_request *request, const struct backup_
         return r;
     for (size_t i = 0; i < settings->notes_count; i++)
         backup_warn(context, "%s", settings->notes[i].text);
-    options.context.temporary = temporary =
-        choose_temporary_directory(translation.values[KEY_DATA_DIRECTORY]);
+    temporary = choose_temporary_directory(translation.values[KEY_DATA_DIRECTORY]);
+    options.context.temporary = temporary;
     r = backup_source_open(&source, request->file, &options, failure);
     return r ?: write_directory(source.keys.fd, &translation, request->bump, context, failure);
 }

@@ -25,11 +25,15 @@ static bool is_valid_cost(uint32_t cost) {
     return cost >= BCRYPT_COST_MIN && cost <= BCRYPT_COST_MAX;
 }
 
+static bool is_variant(uint8_t letter) {
+    return letter == 'a' || letter == 'b' || letter == 'y';
+}
+
 bool bcrypt_parse(struct bytes text, struct bcrypt_hash *ret) {
     const uint8_t *at = text.data;
 
-    if (text.size != TEXT_SIZE || memcmp(at, "$2", 2) != 0 || !memchr("aby", at[2], 3) ||
-        at[3] != '$' || !isdigit(at[4]) || !isdigit(at[5]) || at[6] != '$' ||
+    if (text.size != TEXT_SIZE || memcmp(at, "$2", 2) != 0 || !is_variant(at[2]) || at[3] != '$' ||
+        !isdigit(at[4]) || !isdigit(at[5]) || at[6] != '$' ||
         !is_in_alphabet(at + PREFIX_SIZE, TEXT_SIZE - PREFIX_SIZE))
         return false;
     ret->cost = (uint32_t)((at[4] - '0') * 10 + (at[5] - '0'));

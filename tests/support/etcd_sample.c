@@ -138,8 +138,8 @@ struct revision {
     uint8_t bytes[18];
 };
 
-static struct revision revision_of(uint8_t number) {
-    return (struct revision){{[7] = number, '_', [17] = 't'}};
+static struct revision revision_of(size_t number) {
+    return (struct revision){{[7] = (uint8_t)number, '_', [17] = 't'}};
 }
 
 static void add_changes(struct rows *rows, bool bumped) {
@@ -154,13 +154,13 @@ static void add_changes(struct rows *rows, bool bumped) {
         {"gone", 0, 0, 0, 0},
     };
 
-    for (uint8_t i = 0; i < sizeof changes / sizeof *changes; i++) {
+    for (size_t i = 0; i < sizeof changes / sizeof *changes; i++) {
         Etcd__KeyValue item = ETCD__KEY_VALUE__INIT;
 
         item.key = bytes_field_of(changes[i].key);
         item.value = bytes_field(value, changes[i].size);
         item.create_revision = changes[i].created;
-        item.mod_revision = changes[i].version > 0 ? 2 + i : 0;
+        item.mod_revision = changes[i].version > 0 ? 2 + (int64_t)i : 0;
         item.version = changes[i].version;
         item.lease = changes[i].lease;
         add_message(rows, revision_of(2 + i).bytes, item.version > 0 ? 17 : 18, &item.base);

@@ -10,6 +10,7 @@ from google.protobuf.descriptor_pb2 import FileDescriptorSet
 from lib.client import Refused
 from lib.cluster import BUILD, RAFTKVCTL, RAFTKVD, run
 from lib.protocol import raftkv
+from lib.real_etcd import RealEtcd
 from lib.releases import LAST_0_1, LATEST, OLDEST, RELEASES, REPOSITORY, build_release
 from lib.waiting import PATIENT, SANITIZED, wait_until
 from lib.watching import Watch, described
@@ -454,3 +455,23 @@ def test_a_node_with_a_host_name_and_an_old_one_explain_why_they_do_not_link(mak
     reason = "runs an older raftkv that does not accept the node name db-1"
     assert reason in ctl(named, "add-voter", old.name, old.peer_address).stderr
     wait_until("the old node logs the reason", lambda: reason in old.said())
+
+
+def test_a_release_without_bcrypt_is_kept_from_the_passwords_of_etcd(make_cluster, directory):
+    snapshot, backup = directory / "etcd.db", directory / "backup"
+    with RealEtcd(directory, "--heartbeat-interval=10", "--election-timeout=100", "--bcrypt-cost=4") as etcd:
+        for words in (["user", "add", "alice:secret"], ["snapshot", "save", snapshot]):
+            run("etcdctl", f"--endpoints={etcd.url}", *words, check=True)
+    cluster = make_cluster(0, PATIENT)
+    new = cluster.make_node("new")
+    run(*new.command(), f"--restore={snapshot}", check=True)
+    new.start()
+    cluster.program = daemon_of(LATEST)
+    old = cluster.make_node("old")
+    old.start()
+    assert "runs an older raftkv" in ctl(new, "add-voter", old.name, old.peer_address).stderr
+    assert ctl(new, "backup", backup).returncode == 0
+    assert "formats up to 5" in run(client_of(LATEST), "check", backup).stderr
+    assert ctl(new, "user", "remove", "alice").returncode == 0
+    assert ctl(new, "backup", backup).returncode == 0
+    run(client_of(LATEST), "check", backup, check=True)

@@ -153,7 +153,8 @@ static void rights_are_only_ever_narrowed(void **state) {
     const Raftkv__V1__Permission *first;
 
     (void)state;
-    memcpy(costly, "$2a$15", 6);
+    costly[4] = '1'; /* cost 15 */
+    costly[5] = '5';
     assert_int_equal(
         read_sample(&reading, (struct etcd_sample){.app_password = costly, .app_permissions = 64}),
         0);
