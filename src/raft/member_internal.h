@@ -371,7 +371,8 @@ int membership_refuse_taken(const struct server *server, const char *what, const
 /* ERROR_TOO_LARGE: no server can be added. */
 int membership_check_room(const struct configuration *configuration, struct failure *failure);
 /* To be called for each configuration that is found in the log, applied or installed. */
-void membership_note_configuration(struct member *member, const struct configuration *configuration);
+void membership_note_configuration(struct member *member,
+                                   const struct configuration *configuration);
 void membership_advance(struct member *member);
 void membership_applied(struct member *member, uint64_t index);
 void membership_lost_office(struct member *member);

@@ -111,9 +111,11 @@ def test_a_cluster_grows_from_one_member_and_shrinks_again(make_cluster, connect
 
 
 def test_unstarted_voters_do_not_cost_the_quorum(make_cluster, connect):
-    node = make_cluster(1, PATIENT).leader()
+    cluster = make_cluster(1, PATIENT)
+    node, newcomer = cluster.leader(), cluster.make_node()
     client = connect(node)
-    added = [client.call("MemberAdd", peerURLs=[unused_url()]).member for _ in range(31)]
+    urls = [*(unused_url() for _ in range(30)), url_of(newcomer)]
+    added = [client.call("MemberAdd", peerURLs=[url]).member for url in urls]
     assert not any(member.isLearner or member.name or member.clientURLs for member in added)
     assert error_of(client.call, "MemberAdd", peerURLs=[unused_url()]) == (
         9, "A cluster can have at most 32 members.")
@@ -121,6 +123,10 @@ def test_unstarted_voters_do_not_cost_the_quorum(make_cluster, connect):
     node.start()
     client = connect(node)
     client.call("Put", key=b"k")
+
+    newcomer.start()
+    raftkvctl(node, "member", "add", newcomer.name, newcomer.peer_address)
+    assert listed(client)[added[-1].ID].name == newcomer.name
 
     name = f"unstarted-{added[0].ID:016x}"
     assert re.search(rf"{name} .* unstarted \(becomes voter\)", raftkvctl(node, "members"))

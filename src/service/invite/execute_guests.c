@@ -255,16 +255,17 @@ static void answer_use(struct call *call, const Raftkv__V1__Invitation *invitati
 
     if (!issue(call, invitation, &issued))
         return;
-    for (size_t i = 0; i < configuration->count; i++)
-        addresses[i] = without_const(configuration->servers[i].client_address);
     raftkv__v1__use_invitation_response__init(&body);
+    for (size_t i = 0; i < configuration->count; i++)
+        if (!server_is_vacant(&configuration->servers[i]))
+            addresses[body.n_client_addresses++] =
+                without_const(configuration->servers[i].client_address);
     body.certificate = as_string(&issued.certificate);
     body.authority_certificate = as_string(&issued.authority);
     body.authorities = as_string(&issued.trusted);
     body.crl = as_string(&issued.crl);
     body.authority_key = as_string(&issued.key);
     body.client_addresses = addresses;
-    body.n_client_addresses = configuration->count;
     body.cluster_id = call->service->identity->cluster_id;
     body.certificate_lifetime_ms = call->service->signer->lifetime_ms;
     response.body_case = RAFTKV__V1__RESPONSE__BODY_USE_INVITATION;

@@ -110,7 +110,7 @@ static void add_addresses(struct service *service, struct invitation_token *toke
             const struct server *server = &configuration->servers[i];
 
             if (token->address_count < INVITATION_ADDRESSES_MAX &&
-                server->id != service->identity->member_id &&
+                server->id != service->identity->member_id && !server_is_vacant(server) &&
                 service->host->linked(service->host, server->id) == linked)
                 strcpy(token->addresses[token->address_count++], server->client_address);
         }

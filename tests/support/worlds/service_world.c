@@ -147,7 +147,11 @@ const struct server *configuration_find(const struct configuration *c, uint64_t 
     return NULL;
 }
 
-/* The configurations of this world have no vacancies. */
+bool server_is_vacant(const struct server *server) {
+    return server->reserved_role != MEMBER_NONE;
+}
+
+/* No node of this world fills a vacancy. */
 const struct server *configuration_find_vacancy(const struct configuration *c, const char *name,
                                                 const char *peer_address) {
     (void)c, (void)name, (void)peer_address;
