@@ -15,9 +15,9 @@ NO_LEADER = (14, "etcdserver: no leader")
 WATCH = dict(create_request=dict(key=b"k"))
 
 
-def open_watches(node):
+def statistic(node, name):
     with node.client() as client:
-        return {each.name: each.number for each in client.call("stats").statistics}["watches.open"]
+        return {each.name: each.number for each in client.call("stats").statistics}[name]
 
 
 def test_without_a_leader(make_cluster, connect):
@@ -41,7 +41,7 @@ def test_without_a_leader(make_cluster, connect):
     assert watch.receive().events[0].kv.key == b"k"
 
 
-def test_watches_and_lock_waiters_survive_the_leader(make_cluster, connect):
+def test_watches_lock_waiters_and_lease_grants_survive_the_leader(make_cluster, connect):
     cluster = make_cluster()
     leader, follower = cluster.leader(), cluster.followers()[0]
     client = connect(follower)
@@ -54,7 +54,12 @@ def test_watches_and_lock_waiters_survive_the_leader(make_cluster, connect):
     watch = client.stream("Watch", dict(create_request=dict(key=held.key)))
     watch.receive()
 
+    wait_until("only this request is left", lambda: statistic(follower, "requests.under_way") == 1)
+    leader.pause()
+    grant = client.stream("LeaseGrant", dict(TTL=3600))
+    wait_until("it is forwarded", lambda: statistic(follower, "requests.under_way") > 1)
     leader.kill()
+    assert grant.receive().TTL == 3600
     cluster.leader()
     header = client.call("Unlock", key=held.key).header
     assert header.raft_term > held.header.raft_term
@@ -71,7 +76,7 @@ def test_a_waiting_lock_is_answered_when_its_node_stops(make_cluster, connect, t
     client, (node,) = connect(cluster.leader()), cluster.followers()
     client.call("Lock", name=b"lock")
     waiter = connect(node, transport).stream("Lock", dict(name=b"lock"))
-    wait_until("it waits", lambda: open_watches(node) == 1)
+    wait_until("it waits", lambda: statistic(node, "watches.open") == 1)
     if removed:
         cluster.change("remove_server", name=node.name)
         cluster.nodes.remove(node)

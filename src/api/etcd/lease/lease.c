@@ -27,14 +27,30 @@ static void on_granted(struct etcd_call *call, const Raftkv__V1__Response *nativ
     }
 }
 
-static void handle_grant(struct etcd_call *call) {
+static void submit_grant(struct etcd_call *call, etcd_done done) {
     const Etcd__LeaseGrantRequest *request = call->request;
     Raftkv__V1__GrantLeaseRequest grant = RAFTKV__V1__GRANT_LEASE_REQUEST__INIT;
 
     grant.lease = (uint64_t)request->id;
     if (__builtin_mul_overflow(granted_seconds(request), 1000, &grant.ttl_ms))
         grant.ttl_ms = UINT64_MAX;
-    etcd_try(call, NATIVE(GRANT_LEASE, grant_lease, &grant), on_granted);
+    etcd_try(call, NATIVE(GRANT_LEASE, grant_lease, &grant), done);
+}
+
+/* A grant that was lost with its leader is repeated: at worst, an unused lease expires. With a
+ * chosen ID, the second attempt could not tell its own lease from another client's. */
+static void on_first_attempt(struct etcd_call *call, const Raftkv__V1__Response *native) {
+    const Etcd__LeaseGrantRequest *request = call->request;
+
+    if (etcd_error_is(native, ERROR_UNAVAILABLE) && native->error->outcome_unknown &&
+        request->id == 0)
+        submit_grant(call, on_granted);
+    else
+        on_granted(call, native);
+}
+
+static void handle_grant(struct etcd_call *call) {
+    submit_grant(call, on_first_attempt);
 }
 
 /* ---- LeaseRevoke ---- */
