@@ -275,6 +275,9 @@ _e47c15a90d1b4c2ca6f8037d5be29a40_
 _9ca62fe5e93d4af8a52413156576ecb2_
 	A member is being added. RAFTKV_TERM, RAFTKV_MEMBER, RAFTKV_PEER.
 
+_e3a47c1f08b94d62b5f19d7a26c08e41_
+	An etcd client has added a member, or changed its peer URL. RAFTKV_TERM, RAFTKV_MEMBER, RAFTKV_PEER.
+
 _8cfd5b7296814a21b5f621a55e2a7363_
 	A member was added as a non-voter. RAFTKV_TERM, RAFTKV_MEMBER.
 

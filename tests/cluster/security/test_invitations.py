@@ -119,7 +119,11 @@ def state_of(node, proof):
 def test_a_user_gets_the_name_and_roles_of_the_invitation_through_followers(site, key, directory):
     first, second = site.cluster.followers()
     proof = invite(first, "shop", roles=["app"])
+    # A reservation has no client address to hand out.
+    reserved = call(first, "change_member", action="MEMBER_ACTION_RESERVE_VOTER", peer_address="127.0.0.1:1")
+    site.cluster.wait_until_all_are_equal()
     issued = key.use(second, proof)
+    call(first, "change_member", action="MEMBER_ACTION_REMOVE", id=reserved.members[-1].id)
     assert not issued.authority_key
     assert sorted(issued.client_addresses) == sorted(node.client_address for node in site.cluster.nodes)
     text = subprocess.check_output(["openssl", "x509", "-text", "-in", key.directory / "tls.crt"], text=True)
