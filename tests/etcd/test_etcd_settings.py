@@ -66,6 +66,11 @@ def test_the_limit_on_streams_is_announced(follower):
     assert changed[SettingCodes.MAX_CONCURRENT_STREAMS].new_value == 7
 
 
+def test_only_the_leader_accepts_move_leader(follower, connect):
+    client = connect(follower)
+    assert error_of(client.call, "MoveLeader", targetID=follower.status().id) == (9, "etcdserver: not leader")
+
+
 def test_progress_is_reported_even_if_the_revision_stays(follower, connect):
     stream = connect(follower).stream("Watch", dict(create_request=dict(key=b"idle", progress_notify=True)))
     assert stream.receive().created

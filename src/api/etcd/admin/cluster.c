@@ -120,7 +120,14 @@ static void move_leader(struct etcd_call *call, const Raftkv__V1__Response *resp
 }
 
 static void handle_move_leader(struct etcd_call *call) {
-    read_members(call, false, move_leader);
+    struct service *service = call->etcd->service;
+    struct service_position position = service_position(service);
+
+    if (call->etcd->settings.access_rules &&
+        service_public_id(service, position.leader) != position.member_id)
+        etcd_fail(call, RPC_FAILED_PRECONDITION, "etcdserver: not leader");
+    else
+        read_members(call, false, move_leader);
 }
 
 static const struct rpc_method methods[] = {
