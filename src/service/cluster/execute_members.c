@@ -249,7 +249,9 @@ static void execute_change_member(struct call *call) {
         find_public_id(member_configuration(call->service->member), body->id);
     struct change change = {.kind = actions[body->action].kind};
 
-    if (!call_require_protocol(call, PROTOCOL_V6, "etcd's member calls"))
+    /* A removal writes nothing new, and a dead member cannot report its version. */
+    if (change.kind != CHANGE_REMOVE &&
+        !call_require_protocol(call, PROTOCOL_V6, "etcd's member calls"))
         return;
     if (actions[body->action].has_id && !server) {
         call_fail_with(call, ERROR_NOT_FOUND, "There is no member with the ID %016llx.",

@@ -438,11 +438,12 @@ def test_a_place_is_reserved_only_when_all_members_are_upgraded(released_cluster
     old, new = cluster.nodes
     restart_as(new, RAFTKVD)
     reservation = dict(action="MEMBER_ACTION_RESERVE_VOTER", peer_address=cluster.make_node().peer_address)
-    for leader in old, new:
+    for leader, words in (old, "UNSUPPORTED"), (new, "until every member"):
         make_leader(cluster, leader)
-        with new.client() as client, pytest.raises(Refused, match="upgrade|version"):
+        with new.client() as client, pytest.raises(Refused, match=words):
             client.call("change_member", timeout_ms=1000, **reservation)
-    assert len(cluster.members().members) == 2
+    cluster.change("change_member", new, action="MEMBER_ACTION_REMOVE", id=old.status().id)
+    assert [member.name for member in cluster.members(new).members] == [new.name]
 
 
 def test_a_node_with_a_host_name_and_an_old_one_explain_why_they_do_not_link(make_cluster):
