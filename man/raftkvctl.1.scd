@@ -759,12 +759,15 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	The JSON output has _cluster\_id_, _revision_, _keys_, _bytes_, _size_, _leases_, _expired\_leases_, _latest\_revision_,
 	_written\_meanwhile_ and, if they could be read, _users_, _roles_ and _commands_.
 
-*check* _FILE_
-	Verifies the backup in _FILE_, or on standard input for "-". Shows what it holds, when it was taken (in UTC) and whether it
+*check* _PATH_
+	Verifies the backup in _PATH_, or on standard input for "-". Shows what it holds, when it was taken (in UTC) and whether it
 	is possibly stale. Needs no node. A damaged backup fails with _InvalidArgument_.
 
-	_FILE_ may also be a snapshot of etcd, or _member/snap/db_ of a stopped member. It is converted in *$TMPDIR* or /var/tmp
+	_PATH_ may also be a snapshot of etcd, or _member/snap/db_ of a stopped member. It is converted in *$TMPDIR* or /var/tmp
 	as for a restore, with the same warnings.
+
+	If _PATH_ is the directory of an archive, verifies all its files, and lists the spans of revisions and times that can be
+	restored. If files are damaged or missing, it names them, lists the remaining spans, and fails with _InvalidArgument_.
 
 ## Certificates
 

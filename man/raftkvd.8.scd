@@ -10,7 +10,7 @@ raftkvd - a node of a replicated key-value store
 
 *raftkvd* *--verify* _NAME_
 
-*raftkvd* *--restore*=_FILE_ [*--min-revision*=_N_] _NAME_
+*raftkvd* *--restore*=_PATH_ [*--until*=_POINT_] [*--min-revision*=_N_] _NAME_
 
 *raftkvd* *--recover* [*--yes*] [*--min-revision*=_N_] _NAME_
 
@@ -61,14 +61,22 @@ terminal and as a service.
 	Read the entire data directory of a stopped node, print a summary or all problems found, and exit. The exit status is 0
 	only if the directory is intact and the member does not have the alarm _data-differs_. Progress is shown on a terminal.
 
-*--restore*=_FILE_
+*--restore*=_PATH_
 	Restore a file written by *raftkvctl backup* and exit. The data directory must be empty or missing. The node becomes
 	the only member of a new cluster. The whole file is verified before anything is written. Progress is shown on a
 	terminal.
 
-	_FILE_ may also be a snapshot of etcd 3.4 to 3.6, or _member/snap/db_ of a stopped member. Keys keep their revisions,
+	_PATH_ may also be a snapshot of etcd 3.4 to 3.6, or _member/snap/db_ of a stopped member. Keys keep their revisions,
 	leases their IDs, and users their passwords. What raftkv cannot represent of a user or role is left out with a warning.
 	The data is converted in *$TMPDIR* or /var/tmp, which needs room for it.
+
+	If _PATH_ is a directory written by *raftkvctl archive*, the state at its end is restored. It is built in *$TMPDIR* or
+	/var/tmp, which needs room for the data and for twice the changes since the last base.
+
+*--until*=_POINT_
+	With *--restore*= of an archive, restore the state at this revision or time. Times are written as in *raftkvctl*(1), such
+	as "10 min ago" or "2026-03-01 14:30:00". The state at a time has the changes that were made before that second. A point
+	in a gap, or behind a damaged or missing file, is refused with the nearest points that work.
 
 *--recover*
 	Make the stopped node the only member of a new cluster, keeping its data, and exit. Use this after the permanent loss

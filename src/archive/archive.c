@@ -31,6 +31,16 @@ int archive_fail(const struct archive *archive, const char *action, const char *
                        name ? "/" : "", name ?: "", strerror(error));
 }
 
+int archive_fail_empty(const struct archive *archive, struct failure *failure) {
+    if (archive->count == 0)
+        return failure_set(failure, ERROR_NOT_FOUND,
+                           "The directory %s is not an archive. To use a backup in it, name that "
+                           "file.",
+                           archive->path);
+    return failure_set(failure, ERROR_NOT_FOUND, "The archive %s has no base that can be read.",
+                       archive->path);
+}
+
 /* ---- names ---- */
 
 #define TIME_FORMAT "-%Y%m%dT%H%M%SZ-"

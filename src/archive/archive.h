@@ -81,6 +81,9 @@ size_t archive_timeline_end(const struct archive *archive, size_t index);
 int archive_fail(const struct archive *archive, const char *action, const char *name, int error,
                  struct failure *failure);
 
+/* Says that the directory has no sound base. Returns ERROR_NOT_FOUND. */
+int archive_fail_empty(const struct archive *archive, struct failure *failure);
+
 /* A base and the unbroken changes after it. It may contain further bases. */
 struct archive_span {
     uint64_t cluster_id, timeline;
@@ -89,6 +92,16 @@ struct archive_span {
     const struct archive_file *gap;  /* the record of a gap at its end, or NULL */
     const struct archive_file *next; /* the timeline's next file if changes are missing, or NULL */
 };
+
+/* Whether any time can be restored. They go from archive_span_start() through `last`. */
+static inline bool archive_span_has_times(const struct archive_span *span) {
+    return span->last.time > span->first.time;
+}
+
+/* The state at a time has the changes before that second, and the base may have later ones. */
+static inline struct archive_position archive_span_start(const struct archive_span *span) {
+    return (struct archive_position){span->first.revision, span->first.time + 1};
+}
 
 /* Oldest first, so an archiver continues at the `last` position of the last one. The caller frees
  * the array, which points into the list. */

@@ -63,6 +63,17 @@ static int copy_record(void *output, struct bytes record, struct failure *failur
     return file_output_add(output, record, failure);
 }
 
+/* A damaged file of the same name has been replaced. It is listed shortly before the run. */
+static void forget_damage(const struct combining *combining, const struct archive_file *written) {
+    for (struct archive_file *file = run_file(combining, 0); file > combining->archive->files;) {
+        if (archive_position_compare((--file)->after, written->after) != 0)
+            break;
+        if (archive_same_timeline(file, written) &&
+            archive_position_compare(file->through, written->through) == 0)
+            file->health = ARCHIVE_UNREAD;
+    }
+}
+
 static int write_run(struct combining *combining) {
     _cleanup_(file_output_discard) struct file_output output = {0};
     const struct archive *archive = combining->archive;
@@ -74,7 +85,11 @@ static int write_run(struct combining *combining) {
         r = file_read(archive, run_file(combining, i), copy_record, &output, failure);
         count_work(combining, run_file(combining, i)->size);
     }
-    return r ?: file_output_finish(&output, run_file(combining, count - 1)->through, failure);
+    if (r == 0)
+        r = file_output_finish(&output, run_file(combining, count - 1)->through, failure);
+    if (r == 0)
+        forget_damage(combining, &output.file);
+    return r;
 }
 
 static int end_run(struct combining *combining) {

@@ -16,7 +16,11 @@
 #include "format/shared_name.h"
 
 #define MAGIC "RAFTKVAR"
-enum { MAGIC_SIZE = 8, IO_SIZE = 256 * 1024 };
+enum {
+    MAGIC_SIZE = 8,
+    IO_SIZE = 256 * 1024,
+    ID_END = 1 + sizeof(uint64_t), /* in the name of a shared record */
+};
 
 struct header {
     char magic[MAGIC_SIZE];
@@ -45,16 +49,36 @@ static struct archive_position trailer_of(struct archive_position through) {
 
 /* ---- changes ---- */
 
-static const char *record_fault(const Raftkv__V1__Change *change) {
-    const size_t id_end = 1 + sizeof(uint64_t), size = change->key.len;
+bool lease_decode(struct bytes name, struct bytes data, Raftkv__V1__StoredLease *ret) {
+    static const struct unpack_limits limits = {.size = SHARED_DATA_MAX, .fields = 32, .depth = 1};
+    ARENA_ON_STACK(arena, 512);
+    ProtobufCMessage *message;
+    const char *reason;
 
-    if (size < id_end || size > SHARED_NAME_MAX || change->value.len > SHARED_DATA_MAX)
+    if (name.size != ID_END ||
+        unpack_into((struct decode_memory){.arena = &arena}, &raftkv__v1__stored_lease__descriptor,
+                    data, &limits, &message, &reason) < 0 ||
+        message->n_unknown_fields > 0)
+        return false;
+    *ret = *(const Raftkv__V1__StoredLease *)message; /* all its fields are numbers */
+    return true;
+}
+
+static const char *record_fault(const Raftkv__V1__Change *change) {
+    const size_t size = change->key.len;
+    Raftkv__V1__StoredLease lease;
+
+    if (size < ID_END || size > SHARED_NAME_MAX || change->value.len > SHARED_DATA_MAX)
         return "a shared record has an invalid size.";
     switch (change->key.data[0]) {
     case SHARED_LEASE:
+        return lease_decode((struct bytes){change->key.data, size},
+                            (struct bytes){change->value.data, change->value.len}, &lease)
+                   ? NULL
+                   : "a lease is invalid.";
     case SHARED_ACCESS:
     case SHARED_OPEN:
-        return size == id_end ? NULL : "a shared record has an invalid name.";
+        return size == ID_END ? NULL : "a shared record has an invalid name.";
     case SHARED_ROLE:
     case SHARED_USER:
         return NULL;

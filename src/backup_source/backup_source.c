@@ -90,10 +90,29 @@ static int open_etcd_file(struct backup_source *source, const struct backup_sour
     return r;
 }
 
+static int open_archive(struct backup_source *source, const char *path,
+                        const struct backup_source_options *options, struct failure *failure) {
+    int output;
+
+    source->kind = BACKUP_SOURCE_ARCHIVE;
+    if (options->only_verify)
+        return 0;
+    output = temporary_open(source->context.temporary, failure);
+    if (output < 0)
+        return output;
+    replace_file(source, output);
+    return archive_replay(path, options->until, output, &source->context, &source->point, failure);
+}
+
 static int prepare(struct backup_source *source, const struct backup_source_options *options,
                    struct failure *failure) {
-    int r = fill(source->keys.fd, &source->head, HEAD_SIZE, failure);
+    int r;
 
+    if (options->until.revision > 0 || options->until.time > 0)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "A backup holds only one point in time. A revision or a time needs the "
+                           "directory of an archive.");
+    r = fill(source->keys.fd, &source->head, HEAD_SIZE, failure);
     if (r != 0)
         return r;
     if (bolt_matches(buffer_bytes(&source->head)))
@@ -125,10 +144,13 @@ int backup_source_open(struct backup_source *source, const char *path,
     init(source, STDIN_FILENO, &options->context);
     if (strcmp(path, "-") != 0) {
         int fd = open(path, O_RDONLY | O_CLOEXEC);
+        struct stat found;
 
         if (fd < 0)
             return fail_errno(failure);
         replace_file(source, fd);
+        if (fstat(fd, &found) == 0 && S_ISDIR(found.st_mode))
+            return open_archive(source, path, options, failure);
     }
     return prepare(source, options, failure);
 }

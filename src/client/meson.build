@@ -68,6 +68,7 @@ lib_client = static_library(
     'output/json.c',
     'output/output.c',
     'output/output_access.c',
+    'output/output_archive.c',
     'output/output_etcd_file.c',
     'output/output_health.c',
     'output/output_history.c',

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <uv.h>
 
 #include "base/address.h"
@@ -20,6 +21,7 @@ enum {
     CHECK_CONFIG,
     VERIFY,
     RESTORE,
+    UNTIL,
     RECOVER,
     SALVAGE,
     MINIMUM,
@@ -39,9 +41,12 @@ static const struct command_option options[OPTIONS_COUNT] = {
              .repeat = REPEAT_OVERRIDES},
     [CHECK_CONFIG] = {"check-config", .help = "Check the configuration and exit"},
     [VERIFY] = {"verify", .help = "Verify the data directory of a stopped node and exit"},
-    [RESTORE] = {"restore", "FILE",
-                 .help = "Restore a backup or a snapshot of etcd into an empty data directory and exit. The node becomes "
-                         "the only member of a new cluster"},
+    [RESTORE] = {"restore", "PATH",
+                 .help = "Restore a backup, an archive or a snapshot of etcd into an empty data "
+                         "directory and exit. The node becomes the only member of a new cluster"},
+    [UNTIL] = {"until", "POINT",
+               .help = "With --restore of an archive: the revision or time to restore, instead of "
+                       "its end"},
     [RECOVER] = {"recover",
                  .help = "After the permanent loss of a majority, make this stopped node the only "
                          "member of a new cluster, keeping its data, and exit"},
@@ -148,11 +153,20 @@ static int min_revision_parse(struct arguments *arguments, const char *text) {
     return -1;
 }
 
+static int until_parse(struct arguments *arguments, const char *text) {
+    if (!point_parse(text, time(NULL), &arguments->until))
+        return wrong("--until must be " POINT_RULE ", not", text);
+    return -1;
+}
+
 /* What only all options together tell. */
 static int check(const struct arguments *arguments) {
     if (arguments->min_revision > 0 && arguments->work != WORK_RESTORE &&
         arguments->work != WORK_RECOVER)
         return wrong("--min-revision= requires --restore= or --recover", NULL);
+    if ((arguments->until.revision > 0 || arguments->until.time > 0) &&
+        arguments->work != WORK_RESTORE)
+        return wrong("--until= requires --restore=", NULL);
     if (arguments->yes && arguments->work != WORK_RECOVER)
         return wrong("--yes requires --recover", NULL);
     if (arguments->bus_required && arguments->bus && arguments->work != WORK_RUN &&
@@ -192,6 +206,9 @@ int arguments_parse(struct arguments *ret, int argc, char **argv) {
             break;
         case RESTORE:
             status = backup_parse(ret, WORK_RESTORE, value);
+            break;
+        case UNTIL:
+            status = until_parse(ret, value);
             break;
         case SALVAGE:
             status = backup_parse(ret, WORK_SALVAGE, value);

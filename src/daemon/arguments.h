@@ -4,6 +4,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/moment.h"
+
 enum { EXIT_WRONG_USAGE = 2 }; /* EXIT_INVALIDARGUMENT of systemd */
 
 enum work { WORK_RUN, WORK_CHECK_CONFIG, WORK_VERIFY, WORK_RESTORE, WORK_RECOVER, WORK_SALVAGE };
@@ -14,7 +16,8 @@ struct arguments {
     const char *bus;    /* "system", "session" or an address; NULL: no bus */
     bool bus_required;  /* asked for with --bus= */
     enum work work;
-    const char *backup;    /* WORK_RESTORE: from this file; WORK_SALVAGE: to it */
+    const char *backup;    /* WORK_RESTORE: from this path; WORK_SALVAGE: to it */
+    struct point until;    /* WORK_RESTORE */
     bool yes;              /* WORK_RECOVER: don't ask */
     uint64_t min_revision; /* WORK_RESTORE, WORK_RECOVER; 0: not given */
 };

@@ -72,6 +72,7 @@ static int run_tool(const struct options *options, const struct arguments *argum
         .advertise_peers = options->advertise_peers,
         .advertise_clients = options->advertise_clients,
         .backup = arguments->backup,
+        .until = arguments->until,
         .yes = arguments->yes,
         .initial_cluster = options->initial_cluster[0] != '\0',
         .min_revision = arguments->min_revision,

@@ -28,9 +28,11 @@ static uint64_t higher(uint64_t a, uint64_t b) {
     return a > b ? a : b;
 }
 
-struct revision_choice revision_choose(const struct revision_options *options, uint64_t last,
+struct revision_choice revision_choose(const struct revision_options *options, uint64_t revision,
                                        uint64_t taken) {
-    uint64_t at_present = revision_at(options->now_us), at_backup = revision_at(taken * SECOND);
+    uint64_t last = higher(revision, options->later_revision);
+    uint64_t at_present = revision_at(options->now_us);
+    uint64_t at_backup = revision_at(higher(taken, options->later_time) * SECOND);
     struct revision_choice choice = {
         .revision = higher(at_present, options->minimum),
         .doubt = find_doubt(last, at_backup, at_present),

@@ -15,6 +15,8 @@
 struct revision_options {
     uint64_t now_us;  /* since 1970 */
     uint64_t minimum; /* from the administrator, at most REVISION_MINIMUM_MAX; 0: none */
+    /* How far the old cluster got after the data, as an archive shows; 0: not known. */
+    uint64_t later_revision, later_time; /* in seconds since 1970 */
 };
 
 /* Why the clock could not be relied on. */
@@ -32,6 +34,6 @@ struct revision_choice {
     enum revision_doubt doubt;
 };
 
-/* `last`: the revision of the data. `taken`: as in struct backup_header; 0 without a backup. */
-struct revision_choice revision_choose(const struct revision_options *options, uint64_t last,
+/* `revision`: that of the data. `taken`: as in struct backup_header; 0 without a backup. */
+struct revision_choice revision_choose(const struct revision_options *options, uint64_t revision,
                                        uint64_t taken);

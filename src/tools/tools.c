@@ -168,6 +168,13 @@ static int refuse_restore(const struct tool_options *options, int r, const struc
     return refuse(r, failure);
 }
 
+static void report_point(const struct archive_point *point) {
+    printf("That is the state of %s.\n", moment_format((int64_t)point->position.time).text);
+    if (point->newest.revision > point->position.revision)
+        printf("The archive goes on to revision %" PRIu64 "; later changes were left out.\n",
+               point->newest.revision);
+}
+
 static void report_restored(const struct backup_source *source,
                             const struct backup_summary *backup) {
     const struct etcd_contents *etcd = &source->etcd_contents;
@@ -180,17 +187,23 @@ static void report_restored(const struct backup_source *source,
                etcd->leases, etcd->users, etcd->roles, etcd->auth_enabled ? "on" : "off");
     else
         printf(" of cluster %016" PRIx64 ".\n", backup->header.cluster_id);
+    if (source->kind == BACKUP_SOURCE_ARCHIVE)
+        report_point(&source->point);
 }
 
 static int restore(const struct tool_options *options, const struct backup_source *source) {
-    const struct revision_options revision = revision_options_now(options);
+    struct revision_options revision = revision_options_now(options);
     struct identity identity = new_identity(options);
     struct restored restored;
     struct progress progress = progress_begin();
     struct failure failure = {0};
-    int r = offline_restore(source->keys.fd, options->data_directory, &identity, &revision,
-                            progress_show, &progress, &restored, &failure);
+    int r;
 
+    /* Clients have seen the revisions that are left out. */
+    revision.later_revision = source->point.newest.revision;
+    revision.later_time = source->point.newest.time;
+    r = offline_restore(source->keys.fd, options->data_directory, &identity, &revision,
+                        progress_show, &progress, &restored, &failure);
     progress_end(&progress);
     if (r != 0)
         return refuse_restore(options, r, &failure);
@@ -215,7 +228,9 @@ static void show_phase(void *progress, const char *phase, uint64_t done, uint64_
 int tools_restore(const struct tool_options *options) {
     struct progress progress = progress_begin();
     const struct backup_source_options source_options = {
-        .context = {.warn = warn, .progress = show_phase, .data = &progress}};
+        .context = {.warn = warn, .progress = show_phase, .data = &progress},
+        .until = options->until,
+    };
     _cleanup_(backup_source_close) struct backup_source source = {0};
     struct failure failure = {0};
     int r = directory_check_restorable(options->data_directory, &failure);

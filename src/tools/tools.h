@@ -7,9 +7,12 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/moment.h"
+
 struct tool_options {
     const char *name, *data_directory, *advertise_peers, *advertise_clients;
-    const char *backup;    /* the file to restore from, or to salvage to */
+    const char *backup;    /* the file or archive to restore from, or the file to salvage to */
+    struct point until;    /* of that archive */
     bool yes;              /* recover without asking */
     bool initial_cluster;  /* InitialCluster= is set */
     uint64_t min_revision; /* for a restore or a recovery; 0: not given */

@@ -609,6 +609,7 @@ int main(int count, char **arguments) {
     }
     logs();
     seeds_of_snapshots();
+    seeds_of_archives();
     seeds_of_etcd_snapshots();
     small_files();
     write_dictionary(

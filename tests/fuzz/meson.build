@@ -21,6 +21,7 @@ fuzz_store_dependencies = [dep_proto, libprotobuf_c, libdb, threads]
 # Of each target: files, libraries, dependencies, runs in the suite, the longest input.
 fuzz_targets = {
   'apply': [[], [lib_kv] + fuzz_store, fuzz_store_dependencies, 200, 512],
+  'archive': [[], [lib_archive, lib_format, lib_proto, lib_proto_generated, lib_base], [dep_proto, libprotobuf_c], 1500, 512],
   'backup': [['chunks.c'], fuzz_store, fuzz_store_dependencies, 5000, 1024],
   'client_frames': [[], [lib_peer] + fuzz_client, fuzz_store_dependencies + [libraft, libuv, openssl], 30000, 4096],
   'command': [[], [lib_kv, lib_proto, lib_proto_generated, lib_base], [dep_proto, libprotobuf_c, libdb], 30000, 4096],
@@ -46,7 +47,7 @@ fuzz_targets = {
 
 fuzz_seeds = executable(
   'fuzz-seeds',
-  ['make_seeds.c', 'seeds_etcd_snapshot.c', 'seeds_http.c', 'seeds_invitation.c', 'seeds_snapshot.c', 'seeds_tls_files.c'],
+  ['make_seeds.c', 'seeds_archive.c', 'seeds_etcd_snapshot.c', 'seeds_http.c', 'seeds_invitation.c', 'seeds_snapshot.c', 'seeds_tls_files.c'],
   link_with: [lib_fuzz, lib_etcd_sample, lib_etcd_settings, lib_tls, lib_certificates, lib_peer, lib_kv, lib_raft, lib_store, lib_daemon, lib_format, lib_proto, lib_proto_generated, lib_base],
   dependencies: [dep_proto, libraft, libprotobuf_c, libdb, libuv, openssl, threads],
   include_directories: includes,

@@ -15,6 +15,10 @@ void seeds_of_snapshots(void);
 /* seeds_etcd_snapshot.c */
 void seeds_of_etcd_snapshots(void);
 
+/* seeds_archive.c */
+void seeds_of_archives(void);
+enum archive_step { STEP_BASE, STEP_RECORD, STEP_CHANGES, STEP_GAP, STEP_DAMAGE, STEP_NAME, STEP_COUNT };
+
 /* seeds_http.c */
 void seeds_of_http(void);
 

@@ -39,6 +39,13 @@ unit_tests = [
     'dependencies': [dep_etcd_proto, client_dependencies, libuv],
   },
 
+  {
+    'folder': 'archive',
+    'names': ['archive_files', 'archive_replay'],
+    'sources': 'archive/fixture.c',
+    'link': [support['directories'], lib_archive, lib_format, proto_libraries],
+  },
+
   {'folder': 'base', 'names': ['address', 'allocator', 'invitation-token', 'moment', 'sorter'], 'link': lib_base},
 
   {'folder': 'client', 'names': ['client', 'client_bus', 'client_tcp'], 'link': client_libraries, 'dependencies': client_dependencies},

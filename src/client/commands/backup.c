@@ -11,6 +11,7 @@
 #include "base/memory.h"
 #include "client/commands/backup_rotation.h"
 #include "client/output/backup_target.h"
+#include "client/output/output_archive.h"
 #include "client/output/output_etcd_file.h"
 #include "client/commands/commands.h"
 #include "client/commands/catch_up.h"
@@ -321,6 +322,24 @@ static void show_read(void *data, const char *phase, uint64_t done, uint64_t tot
     progress_show_bytes("being checked", done, total);
 }
 
+static int check_archive(struct invocation *invocation, const char *path,
+                         const struct backup_context *context) {
+    _cleanup_(archive_deinit) struct archive archive = ARCHIVE_NULL;
+    struct archive_totals totals = {0};
+    struct failure failure = {0};
+
+    if (archive_open(&archive, path, &failure) != 0 ||
+        archive_check(&archive, context, &totals, &failure) != 0)
+        return report_failure(invocation->errors, &failure);
+    output_archive(&invocation->output, &archive, &totals);
+    if (totals.faults == 0)
+        return 0;
+    fflush(invocation->output.file);
+    failure_set(&failure, ERROR_INVALID_ARGUMENT,
+                "Files of the archive are missing or damaged. The listed spans can be restored.");
+    return report_failure(invocation->errors, &failure);
+}
+
 int run_check(struct invocation *invocation, const struct arguments *arguments) {
     const char *path = arguments->positional[0];
     const struct backup_source_options options = {
@@ -331,6 +350,8 @@ int run_check(struct invocation *invocation, const struct arguments *arguments) 
     struct failure failure = {0};
     int r = backup_source_open(&source, path, &options, &failure);
 
+    if (r == 0 && source.kind == BACKUP_SOURCE_ARCHIVE)
+        return check_archive(invocation, path, &source.context);
     if (r == 0)
         r = backup_keys_verify(&source.keys, &failure);
     if (r < 0) {

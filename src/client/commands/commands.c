@@ -330,9 +330,10 @@ const struct command commands[] = {
      OPTIONS(OPTION_KEEP, OPTION_REQUIRE_LEADER, OPTION_STALE), 1, 1, run_backup, GROUP_BACKUP,
      "raftkvctl backup saved.raftkv\n"
      "raftkvctl backup --keep=7 /var/backups/shop"},
-    {"check", "FILE", "Verify a backup",
-     "Verifies the backup in FILE, or on standard input for \"-\", and shows what it holds and "
-     "when it was taken. FILE may also be a snapshot of etcd. Needs no node. A damaged backup fails with InvalidArgument.",
+    {"check", "PATH", "Verify a backup or an archive",
+     "Verifies the backup in PATH, or on standard input for \"-\", and shows what it holds and "
+     "when it was taken. PATH may also be a snapshot of etcd. For the directory of an archive, "
+     "lists the spans that can be restored. Needs no node. Damage fails with InvalidArgument.",
      NULL, 1, 1, run_check, GROUP_BACKUP, "raftkvctl check saved.raftkv"},
     {"backup-etcd", "URL FILE", "Save a running etcd as a backup",
      "Copies all keys of the etcd at URL, with their revisions, versions and leases, into a backup "

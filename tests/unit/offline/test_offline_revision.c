@@ -36,6 +36,14 @@ static void a_later_restore_of_any_backup_starts_above_all_earlier_clusters(void
     assert_true(older > chained + RATE);
 }
 
+static void revisions_that_an_archive_has_after_the_point_are_skipped(void **fixture) {
+    const struct revision_options options = {
+        .now_us = NOW * 1000000, .later_revision = LIMIT / 4, .later_time = NOW - 1};
+
+    (void)fixture;
+    assert_true(revision_choose(&options, 1000, NOW - DAY).revision > LIMIT / 4);
+}
+
 static void a_wrong_clock_is_reported_and_revisions_still_rise(void **fixture) {
     const struct {
         uint64_t now, taken;
@@ -90,6 +98,7 @@ static void a_minimum_never_lowers_the_revision(void **fixture) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_later_restore_of_any_backup_starts_above_all_earlier_clusters),
+        cmocka_unit_test(revisions_that_an_archive_has_after_the_point_are_skipped),
         cmocka_unit_test(a_wrong_clock_is_reported_and_revisions_still_rise),
         cmocka_unit_test(data_that_is_ahead_of_the_clock_keeps_its_lead),
         cmocka_unit_test(a_thousand_restores_without_a_clock_stay_within_the_limit),

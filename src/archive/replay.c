@@ -1,0 +1,118 @@
+#include "archive/replay.h"
+
+#include <sys/param.h>
+
+#include "archive/merge.h"
+#include "archive/route.h"
+#include "base/cleanup.h"
+
+/* One attempt, on one route. */
+struct replay {
+    struct merge merge;
+    struct backup_keys base;
+    struct archive_position last; /* of the last change, or else of the base */
+};
+
+static void replay_deinit(struct replay *replay) {
+    close_descriptor(&replay->base.fd);
+    backup_keys_deinit(&replay->base);
+    merge_deinit(&replay->merge);
+}
+
+static int take_change(void *data, const Raftkv__V1__Change *change, struct failure *failure) {
+    struct replay *replay = data;
+
+    replay->last = (struct archive_position){change->revision, change->time};
+    return merge_add_change(&replay->merge, change, failure);
+}
+
+static int write_backup(struct replay *replay, int fd, struct failure *failure) {
+    struct backup_header header = replay->base.summary.header;
+
+    header.snapshot.index = replay->last.revision;
+    header.snapshot.protocol = MAX(header.snapshot.protocol, (uint32_t)PROTOCOL_V5);
+    header.taken = replay->last.time;
+    header.stale = false;
+    return merge_write(&replay->merge, &replay->base, &header, fd, failure);
+}
+
+/* Nothing is written to `fd` if the route is blocked. */
+static int replay_route(struct archive *archive, struct route *route, int fd,
+                        const struct backup_context *context, struct archive_position *ret,
+                        struct failure *failure) {
+    _cleanup_(replay_deinit) struct replay replay = {
+        .base = {.context = context, .shared = merge_add_shared},
+        .last = route->base.after,
+    };
+    struct archive_file *base = route_base(archive, route);
+    int r;
+
+    merge_init(&replay.merge, context);
+    replay.base.data = &replay.merge;
+    r = archive_read_base(archive, base, &replay.base, failure);
+    route->blocked = base->health == ARCHIVE_DAMAGED;
+    if (r == 0)
+        r = route_follow(archive, route, context, take_change, &replay, failure);
+    if (r != 0)
+        return r;
+    if (route->until.revision > 0)
+        replay.last.revision = route->until.revision;
+    else
+        replay.last.time = (uint64_t)route->until.time;
+    *ret = replay.last;
+    return write_backup(&replay, fd, failure);
+}
+
+static struct archive_position newest_of(const struct archive *archive) {
+    struct archive_position newest = {0};
+
+    for (size_t i = 0; i < archive->count; i++) {
+        newest.revision = MAX(newest.revision, archive->files[i].through.revision);
+        newest.time = MAX(newest.time, archive->files[i].through.time);
+    }
+    return newest;
+}
+
+static int find_route(struct archive *archive, struct point point,
+                      const struct backup_context *context, struct route *ret,
+                      struct failure *failure) {
+    for (int listings = 1;; listings++) {
+        int r = route_find(archive, point, ret, failure);
+
+        if (r != ERROR_NOT_FOUND)
+            return r;
+        if (listings == ARCHIVE_LISTINGS)
+            return route_refuse(archive, point, context, failure);
+        r = archive_list(archive, failure);
+        if (r != 0)
+            return r;
+    }
+}
+
+int archive_replay(const char *path, struct point point, int fd,
+                   const struct backup_context *context, struct archive_point *ret,
+                   struct failure *failure) {
+    _cleanup_(archive_deinit) struct archive archive = ARCHIVE_NULL;
+    struct archive_position position;
+    struct route route;
+    int r = archive_open(&archive, path, failure);
+
+    /* Each blocked route rules out a file. */
+    for (;;) {
+        if (r == 0)
+            r = find_route(&archive, point, context, &route, failure);
+        if (r != 0)
+            return r;
+        r = replay_route(&archive, &route, fd, context, &position, failure);
+        if (!route.blocked)
+            break;
+        backup_warn(context, "%s", failure->message);
+        r = 0;
+    }
+    if (r != 0)
+        return r;
+    if (point.revision == 0 && point.time == 0)
+        position.time = route.position.time;
+    *ret = (struct archive_point){route.base.cluster_id, position, newest_of(&archive)};
+    return 0;
+}

@@ -1,0 +1,41 @@
+/*
+ * The state of an archive at a point, and the check of a whole archive. The directory may be
+ * written, pruned or copied meanwhile. Each damaged file is passed to context->warn.
+ */
+#pragma once
+
+#include "archive/archive.h"
+#include "base/moment.h"
+#include "format/backup_context.h"
+
+/* Which state a point was. */
+struct archive_point {
+    uint64_t cluster_id;
+    /* The time is the one that was asked for, or else that of the revision or the archive's end. */
+    struct archive_position position;
+    struct archive_position newest; /* the highest revision and the latest time of any file */
+};
+
+/*
+ * Writes the state at the point to `fd` as a backup, in bounded memory. Without a point, that is
+ * the end of the archive. ERROR_NOT_FOUND: it cannot be restored, and the failure names the nearest
+ * points that can. ERROR_INVALID_ARGUMENT: it is ambiguous. Other errors are as in
+ * archive/archive.h and format/backup_builder.h.
+ */
+int archive_replay(const char *path, struct point point, int fd,
+                   const struct backup_context *context, struct archive_point *ret,
+                   struct failure *failure);
+
+struct archive_totals {
+    uint64_t files, bytes;
+    uint64_t faults; /* damaged files, and places where files are missing */
+};
+
+/* Reads every file, so that archive_spans() then returns what can be restored. Faults are no error.
+ * ERROR_NOT_FOUND: the directory has no files of an archive. */
+int archive_check(struct archive *archive, const struct backup_context *context,
+                  struct archive_totals *ret, struct failure *failure);
+
+/* A listing can show a new file and miss the one before it, so a hole is believed only after this
+ * many listings. */
+enum { ARCHIVE_LISTINGS = 3 };
