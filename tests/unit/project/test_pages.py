@@ -31,7 +31,7 @@ def plain(text):
 
 def options_of(text):
     """The options that a help text lists, each with its =ARGUMENT."""
-    return set(re.findall(r"^  (--[a-z-]+(?:=[A-Z:,.-]+)?)", text, re.MULTILINE))
+    return set(re.findall(r"^  (--[a-z-]+(?:=[A-Z:,.|-]+)?)", text, re.MULTILINE))
 
 
 def compare(what, documented, known):
