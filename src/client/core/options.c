@@ -406,11 +406,22 @@ static int next_argument(struct arguments *arguments, struct command_line *line,
     return id == COMMAND_LINE_ERROR ? -EINVAL : id == COMMAND_LINE_ARGUMENT;
 }
 
+static bool names_certificate(char *const *argv) {
+    for (; *argv; argv++)
+        if (strncmp(*argv, "--cert", strlen("--cert")) == 0 ||
+            strncmp(*argv, "--key=", strlen("--key=")) == 0)
+            return true;
+    return false;
+}
+
 /* Allows the global options and those of the list. */
 static void accept_options(struct command_line *line, const enum option_id *list) {
     for (enum option_id id = 0; id < OPTION_COUNT; id++)
         line->excluded[id] = !option_is_global(id) && !options_contain(list, id);
     line->excluded[OPTION_USER] = options_contain(list, OPTION_INVITEE);
+    /* In released scripts, --key abbreviates --keys-only. */
+    line->excluded[OPTION_KEY] =
+        options_contain(list, OPTION_KEYS_ONLY) && !names_certificate(line->argv);
 }
 
 /* Reads what follows the command name. */
