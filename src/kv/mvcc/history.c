@@ -74,6 +74,26 @@ int kv_changed_since(struct state *state, uint64_t revision, bool *ret) {
     return r == -ENODATA ? 0 : r;
 }
 
+int kv_last_change(struct state *state, uint64_t after, uint64_t *ret) {
+    uint64_t low = after, high, term;
+
+    state_applied(state, &high, &term);
+    while (low < high) {
+        uint64_t middle = low + (high - low) / 2;
+        bool changed;
+        int r = kv_changed_since(state, middle, &changed);
+
+        if (r != 0)
+            return r;
+        if (changed)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    *ret = low > after ? low : 0;
+    return 0;
+}
+
 struct change_walk {
     uint64_t after;
     kv_visit_change visit;

@@ -64,7 +64,7 @@ int history_load(struct node *node) {
     count = count_ages(history->loaded.stored);
     if (count > 0)
         marked = MAX(marked, history->loaded.stored->ages->revisions[count - 1]);
-    r = kv_changed_since(node->state, marked, &history->loaded.unmarked);
+    r = kv_last_change(node->state, marked, &history->loaded.unmarked);
     state_applied(node->state, &history->loaded.applied, &term);
     history->on_lane = (struct history_extent){0};
     history->loaded.extent = history_look(node);
@@ -84,8 +84,8 @@ void history_start(struct node *node) {
         timeline_add(&history->timeline,
                      (struct timeline_mark){stored->ages->revisions[i], now - age}, 0);
     }
-    if (history->loaded.unmarked)
-        timeline_add(&history->timeline, (struct timeline_mark){history->loaded.applied, now}, 0);
+    if (history->loaded.unmarked > 0)
+        timeline_add(&history->timeline, (struct timeline_mark){history->loaded.unmarked, now}, 0);
     wall_time_start(node, history->loaded.applied);
     if (stored)
         service_set_common_history(node->service, stored->common_revision, stored->agreed);

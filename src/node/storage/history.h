@@ -46,7 +46,7 @@ struct node_history {
         struct history_extent extent;
         Raftkv__V1__StoredHistory *stored;
         uint64_t applied;
-        bool unmarked; /* `stored` lacks the age of a change */
+        uint64_t unmarked; /* the last change, if `stored` lacks its age; else 0 */
     } loaded;
 
     /* One compaction at a time: a job that finds the new floor, then perhaps a proposal. */
