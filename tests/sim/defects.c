@@ -81,6 +81,10 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_MERGE_DROPS_TOMBSTONES] = "merge-drops-tombstones",
     [DEFECT_DELETED_RANGE_HIDES_KEY] = "deleted-range-hides-key",
     [DEFECT_TOKEN_WORKS_TWICE] = "token-works-twice",
+    [DEFECT_LEASE_SHARED_WITH_ALL] = "lease-shared-with-all",
+    [DEFECT_RENEWAL_SHARED_WITH_ALL] = "renewal-shared-with-all",
+    [DEFECT_LAST_ENTRY_AS_LAST_CHANGE] = "last-entry-as-last-change",
+    [DEFECT_INFINITE_HISTORY_EXPIRES] = "infinite-history-expires",
 };
 
 bool defects_choose(const char *name) {

@@ -512,6 +512,7 @@ void machine_start(struct machine *machine) {
         .auto_promote_after = machine->auto_promote_after,
         .history_ms = machine->history_ms,
         .history_changes = machine->history_changes,
+        .history_revisions = machine->history_revisions,
         .history_bytes = machine->history_bytes,
         .read_slice_work = machine->number % 2 ? 20 : 0, /* a few keys, or the default */
         .delete_step_keys = machine->delete_step_keys,
@@ -532,6 +533,8 @@ void machine_start(struct machine *machine) {
     result = node_open(&machine->node, &machine->host.base, &options, &failure);
     if (result == 0)
         verifier_prepare(machine);
+    if (result == 0 && machine->etcd_access_rules)
+        service_use_etcd_access_rules(node_service(machine->node));
     note_disk_trouble(machine);
     if (disk_crashed(machine->disk)) {
         if (result == 0) {

@@ -57,6 +57,7 @@ struct machine {
     bool second_cluster; /* see second_clusters.h */
     bool joins; /* with an empty disk it asks the others to be taken in (Join=) */
     enum join_policy allow_join;
+    bool etcd_access_rules;
     uint32_t log_file_size, state_file_size;
     size_t log_batch_bytes; /* 0: the default, about as much as is written at a time */
     uint64_t snapshot_entries, trailing_entries; /* 0: the defaults, which no seed comes to */
@@ -64,7 +65,7 @@ struct machine {
     size_t state_table_size;
     unsigned auto_promote_voters; /* 0: silent voters are not replaced */
     uint64_t auto_promote_after;  /* ms */
-    uint64_t history_ms, history_changes, history_bytes;
+    uint64_t history_ms, history_changes, history_revisions, history_bytes;
     uint32_t delete_step_keys; /* 0: the default */
     uint64_t shown;            /* highest revision that a stale read of its own state has shown */
     uint64_t crashes, starts, moves;

@@ -54,18 +54,18 @@ raftkv_sim = executable(
 defect_sources = []
 foreach name : [
   'kv/access/access_write', 'kv/write/delete_range', 'kv/mvcc/gaps', 'kv/mvcc/interests', 'kv/core/range', 'kv/mvcc/times',
-  'kv/mvcc/change_page', 'kv/invitation_records', 'kv/transaction/transaction',
+  'kv/mvcc/change_page', 'kv/invitation_records', 'kv/transaction/transaction', 'kv/write/write',
   'net/frame',
   'node/core/random_id', 'node/forming/agreement', 'node/forming/founding', 'node/forming/restored',
   'node/messages', 'node/peers/admission', 'node/peers/copies', 'node/peers/incarnations',
-  'node/peers/second_cluster', 'node/storage/compaction', 'node/storage/storage', 'node/transfer/snapshot_streams',
+  'node/peers/second_cluster', 'node/storage/compaction', 'node/storage/history', 'node/storage/storage', 'node/transfer/snapshot_streams',
   'raft/adding', 'raft/apply', 'raft/codec', 'raft/entries', 'raft/failover', 'raft/guard', 'raft/member', 'raft/send',
   'raft/withdrawal', 'raft/write',
   'service/core/flow_control', 'service/core/forward', 'service/core/known_roles', 'service/core/pinning',
   'service/core/read_batch', 'service/core/reader_lanes',
   'service/core/read_index', 'service/core/stream', 'service/core/write_queue', 'service/inspect/hash',
   'service/history/execute_changes',
-  'service/lease/checkpoints', 'service/lease/execute_leases', 'service/lease/leases', 'service/monitor/collect',
+  'service/lease/barred', 'service/lease/checkpoints', 'service/lease/execute_leases', 'service/lease/leases', 'service/monitor/collect',
   'service/watch/watch_feed', 'service/watch/watch_progress', 'service/watch/watch_slices', 'service/watch/watches',
   'store/log/log_open', 'store/lsm/file/pages', 'store/lsm/merge/keys', 'store/scrub/inventory', 'store/scrub/scrub_record',
   'store/state/get', 'store/state/loader', 'store/state/stage', 'store/state/transaction', 'store/state/view',
@@ -317,6 +317,40 @@ test(
   suite: ['sim', 'rotating', 'without-sanitizers'],
   timeout: 300,
 )
+
+test_shared_leases = executable(
+  'test_shared_leases',
+  ['scenario_main.c', 'scenario.c', 'shared_leases.c', 'defects.c'],
+  objects: lib_defects.extract_objects('../../src/kv/write/write.c', '../../src/service/lease/barred.c'),
+  c_args: ['-DRAFTKV_DEFECTS'],
+  link_whole: lib_sim,
+  link_args: sim_link_args,
+  link_with: [node_libraries, lib_peer],
+  dependencies: [dep_proto, node_dependencies],
+  include_directories: includes,
+)
+test('shared-leases', test_shared_leases, args: ['1', '10'], suite: 'sim', timeout: 300)
+# The keys of another user's lease are not checked for a write, or for a renewal. Symptom: a user is wrongly allowed to use it.
+foreach defect : ['lease-shared-with-all', 'renewal-shared-with-all']
+  test('finds-' + defect, test_shared_leases, args: ['1', '100', defect], suite: ['sim', 'rotating', 'without-sanitizers'], timeout: 300)
+endforeach
+
+test_retention = executable(
+  'test_retention',
+  ['scenario_main.c', 'scenario.c', 'retention.c', 'defects.c'],
+  objects: lib_defects.extract_objects('../../src/node/storage/history.c'),
+  c_args: ['-DRAFTKV_DEFECTS'],
+  link_whole: lib_sim,
+  link_args: sim_link_args,
+  link_with: [node_libraries, lib_peer],
+  dependencies: [dep_proto, node_dependencies],
+  include_directories: includes,
+)
+test('retention', test_retention, args: ['1', '10'], suite: 'sim', timeout: 300)
+# A restarted node counts HistoryRevisions= from its last entry; infinity lasts a year. Symptom of both: the history starts too late.
+foreach defect : ['last-entry-as-last-change', 'infinite-history-expires']
+  test('finds-' + defect, test_retention, args: ['1', '100', defect], suite: ['sim', 'rotating', 'without-sanitizers'], timeout: 300)
+endforeach
 
 if cmocka.found()
   test_failover = executable(

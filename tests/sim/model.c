@@ -31,6 +31,7 @@ static struct {
     } keys[MODEL_KEYS_MAX];
     uint64_t *operations; /* revisions, by number */
     size_t operation_capacity;
+    struct model_lease_rules lease_rules;
 } model;
 
 static const struct version absent;
@@ -211,6 +212,15 @@ size_t model_failed_compare(const Raftkv__V1__TransactionRequest *transaction, u
 
 /* ---- applying ---- */
 
+void model_set_lease_rules(const struct model_lease_rules *rules) {
+    model.lease_rules = *rules;
+}
+
+static bool may_use_lease(uint64_t index, const Raftkv__V1__Command *command, uint64_t lease) {
+    return model_lease_lives(lease) &&
+           (!model.lease_rules.may_use || model.lease_rules.may_use(index, command, lease));
+}
+
 static void note_operation(uint64_t operation, uint64_t revision) {
     if (operation >= model.operation_capacity) {
         size_t capacity = (operation + 1) * 2;
@@ -304,7 +314,8 @@ static bool is_readable(uint64_t revision, uint64_t index) {
     return revision == 0 || (model_history_is_common(revision) && revision < index);
 }
 
-static bool can_run(const Raftkv__V1__TransactionOperation *operation, uint64_t index) {
+static bool can_run(const Raftkv__V1__TransactionOperation *operation, uint64_t index,
+                    const Raftkv__V1__Command *command) {
     const Raftkv__V1__PutRequest *request = operation->put;
 
     switch (operation->body_case) {
@@ -316,7 +327,7 @@ static bool can_run(const Raftkv__V1__TransactionOperation *operation, uint64_t 
         if ((request->ignore_value || request->ignore_lease) &&
             !model_at(model_key_of(&request->key), index - 1)->exists)
             return false;
-        return request->lease == 0 || model_lease_lives(request->lease);
+        return request->lease == 0 || may_use_lease(index, command, request->lease);
     default:
         return true;
     }
@@ -331,13 +342,13 @@ static void run_put(uint64_t index, const Raftkv__V1__PutRequest *request) {
 }
 
 /* No key is changed twice, so each write finds the state before the transaction. */
-static void run_transaction(uint64_t index, const Raftkv__V1__TransactionRequest *transaction) {
+static void run_transaction(uint64_t index, const Raftkv__V1__Command *command) {
     struct path path = {0};
     uint64_t deleted = 0;
 
-    find_path(transaction, index - 1, &path);
+    find_path(command->transaction, index - 1, &path);
     for (size_t i = 0; i < path.count; i++)
-        if (!can_run(path.operations[i], index))
+        if (!can_run(path.operations[i], index, command))
             return;
     for (size_t i = 0; i < path.count; i++) {
         if (path.operations[i]->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT)
@@ -363,8 +374,6 @@ static bool exceeds_response_limit(uint64_t index, const Raftkv__V1__Command *co
 static void end_lease(uint64_t index, uint64_t lease) {
     uint64_t keys = 0, left = model_deletes_of_lease(lease);
 
-    if (!model_lease_lives(lease))
-        return;
     for (unsigned key = 0; key < MODEL_KEYS_MAX; key++)
         if (model_at(key, index - 1)->lease == lease)
             keys |= (uint64_t)1 << key;
@@ -393,7 +402,8 @@ static void run_command(uint64_t index, const Raftkv__V1__Command *command) {
         model_leases_grant(index, command->grant_lease);
         return;
     case RAFTKV__V1__COMMAND__BODY_END_LEASE:
-        if (model_lease_is(command->end_lease->lease, command->end_lease->granted))
+        if (model_lease_is(command->end_lease->lease, command->end_lease->granted) &&
+            may_use_lease(index, command, command->end_lease->lease))
             end_lease(index, command->end_lease->lease);
         return;
     case RAFTKV__V1__COMMAND__BODY_PUT:
@@ -408,7 +418,7 @@ static void run_command(uint64_t index, const Raftkv__V1__Command *command) {
     default:
         if (exceeds_response_limit(index, command))
             return;
-        run_transaction(index, command->transaction);
+        run_transaction(index, command);
         break;
     }
     model.commands++;
@@ -444,6 +454,8 @@ void model_apply(uint64_t index, const struct log_entry *entry) {
              command->body_case != RAFTKV__V1__COMMAND__BODY_INVITATION &&
              rights_apply(index, command))
         run_command(index, command);
+    if (model.lease_rules.applied)
+        model.lease_rules.applied(index, command);
     raftkv__v1__command__free_unpacked(command, NULL);
 }
 

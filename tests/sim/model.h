@@ -24,6 +24,15 @@ struct version {
     ProtobufCBinaryData value;
 };
 
+/* For a scenario in which users name each other's leases. Without rules, all uses are allowed. */
+struct model_lease_rules {
+    /* Whether the command may attach a key to a lease that exists, or end it. */
+    bool (*may_use)(uint64_t index, const Raftkv__V1__Command *command, uint64_t lease);
+    /* After each command, even one without effect. */
+    void (*applied)(uint64_t index, const Raftkv__V1__Command *command);
+};
+void model_set_lease_rules(const struct model_lease_rules *rules);
+
 /* The first entry is that of index 1. */
 void model_apply(uint64_t index, const struct log_entry *entry);
 uint64_t model_last(void);

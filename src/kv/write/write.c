@@ -1,5 +1,6 @@
 #include "kv/write/write.h"
 
+#include "base/defect.h"
 #include "kv/access/access.h"
 #include "kv/mvcc/deletes.h"
 #include "kv/mvcc/keys.h"
@@ -68,7 +69,7 @@ static int read_usable_lease(const struct writer *writer, uint64_t lease,
     if (r != KV_FOREIGN_LEASE || !writer->shares_leases)
         return r;
     r = shared_find(writer->state, SHARED_KEY, lease, &names);
-    if (r == 0)
+    if (r == 0 && !DEFECT(LEASE_SHARED_WITH_ALL))
         r = check_keys_of_lease(writer, buffer_bytes(&names));
     if (r == 0)
         r = lease_read_for(writer->state, 0, lease, ret);

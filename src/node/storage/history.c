@@ -2,6 +2,7 @@
 
 #include <sys/param.h>
 
+#include "base/defect.h"
 #include "kv/mvcc/compacted_deletes.h"
 #include "metrics/statistics.h"
 #include "node/storage/storage.h"
@@ -18,6 +19,8 @@ enum {
     SPACE_MARGIN = 16 * 1024 * 1024, /* of the disk, that the history leaves for writes in flight */
     BYTES_MIN = 256 * 1024,          /* not worth removing for space */
 };
+
+#define LONGEST_FINITE_MS (UINT64_C(365) * 24 * 3600 * 1000) /* of HistorySec= */
 
 static int64_t now_of(const struct node *node) {
     return (int64_t)node->host->now(node->host);
@@ -66,6 +69,8 @@ int history_load(struct node *node) {
         marked = MAX(marked, history->loaded.stored->ages->revisions[count - 1]);
     r = kv_last_change(node->state, marked, &history->loaded.unmarked);
     state_applied(node->state, &history->loaded.applied, &term);
+    if (DEFECT(LAST_ENTRY_AS_LAST_CHANGE) && history->loaded.unmarked > 0)
+        history->loaded.unmarked = history->loaded.applied;
     history->on_lane = (struct history_extent){0};
     history->loaded.extent = history_look(node);
     return r;
@@ -95,10 +100,8 @@ void history_start(struct node *node) {
 
 /* If nothing expires by age, only a full disk needs the timeline, and only its recent marks. */
 static uint64_t resolution_of(const struct node_history *history) {
-    const uint64_t longest_finite = UINT64_C(365) * 24 * 3600 * 1000;
-
-    return history->max_age > longest_finite ? FULL_DISK_AGE_MS / 2
-                                             : 1 + history->max_age / (TIMELINE_MARKS_MAX / 2);
+    return history->max_age > LONGEST_FINITE_MS ? FULL_DISK_AGE_MS / 2
+                                                : 1 + history->max_age / (TIMELINE_MARKS_MAX / 2);
 }
 
 void history_applied(struct node *node, const struct service_batch *batch,
@@ -250,7 +253,8 @@ static bool find_retention(struct node *node, struct retention *ret) {
 
     member_get_view(node->member, &view);
     *ret = (struct retention){
-        .age = history->max_age,
+        .age = DEFECT(INFINITE_HISTORY_EXPIRES) ? MIN(history->max_age, LONGEST_FINITE_MS)
+                                                : history->max_age,
         .bytes = MIN(history->max_bytes, affordable_bytes(space)),
         .tail = {history->min_changes, UINT64_MAX},
         .revisions = history->min_revisions,

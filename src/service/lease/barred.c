@@ -1,5 +1,6 @@
 #include "service/lease/barred.h"
 
+#include "base/defect.h"
 #include "service/auth/rights.h"
 #include "service/core/core.h"
 #include "service/core/read.h"
@@ -118,11 +119,11 @@ static void answer(struct read *read) {
     for (size_t i = 0; i < found->count; i++) {
         struct lease *lease = leases_find(call->service, found->leases[i].id);
 
-        if (!lease || lease->granted != found->leases[i].granted || found->leases[i].barred)
+        if (!lease || lease->granted != found->leases[i].granted)
             continue;
         if (lease->user == found->leases[i].user)
-            lease->barred = false;
-        else
+            lease->barred &= found->leases[i].barred;
+        else if (!found->leases[i].barred || DEFECT(RENEWAL_SHARED_WITH_ALL))
             call->shared_leases[call->renewal.shared++] = lease->id;
     }
     qsort(call->shared_leases, call->renewal.shared, sizeof *call->shared_leases, order_ids);
