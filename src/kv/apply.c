@@ -216,6 +216,7 @@ static int apply_command(struct writer *writer, const struct log_entry *entry,
     }
     writer->user = command->user;
     writer->shares_leases = command->shares_leases;
+    writer->checked_leases->size = 0;
     writer->extended = command->protocol >= PROTOCOL_V5;
     writer->response_limit = command->response_limit;
     if (is_plain(command) && !command->session)
@@ -269,13 +270,14 @@ static void prefetch(struct state *state, const struct log_entry *entries, size_
 static int apply_entries(struct state *state, struct recorder *recorder, uint64_t first_index,
                          const struct log_entry *entries, size_t count, uint64_t weight_max,
                          bool awaits, struct kv_result *results, size_t *ret_done) {
-    _cleanup_(buffer_deinit) struct buffer records = BUFFER_NULL;
+    _cleanup_(buffer_deinit) struct buffer records = BUFFER_NULL, checked_leases = BUFFER_NULL;
     size_t answered = 0;
     struct writer writer = {
         .state = state,
         .answered = &answered,
         .recorder = recorder,
         .records = &records,
+        .checked_leases = &checked_leases,
         .unawaited = !awaits,
     };
     uint64_t weight = state_weight(state);

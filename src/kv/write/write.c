@@ -5,6 +5,7 @@
 #include "kv/mvcc/deletes.h"
 #include "kv/mvcc/keys.h"
 #include "kv/lease/lease.h"
+#include "kv/lease/leases.h"
 #include "kv/core/limit.h"
 
 void write_record_delete(const struct writer *writer, struct bytes key,
@@ -44,33 +45,55 @@ static int remove_deleted(const struct writer *writer, struct bytes key,
     return r != 0 ? r : deletes_write(writer->state, deleted_by);
 }
 
-/* The user may have lost the permission to write a key since attaching it to the lease. */
-static int check_keys_of_lease(const struct writer *writer, struct bytes names) {
+struct key_check {
+    const struct writer *writer;
     struct kv_access *access;
-    struct bytes name;
-    int r = kv_get_access(writer->state, &access);
+    bool allowed;
+};
 
+static bool check_key(void *data, struct bytes key) {
+    struct key_check *walk = data;
+
+    walk->writer->result->work++;
+    walk->allowed = kv_may_write(walk->access, walk->writer->user, key);
+    return walk->allowed;
+}
+
+static bool was_checked(const struct buffer *leases, uint64_t lease) {
+    for (size_t i = 0; i < leases->size; i += sizeof lease)
+        if (memcmp(leases->data + i, &lease, sizeof lease) == 0)
+            return true;
+    return false;
+}
+
+/* ERROR_PERMISSION_DENIED unless the user may write all keys of the lease. Once in a command is
+ * enough, because the command attaches only keys that the user may write. */
+static int check_keys_of_lease(const struct writer *writer, uint64_t lease) {
+    struct key_check walk = {.writer = writer, .allowed = true};
+    int r;
+
+    if (was_checked(writer->checked_leases, lease))
+        return 0;
+    r = kv_get_access(writer->state, &walk.access);
     if (r != 0)
         return r;
-    while (r == 0 && shared_next_name(&names, &name))
-        if (!kv_may_write(access, writer->user, shared_key_of(name)))
-            r = ERROR_PERMISSION_DENIED;
-    kv_access_unref(access);
-    return r;
+    r = kv_walk_lease_keys(writer->state, lease, check_key, &walk);
+    kv_access_unref(walk.access);
+    if (r != 0 || !walk.allowed)
+        return r ?: ERROR_PERMISSION_DENIED;
+    buffer_append(writer->checked_leases, &lease, sizeof lease);
+    return 0;
 }
 
 /* As lease_read_for(). If leases are shared, another user's is not foreign to a writer who may
  * write all of its keys. */
 static int read_usable_lease(const struct writer *writer, uint64_t lease,
                              Raftkv__V1__StoredLease *ret) {
-    _cleanup_(buffer_deinit) struct buffer names = BUFFER_NULL;
     int r = lease_read_for(writer->state, writer->user, lease, ret);
 
     if (r != KV_FOREIGN_LEASE || !writer->shares_leases)
         return r;
-    r = shared_find(writer->state, SHARED_KEY, lease, &names);
-    if (r == 0 && !DEFECT(LEASE_SHARED_WITH_ALL))
-        r = check_keys_of_lease(writer, buffer_bytes(&names));
+    r = DEFECT(LEASE_SHARED_WITH_ALL) ? 0 : check_keys_of_lease(writer, lease);
     if (r == 0)
         r = lease_read_for(writer->state, 0, lease, ret);
     return r == ERROR_PERMISSION_DENIED ? KV_FOREIGN_LEASE : r;
@@ -177,10 +200,11 @@ int write_end_lease(const struct writer *writer, uint64_t lease, uint64_t *ret_d
     uint64_t deleted = 0;
     int r = read_usable_lease(writer, lease, &stored);
 
+    /* Even the owner may have lost the permission to write a key since attaching it. */
+    if (r == 0 && writer->user > 0)
+        r = check_keys_of_lease(writer, lease);
     if (r == 0 && stored.keys > 0)
         r = shared_find(writer->state, SHARED_KEY, lease, &names);
-    if (r == 0 && writer->user > 0)
-        r = check_keys_of_lease(writer, (struct bytes){names.data, names.size});
     if (r != 0)
         return r;
     rest = (struct bytes){names.data, names.size};

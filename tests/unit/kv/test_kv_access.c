@@ -325,6 +325,56 @@ static void who_may_not_delete_a_key_does_not_do_it_by_a_lease(void **data) {
     assert_int_equal(end_as(fixture, alice, lease), ERROR_OK);
 }
 
+enum { SHARED_PUTS = 100 };
+
+/* Puts so many keys in one transaction, and returns its work. */
+static uint64_t share_lease(struct kv_fixture *fixture, uint64_t user, uint64_t lease) {
+    Raftkv__V1__TransactionRequest request = RAFTKV__V1__TRANSACTION_REQUEST__INIT;
+    Raftkv__V1__TransactionOperation operations[SHARED_PUTS], *pointers[SHARED_PUTS];
+    Raftkv__V1__PutRequest puts[SHARED_PUTS];
+    char keys[SHARED_PUTS][16];
+    struct kv_result result;
+    uint8_t *data;
+    size_t size;
+
+    for (int i = 0; i < SHARED_PUTS; i++) {
+        snprintf(keys[i], sizeof keys[i], "a/%d", i);
+        raftkv__v1__put_request__init(&puts[i]);
+        puts[i].key = bytes_field_of(keys[i]);
+        puts[i].lease = lease;
+        raftkv__v1__transaction_operation__init(&operations[i]);
+        operations[i].body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT;
+        operations[i].put = &puts[i];
+        pointers[i] = &operations[i];
+    }
+    request.operations = pointers;
+    request.n_operations = SHARED_PUTS;
+    kv_encode_transaction(&request, &data, &size);
+    kv_encode_asker(user, 0, &data, &size);
+    kv_encode_sharing(&data, &size);
+    result = kv_fixture_apply(fixture, (struct command){data, size});
+    kv_result_deinit(&result);
+    assert_int_equal(result.code, ERROR_OK);
+    return result.work;
+}
+
+static void a_transaction_checks_the_keys_of_a_shared_lease_once(void **data) {
+    struct kv_fixture *fixture = *data;
+    uint64_t alice, lease, unchecked;
+    uint8_t *grant;
+    size_t size;
+
+    set_administrator(fixture);
+    set_role(fixture, "writer", "a/", WRITE);
+    alice = fixture->next;
+    set_user(fixture, "alice", 7, "writer", NULL);
+    lease = fixture->next;
+    kv_encode_grant_lease(5000, 0, &grant, &size);
+    assert_int_equal(as(fixture, 0, grant, size), ERROR_OK);
+    unchecked = share_lease(fixture, 0, lease);
+    assert_int_equal(share_lease(fixture, alice, lease), unchecked + SHARED_PUTS);
+}
+
 /* ---- writes authorized by outdated users and roles ---- */
 
 static enum error_code put_allowed_at(struct kv_fixture *fixture, uint64_t access) {
@@ -414,6 +464,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(the_lease_of_another_user_is_not_there, kv_setup,
                                         kv_teardown),
         cmocka_unit_test_setup_teardown(who_may_not_delete_a_key_does_not_do_it_by_a_lease,
+                                        kv_setup, kv_teardown),
+        cmocka_unit_test_setup_teardown(a_transaction_checks_the_keys_of_a_shared_lease_once,
                                         kv_setup, kv_teardown),
         cmocka_unit_test_setup_teardown(a_write_allowed_by_older_roles_does_not_happen, kv_setup,
                                         kv_teardown),
