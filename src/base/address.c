@@ -172,18 +172,21 @@ bool address_is_wildcard(const char *address) {
             (IN6_IS_ADDR_V4MAPPED(&numeric) && memcmp(numeric.s6_addr + 12, zeros, 4) == 0));
 }
 
-bool address_is_loopback(const char *address) {
-    char host[ADDRESS_MAX + 1];
+bool host_is_loopback(const char *host) {
     struct in6_addr numeric;
-    unsigned port;
 
-    if (address_split(address, host, &port) < 0)
-        return false;
     if (host_is_localhost(host))
         return true;
     return parse_numeric(host, &numeric) &&
            (IN6_IS_ADDR_LOOPBACK(&numeric) ||
             (IN6_IS_ADDR_V4MAPPED(&numeric) && numeric.s6_addr[12] == 127));
+}
+
+bool address_is_loopback(const char *address) {
+    char host[ADDRESS_MAX + 1];
+    unsigned port;
+
+    return address_split(address, host, &port) >= 0 && host_is_loopback(host);
 }
 
 const char *address_without_scheme(const char *text, enum url_scheme *ret_scheme) {

@@ -48,6 +48,8 @@ bool address_valid(const char *address);
 /* Whether the host is a wildcard: 0.0.0.0 or [::] in any spelling, or empty. */
 bool address_is_wildcard(const char *address);
 /* Whether the host is localhost, or in 127.0.0.0/8 or ::1 in any spelling. */
+bool host_is_loopback(const char *host);
+/* The same for the host of HOST:PORT. */
 bool address_is_loopback(const char *address);
 
 enum url_scheme { SCHEME_NONE, SCHEME_HTTP, SCHEME_HTTPS };

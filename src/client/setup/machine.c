@@ -49,10 +49,6 @@ static void format_address(const void *address, char ret[static INET6_ADDRSTRLEN
         inet_ntop(AF_INET6, &ipv6->sin6_addr, ret, INET6_ADDRSTRLEN);
 }
 
-static bool is_loopback(const char *text) {
-    return strncmp(text, "127.", 4) == 0 || strcmp(text, "::1") == 0;
-}
-
 static void close_stream(FILE **stream) {
     if (*stream)
         fclose(*stream);
@@ -74,7 +70,7 @@ static bool is_short_lived(const struct in6_addr *address) {
 static bool is_usable(const struct ifaddrs *entry, const char *text) {
     const struct sockaddr_in6 *ipv6 = (const void *)entry->ifa_addr;
 
-    if (!(entry->ifa_flags & IFF_UP) || is_loopback(text))
+    if (!(entry->ifa_flags & IFF_UP) || host_is_loopback(text))
         return false;
     if (entry->ifa_addr->sa_family == AF_INET)
         return strncmp(text, "169.254.", 8) != 0;
@@ -222,7 +218,7 @@ char *machine_address_towards(const char *endpoint) {
             getsockname(fd, (struct sockaddr *)address, &size) < 0)
             continue;
         format_address(address, text);
-        if (!is_loopback(text) || address_is_loopback(endpoint))
+        if (!host_is_loopback(text) || address_is_loopback(endpoint))
             return xstrdup(text);
     }
     return NULL;
@@ -237,11 +233,11 @@ enum host_place machine_locate(const char *host) {
     resolve_host(host, &found);
     list_addresses(&addresses);
     for (size_t i = 0; i < addresses.count; i++)
-        if (!is_loopback(addresses.list[i].text) && is_among(&addresses.list[i], &found))
+        if (!host_is_loopback(addresses.list[i].text) && is_among(&addresses.list[i], &found))
             return HOST_HERE;
     for (size_t i = 0; !found.error && i < found.count; i++) {
         format_address(&found.addresses[i], text);
-        if (!is_loopback(text))
+        if (!host_is_loopback(text))
             return HOST_ELSEWHERE;
         place = HOST_LOOPBACK;
     }
