@@ -63,8 +63,8 @@ bool data_directory_read(const struct settings *settings, struct stored_member *
     struct initial_state initial;
     uint64_t cluster_id = 0;
 
-    if (store_read_file(directory, "identity", &identity) == 0)
-        (void)store_text_get_number(identity, "cluster", &cluster_id);
+    if (store_read_file(directory, DIRECTORY_IDENTITY, &identity) == 0)
+        (void)store_text_get_cluster_id(identity, &cluster_id);
     ret->is_restored = cluster_id == 0 && initial_state_read(directory, &initial) == 0;
     if (cluster_id == 0 && !ret->is_restored)
         return false;

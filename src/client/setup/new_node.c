@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/address.h"
+#include "base/store_text.h"
 #include "client/dbus/bus.h"
 #include "client/setup/credentials.h"
 #include "client/setup/machine.h"
@@ -115,16 +116,14 @@ int new_node_start(struct new_node *node) {
 
 /* ---- what exists ---- */
 
-/* A node that has only waited has cluster=0 in its identity; see docs/internals/disk-format.md. */
+/* A node that has only waited has no data. One with a damaged identity may have some. */
 static int examine_data(struct new_node *node) {
-    _cleanup_free_ char *path = xasprintf("%s/identity", node->options.data_directory),
-                        *text = NULL;
+    _cleanup_free_ char *path = xasprintf("%s/" DIRECTORY_IDENTITY, node->options.data_directory);
+    _cleanup_free_ char *text = NULL;
     int r = task_read(node->task, path, &text);
-    const char *line = text ? strstr(text, "\ncluster=") : NULL;
 
-    if (line)
-        node->cluster_id = strtoull(line + strlen("\ncluster="), NULL, 10);
-    node->has_data = text && !strstr(text, "\ncluster=0\n");
+    node->has_data =
+        text && (store_text_get_cluster_id(text, &node->cluster_id) < 0 || node->cluster_id != 0);
     return r;
 }
 

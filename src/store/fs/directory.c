@@ -123,7 +123,7 @@ static int parse_identity(const char *text, struct directory *directory) {
 
     if (store_text_get(text, "name", directory->name, sizeof directory->name) < 0 ||
         store_text_get_number(text, "member", &directory->member_id) < 0 ||
-        store_text_get_number(text, "cluster", &directory->cluster_id) < 0 ||
+        store_text_get_cluster_id(text, &directory->cluster_id) < 0 ||
         store_text_get_number(text, "incarnation", &directory->incarnation) < 0 ||
         store_text_get_number(text, "bootstrapping", &bootstrapping) < 0 ||
         parse_optional(text, "removed", &directory->removed_index) < 0 ||

@@ -1,9 +1,8 @@
 /* What the data directory's start (directory.c) and its tools (directory_tools.c) share. */
 #pragma once
 
+#include "base/store_text.h"
 #include "store/fs/directory.h"
-
-#define DIRECTORY_IDENTITY "identity"
 
 /* With the paths set and nothing else; directory_deinit() frees it. */
 struct directory directory_at(const char *path);

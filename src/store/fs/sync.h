@@ -11,6 +11,8 @@
 #include <sys/types.h>
 #include <sys/uio.h>
 
+#include "base/store_text.h"
+
 /*
  * Sets the function that ends the process after a failed sync. Berkeley DB would otherwise retry,
  * and the retry can succeed although the kernel has dropped the pages. The default prints the
@@ -65,7 +67,3 @@ int store_replace_file(const char *directory, const char *name, const char *text
  * -EBADMSG when it is not such a file or its checksum is wrong.
  */
 int store_read_file(const char *directory, const char *name, char **ret_text);
-/* The value of a key, copied; -EBADMSG when it is missing or has more than size - 1 bytes. */
-int store_text_get(const char *text, const char *key, char *ret, size_t size);
-/* The value of a key as a decimal number. */
-int store_text_get_number(const char *text, const char *key, uint64_t *ret);
