@@ -172,33 +172,43 @@ static uint64_t limit_calls(const struct bus_transport *t) {
     return timeout_us;
 }
 
-/* Returns 0 if the node is too old to have the property. */
-static uint64_t read_property(struct bus_transport *t, const char *name) {
-    uint64_t number = 0;
-
-    limit_calls(t);
-    (void)sd_bus_get_property_trivial(t->bus, t->destination, BUS_PATH, "org.raftkv1.Node", name,
-                                      NULL, 't', &number);
-    return number;
+static int read_property(sd_bus_message *m, const char *name, Raftkv__V1__MemberStatus *self) {
+    if (strcmp(name, "CompactedRevision") == 0)
+        return sd_bus_message_read(m, "v", "t", &self->compacted_revision);
+    if (strcmp(name, "HistoryMilliseconds") == 0)
+        return sd_bus_message_read(m, "v", "t", &self->history_milliseconds);
+    if (strcmp(name, "HistoryBytes") == 0)
+        return sd_bus_message_read(m, "v", "t", &self->history_bytes);
+    if (strcmp(name, "AvoidsLeadership") == 0)
+        return sd_bus_message_read(m, "v", "b", &self->avoids_leadership);
+    return sd_bus_message_skip(m, "v");
 }
 
-static bool read_flag(struct bus_transport *t, const char *name) {
-    int flag = 0;
+/* A field stays 0 if the node is too old to have its property, or if the call fails. */
+static void read_properties(struct bus_transport *t, Raftkv__V1__MemberStatus *self) {
+    _cleanup_(sd_bus_message_unrefp) sd_bus_message *m = NULL;
+    const char *name;
+    int r;
 
     limit_calls(t);
-    (void)sd_bus_get_property_trivial(t->bus, t->destination, BUS_PATH, "org.raftkv1.Node", name,
-                                      NULL, 'b', &flag);
-    return flag;
+    r = sd_bus_call_method(t->bus, t->destination, BUS_PATH, "org.freedesktop.DBus.Properties",
+                           "GetAll", NULL, &m, "s", "org.raftkv1.Node");
+    if (r >= 0)
+        r = sd_bus_message_enter_container(m, 'a', "{sv}");
+    while (r >= 0 && sd_bus_message_enter_container(m, 'e', "sv") > 0) {
+        r = sd_bus_message_read(m, "s", &name);
+        if (r >= 0)
+            r = read_property(m, name, self);
+        if (r >= 0)
+            r = sd_bus_message_exit_container(m);
+    }
 }
 
 /* The signature of GetStatus is fixed, so later fields are known only for the node itself. */
 static void add_properties(struct bus_transport *t, const Raftkv__V1__StatusResponse *status) {
     Raftkv__V1__MemberStatus *self = status->self;
 
-    self->compacted_revision = read_property(t, "CompactedRevision");
-    self->history_milliseconds = read_property(t, "HistoryMilliseconds");
-    self->history_bytes = read_property(t, "HistoryBytes");
-    self->avoids_leadership = read_flag(t, "AvoidsLeadership");
+    read_properties(t, self);
     for (size_t i = 0; i < status->n_members; i++) {
         if (strcmp(status->members[i]->name, self->name) != 0)
             continue;

@@ -80,6 +80,7 @@ def ask_everything(cluster, door, newcomer, directory):
     assert ask("delete", "commands/a")["existed"]
     assert ask("history", "commands/a")["events"][0]["event"] == "delete"
     assert ask("compact", str(answers["delete"]["revision"]))["compacted_revision"]
+    assert max(member.get("compacted_revision", 0) for member in ask("status")["members"]) > 1
     assert ask("lease", "grant", "60")["lease"]
     assert len(ask("status")["members"]) == len(cluster.nodes)
     assert len(ask("members")["members"]) == len(cluster.nodes)
