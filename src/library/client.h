@@ -144,6 +144,7 @@ struct connection {
     bool useful;      /* a response has arrived */
     bool doubted;     /* a leader check is due at once */
     bool abandoned;   /* kept only for calls that cannot be sent elsewhere */
+    bool tls_failed;
 
     bool logs_in;           /* a login or its probe is in flight, ... */
     uint64_t login_started; /* ... since this time */

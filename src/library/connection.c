@@ -166,7 +166,7 @@ static void fail_tls(struct connection *connection, const char *reason) {
     struct failure failure = {0};
 
     failure_set(&failure, ERROR_UNAVAILABLE, "%s: no TLS: %s.", connection->address, reason);
-    connection->client->keeps_reason = connection->client->endpoints_count - 1;
+    connection->tls_failed = true;
     client_lost(connection, &failure, tls_is_refused(connection->tls));
 }
 
@@ -231,8 +231,6 @@ static void take_last_word(struct connection *connection, const Raftkv__V1__Resp
     /* An overloaded node has not executed the last request. */
     if (failure.code == ERROR_BUSY && connection->written == 0 && last)
         call_lost(last, &failure, true);
-    if (failure.code == ERROR_UNAUTHENTICATED) /* the port requires TLS */
-        connection->client->keeps_reason = connection->client->endpoints_count - 1;
     client_lost(connection, &failure,
                 response->error->nothing_happened ||
                     (failure.code == ERROR_UNAVAILABLE && !failure.outcome_unknown));

@@ -94,6 +94,9 @@ void client_lost(struct connection *connection, const struct failure *failure, b
     TAILQ_REMOVE(&client->connections, connection, entry);
     TAILQ_INSERT_TAIL(&client->closed, connection, entry);
     client->unreachable = *failure;
+    /* A port that requires TLS ends a plain connection with Unauthenticated. */
+    if (connection->tls_failed || failure->code == ERROR_UNAUTHENTICATED)
+        client->keeps_reason = client->endpoints_count - 1;
     while ((call = TAILQ_FIRST(&connection->sent)))
         call_lost(call, failure, untouched);
     while ((call = TAILQ_FIRST(&connection->watches)))
