@@ -825,7 +825,8 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 		Host names and IP addresses of the node. _localhost_, _127.0.0.1_ and _::1_ are always included. Can be repeated.
 
 	*--days*=_NUMBER_
-		Validity period. Default: 365, or 3650 for a CA. A certificate never expires later than its CA.
+		Validity period. Default: 365, or 3650 for a CA. Without *--directory*=, *node* and *renew* _NODE_ default to the
+		node's _CertificateLifetimeSec_=. A certificate never expires later than its CA.
 
 	*--authority*=_DIR_
 		Directory of the signing CA. Default: _/etc/raftkv/authority_.

@@ -1,4 +1,4 @@
-/* What raftkvctl init and join need to know of a node's configuration. */
+/* What raftkvctl init, join and certificate need to know of a node's configuration. */
 #pragma once
 
 #include <limits.h>

@@ -6,6 +6,7 @@
 
 #include "client/certificates/issuer.h"
 #include "client/core/option_rules.h"
+#include "config/setup_options.h"
 
 int64_t certificate_lifetime(const struct arguments *arguments) {
     return arguments->days > 0 ? (int64_t)arguments->days * CERTIFICATE_DAY
@@ -78,12 +79,26 @@ static int make_authority(struct certificate_task *task) {
 
 /* ---- node, user, renew ---- */
 
+/* A node of this machine gets its CertificateLifetimeSec=. An invalid configuration must not
+ * prevent a new certificate, which may be what it lacks. */
+static int64_t lifetime_for(const struct arguments *arguments, const struct identity *identity,
+                            const char *directory) {
+    _cleanup_free_ char *file = xasprintf("%s.conf", directory);
+    struct setup_options options;
+    struct failure ignored;
+
+    if (identity->kind != CERTIFICATE_NODE || arguments->days > 0 || arguments->directory ||
+        setup_options_load(&options, strrchr(directory, '/') + 1, file, false, &ignored) != 0)
+        return certificate_lifetime(arguments);
+    return (int64_t)(options.lifetime_ms / 1000);
+}
+
 /* `old` is the certificate to renew, or NULL. */
 static int sign_and_save(struct certificate_task *task, struct issuer *issuer,
                          const struct identity *identity, const char *directory, EVP_PKEY *key,
                          const X509 *old) {
     _cleanup_(certificate_free) X509 *certificate = NULL;
-    int64_t lifetime = certificate_lifetime(task->arguments);
+    int64_t lifetime = lifetime_for(task->arguments, identity, directory);
     const struct terms terms =
         old ? certificate_terms(old, lifetime) : (struct terms){.lifetime = lifetime};
     bool replace = old || task->arguments->force;

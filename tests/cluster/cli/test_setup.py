@@ -98,6 +98,19 @@ def test_init_creates_a_cluster_with_tls_and_access_control(first, machine):
     assert files(first) == before and not (first.etc / "db-1/unfinished").exists()
 
 
+def test_a_new_certificate_of_a_node_has_the_configured_lifetime(machine):
+    def lasts(days):
+        path = machine.etc / machine.name / "tls.crt"
+        return run("openssl", "x509", "-in", path, "-checkend", str(days * 24 * 3600)).returncode == 0
+
+    machine.ok("init", "--lifetime=30d")
+    for words in (["node", machine.name, "--force"], ["renew", machine.name]):
+        machine.ok("certificate", *words, "--days=50")
+        assert lasts(49)
+        machine.ok("certificate", *words)
+        assert lasts(29) and not lasts(31)
+
+
 def test_the_address_defaults_to_one_that_others_can_reach(machine):
     def peers(*options):
         machine.ok("init", *options)
