@@ -10,6 +10,7 @@
 #include "certificates/crl.h"
 
 #define DAEMON_GROUP "raftkv"
+#define OWN_DESCRIPTORS "/proc/self/fd"
 
 static int say_errno(const char *path, int error, struct failure *failure) {
     failure_set(failure, ERROR_INTERNAL, "%s: %s", path, strerror(error));
@@ -194,6 +195,39 @@ static int give_name(const char *temporary, const char *path, bool replace) {
     return link(temporary, path) < 0 ? -errno : 0;
 }
 
+/* Only a replacement needs a temporary name, between two system calls. The inode's number makes
+ * that name unique. */
+static int link_unnamed(int fd, const char *path, bool replace) {
+    _cleanup_free_ char *source = xasprintf(OWN_DESCRIPTORS "/%d", fd), *temporary = NULL;
+    struct stat status;
+    int r;
+
+    if (linkat(AT_FDCWD, source, AT_FDCWD, path, AT_SYMLINK_FOLLOW) == 0)
+        return 0;
+    if (errno != EEXIST || !replace || fstat(fd, &status) < 0)
+        return -errno;
+    temporary = xasprintf("%s.%ju", path, (uintmax_t)status.st_ino);
+    if (linkat(AT_FDCWD, source, AT_FDCWD, temporary, AT_SYMLINK_FOLLOW) < 0)
+        return -errno;
+    r = give_name(temporary, path, true);
+    if (r < 0)
+        unlink(temporary);
+    return r;
+}
+
+/* A file without a name disappears if the process is killed. That needs /proc, and a file system
+ * with O_TMPFILE; otherwise *ret_name is set. */
+static int open_temporary(const char *directory, const char *path, char **ret_name) {
+    int fd = access(OWN_DESCRIPTORS, F_OK) == 0
+                 ? open(directory, O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600)
+                 : -1;
+
+    if (fd >= 0)
+        return fd;
+    *ret_name = xasprintf("%s.XXXXXX", path);
+    return mkostemp(*ret_name, O_CLOEXEC);
+}
+
 static int say_exists(const char *path, struct failure *failure) {
     return failure_set(failure, ERROR_ALREADY_EXISTS, "%s already exists; --force replaces it.",
                        path);
@@ -210,19 +244,19 @@ int certificate_file_refuse(const char *directory, enum certificate_file file,
 static int write_atomically(const char *directory, const char *path, mode_t mode,
                             const struct group *group, const struct buffer *text, bool replace,
                             struct failure *failure) {
-    _cleanup_free_ char *temporary = xasprintf("%s.XXXXXX", path);
-    int r, fd;
+    _cleanup_free_ char *temporary = NULL;
+    int r, fd = open_temporary(directory, path, &temporary);
 
-    fd = mkostemp(temporary, O_CLOEXEC);
     if (fd < 0)
         return say_errno(path, errno, failure);
     r = set_rights(fd, mode, group);
     if (r == 0)
         r = write_all(fd, text);
-    close(fd);
     if (r == 0)
-        r = give_name(temporary, path, replace);
-    unlink(temporary); /* still exists after link() or an error */
+        r = temporary ? give_name(temporary, path, replace) : link_unnamed(fd, path, replace);
+    close(fd);
+    if (temporary)
+        unlink(temporary); /* still exists after link() or an error */
     if (r == 0)
         r = sync_directory(directory);
     if (r == -EEXIST)

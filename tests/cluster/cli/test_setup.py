@@ -320,6 +320,8 @@ def interrupt_the_files(machine, command):
             assert number > 8
             return words
         machine.ok(*words)
+        suffixes = {path.suffix for path in files(machine)}
+        assert suffixes <= {"", ".conf", ".crl", ".crt", ".key"}, "a temporary file is left"
         check = run(*machine.enter, RAFTKVD, "--check-config", machine.name)
         assert (check.returncode, check.stderr) == (0, "")
 
