@@ -80,14 +80,14 @@ static int forget(const struct change *change, const Raftkv__V1__StoredInvitatio
     return state_delete_shared(change->writer->state, record_name(stored->invitation->id, &memory));
 }
 
-static bool is_superseded(const Raftkv__V1__Invitation *old, const Raftkv__V1__Invitation *new) {
-    return new->kind == INVITATION_KIND(NODE) &&
-           old->kind == new->kind &&member_names_conflict(old->name, new->name) &&
+static bool is_superseded(const Raftkv__V1__Invitation *old, const Raftkv__V1__Invitation *newer) {
+    return newer->kind == INVITATION_KIND(NODE) && old->kind == newer->kind &&
+           member_names_conflict(old->name, newer->name) &&
            (old->state == INVITATION_STATE(OPEN) || old->state == INVITATION_STATE(USED));
 }
 
 /* Revokes the invitations that the new one supersedes, and drops those that nobody needs. */
-static int make_room(const struct change *change, const Raftkv__V1__Invitation *new) {
+static int make_room(const struct change *change, const Raftkv__V1__Invitation *newer) {
     const Raftkv__V1__StoredInvitation *oldest_closed = NULL;
     size_t kept = 0;
     int r = 0;
@@ -101,7 +101,7 @@ static int make_room(const struct change *change, const Raftkv__V1__Invitation *
             continue;
         }
         kept++;
-        if (is_superseded(stored->invitation, new)) {
+        if (is_superseded(stored->invitation, newer)) {
             stored->invitation->state = INVITATION_STATE(REVOKED);
             r = store(change, stored);
         }
