@@ -45,6 +45,11 @@ struct bytes {
     size_t size;
 };
 
+/* Without the terminating NUL. */
+static inline struct bytes text_bytes(const char *text) {
+    return (struct bytes){(const uint8_t *)text, strlen(text)};
+}
+
 /* The order of keys: below 0, 0 or above 0, as memcmp(). What another one begins with is before it.
  */
 static inline int bytes_compare(struct bytes a, struct bytes b) {

@@ -25,10 +25,6 @@ struct http1 {
     bool awaits_continue;
 };
 
-static struct bytes text_bytes(const char *text) {
-    return (struct bytes){(const uint8_t *)text, strlen(text)};
-}
-
 static void put(struct http1 *h, const char *text) {
     connection_write(&h->client->connection, text_bytes(text));
 }

@@ -80,10 +80,6 @@ static int ask_cluster(const struct arguments *arguments, uint64_t deadline, X50
     return r;
 }
 
-static struct bytes text_bytes(const char *text) {
-    return (struct bytes){(const uint8_t *)text, strlen(text)};
-}
-
 /* Replaces the file, and then *certificate. The key is kept, so readers always find a pair. */
 static int renew(const struct arguments *arguments, const char *directory, uint32_t timeout_ms,
                  X509 **certificate, struct failure *failure) {

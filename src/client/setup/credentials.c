@@ -126,10 +126,6 @@ int credentials_request(struct task *task, const struct invitation_token *token,
     return r;
 }
 
-static struct bytes text_bytes(const char *text) {
-    return (struct bytes){(const uint8_t *)text, strlen(text)};
-}
-
 int credentials_install(struct task *task, const struct marker *marker, enum certificate_kind kind,
                         const Raftkv__V1__UseInvitationResponse *response) {
     _cleanup_(certificate_free) X509 *certificate = NULL;
