@@ -111,7 +111,8 @@ const struct option_key option_keys[KEY_COUNT] = {
                           "How long a shutdown waits for requests in flight.", .reloads = true},
     [KEY_RESERVE_BYTES] =
         {"Node", "ReserveBytes", OPTION_SIZE, AT(reserve_bytes), "64M", 32 * MIB, 65536 * MIB,
-         "Minimum free disk space. Puts fail unless a majority of the voters has this much.", true},
+         "Minimum free disk space. Puts fail unless a majority of the voters has this much.", true,
+         false},
     [KEY_SCRUB] = {"Node", "ScrubSec", OPTION_SPAN, AT(scrub_interval), "1d", 0,
                    UINT64_C(365) * 24 * 3600 * 1000,
                    "How often the node reads all of its files to find damage. 0 disables.",
@@ -138,10 +139,11 @@ const struct option_key option_keys[KEY_COUNT] = {
                               .reloads = true},
     [KEY_SNAPSHOT_BYTES] = {"Raft", "SnapshotBytes", OPTION_SIZE, AT(snapshot_bytes), "64M",
                             1 * MIB, 65536 * MIB,
-                            "Take a snapshot and compact the log after this many bytes.", true},
+                            "Take a snapshot and compact the log after this many bytes.", true,
+                            false},
     [KEY_TRAILING_ENTRIES] =
         {"Raft", "TrailingEntries", OPTION_COUNT, AT(trailing_entries), "10240", 1, 1000000000,
-         "Number of entries kept after compaction, for followers that lag behind.", true},
+         "Number of entries kept after compaction, for followers that lag behind.", true, false},
     [KEY_TRAILING_BYTES] = {"Raft", "TrailingBytes", OPTION_SIZE, AT(trailing_bytes), "64M",
                             1 * MIB, 65536 * MIB,
                             "Maximum size of the entries kept after compaction.", .reloads = true},

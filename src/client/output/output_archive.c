@@ -19,7 +19,8 @@ static struct archive_reason reason_of(const struct archive *archive,
     } else if (!span->next) {
         bool is_last = archive_same_timeline(span->base, &archive->files[archive->count - 1]);
 
-        strcpy(recorded.text, is_last ? "" : "The reason was not recorded.");
+        snprintf(recorded.text, sizeof recorded.text, "%s",
+                 is_last ? "" : "The reason was not recorded.");
     }
     escape_line(reason.text, sizeof reason.text, recorded.text);
     return reason;
