@@ -66,7 +66,7 @@ static void check_configuration(const struct settings *settings, struct translat
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-    static const struct stored_member stored = {"old:2"};
+    static const struct stored_member stored = {.peer_address = "old:2"};
     _cleanup_(settings_deinit) struct settings settings = {0};
     _cleanup_(translation_deinit) struct translation translation = {0};
     struct input input = {data, size};

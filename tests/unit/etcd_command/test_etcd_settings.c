@@ -323,7 +323,7 @@ static void an_empty_node_founds_or_joins(void **state) {
 }
 
 static void a_member_starts_with_stale_initial_settings(void **state) {
-    static const struct stored_member stored = {"old:2"};
+    static const struct stored_member stored = {.peer_address = "old:2"};
 
     (void)state;
     gives(RUN(NODE_A "--initial-cluster=a=https://10.0.0.9:2,b=http://b:2", .stored = &stored),
