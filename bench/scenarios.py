@@ -1,5 +1,6 @@
 """The scenarios of bench/compare. Each starts its own clusters, and yields rows with one figure per side."""
 
+import json
 import statistics
 import sys
 import threading
@@ -8,6 +9,7 @@ from argparse import Namespace
 from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
+from pathlib import Path
 
 from etcd_api import ALL_KEYS, EtcdApi
 from measuring import cell, errors, measure, median, print_head, print_row, throughput
@@ -202,7 +204,48 @@ def huge(options: Namespace) -> Rows:
         yield "memory with 20 GB of data, MiB", each(sides, peak_memory)
 
 
-ALL = {f.__name__: f for f in (small, sizes, kubernetes, loading, counting, space, failover, start, huge)}
+def archived_time(side: BenchSide) -> float:
+    command = ("src/client/raftkvctl", f"--endpoints={side.endpoints[-1]}", "--output=json", "stats")
+    return float(json.loads(side.call(*command).stdout)["archive.time"])
+
+
+def wait_for_archive(side: BenchSide) -> None:
+    now = time.time()
+    wait_until("the archive catching up", lambda: archived_time(side) > now)
+
+
+def puts_with_archiver(side: BenchSide, place: Path) -> Result:
+    """The archiver reads from a follower, and is the side's last process. It saves its base first."""
+    program = str(side.options.build / "src/client/raftkvctl")
+    own_settings = ["env", "RAFTKV_TLS=no", "RAFTKV_CONFIG=none"]
+    endpoint = f"--endpoints={side.endpoints[-1]}"
+    side.spawn("archive", [*own_settings, program, endpoint, "archive", str(place)])
+    wait_for_archive(side)
+    result = side.measure(Load("put", 64))
+    wait_for_archive(side)
+    side.processes[-1].terminate()
+    if side.processes.pop().wait() != 0 or any(place.glob("*.gap")):
+        sys.exit(f"compare: the archive is not complete: {(side.directory / 'archive.log').read_text()}")
+    return result
+
+
+def archive(options: Namespace) -> Rows:
+    with running(options, 20000, 256, only=("raftkv",)) as sides:
+        for side in sides:
+            plain, archived = [], []
+            for turn in range(options.rounds):
+                plain.append(side.measure(Load("put", 64)))
+                archived.append(puts_with_archiver(side, side.directory / f"archive{turn}"))
+            rate = median(archived, throughput)
+            yield "puts/s with an archive, 256 B", {side.title: rate}
+            cost = 1 - rate / median(plain, throughput)
+            yield "cost of the archive, % of the puts", {side.title: 100 * cost}
+
+
+ALL = {
+    scenario.__name__: scenario
+    for scenario in (small, sizes, kubernetes, loading, counting, space, failover, archive, start, huge)
+}
 
 
 def run(options: Namespace, known: Mapping[str, Callable[[Namespace], Rows]]) -> None:

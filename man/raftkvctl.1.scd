@@ -744,6 +744,22 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	*--stale*
 		Save what the node has, without waiting and without a warning.
 
+*archive* _DIRECTORY_
+	Saves a base, which is an ordinary backup, and then every change of keys, leases, users and roles, at most two seconds after
+	it was made. It creates and locks _DIRECTORY_, and continues an archive that it finds there. It needs the permission of
+	*backup*, and version 0.3 on all members. It runs until SIGTERM, SIGINT or SIGHUP, and then stores the last changes.
+
+	While no node or leader can be reached, or the disk is full, it logs the cause and tries again. If the cluster's history no
+	longer has the missing changes, or the cluster was restored, it records a gap and takes a new base. *--timeout*= applies
+	to each request. Files never change once they have their name, so they can be copied at any time.
+
+	*--retention*=_TIME_
+		Keep the files that are needed to restore any point this far back (default: 7d). The oldest base that remains is
+		verified before anything is removed.
+
+	*--base-interval*=_TIME_
+		Take a new base this often (default: 1d). A restore replays the changes since the last base before its point.
+
 *backup-etcd* _URL_ _FILE_
 	Copies a running etcd (3.4 or later) into a backup for *raftkvd --restore*: all keys at one revision, with their revisions,
 	versions and leases. _URL_ is the client URL of one member. Needs no node, and does not change etcd.

@@ -138,6 +138,9 @@ _NAME_ over the system bus. It needs no password or certificate. If the backup f
 no older backup and tries again every two minutes, for at most 30 starts in two hours. Set the variables _KEEP_ (7) and _DIRECTORY_ with Environment= in a drop-in. Another directory must be
 writable by the user raftkv, and listed in ReadWritePaths=.
 
+*raftkv-archive@*_NAME_*.service* runs *raftkvctl archive* in the same way. Its variables are _RETENTION_ (7d), _BASE_INTERVAL_
+(1d) and _DIRECTORY_ (/var/backups/raftkv/_NAME_.archive).
+
 # FILES
 
 _/etc/raftkv/NAME.conf_, _/etc/raftkv/NAME.conf.d/\*.conf_
@@ -230,6 +233,19 @@ _9d41c7e2a85b4f0693be5a1c70d82f64_
 
 _e83a5f10b6c74d29a1f4097c3d6b58e2_
 	A certificate could not be renewed or stored. This is tried again.
+
+## Archives
+
+These come from *raftkvctl archive*.
+
+_3b7d52c98e0a4f61b4c6d1e97a25f830_
+	A new base was saved and verified.
+
+_a64e19f7c3d5482b9f08e57b2c61d4a9_
+	The archive has a gap, and a new base is being taken.
+
+_57c0e8b21f9d4a73865d3ac4e0b79f12_
+	Changes or a base cannot be saved, files cannot be removed, or a base is damaged. This is tried again.
 
 ## Elections
 

@@ -271,6 +271,18 @@ groups:
             raftkv-backup@NAME". If none is scheduled, run "systemctl enable --now raftkv-backup@NAME.timer"
             on at least one member.
 
+      # Only the node that the archiver uses reports the time, and forgets it when it restarts.
+      - alert: RaftkvArchiveBehind
+        expr: |
+          time() - (max by (job) (max_over_time(raftkv_archive_timestamp_seconds[1d])) > 0) > 180
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The archive is more than three minutes behind'
+          description: >-
+            Read "journalctl -u raftkv-archive@NAME" for the cause. Fix it while the cluster's history still has
+            the missing changes; otherwise the archive gets a gap.
+
       - alert: RaftkvConnectionsRefused
         expr: |
           increase(raftkv_client_connections_refused_total[5m]) > 0

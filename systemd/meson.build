@@ -28,6 +28,12 @@ backup_unit = configure_file(
   configuration: {'BINDIR': get_option('prefix') / get_option('bindir')},
   install_dir: unit_directory,
 )
+archive_unit = configure_file(
+  input: 'raftkv-archive@.service.in',
+  output: 'raftkv-archive@.service',
+  configuration: {'BINDIR': get_option('prefix') / get_option('bindir')},
+  install_dir: unit_directory,
+)
 renew_unit = configure_file(
   input: 'raftkv-renew@.service.in',
   output: 'raftkv-renew@.service',
@@ -41,7 +47,7 @@ etcd_unit = configure_file(
   install_dir: unit_directory,
 )
 subdir('user')
-raftkv_units = [raftkv_unit, files('raftkv.target'), backup_unit, files('raftkv-backup@.timer'), renew_unit]
+raftkv_units = [raftkv_unit, files('raftkv.target'), backup_unit, files('raftkv-backup@.timer'), archive_unit, renew_unit]
 raftkv_catalog = files('raftkv.catalog')
 install_data('raftkv.target', 'raftkv-backup@.timer', install_dir: unit_directory)
 install_data('raftkv.preset', rename: '90-raftkv.preset', install_dir: preset_directory)

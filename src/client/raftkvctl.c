@@ -19,9 +19,9 @@
 #include "client/certificates/renewal.h"
 #include "client/commands/commands.h"
 #include "client/commands/point.h"
+#include "client/commands/new_transport.h"
 #include "client/core/help.h"
 #include "client/core/option_rules.h"
-#include "client/dbus/bus.h"
 #include "client/lock/lock.h"
 #include "client/output/safe_stream.h"
 #include "client/settings/settings.h"
@@ -78,19 +78,6 @@ static int read_password(struct arguments *arguments) {
         return EXIT_STATUS_USAGE;
     login->password = password_read(arguments->password_file, login->user, stderr);
     return login->password ? 0 : EXIT_STATUS_LOCAL;
-}
-
-static struct transport *new_transport(const struct arguments *arguments) {
-    uint64_t deadline = transport_now() + arguments->timeout_ms;
-    struct transport *transport;
-
-    if (arguments->bus)
-        transport = transport_bus_new(arguments->bus, arguments->node, deadline);
-    else
-        transport = transport_tcp_new((const char *const *)arguments->endpoints,
-                                      arguments->endpoints_count, deadline);
-    transport->login = &arguments->login;
-    return transport;
 }
 
 static bool knows_leader(const Raftkv__V1__StatusResponse *status) {

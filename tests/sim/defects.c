@@ -15,7 +15,6 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_FOUNDING_FORGOTTEN] = "founding-forgotten",
     [DEFECT_RESTORED_DATA_NOT_COMPARED] = "restored-data-not-compared",
     [DEFECT_CHANGES_READ_STALE] = "changes-read-stale",
-    [DEFECT_CHANGES_END_WITHIN_REVISION] = "changes-end-within-revision",
     [DEFECT_NEWCOMER_VOTES_AT_ONCE] = "newcomer-votes-at-once",
     [DEFECT_STALE_READ] = "stale-read",
     [DEFECT_WATCH_SKIPS_AT_THE_SWITCH] = "watch-skips-at-the-switch",

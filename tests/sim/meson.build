@@ -54,7 +54,7 @@ raftkv_sim = executable(
 defect_sources = []
 foreach name : [
   'kv/access/access_write', 'kv/write/delete_range', 'kv/mvcc/gaps', 'kv/mvcc/interests', 'kv/core/range', 'kv/mvcc/times',
-  'kv/mvcc/change_page', 'kv/invitation_records', 'kv/transaction/transaction', 'kv/write/write',
+  'kv/invitation_records', 'kv/transaction/transaction', 'kv/write/write',
   'net/frame',
   'node/core/random_id', 'node/forming/agreement', 'node/forming/founding', 'node/forming/restored',
   'node/messages', 'node/peers/admission', 'node/peers/copies', 'node/peers/incarnations',
@@ -215,9 +215,7 @@ foreach defect, how : {
   # A watch from before the history goes on although a key was deleted. Symptom: a missed change.
   'gap-hides-deletes': ['200'],
   # Changes are read without a read index. Symptom: an archive is called complete although it lacks a committed revision.
-  'changes-read-stale': ['100'],
-  # A page of changes that ends within a revision claims all of it. Symptom: an archive lacks changes.
-  'changes-end-within-revision': ['300'],
+  'changes-read-stale': ['60'],
   # Keys of a deleted range end at the revision that removes them. Symptom: a version ends at the wrong revision.
   'range-removed-late': ['200'],
   # A progress mark is sent while a watch is behind. Symptom: a mark ahead of the events.

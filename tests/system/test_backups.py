@@ -1,4 +1,7 @@
-"""raftkv-backup@.timer and its service on a fresh host, and a restore from what they saved."""
+"""raftkv-backup@.timer and its service, and raftkv-archive@.service, on a fresh host; restores from their files."""
+
+import json
+import re
 
 import pytest
 from documents import blocks, commands, form, section
@@ -9,6 +12,8 @@ from hosts import Host, wait_until
 GUIDE = section("docs/guide/backups.md", "## Scheduled backups")
 SERVICE, TIMER = "raftkv-backup@nodeA.service", "raftkv-backup@nodeA.timer"
 PLACE = "/var/backups/raftkv/nodeA"
+ARCHIVE_GUIDE = section("docs/guide/archive.md", "## On a member")
+ARCHIVER, ARCHIVE = "raftkv-archive@nodeA.service", f"{PLACE}.archive"
 
 
 @pytest.fixture
@@ -52,6 +57,37 @@ def let_the_timer_fire(host):
     wait_until("the unit has succeeded", lambda: host.show(SERVICE, "ActiveState") == "inactive")
 
 
+def wait_until_archived(host):
+    revision = json.loads(host.run("raftkvctl", "-ojson", "put", "archived", "yes"))["revision"]
+
+    def is_archived():
+        found = re.match(r"Complete through revision (\d+)", host.show(ARCHIVER, "StatusText"))
+        return found and int(found[1]) >= revision
+
+    wait_until("the archive has the put", is_archived)
+
+
+def restore(host, path):
+    Node("nodeA", host).systemctl("stop")
+    host.run("find", "/var/lib/raftkv/nodeA", "-mindepth", "1", "-delete")
+    host.run("raftkvd", f"--restore={path}", "nodeA")
+    start(host)
+
+
+def check_the_archive(host):
+    """The archiver outlives a restore from its own files, and takes a base of the new cluster."""
+    for _, command, _ in commands(blocks(ARCHIVE_GUIDE, "console")[0]):
+        host.run("sh", "-c", command)
+    wait_until_archived(host)
+    host.fails("ls", ARCHIVE, user="nobody")
+    restore(host, ARCHIVE)
+    assert host.run("raftkvctl", "get", "archived") == "yes\n"
+    wait_until("there is a second base", lambda: host.run("ls", ARCHIVE).count(".base") == 2)
+    assert host.show(ARCHIVER, "NRestarts") == "0"
+    gap = "MESSAGE_ID=a64e19f7c3d5482b9f08e57b2c61d4a9"
+    wait_until("the gap is logged", lambda: "restored" in host.run("journalctl", "-u", ARCHIVER, gap))
+
+
 @pytest.mark.parametrize("secure", [False, True], ids=["open", "tls-and-roles"])
 def test_a_node_is_restored_from_a_scheduled_backup(host, secure):
     for _, command, shown in commands(blocks(GUIDE, "console")[0]):
@@ -72,9 +108,7 @@ def test_a_node_is_restored_from_a_scheduled_backup(host, secure):
     host.run("systemctl", "stop", SERVICE)
     assert backups(host) == kept
 
-    host.run("find", "/var/lib/raftkv/nodeA", "-mindepth", "1", "-delete")
-    host.run("raftkvd", f"--restore={PLACE}/{kept[-1]}", "nodeA")
-    start(host)
+    restore(host, f"{PLACE}/{kept[-1]}")
     assert host.run("raftkvctl", "get", "key") == "saved\n"
     assert ("administer" in host.run("raftkvctl", "role", "list")) == secure
 
@@ -89,6 +123,8 @@ def test_a_node_is_restored_from_a_scheduled_backup(host, secure):
     start(host)
     wait_until("a later attempt succeeds", lambda: len(backups(host, "/srv/backups/nodeA")) == 2)
 
+    check_the_archive(host)
     host.run("apt-get", "-y", "purge", "raftkv")
+    assert host.show(ARCHIVER, "ActiveState") == "inactive" and backups(host, ARCHIVE)
     assert backups(host) == kept
     assert host.run("find", "/etc/systemd/system", "-type", "l", "-name", "raftkv*") == ""

@@ -7,7 +7,6 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <syslog.h>
-#include <systemd/sd-journal.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -15,6 +14,7 @@
 #include "certificates/signer.h"
 #include "client/certificates/certificate.h"
 #include "client/core/hints.h"
+#include "client/output/service_log.h"
 #include "client/dbus/bus.h"
 #include "config/local_nodes.h"
 #include "tls/user.h"
@@ -130,26 +130,6 @@ void renewal_run_if_due(const struct arguments *arguments) {
 
 /* ---- --follow ---- */
 
-/* See $JOURNAL_STREAM in systemd.exec(5). */
-static bool logs_to_journal(void) {
-    const char *stream = getenv("JOURNAL_STREAM");
-    _cleanup_free_ char *own = NULL;
-    struct stat status;
-
-    if (!stream || fstat(STDERR_FILENO, &status) < 0)
-        return false;
-    own = xasprintf("%ju:%ju", (uintmax_t)status.st_dev, (uintmax_t)status.st_ino);
-    return strcmp(own, stream) == 0;
-}
-
-/* Frees the message. */
-static void log_message(int priority, const char *id, char *message) {
-    if (!logs_to_journal() ||
-        sd_journal_send("%s", id, "PRIORITY=%d", priority, "MESSAGE=%s", message, NULL) < 0)
-        fprintf(stderr, "raftkvctl: %s\n", message);
-    free(message);
-}
-
 /* Returns the seconds until the next step. */
 static unsigned follow_step(const struct arguments *arguments, const char *directory,
                             unsigned *failures) {
@@ -168,18 +148,15 @@ static unsigned follow_step(const struct arguments *arguments, const char *direc
     if (r == 0)
         r = renew(arguments, directory, arguments->timeout_ms, &certificate, &failure);
     if (r == 0) {
-        log_message(
-            LOG_INFO, MESSAGE_CERTIFICATE_RENEWED,
-            xasprintf("Renewed the certificate until %s.",
-                      certificate_time(certificate_seconds(X509_get0_notAfter(certificate))).text));
+        service_log(LOG_INFO, MESSAGE_CERTIFICATE_RENEWED, "Renewed the certificate until %s.",
+                    certificate_time(certificate_seconds(X509_get0_notAfter(certificate))).text);
         *failures = 0;
         /* With a clock that is far off, the new certificate is due at once. */
         return certificate_renewal_due(certificate, time(NULL)) > now ? 1 : SLEEP_MAX_S;
     }
     seconds = renewal_retry_seconds((*failures)++);
-    log_message(LOG_ERR, MESSAGE_CERTIFICATE_NOT_RENEWED,
-                xasprintf("Cannot renew the certificate, trying again in %u s: %s", seconds,
-                          failure.message));
+    service_log(LOG_ERR, MESSAGE_CERTIFICATE_NOT_RENEWED,
+                "Cannot renew the certificate, trying again in %u s: %s", seconds, failure.message);
     return seconds;
 }
 

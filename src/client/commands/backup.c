@@ -34,6 +34,7 @@ struct transfer {
     uint64_t confirmed; /* revision that the backup must include; 0: no leader confirmed one */
     struct target target;
     struct rotation *rotation; /* NULL without --keep */
+    bool replaces_others;      /* so it must be current and verified */
     struct backup_header header;
     struct backup_writer writer;
     struct buffer buffer;
@@ -223,28 +224,31 @@ static void skip_differing_nodes(const struct transfer *transfer, size_t endpoin
         transport_tcp_leave(transfer->invocation->transport);
 }
 
-/* Older backups are removed only once the new one is verified and durable. */
-static int rotate(struct transfer *transfer, uint64_t keep, struct failure *failure) {
+static int verify(struct transfer *transfer, struct failure *failure) {
     int r = target_read_back(&transfer->target, NULL, failure);
 
-    if (r != 0)
-        return r;
-    if (node_data_differs(transfer))
+    if (r == 0 && node_data_differs(transfer))
         return failure_set(failure, ERROR_UNAVAILABLE,
                            "The node has the alarm data-differs, so its backup must not replace "
-                           "older ones. Back up another member, or omit --keep.");
+                           "older ones. Back up another member%s.",
+                           transfer->rotation ? ", or omit --keep" : "");
+    return r;
+}
+
+/* Older backups are removed only once the new one is verified and durable. */
+static int rotate(struct transfer *transfer, uint64_t keep) {
     free(transfer->target.final);
     transfer->target.final = rotation_new_path(transfer->rotation, transfer->header.cluster_id);
-    r = target_finish(&transfer->target);
-    return r < 0 ? r : rotation_prune(transfer->rotation, keep);
+    return target_finish(&transfer->target) ?: rotation_prune(transfer->rotation, keep);
 }
 
 /* Returns an exit status. */
 static int finish(struct transfer *transfer, uint64_t keep) {
     struct failure failure = {0};
-    int r =
-        transfer->rotation ? rotate(transfer, keep, &failure) : target_finish(&transfer->target);
+    int r = transfer->replaces_others ? verify(transfer, &failure) : 0;
 
+    if (r == 0)
+        r = transfer->rotation ? rotate(transfer, keep) : target_finish(&transfer->target);
     if (r < 0)
         return say_local(transfer->invocation, transfer->target.path, r);
     if (r > 0)
@@ -254,43 +258,64 @@ static int finish(struct transfer *transfer, uint64_t keep) {
     return 0;
 }
 
-static int back_up(struct invocation *invocation, const struct arguments *arguments,
-                   struct rotation *rotation) {
-    struct transfer transfer = {
-        .invocation = invocation, .timeout_ms = arguments->timeout_ms, .rotation = rotation};
-    const char *path = arguments->positional[0];
-    bool require_leader = arguments->require_leader || rotation;
-    int status, r = target_open(&transfer.target, rotation ? rotation->incomplete : path);
+/* Returns an exit status. */
+static int save(struct transfer *transfer, const char *path) {
+    struct invocation *invocation = transfer->invocation;
+    const struct arguments *arguments = invocation->arguments;
+    bool require_leader = arguments->require_leader || transfer->replaces_others;
+    int status, r = target_open(&transfer->target, path);
 
-    if (rotation)
-        transfer.target.path = path;
-    if (r < 0) {
-        free(transfer.target.final);
-        return say_local(invocation, transfer.target.path, r);
-    }
+    transfer->timeout_ms = arguments->timeout_ms;
+    if (transfer->replaces_others)
+        transfer->target.path = arguments->positional[0];
+    if (r < 0)
+        return say_local(invocation, transfer->target.path, r);
     if (!arguments->bus)
-        skip_differing_nodes(&transfer, arguments->endpoints_count);
-    status = arguments->stale ? 0 : catch_up(&transfer, require_leader);
+        skip_differing_nodes(transfer, arguments->endpoints_count);
+    status = arguments->stale ? 0 : catch_up(transfer, require_leader);
     if (status == 0)
-        status = receive_all(&transfer);
+        status = receive_all(transfer);
     if (status == error_exit_status(ERROR_NO_LEADER) && arguments->login.user && !require_leader)
         fputs("raftkvctl: A login needs a leader. Use an administrator's certificate instead, or "
               "run this as root on the node's machine with --bus=system --node=NAME.\n",
               invocation->errors);
-    let_go(&transfer);
+    let_go(transfer);
     progress_phase("saving the backup");
-    if (status == 0)
-        status = finish(&transfer, arguments->keep);
+    return status != 0 ? status : finish(transfer, arguments->keep);
+}
+
+static void transfer_deinit(struct transfer *transfer) {
+    target_close(&transfer->target);
+    backup_header_deinit(&transfer->header);
+    backup_writer_deinit(&transfer->writer);
+    buffer_deinit(&transfer->buffer);
+}
+
+int backup_save_verified(struct invocation *invocation, const char *path, uint64_t *ret_cluster_id,
+                         uint64_t *ret_revision) {
+    _cleanup_(transfer_deinit) struct transfer transfer = {.invocation = invocation,
+                                                           .replaces_others = true};
+    int status = save(&transfer, path);
+
+    if (status != 0)
+        return status;
+    *ret_cluster_id = transfer.header.cluster_id;
+    *ret_revision = transfer.header.snapshot.index;
+    return 0;
+}
+
+static int back_up(struct invocation *invocation, const struct arguments *arguments,
+                   struct rotation *rotation) {
+    _cleanup_(transfer_deinit) struct transfer transfer = {
+        .invocation = invocation, .rotation = rotation, .replaces_others = rotation != NULL};
+    int status = save(&transfer, rotation ? rotation->incomplete : arguments->positional[0]);
+
     if (status == 0 && transfer.header.stale && !arguments->stale)
         fputs("raftkvctl: warning: no leader confirmed this backup, so it may lack acknowledged "
               "writes. Use --require-leader to make this an error.\n",
               invocation->errors);
     if (status == 0)
         show(invocation, &transfer);
-    target_close(&transfer.target);
-    backup_header_deinit(&transfer.header);
-    backup_writer_deinit(&transfer.writer);
-    buffer_deinit(&transfer.buffer);
     return status;
 }
 

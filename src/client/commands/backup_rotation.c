@@ -11,9 +11,9 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "archive/write.h"
 #include "base/memory.h"
 
-#define INCOMPLETE ".raftkv-incomplete"
 #define TIME_PATTERN "[0-9]???????T??????.???Z"
 
 /* Removes the files that match, except for the new backup and the last `spared` by name. */
@@ -37,6 +37,12 @@ static int remove_matching(const struct rotation *rotation, const char *pattern,
     return r;
 }
 
+int rotation_remove_incomplete(const struct rotation *rotation, const char *pattern) {
+    _cleanup_free_ char *whole = xasprintf(ARCHIVE_INCOMPLETE "%s", pattern);
+
+    return remove_matching(rotation, whole, 0);
+}
+
 static int sync_parent(int directory) {
     int fd = openat(directory, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC), r;
 
@@ -51,7 +57,7 @@ int rotation_open(struct rotation *rotation, const char *directory) {
     bool created;
 
     rotation->directory = directory;
-    rotation->incomplete = xasprintf("%s/" INCOMPLETE, directory);
+    rotation->incomplete = xasprintf("%s/" ARCHIVE_INCOMPLETE, directory);
     created = mkdir(directory, 0700) == 0;
     if (!created && errno != EEXIST)
         return -errno;
@@ -61,7 +67,7 @@ int rotation_open(struct rotation *rotation, const char *directory) {
     /* Some network file systems cannot lock a directory. A concurrent run would fail there. */
     if (flock(rotation->fd, LOCK_EX | LOCK_NB) < 0 && errno == EWOULDBLOCK)
         return -errno;
-    return created ? sync_parent(rotation->fd) : remove_matching(rotation, INCOMPLETE ".??????", 0);
+    return created ? sync_parent(rotation->fd) : rotation_remove_incomplete(rotation, "*");
 }
 
 char *rotation_new_path(struct rotation *rotation, uint64_t cluster_id) {

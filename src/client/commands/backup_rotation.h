@@ -1,7 +1,8 @@
 /*
  * The directory of backup --keep. Backups are named TIME-CLUSTER.backup. Only those of the same
  * cluster are rotated, so that a node that was wiped and started empty cannot displace the backups
- * of its lost data. The functions return 0 or a negative errno.
+ * of its lost data. An archiver locks its directory in the same way. The functions return 0 or a
+ * negative errno.
  */
 #pragma once
 
@@ -19,6 +20,8 @@ struct rotation {
 /* Creates and locks the directory, and removes what a killed run has left. Returns -EWOULDBLOCK if
  * another run has the lock. */
 int rotation_open(struct rotation *rotation, const char *directory);
+/* Removes the temporary files whose names go on as this pattern of fnmatch(3) does. */
+int rotation_remove_incomplete(const struct rotation *rotation, const char *pattern);
 /* Names the new backup. The caller frees the path. */
 char *rotation_new_path(struct rotation *rotation, uint64_t cluster_id);
 /* Keeps the new backup, even if the clock went back, and the newest keep - 1 others. */

@@ -330,6 +330,14 @@ const struct command commands[] = {
      OPTIONS(OPTION_KEEP, OPTION_REQUIRE_LEADER, OPTION_STALE), 1, 1, run_backup, GROUP_BACKUP,
      "raftkvctl backup saved.raftkv\n"
      "raftkvctl backup --keep=7 /var/backups/shop"},
+    {"archive", "DIRECTORY", "Keep every change in a directory",
+     "Saves a base backup and then every change of keys, leases, users and roles, at most two "
+     "seconds after it was made, until it is stopped. It waits while there is no leader or no disk "
+     "space. If it has missed changes, it records the gap and takes a new base. To restore any "
+     "point, use \"raftkvd --restore=DIRECTORY --until\".",
+     OPTIONS(OPTION_RETENTION, OPTION_BASE_INTERVAL), 1, 1, run_archive, GROUP_BACKUP,
+     "raftkvctl archive /var/backups/shop.archive\n"
+     "raftkvctl archive --retention=30d --base-interval=6h /var/backups/shop.archive"},
     {"check", "PATH", "Verify a backup or an archive",
      "Verifies the backup in PATH, or on standard input for \"-\", and shows what it holds and "
      "when it was taken. PATH may also be a snapshot of etcd. For the directory of an archive, "

@@ -19,12 +19,13 @@ __raftkvctl_listed() {
 }
 
 _raftkvctl() {
-    local commands='accept add-nonvoter add-voter auth await backup backup-etcd barrier cancel certificate check clients compact delete demote-voter elect get health help history import init invitation invite join lease list lock member members metrics operations put reject remove-server role snapshot stats status transfer-leadership txn usage user verify verify-leader watch whoami'
+    local commands='accept add-nonvoter add-voter archive auth await backup backup-etcd barrier cancel certificate check clients compact delete demote-voter elect get health help history import init invitation invite join lease list lock member members metrics operations put reject remove-server role snapshot stats status transfer-leadership txn usage user verify verify-leader watch whoami'
     local global='--endpoints= --bus= --node= --output= --timeout= --user= --password-file= --cacert= --cert= --key= --config= --help --version'
     local -A own=(
         [accept]='--nonvoter --expected-index='
         [add-nonvoter]='--expected-index='
         [add-voter]='--expected-index='
+        [archive]='--base-interval= --retention='
         [backup]='--keep= --require-leader --stale'
         [certificate]='--address= --authority= --days= --directory= --follow --force'
         [clients]='--limit='
@@ -71,7 +72,7 @@ _raftkvctl() {
         -o | --endpoints | --bus | --node | --output | --timeout | --file | --from | --to | --prefix | --limit | --expected-index | \
             --if-revision | --if-value | --min-revision | --revision | --skip | --from-revision | --lease | --ttl | --value | \
             --name | --port | --etcd-port | --metrics-port | --lifetime | --role | \
-            --cacert | --cert | --key | --address | --authority | --days | --directory | --user | --password-file | --config | --account | --keep | --depth | --separator)
+            --cacert | --cert | --key | --address | --authority | --days | --directory | --user | --password-file | --config | --account | --keep | --retention | --base-interval | --depth | --separator)
             i=$((i + 1))
             ;;
         -*) ;;
@@ -138,7 +139,7 @@ _raftkvctl() {
     members | remove-server | demote-voter | transfer-leadership) words=$(__raftkvctl_listed members) ;;
     accept | reject) words=$(__raftkvctl_listed members --pending) ;;
     await | cancel) words=$(__raftkvctl_listed operations) ;;
-    backup | check | import) compopt -o filenames && mapfile -t COMPREPLY < <(compgen -f -- "$current") && return ;;
+    archive | backup | check | import) compopt -o filenames && mapfile -t COMPREPLY < <(compgen -f -- "$current") && return ;;
     *) return ;;
     esac
     mapfile -t COMPREPLY < <(compgen -W "$words" -- "$current")

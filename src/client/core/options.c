@@ -14,7 +14,11 @@
 #include "client/core/suggestions.h"
 #include "client/transport/transport.h"
 
-enum { LOCK_TTL_DEFAULT_MS = 10 * 1000 };
+enum {
+    LOCK_TTL_DEFAULT_MS = 10 * 1000,
+    BASE_INTERVAL_DEFAULT_MS = 24 * 3600 * 1000,
+    RETENTION_DEFAULT_MS = 7 * BASE_INTERVAL_DEFAULT_MS,
+};
 
 static const struct command_option descriptions[OPTION_COUNT] = {
     [OPTION_ENDPOINTS] = {"endpoints", "HOST:PORT,...",
@@ -67,6 +71,11 @@ static const struct command_option descriptions[OPTION_COUNT] = {
     [OPTION_KEEP] = {"keep", "NUMBER",
                      .help = "Treat FILE as a directory, and keep this many backups in it",
                      .repeat = REPEAT_OVERRIDES},
+    [OPTION_RETENTION] = {"retention", "TIME",
+                          .help = "Keep what is needed to restore this far back (default: 7d)",
+                          .exact = true, .repeat = REPEAT_OVERRIDES},
+    [OPTION_BASE_INTERVAL] = {"base-interval", "TIME", .help = "Take a new base this often (default: 1d)",
+                              .exact = true, .repeat = REPEAT_OVERRIDES},
     [OPTION_STRICT] = {"strict", NULL, .help = "Also fail unless it is safe to stop a member"},
     [OPTION_IF_ABSENT] = {"if-absent", NULL, .help = "Only if the key does not exist"},
     [OPTION_IF_REVISION] = {"if-revision", "REVISION",
@@ -351,6 +360,8 @@ static const struct {
     [OPTION_PENDING] = PLAIN(pending),
     [OPTION_REQUIRE_LEADER] = PLAIN(require_leader),
     [OPTION_KEEP] = PLAIN(keep),
+    [OPTION_RETENTION] = PARSED(retention_ms, parse_ttl),
+    [OPTION_BASE_INTERVAL] = PARSED(base_interval_ms, parse_ttl),
     [OPTION_STRICT] = PLAIN(strict),
     [OPTION_NONVOTER] = PLAIN(nonvoter),
     [OPTION_IF_ABSENT] = PLAIN(if_absent),
@@ -510,8 +521,12 @@ int command_arguments_parse(struct arguments *arguments, int argc, char **argv,
     char *name;
     int r;
 
-    *arguments =
-        (struct arguments){.timeout_ms = REQUEST_TIMEOUT_DEFAULT_MS, .ttl_ms = LOCK_TTL_DEFAULT_MS};
+    *arguments = (struct arguments){
+        .timeout_ms = REQUEST_TIMEOUT_DEFAULT_MS,
+        .ttl_ms = LOCK_TTL_DEFAULT_MS,
+        .retention_ms = RETENTION_DEFAULT_MS,
+        .base_interval_ms = BASE_INTERVAL_DEFAULT_MS,
+    };
     accept_options(&line, NULL);
     r = next_argument(arguments, &line, &name);
     if (r < 0)

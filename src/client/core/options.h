@@ -41,6 +41,8 @@ enum option_id {
     OPTION_NONVOTER,
     OPTION_REQUIRE_LEADER,
     OPTION_KEEP,
+    OPTION_RETENTION,
+    OPTION_BASE_INTERVAL,
     OPTION_STRICT,
     OPTION_IF_ABSENT,
     OPTION_IF_REVISION,
@@ -141,6 +143,7 @@ struct arguments {
     uint64_t limit;          /* of a list; 0: none */
     uint64_t expected_index; /* 0: any */
     uint64_t keep;           /* backups; 0: no rotation */
+    uint64_t retention_ms, base_interval_ms; /* of an archive */
     bool if_absent, previous, reverse, count, consistent;
     uint64_t min_revision; /* 0: any */
     uint64_t revision;     /* 0: the latest */

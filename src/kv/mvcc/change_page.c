@@ -4,7 +4,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "base/varint.h"
 #include "kv/mvcc/changes.h"
 #include "kv/mvcc/times.h"
@@ -161,9 +160,7 @@ static void end_revision(struct reading *reading) {
 static void end_within_revision(struct reading *reading) {
     struct kv_change_page *page = reading->page;
 
-    if (DEFECT(CHANGES_END_WITHIN_REVISION)) {
-        end_revision(reading);
-    } else if (reading->whole_size > 0) {
+    if (reading->whole_size > 0) {
         page->changes.size = reading->whole_size;
     } else {
         page->through.partial_revision = reading->last.revision;

@@ -44,7 +44,12 @@ static int validate_changes(const Raftkv__V1__Request *request, struct failure *
 }
 
 static void execute_changes(struct call *call) {
-    read_start(call, DEFECT(CHANGES_READ_STALE), 0);
+    if (DEFECT(CHANGES_READ_STALE)) {
+        read_enqueue(call);
+        read_submit(call->service);
+        return;
+    }
+    read_index_wait(call);
 }
 
 /* The state lane reads only a few changes, so that it never delays writes. */

@@ -100,10 +100,14 @@ def assert_withdrawn(cluster, node, backups):
 def test_a_member_that_differs_neither_leads_nor_serves_its_data(make_cluster, directory):
     cluster = make_cluster(3, PATIENT)
     node, *others = cluster.nodes
+    with node.client() as client:
+        position = client.call("changes").through
     cluster.put(node, b"key", FRAGILE)
     assert ctl(node, "backup", "--keep=1", directory / "backups").returncode == 0
     damage(cluster, node)
     assert_withdrawn(cluster, node, directory / "backups")
+    with node.client() as client:
+        assert FRAGILE in client.call("changes", after=position).changes
     node.kill()
     node.start()
     assert_withdrawn(cluster, node, directory / "backups")

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """What systemd reads: the unit is sound and closed, and the catalog explains every message id.
 
-test_units.py UNIT TARGET BACKUP-UNIT BACKUP-TIMER RENEW-UNIT CATALOG IDS RAFTKVD"""
+test_units.py UNIT TARGET BACKUP-UNIT BACKUP-TIMER ARCHIVE-UNIT RENEW-UNIT CATALOG IDS RAFTKVD"""
 
 import os
 import re
@@ -50,6 +50,15 @@ def check_backup_units(directory, service, timer):
     check_soundness(directory, *instances)
 
 
+def check_archive_unit(directory, service, backup):
+    text, sandbox = service.read_text(), backup.read_text().partition("\nUser=")[2]
+    assert sandbox and sandbox in text, "the archiver lacks the sandbox of backups"
+    instance = Path(directory) / service.name.replace("@", "@nodeA")
+    instance.write_text(re.sub(r"=/\S*/raftkvctl ", "=/bin/true ", text))
+    check_exposure(instance)
+    check_soundness(directory, instance)
+
+
 def check_renew_unit(directory, service):
     """It starts as root, to become the owner of its directory, and so is more exposed than the others."""
     instance = Path(directory) / service.name.replace("@", "@etc-patroni-raftkv")
@@ -81,7 +90,7 @@ def check_catalog(catalog, ids):
 
 
 def main():
-    unit, target, backup, timer, renew, catalog, ids, raftkvd = map(Path, sys.argv[1:])
+    unit, target, backup, timer, archive, renew, catalog, ids, raftkvd = map(Path, sys.argv[1:])
     with tempfile.TemporaryDirectory() as directory:
         instance = Path(directory) / "raftkv@nodeA.service"
         text = unit.read_text()
@@ -92,6 +101,7 @@ def main():
         check_exposure(instance)
         check_soundness(directory, instance, Path(directory) / target.name)
         check_backup_units(directory, backup, timer)
+        check_archive_unit(directory, archive, backup)
         check_renew_unit(directory, renew)
         check_etcd_unit(directory, unit.with_name("raftkv-etcd.service"))
     check_catalog(catalog, ids)

@@ -233,3 +233,14 @@ tests:
       - expr: count by (job) (ALERTS{severity="critical", alertstate="firing"})
         eval_time: 9m
         exp_samples: *bad
+  # The bad archiver died, and its node restarted. The good one moved to another node. The third cluster has none.
+  - interval: 1m
+    input_series:
+      - {series: 'raftkv_archive_timestamp_seconds{job="bad"}', values: '1 60 120 0x6'}
+      - {series: 'raftkv_archive_timestamp_seconds{job="good",instance="a"}', values: '1 60x8'}
+      - {series: 'raftkv_archive_timestamp_seconds{job="good",instance="b"}', values: '0+60x9'}
+      - {series: 'raftkv_archive_timestamp_seconds{job="none"}', values: '0x9'}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="RaftkvArchiveBehind", alertstate="firing"})
+        eval_time: 6m
+        exp_samples: *bad

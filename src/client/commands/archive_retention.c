@@ -1,0 +1,89 @@
+#include "client/commands/archive_retention.h"
+
+#include "archive/read.h"
+#include "archive/write.h"
+#include "client/output/service_log.h"
+
+struct archive_file *archive_base_by(const struct archive *archive, const struct archive_span *span,
+                                     uint64_t time) {
+    struct archive_file *found = &archive->files[span->base - archive->files];
+
+    for (struct archive_file *file = archive->files; file < archive->files + archive->count; file++)
+        if (file->kind == ARCHIVE_BASE && file->health != ARCHIVE_DAMAGED &&
+            archive_same_timeline(file, found) && file > found && file->through.time <= time &&
+            file->through.revision <= span->last.revision)
+            found = file;
+    return found;
+}
+
+/* NULL if the archive has no base. */
+static struct archive_file *find_oldest_needed(const struct archive *archive, uint64_t horizon) {
+    size_t count, i = 0;
+    _cleanup_free_ struct archive_span *spans = archive_spans(archive, &count);
+
+    /* A wrong clock may have put the end of a span far into the future. */
+    while (i + 1 < count && (spans[i].last.time < horizon || spans[i + 1].first.time <= horizon))
+        i++;
+    return count > 0 ? archive_base_by(archive, &spans[i], horizon) : NULL;
+}
+
+static bool precedes(const struct archive_file *file, const struct archive_file *base) {
+    if (!archive_same_timeline(file, base))
+        return file->timeline < base->timeline;
+    return archive_position_compare(file->through, base->through) < 0;
+}
+
+static bool is_oldest_file(const struct archive *archive, const struct archive_file *base) {
+    for (size_t i = 0; i < archive->count; i++)
+        if (precedes(&archive->files[i], base))
+            return false;
+    return true;
+}
+
+static bool is_newest_base(const struct archive *archive, const struct archive_file *base) {
+    for (size_t i = 0; i < archive->count; i++)
+        if (archive->files[i].kind == ARCHIVE_BASE && precedes(base, &archive->files[i]))
+            return false;
+    return true;
+}
+
+/* Bases go first, so that an interruption leaves none whose changes are missing. */
+static int remove_before(const struct archive *archive, const struct archive_file *base,
+                         struct failure *failure) {
+    static const enum archive_kind order[] = {ARCHIVE_BASE, ARCHIVE_CHANGES, ARCHIVE_GAP};
+    size_t removed = 0;
+
+    for (size_t k = 0; k < sizeof order / sizeof *order; k++) {
+        for (size_t i = 0; i < archive->count; i++) {
+            int r;
+
+            if (archive->files[i].kind != order[k] || !precedes(&archive->files[i], base))
+                continue;
+            r = archive_remove(archive, &archive->files[i], failure);
+            if (r != 0)
+                return r;
+            removed++;
+        }
+    }
+    service_log(LOG_INFO, NULL, "Removed %zu expired files. The oldest base is now %s.", removed,
+                archive_name_of(base).text);
+    return 0;
+}
+
+int archive_expire(struct archive *archive, uint64_t horizon, bool *ret_needs_base,
+                   struct failure *failure) {
+    struct archive_file *base;
+
+    while ((base = find_oldest_needed(archive, horizon)) && !is_oldest_file(archive, base)) {
+        int r = archive_verify_file(archive, base, failure);
+
+        if (r == 0)
+            return remove_before(archive, base, failure);
+        if (base->health != ARCHIVE_DAMAGED)
+            return r;
+        service_log(LOG_ERR, MESSAGE_ARCHIVE_FAILING,
+                    "Keeping older files, because a base is damaged: %s", failure->message);
+        *ret_needs_base |= is_newest_base(archive, base);
+    }
+    return 0;
+}

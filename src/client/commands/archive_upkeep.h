@@ -1,0 +1,48 @@
+/*
+ * The slow work of an archiver: taking bases, combining files, and removing expired ones. A child
+ * process does one job at a time, so that changes are archived meanwhile and a stop need not wait.
+ */
+#pragma once
+
+#include <sys/types.h>
+
+#include "archive/archive.h"
+#include "client/commands/backup_rotation.h"
+#include "client/core/invocation.h"
+
+/* Times that are due are those of transport_now(). */
+struct upkeep {
+    const struct invocation *invocation;
+    const struct rotation *directory;
+    struct archive *archive;
+
+    uint64_t cluster_id, timeline;
+    uint64_t cluster_time; /* the caller sets it from each response; 0: not known */
+    bool has_base;         /* the changes that are being archived can be restored */
+
+    enum { UPKEEP_IDLE, UPKEEP_TIDYING, UPKEEP_TAKING_BASE, UPKEEP_BASE_TAKEN } phase;
+    pid_t child;
+    struct upkeep_result *result; /* shared with the child */
+    struct buffer positions;      /* where the files have ended since the base was started */
+    uint64_t base_due, combine_due, expire_due;
+    unsigned base_failures;
+};
+
+void upkeep_init(struct upkeep *upkeep, const struct invocation *invocation,
+                 const struct rotation *directory, struct archive *archive);
+void upkeep_deinit(struct upkeep *upkeep);
+
+/* The changes of this timeline are archived from now on. `base` is their newest one, or NULL. */
+void upkeep_begin_span(struct upkeep *upkeep, uint64_t cluster_id, uint64_t timeline,
+                       const struct archive_file *base);
+/* Ends the job, and removes all temporary files, so the caller must have none. */
+void upkeep_cancel(struct upkeep *upkeep);
+
+/* Whether the next position should end a file even if there were no changes. */
+bool upkeep_wants_file(const struct upkeep *upkeep);
+/* The cluster has just confirmed the changes, and the last file ends at this position. */
+void upkeep_stored(struct upkeep *upkeep, struct archive_position position);
+/* Takes the result of a job that has ended. */
+void upkeep_collect(struct upkeep *upkeep);
+/* Starts combining and removing files if that is due, which needs no cluster. */
+void upkeep_tidy(struct upkeep *upkeep);

@@ -1,0 +1,197 @@
+"""raftkvctl archive and the request changes: outages, gaps, bases and retention."""
+
+import os
+import resource
+import shutil
+import time
+
+import pytest
+
+from lib.archiver import Archiver, numbers_in
+from lib.client import Refused
+from lib.cluster import RAFTKVCTL, RAFTKVD, run
+from lib.scraping import ctl, metrics_of
+from lib.secured import ask
+from lib.waiting import wait_until
+
+
+def over_tcp(*nodes):
+    return "--endpoints=" + ",".join(node.client_address for node in nodes)
+
+
+def over_bus(node):
+    return f"--bus={node.bus.address}", f"--node={node.name}"
+
+
+def restore(node, path):
+    node.bootstrap = False
+    node.write_configuration()
+    result = run(RAFTKVD, f"--config={node.configuration}", f"--restore={path}", node.name)
+    assert result.returncode == 0, result.stderr
+    node.start()
+
+
+def assert_restores(archiver, make_node, node):
+    """The archive has the node's keys, leases and users."""
+    copy = make_node("copy")
+    restore(copy, archiver.place)
+    assert copy.contents() == node.contents()
+    for words in ["user", "list"], ["role", "list"]:
+        assert ctl(copy, *words).stdout == ctl(node, *words).stdout
+    with copy.client() as ours, node.client() as theirs:
+        leases = [[(each.id, each.key_count) for each in c.call("leases").leases] for c in (ours, theirs)]
+    assert leases[0] == leases[1]
+
+
+def test_nothing_is_missed_while_the_archiver_or_a_leader_is_down(make_cluster, make_node, directory):
+    cluster = make_cluster(3)
+    leader, follower = cluster.leader(), cluster.followers()[0]
+    with Archiver(directory, "--timeout=1") as archiver:
+        archiver.start(over_tcp(*cluster.nodes))
+        archiver.wait_until_it_has(cluster.put(leader, b"before", b"1").revision)
+        archiver.kill()
+
+        with leader.client() as client:
+            kept, ended = (client.call("grant_lease", ttl_ms=600000).lease for _ in range(2))
+            for lease in kept, ended:
+                client.put(b"leased/%d" % lease, os.urandom(700000), lease=lease)
+            client.call("revoke_lease", lease=ended)
+            puts = [{"put": {"key": b"large/%d" % i, "value": os.urandom(800000)}} for i in range(4)]
+            client.call("transaction", operations=puts)
+        assert ctl(leader, "user", "set", "ada", "readers").returncode == 0
+
+        leader.kill()
+        archiver.start(*over_bus(follower))
+        archiver.wait_until_it_has(cluster.put(follower, b"after", b"2").revision)
+        next(node for node in cluster.running() if node is not follower).kill()
+        archiver.wait_until_it_says("Cannot archive changes")
+        leader.start()
+        archiver.wait_until_it_says("Archiving changes again")
+        cluster.put(follower, b"just before the stop", b"3")
+        archiver.stop()
+    assert len(archiver.files("base")) == 1 and not archiver.files("gap")
+    assert not list(archiver.place.glob(".*"))
+    cluster.wait_until_all_are_equal()
+    assert_restores(archiver, make_node, follower)
+
+
+def test_an_idle_cluster_is_not_written_to_and_the_lag_outlives_the_archiver(make_cluster, directory):
+    node = make_cluster(1).nodes[0]
+    assert metrics_of(node)["archive_lag_seconds"] == 0
+    with Archiver(directory, over_tcp(node)) as archiver:
+        archiver.start()
+        archiver.wait_until_it_says("Saved a base")
+        revision, started = node.status().applied_index, time.time()
+        second = run(RAFTKVCTL, over_tcp(node), "archive", archiver.place)
+        assert second.returncode == 1 and "Another archiver" in second.stderr
+        wait_until("time advances", lambda: metrics_of(node)["archive_timestamp_seconds"] > started - 1)
+        assert node.status().applied_index == revision
+    lag = metrics_of(node)["archive_lag_seconds"]
+    wait_until("the lag grows", lambda: metrics_of(node)["archive_lag_seconds"] > lag)
+
+
+def test_a_full_disk_only_delays_the_archive(make_cluster, make_node, directory):
+    cluster = make_cluster(1)
+    node = cluster.nodes[0]
+    cluster.put(node, b"in the base", os.urandom(20000))
+    with Archiver(directory, over_tcp(node)) as archiver:
+
+        def limit_files(size):
+            resource.prlimit(archiver.process.pid, resource.RLIMIT_FSIZE, (size, resource.RLIM_INFINITY))
+
+        node.pause()
+        archiver.start()
+        limit_files(10000)
+        node.resume()
+        archiver.wait_until_it_says("Cannot take a base")
+        limit_files(resource.RLIM_INFINITY)
+        archiver.wait_until_it_says("Saved a base")
+        limit_files(10000)
+        revision = cluster.put(node, b"key", os.urandom(20000)).revision
+        archiver.wait_until_it_says("Cannot archive changes")
+        assert all(numbers_in(file.name)[-1] < revision for file in archiver.files("changes"))
+        limit_files(resource.RLIM_INFINITY)
+        archiver.wait_until_it_has(revision)
+        archiver.stop()
+    assert not archiver.files("gap")
+    assert_restores(archiver, make_node, node)
+
+
+def test_each_break_in_the_history_is_a_gap_with_a_new_base(make_cluster, make_node, directory):
+    cluster = make_cluster(1)
+    node, image = cluster.nodes[0], directory / "image"
+    with Archiver(directory, over_tcp(node)) as archiver:
+
+        def assert_gap(count, reason):
+            archiver.start()
+            archiver.wait_until_it_says("Saved a base")
+            assert reason in archiver.said()
+            assert (len(archiver.files("gap")), len(archiver.files("base"))) == (count, count + 1)
+
+        assert_gap(0, "")
+        archiver.stop()
+        revisions = [cluster.put(node, b"key", b"%d" % i).revision for i in range(3)]
+        assert ctl(node, "compact", str(revisions[-1])).returncode == 0
+        assert_gap(1, "history has only the changes after")
+
+        # The revision of the archive's last put is that of the election after the rollback.
+        node.pause()
+        shutil.copytree(node.data, image)
+        node.resume()
+        lost = cluster.put(node, b"lost", b"in the rollback").revision
+        archiver.stop()
+        node.stop()
+        node.wipe()
+        image.rename(node.data)
+        node.start()
+        assert cluster.put(node, b"other", b"change").revision > lost
+        assert_gap(2, "rolled back")
+
+        archiver.stop()
+        node.stop()
+        node.wipe()
+        restore(node, archiver.place)
+        assert_gap(3, "it was restored")
+        cluster.put(node, b"last", b"change")
+        archiver.stop()
+    assert_restores(archiver, make_node, node)
+
+
+def test_old_files_are_removed_only_before_a_good_base(make_cluster, make_node, directory):
+    cluster = make_cluster(1)
+    node = cluster.nodes[0]
+    with Archiver(directory, over_tcp(node)) as archiver:
+        archiver.start("--base-interval=100ms")
+        for count in range(3):
+            revision = cluster.put(node, b"key", b"%d" % count).revision
+            archiver.wait_until_it_says(f"Saved a base at revision {revision}:")
+        archiver.stop()
+        *_, good, newest = archiver.files("base")
+        newest.write_bytes(newest.read_bytes()[:-1])
+
+        # The node has no room for a backup yet, so no new base can replace the good one.
+        wait_until("the damaged base is in the past", lambda: time.time() > newest.stat().st_mtime + 1.5)
+        with node.client() as first, node.client() as second:
+            for client in first, second:
+                client.call("backup")
+            archiver.start("--retention=1ms")
+            archiver.wait_until_it_says(f"The oldest base is now {good.name}")
+            assert archiver.files("base") == [good, newest] and "is damaged" in archiver.said()
+        wait_until("a new base replaces both", lambda: not good.exists() and not newest.exists())
+        cluster.put(node, b"key", b"3")
+        archiver.stop()
+    assert_restores(archiver, make_node, node)
+
+
+def test_invalid_positions_and_callers_are_refused(secured, directory):
+    secured.start(1)
+    node = secured.cluster.nodes[0]
+    for command in "user set alice all", "user token alice", "role set all administer", "user set bob none":
+        assert ask(node, secured.user, *command.split()).returncode == 0
+    bob = secured.authority.sign(directory / "bob", "bob", "clientAuth")
+    assert "PermissionDenied" in ask(node, bob, "archive", directory / "archive").stderr
+    valid = {"cluster_id": 1, "revision": 1, "time": 1}
+    with node.client() as client:
+        for wrong in {"time": 0}, {"last_change": 2}, {"partial_changes": 1}, {"partial_revision": 1}:
+            with pytest.raises(Refused, match="INVALID_ARGUMENT"):
+                client.call("changes", after=valid | wrong)

@@ -1,0 +1,72 @@
+"""raftkvctl archive as a process."""
+
+import re
+import signal
+import subprocess
+
+from lib.cluster import RAFTKVCTL, assert_no_complaint, environment
+from lib.processes import die_with_the_tests
+from lib.waiting import LIMIT, wait_until
+
+
+class Archiver:
+    """As a context it is killed in the end, if it still runs."""
+
+    def __init__(self, directory, *options):
+        self.place, self.log, self.options = directory / "archive", directory / "archive.log", options
+        self.process = None
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        if self.process:
+            self.kill()
+
+    def start(self, *options):
+        command = [RAFTKVCTL, "archive", *self.options, *options, self.place]
+        with self.log.open("w") as log:
+            self.process = subprocess.Popen(
+                command, stdout=log, stderr=log, env=environment(), preexec_fn=die_with_the_tests
+            )
+
+    def said(self):
+        return self.log.read_text()
+
+    def wait_until_it_says(self, text):
+        def says():
+            assert self.process.poll() is None, self.said()
+            return text in self.said()
+
+        wait_until(f"the archiver says {text!r}", says)
+
+    def stop(self):
+        self.process.send_signal(signal.SIGTERM)
+        assert self.process.wait(LIMIT) == 0, self.said()
+        assert_no_complaint(self.said())
+
+    def kill(self):
+        self.process.kill()
+        self.process.wait(LIMIT)
+        assert_no_complaint(self.said())
+
+    def files(self, kind):
+        """Those of the kind "base", "changes" or "gap", oldest first."""
+        return sorted(self.place.glob(f"*.{kind}"), key=lambda file: numbers_in(file.name))
+
+    def wait_until_it_has(self, revision):
+        """Until the last file of changes, or the last base, has reached it."""
+
+        def has():
+            assert self.process.poll() is None, self.said()
+            bases = self.files("base")
+            last = bases[-1:] + self.files("changes")[-1:]
+            return bases and any(numbers_in(file.name)[-1] >= revision for file in last)
+
+        wait_until(f"the archive has revision {revision}", has)
+
+
+def numbers_in(name):
+    """The timeline, and the date, time and revision of each position."""
+    timeline, _, positions = name.split("-", 2)
+    return [int(number) for number in (timeline, *re.findall(r"\d+", positions))]
