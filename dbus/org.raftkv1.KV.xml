@@ -36,7 +36,8 @@
       create_revision (t), modify_revision (t), version (t) and value (s or ay). The optional entry relation (s) is
       "equal" (the default), "not-equal", "less" or "greater". For example, {version: 5, relation: "less"} is true if
       the key's version is below 5. For a missing key, the revisions and the version are 0, and every comparison of the
-      value is false.
+      value is false. A transaction also accepts absent_since (t): the key has existed neither at this revision nor at a
+      later one. That revision must still be in the history.
 
       Permissions: root and the daemon's user may call all methods. On the system bus, other callers need the polkit
       action org.raftkv1.read-keys or org.raftkv1.write-keys, which administrators have by default. A write needs both

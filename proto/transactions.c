@@ -16,3 +16,31 @@ bool transaction_any(const Raftkv__V1__TransactionRequest *transaction, operatio
     return branch_any(transaction_branch(transaction, true), test, data) ||
            branch_any(transaction_branch(transaction, false), test, data);
 }
+
+void revision_span_add(struct revision_span *span, uint64_t revision) {
+    if (revision > 0 && (span->oldest == 0 || revision < span->oldest))
+        span->oldest = revision;
+    if (revision > span->newest)
+        span->newest = revision;
+}
+
+static void add_compares(struct revision_span *span,
+                         const Raftkv__V1__TransactionRequest *request) {
+    for (size_t i = 0; i < request->n_compares; i++)
+        if (request->compares[i]->target_case == RAFTKV__V1__COMPARE__TARGET_ABSENT_SINCE)
+            revision_span_add(span, request->compares[i]->absent_since);
+}
+
+static bool add_nested_compares(const Raftkv__V1__TransactionOperation *operation, void *span) {
+    if (operation_is_nested(operation))
+        add_compares(span, operation->transaction);
+    return false;
+}
+
+struct revision_span transaction_compared_revisions(const Raftkv__V1__TransactionRequest *request) {
+    struct revision_span span = {0};
+
+    add_compares(&span, request);
+    transaction_any(request, add_nested_compares, &span);
+    return span;
+}

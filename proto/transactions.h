@@ -26,3 +26,13 @@ typedef bool (*operation_test)(const Raftkv__V1__TransactionOperation *operation
  * tested before its operations. */
 bool transaction_any(const Raftkv__V1__TransactionRequest *transaction, operation_test test,
                      void *data);
+
+/* The oldest and newest of some revisions; both are 0 if there is none. */
+struct revision_span {
+    uint64_t oldest, newest;
+};
+
+/* Ignores the revision 0. */
+void revision_span_add(struct revision_span *span, uint64_t revision);
+/* The revisions that comparisons with absent_since name, on any level. */
+struct revision_span transaction_compared_revisions(const Raftkv__V1__TransactionRequest *request);

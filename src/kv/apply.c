@@ -155,6 +155,8 @@ static uint32_t protocol_of(const Raftkv__V1__Command *command) {
     case RAFTKV__V1__COMMAND__BODY_REMOVE_USER:
         return PROTOCOL_V3;
     case RAFTKV__V1__COMMAND__BODY_TRANSACTION:
+        if (command->protocol >= PROTOCOL_V6)
+            return PROTOCOL_V6;
         return command->protocol > 0 ? PROTOCOL_V5 : PROTOCOL_V2;
     case RAFTKV__V1__COMMAND__BODY_GRANT_LEASE:
         return command->grant_lease->lease ? PROTOCOL_V5 : PROTOCOL_V2;

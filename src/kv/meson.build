@@ -15,6 +15,7 @@ lib_kv = static_library(
     'invitations.c',
     'members.c',
     'mvcc/change_page.c',
+    'mvcc/absence.c',
     'mvcc/changes.c',
     'mvcc/compacted_deletes.c',
     'mvcc/deletes.c',

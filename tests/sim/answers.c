@@ -404,6 +404,11 @@ void answers_check_unreadable(const Raftkv__V1__Request *request, uint64_t first
     found = request->body_case == RAFTKV__V1__REQUEST__BODY_TRANSACTION
                 ? transaction_any(request->transaction, reads_within, (uint64_t[]){first, last})
                 : revision >= first && revision <= last;
+    if (!found && request->body_case == RAFTKV__V1__REQUEST__BODY_TRANSACTION) {
+        struct revision_span span = transaction_compared_revisions(request->transaction);
+
+        found = span.newest >= first && span.oldest <= last;
+    }
     must(found, "#%" PRIu64 " is refused, but reads no revision from %" PRIu64 " to %" PRIu64,
          request->id, first, last);
 }

@@ -62,6 +62,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_STREAM_NOT_PINNED] = "stream-not-pinned",
     [DEFECT_WRITES_IN_ORDER_OF_ARRIVAL] = "writes-in-order-of-arrival",
     [DEFECT_NESTED_COMPARE_AFTER_WRITES] = "nested-compare-after-writes",
+    [DEFECT_ABSENCE_MISSES_DELETED_KEY] = "absence-misses-deleted-key",
     [DEFECT_LEASE_KEPT_BY_ITS_OLD_END] = "lease-kept-by-its-old-end",
     [DEFECT_RENEWAL_WITHOUT_ROUND] = "renewal-without-round",
     [DEFECT_RENEWAL_KEEPS_SAVED_EXPIRY] = "renewal-keeps-saved-expiry",

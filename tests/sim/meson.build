@@ -188,6 +188,8 @@ foreach defect, how : {
   'writes-in-order-of-arrival': ['100'],
   # Nested conditions see the transaction's writes. Symptom: a transaction takes the wrong branch.
   'nested-compare-after-writes': ['30'],
+  # absent_since overlooks a key that has been deleted again. Symptom: a transaction takes the wrong branch.
+  'absence-misses-deleted-key': ['100'],
   # A range includes its end key. Symptom: a delete reports the wrong number of keys.
   'range-end-included': ['30'],
   # A write is executed again when its caller has no capacity. Symptom: a write that takes effect twice.

@@ -186,12 +186,21 @@ bool model_compare(const Raftkv__V1__Compare *compare, unsigned key, uint64_t re
     return holds_for(compare, model_at(key, revision));
 }
 
+static bool is_absent(unsigned key, uint64_t first, uint64_t last) {
+    for (uint64_t revision = first; revision <= last; revision++)
+        if (model_at(key, revision)->exists)
+            return false;
+    return true;
+}
+
 static bool holds_for_all(const Raftkv__V1__Compare *compare, uint64_t revision) {
     const Raftkv__V1__KeyRange *range = compare->range;
     uint64_t keys = range ? model_keys_in(range->prefix, range->from, range->to)
                           : (uint64_t)1 << model_key_of(&compare->key);
     bool any = false;
 
+    if (compare->target_case == RAFTKV__V1__COMPARE__TARGET_ABSENT_SINCE)
+        return is_absent(model_key_of(&compare->key), compare->absent_since, revision);
     for (unsigned key = 0; key < MODEL_KEYS_MAX; key++) {
         if (!(keys >> key & 1) || !model_at(key, revision)->exists)
             continue;
@@ -292,12 +301,21 @@ static void delete_range(uint64_t index, const Raftkv__V1__DeleteRangeCommand *d
 struct path {
     const Raftkv__V1__TransactionOperation *operations[MODEL_KEYS_MAX];
     size_t count;
+    bool unreadable; /* a condition that is evaluated needs history that is not common */
 };
+
+static bool is_readable(uint64_t revision, uint64_t index) {
+    return revision == 0 || (model_history_is_common(revision) && revision < index);
+}
 
 static void find_path(const Raftkv__V1__TransactionRequest *transaction, uint64_t revision,
                       struct path *path) {
-    bool holds = model_failed_compare(transaction, revision) == transaction->n_compares;
+    size_t failed = model_failed_compare(transaction, revision);
+    bool holds = failed == transaction->n_compares;
 
+    for (size_t i = 0; i < failed + !holds; i++)
+        if (transaction->compares[i]->target_case == RAFTKV__V1__COMPARE__TARGET_ABSENT_SINCE)
+            path->unreadable |= !is_readable(transaction->compares[i]->absent_since, revision + 1);
     for (size_t i = 0; i < (holds ? transaction->n_operations : transaction->n_otherwise); i++) {
         const Raftkv__V1__TransactionOperation *operation =
             (holds ? transaction->operations : transaction->otherwise)[i];
@@ -308,10 +326,6 @@ static void find_path(const Raftkv__V1__TransactionRequest *transaction, uint64_
         else
             path->operations[path->count++] = operation;
     }
-}
-
-static bool is_readable(uint64_t revision, uint64_t index) {
-    return revision == 0 || (model_history_is_common(revision) && revision < index);
 }
 
 static bool can_run(const Raftkv__V1__TransactionOperation *operation, uint64_t index,
@@ -347,6 +361,8 @@ static void run_transaction(uint64_t index, const Raftkv__V1__Command *command) 
     uint64_t deleted = 0;
 
     find_path(command->transaction, index - 1, &path);
+    if (path.unreadable)
+        return;
     for (size_t i = 0; i < path.count; i++)
         if (!can_run(path.operations[i], index, command))
             return;

@@ -192,6 +192,14 @@ static Raftkv__V1__TransactionOperation *draw_write(uint64_t number, unsigned ke
     return new_operation(RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT, put);
 }
 
+static void compare_absence(Raftkv__V1__Compare *compare, uint64_t answered) {
+    if (compare->target_case == RAFTKV__V1__COMPARE__TARGET_VALUE)
+        free(compare->value.data);
+    compare->relation = RAFTKV__V1__RELATION__RELATION_EQUAL;
+    compare->target_case = RAFTKV__V1__COMPARE__TARGET_ABSENT_SINCE;
+    compare->absent_since = answered - chance_below(answered < 50 ? answered : 50);
+}
+
 /* A transaction without operations, with conditions on the keys of a group. */
 static Raftkv__V1__TransactionRequest *draw_conditions(unsigned first, uint64_t answered) {
     Raftkv__V1__TransactionRequest *transaction =
@@ -206,6 +214,8 @@ static Raftkv__V1__TransactionRequest *draw_conditions(unsigned first, uint64_t 
         transaction->compares[i] = compare;
         if (!chance_one_in(5)) {
             compare->key = name_of(key);
+            if (answered > 0 && !model_at(key, answered)->exists && chance_one_in(3))
+                compare_absence(compare, answered);
             continue;
         }
         compare->range = NEW(Raftkv__V1__KeyRange, key_range);

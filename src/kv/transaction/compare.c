@@ -1,4 +1,5 @@
 /* The conditions of transactions. */
+#include "kv/mvcc/absence.h"
 #include "kv/mvcc/item.h"
 #include "kv/transaction/execution.h"
 
@@ -85,6 +86,9 @@ int compare_evaluate(struct execution *execution, const Raftkv__V1__Compare *com
     struct state_record record = {0};
     int r;
 
+    if (compare->target_case == RAFTKV__V1__COMPARE__TARGET_ABSENT_SINCE)
+        return kv_absent_since(execution->slice, bytes_of(compare->key), compare->absent_since,
+                               execution->logged, ret_holds);
     if (compare->range && execution->writer.extended)
         return evaluate_range(execution, compare, ret_holds);
     r = kv_lookup(execution->slice, bytes_of(compare->key), !needs_value(compare), &record);

@@ -18,15 +18,16 @@ enum { SENTENCE_MAX = 256 };
 
 /* ---- proposing ---- */
 
-static void propose(struct call *call, const Raftkv__V1__TransactionRequest *transaction) {
+static void propose(struct call *call, uint32_t protocol,
+                    const Raftkv__V1__TransactionRequest *transaction) {
     uint8_t *data;
     size_t size;
 
     if (!call_require_protocol(call, PROTOCOL_V2, "transactions and conditions"))
         return;
     kv_encode_transaction(transaction, &data, &size);
-    if (service_members_speak(call->service, PROTOCOL_V5))
-        kv_encode_rules(PROTOCOL_V5, call->response_limit, &data, &size);
+    if (service_members_speak(call->service, protocol))
+        kv_encode_rules(protocol, call->response_limit, &data, &size);
     write_propose(call, data, size);
 }
 
@@ -44,10 +45,10 @@ static void propose_single(struct call *call, Raftkv__V1__TransactionOperation *
         transaction.n_compares = 1;
         transaction.compares = compares;
     }
-    propose(call, &transaction);
+    propose(call, PROTOCOL_V5, &transaction);
 }
 
-void transaction_propose(struct call *call) {
+void transaction_propose(struct call *call, uint32_t protocol) {
     Raftkv__V1__TransactionOperation operation = RAFTKV__V1__TRANSACTION_OPERATION__INIT;
     Raftkv__V1__PutRequest put;
     Raftkv__V1__DeleteRequest delete;
@@ -68,7 +69,7 @@ void transaction_propose(struct call *call) {
         propose_single(call, &operation, call->request->delete_->only_if, delete.key);
         break;
     default:
-        propose(call, call->request->transaction);
+        propose(call, protocol, call->request->transaction);
         break;
     }
 }
@@ -146,6 +147,10 @@ static void deny(const Raftkv__V1__Compare *compare, char ret[static SENTENCE_MA
         name = "lease";
         number = compare->lease;
         break;
+    case RAFTKV__V1__COMPARE__TARGET_ABSENT_SINCE:
+        snprintf(ret, SENTENCE_MAX, "the key has existed at or after revision %" PRIu64,
+                 compare->absent_since);
+        return;
     case RAFTKV__V1__COMPARE__TARGET_VALUE:
         snprintf(ret, SENTENCE_MAX,
                  "the value of the key %s the given one, or there is no such key", relation);

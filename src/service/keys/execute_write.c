@@ -4,6 +4,7 @@
 #include "proto/transactions.h"
 #include "service/auth/rights.h"
 #include "service/core/core.h"
+#include "service/core/protocol.h"
 #include "service/core/read.h"
 #include "service/core/write.h"
 #include "service/history/history.h"
@@ -107,7 +108,7 @@ static void execute_put(struct call *call) {
     size_t size;
 
     if (put->only_if || put->previous || put->lease > 0 || put->ignore_value || put->ignore_lease) {
-        transaction_propose(call);
+        transaction_propose(call, PROTOCOL_V5);
         return;
     }
     kv_encode_put(put->key.data, put->key.len, put->value.data, put->value.len, &data, &size);
@@ -124,43 +125,35 @@ static void execute_delete(struct call *call) {
         return;
     }
     if (delete->range || delete->only_if || delete->previous) {
-        transaction_propose(call);
+        transaction_propose(call, PROTOCOL_V5);
         return;
     }
     kv_encode_delete(delete->key.data, delete->key.len, &data, &size);
     write_propose(call, data, size);
 }
 
-/* Of the revisions that the reads of a transaction name; both are 0 if there is none. */
-struct revision_span {
-    uint64_t oldest, newest;
-};
-
-static bool extend_span(const Raftkv__V1__TransactionOperation *operation, void *data) {
-    struct revision_span *span = data;
-    uint64_t revision = 0;
-
+static bool extend_span(const Raftkv__V1__TransactionOperation *operation, void *span) {
     if (operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_GET)
-        revision = operation->get->revision;
+        revision_span_add(span, operation->get->revision);
     if (operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_LIST)
-        revision = operation->list->revision;
-    if (revision > 0 && (span->oldest == 0 || revision < span->oldest))
-        span->oldest = revision;
-    if (revision > span->newest)
-        span->newest = revision;
+        revision_span_add(span, operation->list->revision);
     return false;
 }
 
 static void execute_transaction(struct call *call) {
     const Raftkv__V1__TransactionRequest *transaction = call->request->transaction;
-    struct revision_span span = {0};
+    struct revision_span span = transaction_compared_revisions(transaction);
+    uint32_t protocol = span.oldest > 0 ? PROTOCOL_V6 : PROTOCOL_V5;
 
+    if (call->writes && protocol == PROTOCOL_V6 &&
+        !call_require_protocol(call, protocol, "comparisons with absent_since"))
+        return;
     transaction_any(transaction, extend_span, &span);
     if (call->writes && span.oldest > 0 && !history_is_common(call, span.oldest))
         return;
     call->inner_revision = span.oldest;
     if (call->writes)
-        transaction_propose(call);
+        transaction_propose(call, protocol);
     else if (!read_needs_catching_up(call, span.newest))
         read_start(call, transaction->stale, 0);
 }

@@ -24,7 +24,7 @@ static int validate_target(const Raftkv__V1__Compare *compare, struct failure *f
     if (compare->target_case == RAFTKV__V1__COMPARE__TARGET__NOT_SET)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "A comparison has no target. Set one of exists, create_revision, "
-                           "modify_revision, version, value and lease.");
+                           "modify_revision, version, value, lease and absent_since.");
     if ((unsigned)compare->relation > RAFTKV__V1__RELATION__RELATION_GREATER)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "A comparison has the unknown relation %u. Use equal (0), not equal "
@@ -34,6 +34,12 @@ static int validate_target(const Raftkv__V1__Compare *compare, struct failure *f
         return failure_set(
             failure, ERROR_INVALID_ARGUMENT,
             "A comparison of 'exists' must use equal or not equal, not less or greater.");
+    if (compare->target_case == RAFTKV__V1__COMPARE__TARGET_ABSENT_SINCE &&
+        (compare->key.len == 0 || compare->absent_since == 0 ||
+         compare->relation != RAFTKV__V1__RELATION__RELATION_EQUAL))
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "A comparison of 'absent_since' must be part of a transaction, name one "
+                           "key and a revision above 0, and use equal.");
     if (compare->target_case == RAFTKV__V1__COMPARE__TARGET_VALUE)
         return validate_value(&compare->value, failure);
     return 0;

@@ -225,3 +225,26 @@ def test_a_lack_of_inodes_is_named_and_leaves_the_history_alone(make_node):
             wait_until("the alarm ends", lambda: node.status().alarm == "")
             assert client.get(b"key", revision=first) == b"first"
         node.stop()
+
+
+def test_absent_since_sees_a_key_that_was_created_and_deleted_again(cluster):
+    def holds(key, revision, writes):
+        compare = raftkv.Compare(key=key, absent_since=revision)
+        put = raftkv.TransactionOperation(put=raftkv.PutRequest(key=b"absence", value=b""))
+        fields = {"compares": [compare], "operations": [put] * writes, "always_respond": True}
+        return client.call("transaction", **fields).succeeded
+
+    with cluster.nodes[1].client() as client:
+        start = client.put(b"absent/stays", b"").revision
+        client.put(b"absent/brief", b"")
+        deleted = client.delete(b"absent/brief").revision
+        for writes in (0, 1):
+            assert holds(b"absent/never", start, writes) and holds(b"absent/brief", deleted, writes)
+            assert not holds(b"absent/stays", deleted, writes)
+            assert not holds(b"absent/brief", start, writes) and not holds(b"absent/brief", deleted - 1, writes)
+        client.call("compact", revision=deleted)
+        for revision, code in ((start, "COMPACTED"), (0, "INVALID_ARGUMENT"), (1 << 50, "INVALID_ARGUMENT")):
+            with pytest.raises(Refused, match=code):
+                holds(b"absent/brief", revision, 1)
+        with pytest.raises(Refused, match="part of a transaction"):
+            client.put(b"absent/never", b"", only_if=raftkv.Compare(absent_since=deleted))
