@@ -18,7 +18,7 @@ Given several endpoints, *raftkvctl* tries the next one if a node does not accep
 connection within 2 s, or reports that it did not execute the request. *get*, *list*, *status*, *members*, *verify-leader* and *health*
 also move on if a node does not respond within 2 s.
 
-*put*, *delete*, *txn* and *import* are retried in the same way. They take effect only once, because each write belongs to a session
+*put*, *delete*, *txn*, *import* and *revert* are retried in the same way. They take effect only once, because each write belongs to a session
 that lets the cluster detect duplicates. Opening the session costs one extra write per invocation, so use *txn* or *import* for many
 keys. There is no session over D-Bus, or if the cluster cannot grant one. *put*, *delete* and *txn* then report an unknown outcome
 instead of retrying. Membership changes with an unknown outcome are never retried.
@@ -262,6 +262,81 @@ unless it is a number.
 	*--full*
 		As for *list*.
 
+*diff* [_KEY_]
+	Shows the keys whose existence, value or lease differs between two points. A _POINT_ is a revision or a time; see *TIMES*. Text
+	values are shown in the unified format of *diff*(1), with control characters escaped, and other values by their sizes. A
+	missing final newline is marked only if the other value has one. The exit status is 0 without differences and 6 with some,
+	because 1 means a failure.
+
+	The JSON output has _from\_revision_, _to\_revision_ and _differences_. Each has _key_, _change_ (added, deleted or changed),
+	and _old_ and _new_, which are as for *get*, or null.
+
+	```
+	raftkvctl diff --prefix=app/ --from="10 min ago"
+	```
+
+	*--prefix*=_PREFIX_
+		Instead of _KEY_, select the keys that start with _PREFIX_, which must not be empty.
+
+	*--match*=_PATTERN_
+		Select only keys that match one of these *glob*(7) patterns, in which \* also matches a slash. Without *--prefix*=, all keys
+		with the common start of the patterns are read. May be repeated.
+
+	*--exclude*=_PATTERN_
+		Leave out the keys that match this pattern. May be repeated.
+
+	*--from*=_POINT_
+		The old state. Required without *--source*=.
+
+	*--to*=_POINT_
+		The new state, from the history. The default is now.
+
+	*--source*=_PATH_
+		Read the old state from a backup, or from the directory of an archive. For an archive, the point defaults to its end.
+
+	*--keys-only*
+		Print only added, deleted or changed, a tab and the key.
+
+*revert* [_KEY_]
+	Restores, overwrites and deletes keys so that they are as at a point. These are new writes. It shows a summary and asks
+	first, and finally prints the command that undoes it. If the answer is no, the exit status is 1.
+
+	A key is skipped and named if it is written after it was read for the summary, or if its old lease is gone. The exit status
+	is then 7. Up to 500 keys and about 4 MiB are written atomically. Beyond 32 MiB, the old values are held in *$TMPDIR* or
+	/var/tmp. A revert that stops early can be repeated. The timeout applies to each response.
+
+	The JSON output has _skipped_ (with _key_, and the _reason_ lease or changed), the numbers _restored_, _overwritten_ and
+	_deleted_, _to\_revision_, _preview\_revision_, _undo\_revision_ (0 if nothing was written) and _finished_.
+
+	```
+	raftkvctl revert --prefix=app/ --to="10 min ago"
+	```
+
+	*--prefix*=_PREFIX_
+		Select the keys that start with _PREFIX_, as for *diff*.
+
+	*--match*=_PATTERN_
+		Select the keys that match this pattern, as for *diff*.
+
+	*--exclude*=_PATTERN_
+		Leave out the keys that match this pattern.
+
+	*--source*=_PATH_
+		Read the old state from a backup or an archive, as for *diff*.
+
+	*--to*=_POINT_
+		The state to return to. Required without *--source*=.
+
+	*--only-deleted*
+		Only restore keys that are missing.
+
+	*--dry-run*
+		List what would be done to each key, and write nothing. The JSON output has _actions_ (with _key_ and _action_) and
+		_counts_.
+
+	*--yes*
+		Do not ask. Required unless standard input is a terminal.
+
 *import* _FILE_
 	Writes the keys in _FILE_ ("-" for standard input) and prints how many. The input is a raftkv backup, a snapshot of etcd, or the output of
 	*raftkvctl list --output=json*, *etcdctl get -w json* or *consul kv export*; the format is detected automatically. Existing
@@ -281,6 +356,12 @@ unless it is a number.
 
 	*--prefix*=_PREFIX_
 		Import only the keys that start with _PREFIX_. The input must be a backup.
+
+	*--keep-existing*
+		Write only keys that do not exist. This also needs the permission to read them.
+
+	*--dry-run*
+		List the keys that would be created or overwritten, and write nothing. The JSON output is as for *revert*.
 
 	*--skip*=_NUMBER_
 		Skip this many keys at the start of the input, to resume an import. With *--prefix*=, only the selected keys count.
@@ -1008,9 +1089,9 @@ _RAFTKV_TLS_
 |  5
 :  *lock*, *elect*: the lock was not acquired in time
 |  6
-:  *verify*: the data of a member differs
+:  *verify*: the data of a member differs; *diff*: there are differences
 |  7
-:  *verify*: a member could not be checked
+:  *verify*: a member could not be checked; *revert*: keys were skipped
 |  11
 :  InvalidArgument: the request or input is invalid
 |  12

@@ -4,7 +4,7 @@
  *
  *   commands
  *   setup
- *   lock, certificates, etcd, settings
+ *   lock, certificates, compare, etcd, settings
  *   core, dbus
  *   transport
  *   input, output, job, grpc

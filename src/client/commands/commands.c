@@ -118,13 +118,39 @@ const struct command commands[] = {
      0, INT_MAX, run_watch, GROUP_KEYS,
      "raftkvctl watch --prefix=app/\n"
      "raftkvctl watch app/colour -- systemctl reload shop"},
+    {"diff", "[KEY]", "Show how keys have changed",
+     "Compares KEY, or the keys selected by --prefix, --match and --exclude, between two points. A "
+     "point is a revision or a time, and --to defaults to now. Text values are shown as a unified "
+     "diff. With --source, the old keys come from a backup, or from an archive at --from. The exit "
+     "status is 6 if there are differences.",
+     OPTIONS(OPTION_PREFIX, OPTION_MATCH, OPTION_EXCLUDE, OPTION_FROM_POINT, OPTION_TO_POINT,
+             OPTION_SOURCE, OPTION_KEYS_ONLY),
+     0, 1, run_diff, GROUP_KEYS,
+     "raftkvctl diff --prefix=app/ --from='10 min ago'\n"
+     "raftkvctl diff app/colour --from=1000 --to=2000\n"
+     "raftkvctl diff --prefix=app/ --source=saved.raftkv --keys-only"},
+    {"revert", "[KEY]", "Bring keys back as they were",
+     "Restores, overwrites and deletes KEY, or the keys selected by --prefix, --match and "
+     "--exclude, so that they are as at --to, which is a revision or a time. With --source, the "
+     "old keys come from a backup or an archive. Shows a summary and asks before it writes, and "
+     "prints how to undo the result.\n\n"
+     "Keys that are written after the summary, and keys whose lease is gone, are skipped and "
+     "named; the exit status is then 7. Up to 500 keys and about 4 MiB are written atomically. An "
+     "interrupted revert can be repeated.",
+     OPTIONS(OPTION_PREFIX, OPTION_MATCH, OPTION_EXCLUDE, OPTION_TO_POINT, OPTION_SOURCE,
+             OPTION_ONLY_DELETED, OPTION_DRY_RUN, OPTION_YES),
+     0, 1, run_revert, GROUP_KEYS,
+     "raftkvctl revert --prefix=app/ --to='10 min ago'\n"
+     "raftkvctl revert app/colour --to=1000 --yes\n"
+     "raftkvctl revert --prefix=app/ --source=saved.raftkv --only-deleted --dry-run"},
     {"import", "FILE", "Import keys from a backup or a JSON file",
      "Writes the keys in FILE (\"-\" for standard input), which is a raftkv backup or the output "
      "of \"raftkvctl list --output=json\", \"etcdctl get -w json\" or \"consul kv export\". "
-     "--prefix selects keys from a backup. Existing keys are overwritten, and keys that have a "
+     "--prefix selects keys from a backup. Existing keys are overwritten unless you pass "
+     "--keep-existing, and keys that have a "
      "lease in the input are skipped. A backup or a regular file is validated before anything is "
      "written. An import that stops early reports what it wrote and how to resume with --skip.",
-     OPTIONS(OPTION_PREFIX, OPTION_SKIP), 1, 1, run_import, GROUP_KEYS,
+     OPTIONS(OPTION_PREFIX, OPTION_KEEP_EXISTING, OPTION_DRY_RUN, OPTION_SKIP), 1, 1, run_import, GROUP_KEYS,
      "raftkvctl import keys.json\n"
      "raftkvctl import saved.raftkv --prefix=app/"},
     {"compact", "REVISION|TIME", "Discard the history before a revision",

@@ -31,6 +31,12 @@ int run_transaction(struct invocation *invocation, const struct arguments *argum
 /* import.c */
 int run_import(struct invocation *invocation, const struct arguments *arguments);
 
+/* diff.c */
+int run_diff(struct invocation *invocation, const struct arguments *arguments);
+
+/* revert.c */
+int run_revert(struct invocation *invocation, const struct arguments *arguments);
+
 /* watch.c */
 int run_watch(struct invocation *invocation, const struct arguments *arguments);
 

@@ -5,150 +5,130 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "backup_source/backup_source.h"
-#include "base/limits.h"
-#include "client/commands/import_report.h"
-#include "client/commands/writes.h"
+#include "client/commands/batch.h"
+#include "client/commands/interruption.h"
 #include "client/input/export.h"
-
-/* A batch is sent when its keys and values reach this size, or at the limit on operations. */
-enum { BATCH_BYTES = 1024 * 1024 };
-
-struct batch {
-    Raftkv__V1__PutRequest puts[OPERATIONS_OF_TRANSACTION_MAX];
-    size_t count, bytes;
-    size_t items; /* input items that it covers, including skipped ones */
-};
+#include "client/output/output_changes.h"
 
 struct import {
     struct invocation *invocation;
-    struct writes writes;
     struct source source;
-    uint64_t size;     /* of the file; 0: not known */
-    uint64_t total;    /* keys that the check found */
-    bool is_typed;     /* the input is a terminal */
-    bool only_checks;  /* nothing is written yet */
-    uint64_t skip;     /* keys to leave out, from the beginning */
-    uint64_t written;  /* keys, including skipped ones */
-    uint64_t leased;   /* keys that were left out because they have a lease */
-    uint64_t revision; /* of the last transaction */
-    int status;        /* the exit status of a failed request, already reported */
-    struct batch batch;
+    uint64_t size;    /* of the file; 0: not known */
+    uint64_t total;   /* keys that the check found */
+    bool is_typed;    /* the input is a terminal */
+    bool only_checks; /* nothing is written yet */
+    uint64_t skip;    /* keys to leave out, from the beginning */
+    uint64_t written; /* keys, including skipped ones */
+    uint64_t batched; /* the same, since the last batch */
+    int status;       /* the exit status of a failed request, already reported */
+    struct batch *batch;
+    struct output_changes changes;
+    struct action_counts counts; /* only a dry run knows which keys are created */
 };
 
 static void show_progress(const struct import *import) {
     if (import->only_checks)
         progress_count("checking the input", import->source.offset, import->size, "bytes");
     else if (!import->is_typed)
-        progress_count("importing", import->written - import->skip, import->total, "keys");
+        progress_count(import->changes.dry_run ? "comparing" : "importing",
+                       import->written - import->skip, import->total, "keys");
 }
 
 /* ---- batches ---- */
 
-static void put_deinit(Raftkv__V1__PutRequest *put) {
-    free(put->key.data);
-    free(put->value.data);
+/* Records that the first `written` keys are done, and that the next `in_flight` may be. */
+static void note_progress(const struct import *import, uint64_t in_flight) {
+    uint64_t written = import->changes.dry_run ? 0 : import->written;
+    char unknown[80] = "";
+
+    if (in_flight > 0)
+        snprintf(unknown, sizeof unknown, " the next %" PRIu64 " may have been,", in_flight);
+    if (written > 0)
+        interruption_set("raftkvctl: The first %" PRIu64 " keys were written,%s and the rest were "
+                         "not. Use --skip=%" PRIu64 " to resume.\n",
+                         written, unknown, written);
+    else if (in_flight > 0)
+        interruption_set("raftkvctl: The first %" PRIu64 " keys may have been written, and the "
+                         "rest were not. Run the import again without --skip.\n",
+                         in_flight);
+    else
+        interruption_set("raftkvctl: No key was written.\n");
 }
 
-static void batch_clear(struct batch *batch) {
-    for (size_t i = 0; i < batch->count; i++)
-        put_deinit(&batch->puts[i]);
-    batch->count = batch->bytes = batch->items = 0;
+static int preview_batch(struct import *import) {
+    bool keeps = import->invocation->arguments->keep_existing;
+    struct batch *batch = import->batch;
+    int status = batch_compare(batch);
+
+    for (size_t i = 0; status == 0 && i < batch->count; i++) {
+        const struct batch_item *item = &batch->items[i];
+        enum key_action action = item->state == BATCH_MISSING         ? ACTION_CREATE
+                                 : keeps || item->state == BATCH_SAME ? ACTION_KEEP
+                                                                      : ACTION_OVERWRITE;
+
+        import->counts.of[action]++;
+        if (action != ACTION_KEEP)
+            output_action(&import->changes, action, item->key);
+    }
+    return status;
 }
 
-static bool is_equal(const ProtobufCBinaryData *a, const ProtobufCBinaryData *b) {
-    return a->len == b->len && (a->len == 0 || memcmp(a->data, b->data, a->len) == 0);
-}
-
-/* A transaction cannot write a key twice, but concatenated lists may repeat one. */
-static bool batch_can_take(const struct batch *batch, const Raftkv__V1__PutRequest *put) {
-    if (batch->count == OPERATIONS_OF_TRANSACTION_MAX ||
-        batch->bytes + put->key.len + put->value.len > BATCH_BYTES)
-        return batch->count == 0;
-    for (size_t i = 0; i < batch->count; i++)
-        if (is_equal(&batch->puts[i].key, &put->key))
-            return false;
-    return true;
-}
-
-static void batch_add(struct batch *batch, const Raftkv__V1__PutRequest *put) {
-    batch->puts[batch->count++] = *put;
-    batch->items++;
-    batch->bytes += put->key.len + put->value.len;
-}
-
-static int batch_send(struct import *import) {
-    Raftkv__V1__TransactionOperation operations[OPERATIONS_OF_TRANSACTION_MAX];
-    Raftkv__V1__TransactionOperation *list[OPERATIONS_OF_TRANSACTION_MAX];
-    Raftkv__V1__TransactionRequest transaction = RAFTKV__V1__TRANSACTION_REQUEST__INIT;
-    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
-    _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
-    struct batch *batch = &import->batch;
+static int write_batch(struct import *import) {
+    struct batch *batch = import->batch;
     int status;
 
-    for (size_t i = 0; i < batch->count; i++) {
-        raftkv__v1__transaction_operation__init(&operations[i]);
-        operations[i].body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT;
-        operations[i].put = &batch->puts[i];
-        list[i] = &operations[i];
-    }
-    transaction.operations = list;
-    transaction.n_operations = batch->count;
-    request.body_case = RAFTKV__V1__REQUEST__BODY_TRANSACTION;
-    request.transaction = &transaction;
-    import_report_update(import->written, batch->items);
-    status = writes_call(&import->writes, &request, &response);
-    if (status == 0)
-        import->revision = response->transaction->revision;
-    else if (status == EXIT_STATUS_LOCAL ||
-             (response && response->error && !response->error->outcome_unknown))
-        import_report_update(import->written, 0);
+    note_progress(import, batch->count > 0 ? import->batched : 0);
+    status = batch_write(batch);
+    if (!batch->outcome_unknown)
+        note_progress(import, 0);
+    for (size_t i = 0; status == 0 && i < batch->count; i++)
+        import->counts.of[ACTION_KEEP] += batch->items[i].outcome == BATCH_CONFLICT;
     return status;
 }
 
 /* -ECANCELED: the request failed, which has been reported. */
-static int batch_write(struct import *import) {
-    struct batch *batch = &import->batch;
-
-    import->status = batch->count > 0 ? batch_send(import) : 0;
+static int finish_batch(struct import *import) {
+    import->status = import->changes.dry_run ? preview_batch(import) : write_batch(import);
     if (import->status != 0)
         return -ECANCELED;
-    import->written += batch->items;
-    import_report_update(import->written, 0);
-    batch_clear(batch);
+    import->written += import->batched;
+    import->batched = 0;
+    note_progress(import, 0);
+    batch_reset(import->batch);
     show_progress(import);
     return 0;
 }
 
 /* ---- input ---- */
 
-static int take_item(void *data, struct export_item *item, struct failure *failure) {
-    struct import *import = data;
-    Raftkv__V1__PutRequest put = RAFTKV__V1__PUT_REQUEST__INIT;
-    int r;
+static int take_key(struct import *import, struct bytes key, struct bytes value, bool leased) {
+    const struct batch_item item = {.key = key, .value = value};
+    int r = leased || batch_can_take(import->batch, &item) ? 0 : finish_batch(import);
 
-    (void)failure;
-    if (import->only_checks) {
-        import->total++;
-        show_progress(import);
-        return 0;
-    }
-    if (item->leased) {
-        import->leased++;
-        import->batch.items++;
-        return 0;
-    }
-    put.key = item->key;
-    put.value = item->value;
-    r = batch_can_take(&import->batch, &put) ? 0 : batch_write(import);
     if (r != 0)
         return r;
-    batch_add(&import->batch, &put);
-    item->key.data = item->value.data = NULL;
+    if (!leased)
+        batch_append(import->batch, &item);
+    import->counts.of[ACTION_SKIP_LEASE] += leased;
+    import->batched++;
+    return 0;
+}
+
+static int take_item(void *data, const struct export_item *item, struct failure *failure) {
+    struct import *import = data;
+
+    (void)failure;
+    if (!import->only_checks)
+        return take_key(import, (struct bytes){item->key.data, item->key.len},
+                        (struct bytes){item->value.data, item->value.len}, item->leased);
+    import->total++;
+    show_progress(import);
     return 0;
 }
 
@@ -179,19 +159,10 @@ static void show_backup_progress(void *data, const char *phase, uint64_t done, u
     progress_count(phase, done, total, "bytes");
 }
 
-static int take_record(struct import *import, const struct snapshot_record *record,
-                       struct failure *failure) {
-    const struct state_record *stored = &record->record;
-    struct export_item item = {
-        .key = {record->key_size, xmemdup(record->key, record->key_size)},
-        .value = {stored->value_size, xmemdup(stored->value, stored->value_size)},
-        .leased = stored->lease != 0,
-    };
-    int r = take_item(import, &item, failure);
-
-    free(item.key.data);
-    free(item.value.data);
-    return r;
+static int take_record(struct import *import, const struct snapshot_record *record) {
+    return take_key(import, (struct bytes){record->key, record->key_size},
+                    (struct bytes){record->record.value, record->record.value_size},
+                    record->record.lease != 0);
 }
 
 static int import_keys(struct import *import, struct backup_keys *keys, struct failure *failure) {
@@ -205,7 +176,7 @@ static int import_keys(struct import *import, struct backup_keys *keys, struct f
     if (keys->tombstones_count == 0 && keys->stored > import->skip)
         import->total = keys->stored - import->skip;
     while ((r = backup_keys_next(keys, &record, failure)) == 0) {
-        r = ++visible > import->skip ? take_record(import, record, failure) : 0;
+        r = ++visible > import->skip ? take_record(import, record) : 0;
         if (r != 0)
             return r;
     }
@@ -246,8 +217,18 @@ static int report(struct import *import, const char *path, int r, const struct f
                 failure->code ? failure->message : strerror(-r));
         status = EXIT_STATUS_LOCAL;
     }
-    fputs(import_report_text(), errors);
+    fputs(interruption_text(), errors);
     return status;
+}
+
+static void show_result(struct import *import) {
+    uint64_t leased = import->counts.of[ACTION_SKIP_LEASE], kept = import->counts.of[ACTION_KEEP];
+
+    if (import->changes.dry_run)
+        output_dry_run_end(&import->changes, &import->counts);
+    else
+        output_import(&import->invocation->output, import->written - import->skip - leased - kept,
+                      leased, kept, import->batch->revision);
 }
 
 static int import_from(struct import *import, const char *path, int fd) {
@@ -274,12 +255,11 @@ static int import_from(struct import *import, const char *path, int fd) {
     else
         r = import_export(import, start, &failure);
     if (r == 0)
-        r = batch_write(import);
+        r = finish_batch(import);
     source_deinit(&import->source);
     if (r != 0)
         return report(import, path, r, &failure);
-    output_import(&import->invocation->output, import->written - import->skip - import->leased,
-                  import->leased, import->revision);
+    show_result(import);
     return 0;
 }
 
@@ -296,14 +276,14 @@ int run_import(struct invocation *invocation, const struct arguments *arguments)
     import = xcalloc(1, sizeof *import);
     import->invocation = invocation;
     import->is_typed = isatty(fd) == 1;
-    /* A repeated batch writes the same values, which is harmless. */
-    import->writes = (struct writes){.invocation = invocation, .repeatable = true};
+    import->batch = batch_new(invocation, arguments->keep_existing || arguments->dry_run);
+    import->changes =
+        (struct output_changes){.output = &invocation->output, .dry_run = arguments->dry_run};
     import->skip = import->written = arguments->skip;
-    import_report_update(import->written, 0);
-    import_report_on_signals();
+    note_progress(import, 0);
+    interruption_catch_signals("import");
     status = import_from(import, is_standard ? "standard input" : path, fd);
-    writes_end(&import->writes);
-    batch_clear(&import->batch);
+    batch_free(import->batch);
     free(import);
     if (!is_standard)
         close(fd);

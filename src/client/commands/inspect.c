@@ -6,8 +6,6 @@
 #include "client/commands/commands.h"
 #include "client/output/output_inspect.h"
 
-enum { EXIT_STATUS_DIFFERS = 6, EXIT_STATUS_UNCHECKED = 7 };
-
 /* The default timeout only applies to reaching a node and its leader. */
 static int call_patiently(struct invocation *invocation, Raftkv__V1__Request *request,
                           Raftkv__V1__Response **ret) {
@@ -45,7 +43,7 @@ static int report_verdicts(FILE *errors, const Raftkv__V1__VerifyResponse *resul
         return 0;
     fprintf(errors, "raftkvctl: %zu of %zu members could not be checked.\n",
             result->n_members - agreeing, result->n_members);
-    return EXIT_STATUS_UNCHECKED;
+    return EXIT_STATUS_INCOMPLETE;
 }
 
 int run_verify(struct invocation *invocation, const struct arguments *arguments) {

@@ -18,16 +18,15 @@ static bool can_do_without(const struct raftkv_session *lease) {
            code != ERROR_TIMEOUT;
 }
 
-/* Starts a session for the request, or sets `plain`. Returns an exit status. */
-static int begin(struct writes *writes, const Request *request) {
+/* Starts a session for the request, or sets `plain`. Returns as transport_call() does. */
+static int begin(struct writes *writes, const Request *request, struct failure *failure) {
     struct invocation *invocation = writes->invocation;
     struct raftkv_client *client;
     struct raftkv_pending *grant;
-    struct failure failure = {0};
-    int r = transport_tcp_client(invocation->transport, &client, &failure);
+    int r = transport_tcp_client(invocation->transport, &client, failure);
 
     if (r < 0)
-        return report_call(invocation, r, NULL, &failure);
+        return r;
     raftkv_client_set_timeout(client, invocation->arguments->timeout_ms);
     writes->lease = raftkv_session_new(client, ttl_of(invocation), NULL, NULL);
     grant = session_grant(writes->lease);
@@ -36,34 +35,24 @@ static int begin(struct writes *writes, const Request *request) {
     writes->plain = r > 0 && can_do_without(writes->lease);
     if (r == 0 || writes->plain)
         return 0;
-    r = transport_tcp_result(client, raftkv_client_failure(client), &failure);
-    session_explain_unsent(writes->lease, request->body_case, &failure);
-    return report_call(invocation, r, NULL, &failure);
+    r = transport_tcp_result(client, raftkv_client_failure(client), failure);
+    session_explain_unsent(writes->lease, request->body_case, failure);
+    return r;
 }
 
-static bool is_too_large(const Response *response) {
-    return response && response->error &&
-           response->error->code == RAFTKV__V1__ERROR_CODE__ERROR_CODE_TOO_LARGE;
+static int call_plainly(struct writes *writes, Request *request, uint64_t deadline, Response **ret,
+                        struct failure *failure) {
+    struct transport *transport = writes->invocation->transport;
+
+    transport_set_deadline(transport, deadline);
+    return writes->repeatable ? transport_call_again(transport, deadline, request, ret, failure)
+                              : transport_call(transport, request, ret, failure);
 }
 
-static int call_plainly(struct writes *writes, Request *request, uint64_t deadline,
-                        Response **ret) {
-    struct invocation *invocation = writes->invocation;
-    struct failure failure = {0};
-    int r;
-
-    transport_set_deadline(invocation->transport, deadline);
-    if (!writes->repeatable)
-        return invocation_call(invocation, request, ret);
-    r = transport_call_again(invocation->transport, deadline, request, ret, &failure);
-    return report_call(invocation, r, *ret, &failure);
-}
-
-int writes_call(struct writes *writes, Request *request, Response **ret) {
+int writes_try(struct writes *writes, Request *request, Response **ret, struct failure *failure) {
     struct invocation *invocation = writes->invocation;
     uint64_t deadline = transport_now() + invocation->arguments->timeout_ms;
-    struct failure failure = {0};
-    int status, r;
+    int r;
 
     progress_set_waiting(true);
     writes->plain |= invocation->arguments->bus || !request_writes(request);
@@ -71,20 +60,27 @@ int writes_call(struct writes *writes, Request *request, Response **ret) {
     if (writes->lease && raftkv_session_get_state(writes->lease) != RAFTKV_SESSION_ALIVE)
         writes_end(writes);
     if (!writes->plain && !writes->lease) {
-        status = begin(writes, request);
-        if (status != 0)
-            return status;
+        r = begin(writes, request, failure);
+        if (r != 0)
+            return r;
     }
     if (writes->plain)
-        return call_plainly(writes, request, deadline, ret);
+        return call_plainly(writes, request, deadline, ret, failure);
     transport_set_deadline(invocation->transport, deadline);
     invocation->transport->session = writes->lease;
-    r = transport_call(invocation->transport, request, ret, &failure);
+    r = transport_call(invocation->transport, request, ret, failure);
     invocation->transport->session = NULL;
-    if (r != 0 || !is_too_large(*ret))
-        return report_call(invocation, r, *ret, &failure);
+    if (r != 0 || response_code(*ret) != ERROR_TOO_LARGE)
+        return r;
     response_free(ret);
-    return call_plainly(writes, request, deadline, ret);
+    return call_plainly(writes, request, deadline, ret, failure);
+}
+
+int writes_call(struct writes *writes, Request *request, Response **ret) {
+    struct failure failure = {0};
+    int r = writes_try(writes, request, ret, &failure);
+
+    return report_call(writes->invocation, r, *ret, &failure);
 }
 
 void writes_end(struct writes *writes) {

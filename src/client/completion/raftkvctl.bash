@@ -19,7 +19,7 @@ __raftkvctl_listed() {
 }
 
 _raftkvctl() {
-    local commands='accept add-nonvoter add-voter archive auth await backup backup-etcd barrier cancel certificate check clients compact delete demote-voter elect get health help history import init invitation invite join lease list lock member members metrics operations put reject remove-server role snapshot stats status transfer-leadership txn usage user verify verify-leader watch whoami'
+    local commands='accept add-nonvoter add-voter archive auth await backup backup-etcd barrier cancel certificate check clients compact delete demote-voter diff elect get health help history import init invitation invite join lease list lock member members metrics operations put reject remove-server revert role snapshot stats status transfer-leadership txn usage user verify verify-leader watch whoami'
     local global='--endpoints= --bus= --node= --output= --timeout= --user= --password-file= --cacert= --cert= --key= --config= --help --version'
     local -A own=(
         [accept]='--nonvoter --expected-index='
@@ -31,11 +31,12 @@ _raftkvctl() {
         [clients]='--limit='
         [delete]='--if-revision= --previous --prefix= --from= --to='
         [demote-voter]='--expected-index= --force'
+        [diff]='--prefix= --match= --exclude= --from= --to= --source= --keys-only'
         [elect]='--value= --ttl= --nonblock --kill-descendants --show --follow'
         [get]='--raw --stale --min-revision= --revision= --consistent --prefix= --from= --to= --reverse --limit= --keys-only --count --full'
         [health]='--strict'
         [history]='--limit= --revision= --keys-only --stale --full --show-time'
-        [import]='--prefix= --skip='
+        [import]='--prefix= --keep-existing --dry-run --skip='
         [init]='--name= --address= --port= --etcd-port= --metrics-port= --lifetime= --directory='
         [invite]='--user= --role= --ttl='
         [join]='--file= --address= --port= --etcd-port= --metrics-port= --directory= --force'
@@ -45,6 +46,7 @@ _raftkvctl() {
         [members]='--stale --pending'
         [put]='--file= --if-absent --if-revision= --if-value= --previous --lease='
         [remove-server]='--expected-index= --force'
+        [revert]='--prefix= --match= --exclude= --to= --source= --only-deleted --dry-run --yes'
         [txn]='--file= --full'
         [usage]='--depth= --separator= --limit= --stale'
         [user]='--account= --file='
@@ -71,7 +73,7 @@ _raftkvctl() {
         case ${COMP_WORDS[i]} in
         -o | --endpoints | --bus | --node | --output | --timeout | --file | --from | --to | --prefix | --limit | --expected-index | \
             --if-revision | --if-value | --min-revision | --revision | --skip | --from-revision | --lease | --ttl | --value | \
-            --name | --port | --etcd-port | --metrics-port | --lifetime | --role | \
+            --name | --port | --etcd-port | --metrics-port | --lifetime | --role | --match | --exclude | --source | \
             --cacert | --cert | --key | --address | --authority | --days | --directory | --user | --password-file | --config | --account | --keep | --retention | --base-interval | --depth | --separator)
             i=$((i + 1))
             ;;
@@ -96,7 +98,7 @@ _raftkvctl() {
     case $word in
     --output=*) mapfile -t COMPREPLY < <(compgen -W 'table json' -- "${word#*=}") && return ;;
     --bus=*) mapfile -t COMPREPLY < <(compgen -W 'system session' -- "${word#*=}") && return ;;
-    --file=* | --cacert=* | --cert=* | --key=* | --password-file=* | --config=*) compopt -o filenames && mapfile -t COMPREPLY < <(compgen -f -- "${word#*=}") && return ;;
+    --file=* | --source=* | --cacert=* | --cert=* | --key=* | --password-file=* | --config=*) compopt -o filenames && mapfile -t COMPREPLY < <(compgen -f -- "${word#*=}") && return ;;
     --authority=* | --directory=*) compopt -o filenames && mapfile -t COMPREPLY < <(compgen -d -- "${word#*=}") && return ;;
     --*=*) return ;;
     -*)

@@ -61,6 +61,18 @@ int invocation_call(struct invocation *invocation, Raftkv__V1__Request *request,
     return report_call(invocation, r, *ret, &failure);
 }
 
+int invocation_try(struct invocation *invocation, Raftkv__V1__Request *request,
+                   Raftkv__V1__Response **ret, struct failure *failure) {
+    int r;
+
+    transport_set_deadline(invocation->transport,
+                           transport_now() + invocation->arguments->timeout_ms);
+    progress_set_waiting(true);
+    r = transport_call(invocation->transport, request, ret, failure);
+    progress_set_waiting(false);
+    return r;
+}
+
 void response_free(Raftkv__V1__Response **response) {
     if (*response)
         raftkv__v1__response__free_unpacked(*response, NULL);

@@ -12,7 +12,9 @@
 enum {
     EXIT_STATUS_LOCAL = 1,
     EXIT_STATUS_USAGE = 2,
-    EXIT_STATUS_OTHERWISE = 3, /* txn: the "otherwise" branch ran */
+    EXIT_STATUS_OTHERWISE = 3,  /* txn: the "otherwise" branch ran */
+    EXIT_STATUS_DIFFERS = 6,    /* diff and verify */
+    EXIT_STATUS_INCOMPLETE = 7, /* revert has skipped a key, or verify a member */
 };
 
 /* One invocation of raftkvctl. */
@@ -41,6 +43,10 @@ int report_call(struct invocation *invocation, int r, const Raftkv__V1__Response
 /* Returns 0, or prints the error and returns the exit status. *ret may be set in either case. */
 int invocation_call(struct invocation *invocation, Raftkv__V1__Request *request,
                     Raftkv__V1__Response **ret);
+/* Like transport_call(), with the whole --timeout= for this call. Pass the result to report_call(),
+ * unless it is an error that the caller handles. */
+int invocation_try(struct invocation *invocation, Raftkv__V1__Request *request,
+                   Raftkv__V1__Response **ret, struct failure *failure);
 
 void response_free(Raftkv__V1__Response **response);
 /* The result points to the string. */

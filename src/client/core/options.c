@@ -98,6 +98,19 @@ static const struct command_option descriptions[OPTION_COUNT] = {
                               .help = "Start with the changes made at this revision or time",
                               .repeat = REPEAT_OVERRIDES},
     [OPTION_SHOW_TIME] = {"show-time", NULL, .help = "Show the times, also in a pipe", .exact = true},
+    [OPTION_MATCH] = {"match", "PATTERN",
+                      .help = "Select keys that match this shell pattern; * also matches /",
+                      .repeat = REPEAT_ADDS},
+    [OPTION_EXCLUDE] = {"exclude", "PATTERN", .help = "Leave out keys that match this pattern",
+                        .repeat = REPEAT_ADDS},
+    [OPTION_FROM_POINT] = {"from", "POINT", .help = "Revision or time of the old state"},
+    [OPTION_TO_POINT] = {"to", "POINT", .help = "Revision or time of the resulting state"},
+    [OPTION_SOURCE] = {"source", "PATH",
+                       .help = "Read the old keys from this backup or archive, not the history"},
+    [OPTION_ONLY_DELETED] = {"only-deleted", NULL, .help = "Only restore keys that are missing"},
+    [OPTION_KEEP_EXISTING] = {"keep-existing", NULL, .help = "Do not overwrite keys that exist"},
+    [OPTION_DRY_RUN] = {"dry-run", NULL, .help = "List what would change, and write nothing"},
+    [OPTION_YES] = {"yes", NULL, .help = "Do not ask for confirmation"},
     [OPTION_SKIP] = {"skip", "NUMBER", .help = "Skip this many keys at the start of the input",
                      .repeat = REPEAT_OVERRIDES},
     [OPTION_DEPTH] = {"depth", "NUMBER", .help = "Group this many levels deep (default: 1)",
@@ -326,6 +339,13 @@ static int parse_path(const char *option, const char *text, void *ret) {
     return *text ? parse_text(option, text, ret) : wrong("--%s must not be empty.", option);
 }
 
+static int add_word(const char *option, const char *text, void *ret) {
+    struct word_list *list = ret;
+
+    list->words = xrealloc(list->words, (list->count + 1) * sizeof *list->words);
+    return parse_path(option, text, &list->words[list->count++]);
+}
+
 #define PARSED(member, parser) \
     { parser, offsetof(struct arguments, member) }
 /* The type of the member selects the parser. */
@@ -377,6 +397,15 @@ static const struct {
     [OPTION_CONSISTENT] = PLAIN(consistent),
     [OPTION_FROM_REVISION] = PARSED(watch_from, parse_point),
     [OPTION_SHOW_TIME] = PLAIN(show_time),
+    [OPTION_MATCH] = PARSED(match, add_word),
+    [OPTION_EXCLUDE] = PARSED(exclude, add_word),
+    [OPTION_FROM_POINT] = PARSED(from_point, parse_point),
+    [OPTION_TO_POINT] = PARSED(to_point, parse_point),
+    [OPTION_SOURCE] = PARSED(source, parse_path),
+    [OPTION_ONLY_DELETED] = PLAIN(only_deleted),
+    [OPTION_KEEP_EXISTING] = PLAIN(keep_existing),
+    [OPTION_DRY_RUN] = PLAIN(dry_run),
+    [OPTION_YES] = PLAIN(yes),
     [OPTION_SKIP] = PLAIN(skip),
     [OPTION_DEPTH] = PLAIN(depth),
     [OPTION_SEPARATOR] = PLAIN(separator),
@@ -558,6 +587,8 @@ void arguments_deinit(struct arguments *arguments) {
     free(arguments->endpoints_text);
     free(arguments->addresses);
     free(arguments->roles);
+    free(arguments->match.words);
+    free(arguments->exclude.words);
     free(arguments->positional);
     password_free(arguments->login.password);
     *arguments = (struct arguments){0};

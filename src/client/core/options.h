@@ -56,6 +56,15 @@ enum option_id {
     OPTION_REVISION,
     OPTION_CONSISTENT,
     OPTION_SHOW_TIME,
+    OPTION_MATCH,
+    OPTION_EXCLUDE,
+    OPTION_FROM_POINT, /* --from and --to of diff and revert */
+    OPTION_TO_POINT,
+    OPTION_SOURCE,
+    OPTION_ONLY_DELETED,
+    OPTION_KEEP_EXISTING,
+    OPTION_DRY_RUN,
+    OPTION_YES,
     OPTION_SKIP,
     OPTION_DEPTH,
     OPTION_SEPARATOR,
@@ -121,6 +130,12 @@ struct command {
     const char *examples; /* shell command lines, separated by newlines */
 };
 
+/* The values of an option that may be repeated. They point into argv. */
+struct word_list {
+    const char **words;
+    size_t count;
+};
+
 struct arguments {
     const struct command *command; /* NULL with help or version of the whole */
     bool given[OPTION_COUNT];      /* the options on the command line */
@@ -149,6 +164,10 @@ struct arguments {
     uint64_t revision;     /* 0: the latest */
     struct point read_at, watch_from; /* `revision` and `from_revision` before they are resolved */
     bool show_time;
+    struct word_list match, exclude;
+    struct point from_point, to_point;
+    const char *source;
+    bool only_deleted, keep_existing, dry_run, yes;
     uint64_t skip;
     uint64_t depth;
     const char *separator;

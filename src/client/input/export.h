@@ -13,9 +13,8 @@ struct export_item {
     bool leased;
 };
 
-/* May take over the key and value, and then sets their pointers to NULL. A result other than 0
- * stops the reading. */
-typedef int export_taker(void *data, struct export_item *item, struct failure *failure);
+/* The item is valid during the call. A result other than 0 stops the reading. */
+typedef int export_taker(void *data, const struct export_item *item, struct failure *failure);
 
 /*
  * Reads one or more exports up to the end of the source, and calls `take` for all items after the

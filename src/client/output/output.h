@@ -19,7 +19,7 @@
  *   list --count                             {"count", "revision"}
  *   txn      {"revision", "succeeded", "failed_compare" unless succeeded: the first that did not
  *             hold, from 0, "results": [{"get": as get, or null}, {"put": as put} ...]}
- *   import   {"imported": how many keys, "revision": of the last ones, or 0}
+ *   import   {"imported": how many keys, "left_out", "kept", "revision": of the last ones, or 0}
  *   watch    for each event {"event": "put" or "delete", "revision", "key"}; of a put also "value",
  *             "create_revision" and "version"; of a delete by the end of a lease "ended_lease";
  * with
@@ -134,8 +134,9 @@ void output_backup(const struct output *output, const struct backup_summary *sum
 /* Of a backup that another caller has read to its end. */
 void output_backup_read(const struct output *output);
 
-/* `leased`: keys that were left out. */
-void output_import(const struct output *output, uint64_t count, uint64_t leased, uint64_t revision);
+/* `leased` and `kept`: keys that were left out because they have a lease, or exist. */
+void output_import(const struct output *output, uint64_t count, uint64_t leased, uint64_t kept,
+                   uint64_t revision);
 /* `keys_only`: without values. `previous`: with what the key was before. */
 void output_event(const struct output *output, const Raftkv__V1__Event *event, bool keys_only,
                   bool previous);

@@ -206,12 +206,14 @@ void output_list_end(struct output_list *list, uint64_t revision, bool more,
     }
 }
 
-void output_import(const struct output *output, uint64_t count, uint64_t leased,
+void output_import(const struct output *output, uint64_t count, uint64_t leased, uint64_t kept,
                    uint64_t revision) {
     struct json_object *object;
 
     if (!output->json) {
         fprintf(output->file, "imported %" PRIu64 " %s", count, count == 1 ? "key" : "keys");
+        if (kept > 0)
+            fprintf(output->file, ", kept %" PRIu64 " existing", kept);
         if (leased > 0)
             fprintf(output->file, ", left out %" PRIu64 " with a lease", leased);
         fputc('\n', output->file);
@@ -220,6 +222,7 @@ void output_import(const struct output *output, uint64_t count, uint64_t leased,
     object = json_object_new_object();
     json_add_number(object, "imported", count);
     json_add_number(object, "left_out", leased);
+    json_add_number(object, "kept", kept);
     json_add_number(object, "revision", revision);
     json_print(output, object);
 }

@@ -7,15 +7,11 @@
 
 enum { RETRY_DELAY_MS = 100 };
 
-static enum error_code error_of(const Raftkv__V1__Response *response) {
-    return response->error ? (enum error_code)response->error->code : ERROR_OK;
-}
-
 /* Whether the request itself was answered, and not only why it was not. */
 static bool is_answer(int r, const Raftkv__V1__Response *response) {
     if (r != 0 || (response->error && response->error->outcome_unknown))
         return false;
-    switch (error_of(response)) {
+    switch (response_code(response)) {
     case ERROR_NO_LEADER:
     case ERROR_NOT_LEADER:
     case ERROR_TIMEOUT:
@@ -35,7 +31,7 @@ static void note_unknown(int r, const Raftkv__V1__Response *response, const stru
     if (r > 0 && failure->outcome_unknown) {
         *unknown = *failure;
     } else if (r == 0 && response->error->outcome_unknown) {
-        failure_set(unknown, error_of(response), "%s", response->error->message);
+        failure_set(unknown, response_code(response), "%s", response->error->message);
         unknown->outcome_unknown = true;
     }
 }
@@ -82,7 +78,7 @@ int transport_call_checked(struct transport *transport, Raftkv__V1__Request *req
     }
     failure_set(failure, ERROR_INTERNAL, "%s", response->error->message);
     if (response->error->code > 0)
-        failure->code = error_of(response); /* may be a code that only newer nodes know */
+        failure->code = response_code(response); /* may be a code that only newer nodes know */
     raftkv__v1__response__free_unpacked(response, NULL);
     return (int)failure->code;
 }

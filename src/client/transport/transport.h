@@ -45,6 +45,10 @@ void transport_tcp_leave(struct transport *transport);
 int transport_tcp_result(const struct raftkv_client *client, const struct raftkv_failure *failure,
                          struct failure *ret);
 
+static inline enum error_code response_code(const Raftkv__V1__Response *response) {
+    return response->error ? (enum error_code)response->error->code : ERROR_OK;
+}
+
 /*
  * Sends the request and waits for its answer; sets id and timeout_ms of the request. Returns
  * - 0: the node answered; free with raftkv__v1__response__free_unpacked(r, NULL). Its `error` may

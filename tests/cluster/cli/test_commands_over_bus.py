@@ -80,6 +80,9 @@ def ask_everything(cluster, door, newcomer, directory):
     assert ask("import", listed)["imported"] == 1
     assert ask("delete", "commands/a")["existed"]
     assert ask("history", "commands/a")["events"][0]["event"] == "delete"
+    deleted = answers["delete"]["revision"]
+    assert ask("diff", "commands/a", f"--from={deleted}")["differences"] == []
+    assert ask("revert", "commands/a", f"--to={deleted - 1}", "--yes")["restored"] == 1
     assert ask("compact", str(answers["delete"]["revision"]))["compacted_revision"]
     assert max(member.get("compacted_revision", 0) for member in ask("status")["members"]) > 1
     assert ask("lease", "grant", "60")["lease"]

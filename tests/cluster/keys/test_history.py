@@ -241,7 +241,8 @@ def test_absent_since_sees_a_key_that_was_created_and_deleted_again(cluster):
         for writes in (0, 1):
             assert holds(b"absent/never", start, writes) and holds(b"absent/brief", deleted, writes)
             assert not holds(b"absent/stays", deleted, writes)
-            assert not holds(b"absent/brief", start, writes) and not holds(b"absent/brief", deleted - 1, writes)
+            assert not holds(b"absent/brief", start, writes)
+            assert not holds(b"absent/brief", deleted - 1, writes)
         client.call("compact", revision=deleted)
         for revision, code in ((start, "COMPACTED"), (0, "INVALID_ARGUMENT"), (1 << 50, "INVALID_ARGUMENT")):
             with pytest.raises(Refused, match=code):

@@ -1,7 +1,7 @@
-#include "client/commands/import_report.h"
+#include "client/commands/interruption.h"
 
-#include <inttypes.h>
 #include <signal.h>
+#include <stdarg.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
@@ -10,29 +10,19 @@
 /* The signal handler cannot format text. It prints one buffer while updates go to the other. */
 static char texts[2][256];
 static _Atomic int current;
+static const char *command_name;
 static bool on_terminal;
 
-void import_report_update(uint64_t written, uint64_t in_flight) {
-    char *text = texts[!current], unknown[80] = "";
+void interruption_set(const char *format, ...) {
+    va_list list;
 
-    if (in_flight > 0)
-        snprintf(unknown, sizeof unknown, " the next %" PRIu64 " may have been,", in_flight);
-    if (written > 0)
-        snprintf(text, sizeof *texts,
-                 "raftkvctl: The first %" PRIu64 " keys were written,%s and the rest were not. "
-                 "Use --skip=%" PRIu64 " to resume.\n",
-                 written, unknown, written);
-    else if (in_flight > 0)
-        snprintf(text, sizeof *texts,
-                 "raftkvctl: The first %" PRIu64 " keys may have been written, and the rest were "
-                 "not. Run the import again without --skip.\n",
-                 in_flight);
-    else
-        snprintf(text, sizeof *texts, "raftkvctl: No key was written.\n");
+    va_start(list, format);
+    vsnprintf(texts[!current], sizeof *texts, format, list);
+    va_end(list);
     current = !current;
 }
 
-const char *import_report_text(void) {
+const char *interruption_text(void) {
     return texts[current];
 }
 
@@ -46,16 +36,19 @@ static void print(const char *text) {
 static void on_signal(int number) {
     if (on_terminal)
         print("\n"); /* after the progress line or "^C" */
-    print("raftkvctl: The import was interrupted.\n");
-    print(import_report_text());
+    print("raftkvctl: The ");
+    print(command_name);
+    print(" was interrupted.\n");
+    print(interruption_text());
     signal(number, SIG_DFL);
     raise(number);
 }
 
-void import_report_on_signals(void) {
+void interruption_catch_signals(const char *command) {
     static const int numbers[] = {SIGINT, SIGTERM, SIGHUP};
     struct sigaction action = {.sa_handler = on_signal}, old;
 
+    command_name = command;
     on_terminal = isatty(STDERR_FILENO) == 1;
     sigfillset(&action.sa_mask);
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)

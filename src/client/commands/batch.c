@@ -1,0 +1,367 @@
+/*
+ * Each item with a condition is a nested transaction, so that a conflict leaves out only that item.
+ * A branch holds too few operations for a batch, so these are nested once more, in groups.
+ */
+#include "client/commands/batch.h"
+
+#include <sys/param.h>
+
+#include "base/limits.h"
+#include "base/without_const.h"
+#include "proto/bytes.h"
+
+typedef Raftkv__V1__Compare Compare;
+typedef Raftkv__V1__Request Request;
+typedef Raftkv__V1__Response Response;
+typedef Raftkv__V1__TransactionOperation Operation;
+typedef Raftkv__V1__TransactionRequest Transaction;
+
+enum {
+    GROUP_ITEMS = OPERATIONS_OF_TRANSACTION_MAX,
+    GROUPS_MAX = (BATCH_ITEMS_MAX + GROUP_ITEMS - 1) / GROUP_ITEMS,
+    COMPARES_MAX = 3,
+    ITEM_OVERHEAD = 80, /* bytes of its encoding */
+    CONDITIONAL_BYTES_MAX = ENTRY_SIZE_MAX - 512,
+    PLAIN_BYTES_MAX = 1024 * 1024,
+};
+
+_Static_assert(GROUPS_MAX + BATCH_ITEMS_MAX * (1 + COMPARES_MAX) <= TRANSACTION_PARTS_MAX,
+               "a batch fits into a transaction");
+
+/* ---- items ---- */
+
+struct batch *batch_new(struct invocation *invocation, bool conditional) {
+    struct batch *batch = xcalloc(1, sizeof *batch);
+
+    /* A repeated batch writes the same values, or fails its conditions. Both are harmless. */
+    batch->writes = (struct writes){.invocation = invocation, .repeatable = true};
+    batch->conditional = conditional;
+    return batch;
+}
+
+void batch_reset(struct batch *batch) {
+    for (size_t i = 0; i < batch->count; i++) {
+        free(without_const(batch->items[i].key.data));
+        free(without_const(batch->items[i].value.data));
+    }
+    batch->count = batch->bytes = 0;
+}
+
+struct batch *batch_free(struct batch *batch) {
+    if (!batch)
+        return NULL;
+    writes_end(&batch->writes);
+    batch_reset(batch);
+    free(batch);
+    return NULL;
+}
+
+size_t batch_item_size(const struct batch_item *item) {
+    return COMPARES_MAX * item->key.size + item->value.size + ITEM_OVERHEAD;
+}
+
+bool batch_holds(uint64_t count, uint64_t size) {
+    return count <= 1 || (count <= BATCH_ITEMS_MAX && size <= CONDITIONAL_BYTES_MAX);
+}
+
+static size_t size_in(const struct batch *batch, const struct batch_item *item) {
+    return batch->conditional ? batch_item_size(item) : item->key.size + item->value.size;
+}
+
+bool batch_can_take(const struct batch *batch, const struct batch_item *item) {
+    size_t size = batch->bytes + size_in(batch, item);
+
+    if (batch->conditional ? !batch_holds(batch->count + 1, size)
+                           : batch->count == GROUP_ITEMS || size > PLAIN_BYTES_MAX)
+        return batch->count == 0;
+    for (size_t i = 0; i < batch->count; i++)
+        if (batch->items[i].key.size == item->key.size &&
+            bytes_compare(batch->items[i].key, item->key) == 0)
+            return false;
+    return true;
+}
+
+void batch_append(struct batch *batch, const struct batch_item *item) {
+    struct batch_item *copy = &batch->items[batch->count++];
+
+    *copy = *item;
+    copy->key.data = xmemdup(item->key.data, item->key.size);
+    copy->value.data = xmemdup(item->value.data, item->value.size);
+    copy->outcome = BATCH_WRITTEN;
+    batch->bytes += size_in(batch, item);
+}
+
+/* ---- requests ---- */
+
+/* A nested transaction. */
+struct nested {
+    Operation operation;
+    Transaction transaction;
+};
+
+/* The messages for one item. */
+struct part {
+    struct batch_item *item;
+    struct nested nested;
+    Compare compares[COMPARES_MAX], *compare_list[COMPARES_MAX];
+    Operation write, *write_list[1];
+    Raftkv__V1__PutRequest put;
+    Raftkv__V1__DeleteRequest delete;
+};
+
+struct message {
+    Request request;
+    Transaction transaction;
+    struct nested groups[GROUPS_MAX];
+    Operation *group_list[GROUPS_MAX], *part_list[BATCH_ITEMS_MAX];
+    struct part parts[BATCH_ITEMS_MAX];
+    size_t count;
+};
+
+static ProtobufCBinaryData field_of(struct bytes bytes) {
+    return bytes_field(bytes.data, bytes.size);
+}
+
+static Operation *nest(struct nested *nested, Operation **operations, size_t count) {
+    raftkv__v1__transaction_request__init(&nested->transaction);
+    nested->transaction.operations = operations;
+    nested->transaction.n_operations = count;
+    raftkv__v1__transaction_operation__init(&nested->operation);
+    nested->operation.body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_TRANSACTION;
+    nested->operation.transaction = &nested->transaction;
+    return &nested->operation;
+}
+
+static struct part *add_part(struct message *message, struct batch_item *item, bool writes) {
+    struct part *part = &message->parts[message->count];
+
+    part->item = item;
+    part->write_list[0] = &part->write;
+    message->part_list[message->count++] = nest(&part->nested, part->write_list, writes);
+    part->nested.transaction.compares = part->compare_list;
+    return part;
+}
+
+static Compare *add_compare(struct part *part, Raftkv__V1__Compare__TargetCase target) {
+    size_t i = part->nested.transaction.n_compares++;
+    Compare *compare = part->compare_list[i] = &part->compares[i];
+
+    raftkv__v1__compare__init(compare);
+    compare->key = field_of(part->item->key);
+    compare->target_case = target;
+    return compare;
+}
+
+static void set_write(struct part *part) {
+    raftkv__v1__transaction_operation__init(&part->write);
+    raftkv__v1__put_request__init(&part->put);
+    raftkv__v1__delete_request__init(&part->delete);
+    part->put.key = part->delete.key = field_of(part->item->key);
+    part->put.value = field_of(part->item->value);
+    part->put.lease = part->item->lease;
+    if (part->item->deletes) {
+        part->write.body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE;
+        part->write.delete_ = &part->delete;
+    } else {
+        part->write.body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT;
+        part->write.put = &part->put;
+    }
+}
+
+static Request *finish(struct message *message, bool in_groups) {
+    Transaction *transaction = &message->transaction;
+
+    raftkv__v1__transaction_request__init(transaction);
+    transaction->operations = in_groups ? message->group_list : message->part_list;
+    transaction->n_operations = in_groups ? 0 : message->count;
+    for (size_t i = 0; in_groups && i < message->count; i += GROUP_ITEMS)
+        message->group_list[transaction->n_operations++] =
+            nest(&message->groups[i / GROUP_ITEMS], &message->part_list[i],
+                 MIN(message->count - i, (size_t)GROUP_ITEMS));
+    raftkv__v1__request__init(&message->request);
+    message->request.body_case = RAFTKV__V1__REQUEST__BODY_TRANSACTION;
+    message->request.transaction = transaction;
+    return &message->request;
+}
+
+static const Raftkv__V1__TransactionResponse *
+nested_result(const Raftkv__V1__TransactionResponse *response, size_t i) {
+    if (!response || i >= response->n_results ||
+        response->results[i]->body_case != RAFTKV__V1__TRANSACTION_RESULT__BODY_TRANSACTION)
+        return NULL;
+    return response->results[i]->transaction;
+}
+
+static const Raftkv__V1__TransactionResponse *result_of_part(const Response *response, size_t i) {
+    return nested_result(nested_result(response->transaction, i / GROUP_ITEMS), i % GROUP_ITEMS);
+}
+
+static int check_results(const struct batch *batch, const Response *response, size_t count) {
+    struct failure failure = {0};
+
+    for (size_t i = 0; i < count; i++)
+        if (!result_of_part(response, i)) {
+            failure_set(&failure, ERROR_INTERNAL, "The node's response lacks a result.");
+            return report_failure(batch->writes.invocation->errors, &failure);
+        }
+    return 0;
+}
+
+/* ---- writing ---- */
+
+int lease_exists(struct invocation *invocation, uint64_t lease, bool *ret) {
+    Raftkv__V1__LeasesRequest body = RAFTKV__V1__LEASES_REQUEST__INIT;
+    Request request = RAFTKV__V1__REQUEST__INIT;
+    _cleanup_(response_free) Response *response = NULL;
+    struct failure failure = {0};
+    int r;
+
+    body.lease = lease;
+    body.keys_from = bytes_of("\xff\xff"); /* its keys are not wanted */
+    request.body_case = RAFTKV__V1__REQUEST__BODY_LEASES;
+    request.leases = &body;
+    r = invocation_try(invocation, &request, &response, &failure);
+    *ret = r != 0 || response_code(response) != ERROR_NOT_FOUND;
+    return *ret ? report_call(invocation, r, response, &failure) : 0;
+}
+
+static int drop_ended_leases(struct batch *batch, bool *ret_any) {
+    for (struct batch_item *item = batch->items; item < batch->items + batch->count; item++) {
+        bool exists = true;
+        int status = item->lease > 0 && item->outcome == BATCH_WRITTEN
+                         ? lease_exists(batch->writes.invocation, item->lease, &exists)
+                         : 0;
+
+        if (status != 0)
+            return status;
+        if (!exists)
+            item->outcome = BATCH_LEASE_GONE;
+        *ret_any |= !exists;
+    }
+    return 0;
+}
+
+/* Returns whether a condition needs the history. */
+static bool add_writes(struct batch *batch, struct message *message) {
+    bool needs_history = false;
+
+    for (struct batch_item *item = batch->items; item < batch->items + batch->count; item++) {
+        struct part *part;
+
+        if (item->outcome != BATCH_WRITTEN)
+            continue;
+        part = add_part(message, item, true);
+        set_write(part);
+        if (!batch->conditional) {
+            message->part_list[message->count - 1] = &part->write;
+        } else if (item->expected == 0 && batch->absent_since > 0) {
+            add_compare(part, RAFTKV__V1__COMPARE__TARGET_ABSENT_SINCE)->absent_since =
+                batch->absent_since;
+            needs_history = true;
+        } else {
+            add_compare(part, RAFTKV__V1__COMPARE__TARGET_MODIFY_REVISION)->modify_revision =
+                item->expected;
+        }
+    }
+    return needs_history;
+}
+
+/* Why a transaction could not look at the history, or NULL. */
+static const char *history_obstacle(enum error_code code) {
+    switch (code) {
+    case ERROR_COMPACTED:
+        return "The history has been compacted";
+    case ERROR_UNSUPPORTED:
+        return "A member runs an older version";
+    case ERROR_UNAVAILABLE:
+        return "A member is unavailable";
+    default:
+        return NULL;
+    }
+}
+
+static int try_write(struct batch *batch, bool *ret_again) {
+    struct invocation *invocation = batch->writes.invocation;
+    _cleanup_free_ struct message *message = xcalloc(1, sizeof *message);
+    _cleanup_(response_free) Response *response = NULL;
+    bool needs_history = add_writes(batch, message);
+    struct failure failure = {0};
+    enum error_code refusal;
+    int r, status = 0;
+
+    if (message->count == 0)
+        return 0;
+    r = writes_try(&batch->writes, finish(message, batch->conditional), &response, &failure);
+    batch->outcome_unknown =
+        r != 0 ? failure.outcome_unknown : response->error && response->error->outcome_unknown;
+    refusal = r == 0 && !batch->outcome_unknown ? response_code(response) : ERROR_OK;
+    if (needs_history && history_obstacle(refusal)) {
+        fprintf(invocation->errors,
+                "raftkvctl: warning: %s, so keys that were created and deleted again after the "
+                "preview are not noticed.\n",
+                history_obstacle(refusal));
+        batch->absent_since = 0;
+        *ret_again = true;
+    }
+    if (refusal == ERROR_NOT_FOUND)
+        status = drop_ended_leases(batch, ret_again);
+    if (status != 0 || *ret_again)
+        return status;
+    status = report_call(invocation, r, response, &failure);
+    if (status == 0 && batch->conditional)
+        status = check_results(batch, response, message->count);
+    if (status != 0)
+        return status;
+    batch->revision = response->transaction->revision;
+    for (size_t i = 0; batch->conditional && i < message->count; i++)
+        if (!result_of_part(response, i)->succeeded)
+            message->parts[i].item->outcome = BATCH_CONFLICT;
+    return 0;
+}
+
+int batch_write(struct batch *batch) {
+    for (;;) {
+        bool again = false;
+        int status = try_write(batch, &again);
+
+        if (status != 0 || !again)
+            return status;
+    }
+}
+
+/* ---- comparing ---- */
+
+/* The node compares, because the values of a batch's keys may not fit into a response. */
+int batch_compare(struct batch *batch) {
+    _cleanup_free_ struct message *message = xcalloc(1, sizeof *message);
+    _cleanup_(response_free) Response *response = NULL;
+    struct failure failure = {0};
+    int r, status;
+
+    if (batch->count == 0)
+        return 0;
+    for (struct batch_item *item = batch->items; item < batch->items + batch->count; item++) {
+        struct part *part = add_part(message, item, false);
+
+        add_compare(part, RAFTKV__V1__COMPARE__TARGET_EXISTS)->exists = !item->deletes;
+        if (item->deletes)
+            continue;
+        add_compare(part, RAFTKV__V1__COMPARE__TARGET_VALUE)->value = field_of(item->value);
+        /* The largest value leaves no room for a third copy of a very long key. */
+        if (batch_item_size(item) <= CONDITIONAL_BYTES_MAX)
+            add_compare(part, RAFTKV__V1__COMPARE__TARGET_LEASE)->lease = item->lease;
+    }
+    r = invocation_try(batch->writes.invocation, finish(message, true), &response, &failure);
+    status = report_call(batch->writes.invocation, r, response, &failure);
+    if (status == 0)
+        status = check_results(batch, response, batch->count);
+    for (size_t i = 0; status == 0 && i < batch->count; i++) {
+        const Raftkv__V1__TransactionResponse *result = result_of_part(response, i);
+        bool is_missing = result->failed_compare == 0 && !batch->items[i].deletes;
+
+        batch->items[i].state = result->succeeded ? BATCH_SAME
+                                : is_missing      ? BATCH_MISSING
+                                                  : BATCH_DIFFERENT;
+    }
+    return status;
+}

@@ -1,0 +1,39 @@
+/* diff: shows how the selected keys have changed between two points. */
+#include "client/commands/commands.h"
+#include "client/commands/point.h"
+#include "client/compare/comparison.h"
+#include "client/compare/selection.h"
+#include "client/output/output_changes.h"
+
+int run_diff(struct invocation *invocation, const struct arguments *arguments) {
+    _cleanup_(comparison_close) struct comparison comparison = {0};
+    struct output_changes changes = {.output = &invocation->output};
+    struct point from = arguments->from_point;
+    const char *wrong = selection_check(arguments);
+    FILE *file = invocation->output.file;
+    bool differs = false;
+    uint64_t to = 0;
+    int status;
+
+    if (!wrong && !arguments->given[OPTION_FROM_POINT] && !arguments->source)
+        wrong = "diff requires --from=REVISION|TIME or --source=PATH.";
+    if (wrong) {
+        fprintf(invocation->errors, "raftkvctl: %s\n", wrong);
+        return EXIT_STATUS_USAGE;
+    }
+    status = arguments->source ? 0 : point_resolve(invocation, from, &from.revision);
+    if (status == 0)
+        status = point_resolve(invocation, arguments->to_point, &to);
+    if (status == 0)
+        status = comparison_open(&comparison, invocation, from, to);
+    while (status == 0 && !comparison_ended(&comparison)) {
+        differs = true;
+        output_difference(&changes, comparison.old_item, comparison.new_item, arguments->keys_only);
+        status = comparison_next(&comparison);
+    }
+    if (status != 0)
+        return status;
+    output_differences_end(&changes, comparison.before.revision, comparison.after.revision);
+    /* main() reports lost output only after the status 0. */
+    return differs && fflush(file) == 0 && !ferror(file) ? EXIT_STATUS_DIFFERS : 0;
+}

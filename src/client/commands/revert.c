@@ -1,0 +1,210 @@
+/*
+ * revert: brings keys back to a point, with new writes. It makes a plan, asks, and then writes the
+ * plan in batches. Each write requires that its key is still as the plan has found it.
+ */
+#include <inttypes.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "client/commands/interruption.h"
+#include "client/commands/revert_plan.h"
+#include "client/compare/selection.h"
+
+struct revert {
+    struct invocation *invocation;
+    struct revert_plan plan;
+    struct batch *batch;
+    struct output_changes changes;
+    struct revert_result result;
+    uint64_t steps_done;
+};
+
+/* ---- before the first write ---- */
+
+static const char *wrong_arguments(const struct arguments *arguments) {
+    const char *wrong = selection_check(arguments);
+
+    if (wrong)
+        return wrong;
+    if (!arguments->given[OPTION_TO_POINT] && !arguments->source)
+        return "revert requires --to=REVISION|TIME or --source=PATH.";
+    if (!arguments->yes && !arguments->dry_run && isatty(STDIN_FILENO) != 1)
+        return "revert asks for confirmation, but standard input is not a terminal. Use --dry-run "
+               "to see what it would do, and --yes to do it.";
+    return NULL;
+}
+
+static int show_plan(struct revert *revert) {
+    for (uint64_t i = 0; i < revert->plan.steps; i++) {
+        struct plan_step step;
+        int status = revert_plan_next(&revert->plan, &step);
+
+        if (status != 0)
+            return status;
+        output_action(&revert->changes, step.action, step.item.key);
+    }
+    output_dry_run_end(&revert->changes, &revert->plan.counts);
+    return 0;
+}
+
+static bool is_confirmed(const struct revert_plan *plan) {
+    FILE *errors = plan->invocation->errors;
+    struct output_changes examples = {.output = &(struct output){.file = errors}};
+    _cleanup_free_ char *counts = action_counts_describe(&plan->counts);
+    char answer[16] = "";
+
+    progress_end();
+    for (uint64_t i = 0; i < plan->steps && i < PLAN_EXAMPLES_MAX; i++)
+        output_action(&examples, plan->examples[i].action, buffer_bytes(&plan->examples[i].key));
+    if (plan->steps > PLAN_EXAMPLES_MAX)
+        fprintf(errors, "... and %" PRIu64 " more, which --dry-run lists.\n",
+                plan->steps - PLAN_EXAMPLES_MAX);
+    fprintf(errors, "Back to revision %" PRIu64 ": %s, in %s.\nContinue? [y/N] ", plan->to_revision,
+            counts,
+            batch_holds(plan->writes, plan->writes_size) ? "one transaction"
+                                                         : "several transactions");
+    if (!fgets(answer, sizeof answer, stdin))
+        fputc('\n', errors);
+    return strcasecmp(answer, "y\n") == 0 || strcasecmp(answer, "yes\n") == 0;
+}
+
+/* ---- writing ---- */
+
+/* A relative time would mean another revision later, so the advice has the number. */
+static void note_progress(const struct revert *revert, bool may_have_written) {
+    uint64_t undo = revert->result.undo_revision;
+    char option[48] = "";
+
+    if (undo == 0 && !may_have_written) {
+        interruption_set("raftkvctl: No key was written.\n");
+        return;
+    }
+    if (revert->invocation->arguments->given[OPTION_TO_POINT])
+        snprintf(option, sizeof option, " with --to=%" PRIu64, revert->plan.to_revision);
+    interruption_set(
+        "raftkvctl: At least %" PRIu64 " of %" PRIu64 " keys are done. To finish, "
+        "repeat the command%s. To undo it, revert the same keys to revision %" PRIu64 ".\n",
+        revert->steps_done, revert->plan.steps, option, undo ?: revert->plan.preview_revision);
+}
+
+static void finish_step(struct revert *revert, enum key_action action, struct bytes key) {
+    if (action == ACTION_SKIP_LEASE || action == ACTION_SKIP_CHANGED)
+        output_action(&revert->changes, action, key);
+    revert->result.done.of[action]++;
+    revert->steps_done++;
+}
+
+static bool has_outcome(const struct batch *batch, enum batch_outcome outcome) {
+    for (size_t i = 0; i < batch->count; i++)
+        if (batch->items[i].outcome == outcome)
+            return true;
+    return false;
+}
+
+static int write_batch(struct revert *revert) {
+    struct revert_result *result = &revert->result;
+    struct batch *batch = revert->batch;
+    bool is_first = result->undo_revision == 0;
+    int status;
+
+    note_progress(revert, true);
+    status = batch_write(batch);
+    if (is_first && status == 0 && has_outcome(batch, BATCH_WRITTEN))
+        result->undo_revision = batch->revision - 1;
+    /* A transaction that is sent again without a session conflicts with its own first attempt. */
+    if (status == 0 && has_outcome(batch, BATCH_CONFLICT)) {
+        status = batch_compare(batch);
+        batch->outcome_unknown = status != 0;
+    }
+    if (is_first && batch->outcome_unknown)
+        result->undo_revision = revert->plan.preview_revision;
+    for (size_t i = 0; status == 0 && i < batch->count; i++) {
+        const struct batch_item *item = &batch->items[i];
+        enum key_action action = revert_action_of(item);
+
+        if (item->outcome == BATCH_LEASE_GONE)
+            action = ACTION_SKIP_LEASE;
+        else if (item->outcome == BATCH_CONFLICT && item->state != BATCH_SAME)
+            action = ACTION_SKIP_CHANGED;
+        else if (item->outcome == BATCH_CONFLICT && is_first)
+            result->undo_revision = revert->plan.preview_revision;
+        finish_step(revert, action, item->key);
+    }
+    batch_reset(batch);
+    note_progress(revert, false);
+    fflush(revert->invocation->output.file); /* a signal would lose the skipped keys */
+    progress_count("reverting", revert->steps_done, revert->plan.steps, "keys");
+    return status;
+}
+
+static int write_plan(struct revert *revert) {
+    int status = 0;
+
+    for (uint64_t i = 0; status == 0 && i < revert->plan.steps; i++) {
+        struct plan_step step;
+
+        status = revert_plan_next(&revert->plan, &step);
+        if (status == 0 && step.action == ACTION_SKIP_LEASE) {
+            finish_step(revert, step.action, step.item.key);
+            continue;
+        }
+        if (status == 0 && !batch_can_take(revert->batch, &step.item))
+            status = write_batch(revert);
+        if (status == 0)
+            batch_append(revert->batch, &step.item);
+    }
+    return status != 0 ? status : write_batch(revert);
+}
+
+static int carry_out(struct revert *revert) {
+    struct revert_result *result = &revert->result;
+    _cleanup_free_ char *selection = selection_words(revert->invocation->arguments);
+    _cleanup_free_ char *undo_command = NULL;
+    int status;
+
+    revert->batch = batch_new(revert->invocation, true);
+    revert->batch->absent_since = revert->plan.preview_revision;
+    note_progress(revert, false);
+    interruption_catch_signals("revert");
+    status = write_plan(revert);
+    revert->batch = batch_free(revert->batch);
+
+    undo_command =
+        xasprintf("raftkvctl revert --to=%" PRIu64 " %s", result->undo_revision, selection);
+    result->undo_command = undo_command;
+    result->to_revision = revert->plan.to_revision;
+    result->preview_revision = revert->plan.preview_revision;
+    result->finished = status == 0;
+    output_revert_end(&revert->changes, result);
+    if (status != 0)
+        fputs(interruption_text(), revert->invocation->errors);
+    else if (result->done.of[ACTION_SKIP_LEASE] + result->done.of[ACTION_SKIP_CHANGED] > 0)
+        status = EXIT_STATUS_INCOMPLETE;
+    return status;
+}
+
+int run_revert(struct invocation *invocation, const struct arguments *arguments) {
+    struct revert revert = {
+        .invocation = invocation,
+        .changes = {.output = &invocation->output, .dry_run = arguments->dry_run},
+    };
+    const char *wrong = wrong_arguments(arguments);
+    int status;
+
+    if (wrong) {
+        fprintf(invocation->errors, "raftkvctl: %s\n", wrong);
+        return EXIT_STATUS_USAGE;
+    }
+    status = revert_plan_make(&revert.plan, invocation);
+    if (status == 0 && arguments->dry_run) {
+        status = show_plan(&revert);
+    } else if (status == 0 &&
+               (arguments->yes || revert.plan.writes == 0 || is_confirmed(&revert.plan))) {
+        status = carry_out(&revert);
+    } else {
+        fputs("raftkvctl: No key was written.\n", invocation->errors);
+        status = status ?: EXIT_STATUS_LOCAL;
+    }
+    revert_plan_deinit(&revert.plan);
+    return status;
+}

@@ -1,0 +1,42 @@
+/*
+ * The writes that bring the selected keys back to a point. The plan holds the old values, beyond a
+ * limit in temporary files, so the history is not needed once it is made. Functions that return an
+ * int return an exit status, and have printed the error.
+ */
+#pragma once
+
+#include "base/sorter.h"
+#include "client/commands/batch.h"
+#include "client/output/output_changes.h"
+
+enum { PLAN_EXAMPLES_MAX = 20 };
+
+struct plan_step {
+    enum key_action action;
+    struct batch_item item;
+};
+
+/* Zeroed, it is empty. */
+struct revert_plan {
+    struct invocation *invocation;
+    uint64_t to_revision;
+    uint64_t preview_revision; /* at which the current keys were read */
+    struct action_counts counts;
+    uint64_t steps;
+    uint64_t writes, writes_size; /* as for batch_holds() */
+    struct {
+        enum key_action action;
+        struct buffer key;
+    } examples[PLAN_EXAMPLES_MAX]; /* the first steps */
+
+    struct sorter *store;
+};
+
+/* Takes the keys and the point from the arguments. */
+int revert_plan_make(struct revert_plan *plan, struct invocation *invocation);
+/* Call it once for each step. They are in key order, and valid until the next call. */
+int revert_plan_next(struct revert_plan *plan, struct plan_step *ret);
+void revert_plan_deinit(struct revert_plan *plan);
+
+/* The action of an item that is written. */
+enum key_action revert_action_of(const struct batch_item *item);

@@ -1,0 +1,52 @@
+#include "client/compare/comparison.h"
+
+typedef Raftkv__V1__KeyValue KeyValue;
+
+static int compare_fields(ProtobufCBinaryData a, ProtobufCBinaryData b) {
+    return bytes_compare((struct bytes){a.data, a.len}, (struct bytes){b.data, b.len});
+}
+
+/* Selects the lower of the two current keys, on the sides that have it. */
+static void select_key(struct comparison *comparison) {
+    const KeyValue *before = comparison->before.item, *after = comparison->after.item;
+    int order = before && after ? compare_fields(before->key, after->key) : 0;
+
+    comparison->old_item = order <= 0 ? before : NULL;
+    comparison->new_item = order >= 0 ? after : NULL;
+}
+
+static bool is_unchanged(const KeyValue *before, const KeyValue *after) {
+    return before && after && before->lease == after->lease &&
+           compare_fields(before->value, after->value) == 0;
+}
+
+int comparison_next(struct comparison *comparison) {
+    do {
+        int status = comparison->old_item ? key_stream_advance(&comparison->before) : 0;
+
+        if (status == 0 && comparison->new_item)
+            status = key_stream_advance(&comparison->after);
+        if (status != 0)
+            return status;
+        if (comparison->keys++ % 1000 == 0)
+            progress_count("comparing", comparison->keys - 1, 0, "keys");
+        select_key(comparison);
+    } while (is_unchanged(comparison->old_item, comparison->new_item));
+    return 0;
+}
+
+int comparison_open(struct comparison *comparison, struct invocation *invocation, struct point from,
+                    uint64_t to) {
+    const char *source = invocation->arguments->source;
+    int status = source ? key_stream_open_source(&comparison->before, invocation, source, from)
+                        : key_stream_open_cluster(&comparison->before, invocation, from.revision);
+
+    if (status == 0)
+        status = key_stream_open_cluster(&comparison->after, invocation, to);
+    return status != 0 ? status : comparison_next(comparison);
+}
+
+void comparison_close(struct comparison *comparison) {
+    key_stream_close(&comparison->before);
+    key_stream_close(&comparison->after);
+}

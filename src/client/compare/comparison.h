@@ -1,0 +1,29 @@
+/*
+ * compare: finds the differences between two states of the selected keys, in bounded memory. It
+ * never writes a key. May use core and the folders below it, and backup_source.
+ *
+ * Functions that return an int return an exit status, and have printed the error.
+ */
+#pragma once
+
+#include "client/compare/key_stream.h"
+
+/* Must not be moved once it is open. Zeroed, it is closed. */
+struct comparison {
+    struct key_stream before, after;
+    /* The current difference. NULL: that side lacks the key. Both are NULL at the end. */
+    const Raftkv__V1__KeyValue *old_item, *new_item;
+    uint64_t keys; /* that have been compared */
+};
+
+/* Moves to the first difference between --source at `from`, or else the cluster at `from.revision`,
+ * and the cluster at `to`. 0 and an empty point mean the latest state. */
+int comparison_open(struct comparison *comparison, struct invocation *invocation, struct point from,
+                    uint64_t to);
+/* Moves to the next key whose existence, value or lease differs. */
+int comparison_next(struct comparison *comparison);
+void comparison_close(struct comparison *comparison);
+
+static inline bool comparison_ended(const struct comparison *comparison) {
+    return !comparison->old_item && !comparison->new_item;
+}

@@ -1,0 +1,204 @@
+#include "client/compare/key_stream.h"
+
+#include <inttypes.h>
+
+#include "base/limits.h"
+#include "client/compare/selection.h"
+#include "proto/bytes.h"
+
+typedef Raftkv__V1__Response Response;
+
+/* ---- the cluster ---- */
+
+static bool is_get(const Response *page) {
+    return page->body_case == RAFTKV__V1__RESPONSE__BODY_TRANSACTION;
+}
+
+static const Raftkv__V1__KeyValue *item_of_get(const Raftkv__V1__TransactionResponse *response) {
+    if (response->n_results != 1 ||
+        response->results[0]->body_case != RAFTKV__V1__TRANSACTION_RESULT__BODY_GET)
+        return NULL;
+    return response->results[0]->get->item;
+}
+
+/* A role may allow a key but not the range around it, so a single key is read with a get. In a
+ * transaction, that has a revision even if the key is missing. */
+static int call_for_page(struct key_stream *stream, Response **ret, struct failure *failure) {
+    const struct arguments *arguments = stream->invocation->arguments;
+    struct bytes prefix = selection_prefix(arguments);
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    Raftkv__V1__ListRequest list = RAFTKV__V1__LIST_REQUEST__INIT;
+    Raftkv__V1__GetRequest get = RAFTKV__V1__GET_REQUEST__INIT;
+    Raftkv__V1__TransactionRequest transaction = RAFTKV__V1__TRANSACTION_REQUEST__INIT;
+    Raftkv__V1__TransactionOperation operation = RAFTKV__V1__TRANSACTION_OPERATION__INIT;
+    Raftkv__V1__TransactionOperation *operations[] = {&operation};
+
+    get.key = list.prefix = bytes_field(prefix.data, prefix.size);
+    get.revision = list.revision = stream->page_revision;
+    list.limit = LIST_ITEMS_MAX;
+    if (stream->page)
+        list.continuation = stream->page->list->continuation;
+    if (selection_key(arguments)) {
+        operation.body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_GET;
+        operation.get = &get;
+        transaction.operations = operations;
+        transaction.n_operations = 1;
+        request.body_case = RAFTKV__V1__REQUEST__BODY_TRANSACTION;
+        request.transaction = &transaction;
+    } else {
+        request.body_case = RAFTKV__V1__REQUEST__BODY_LIST;
+        request.list = &list;
+    }
+    return invocation_try(stream->invocation, &request, ret, failure);
+}
+
+/* Errors over D-Bus do not carry the compacted revision. */
+static int report_compacted(const struct key_stream *stream, uint64_t oldest) {
+    _cleanup_(response_free) Response *response = NULL;
+    struct failure failure = {0};
+
+    if (oldest == 0 &&
+        transport_get_status(stream->invocation->transport, false, &response, &failure) == 0)
+        oldest = response->status->self ? response->status->self->compacted_revision : 0;
+    failure = (struct failure){0};
+    failure_set(&failure, ERROR_COMPACTED,
+                "Revision %" PRIu64 " has been compacted. The earliest revision is %" PRIu64
+                ". For older data, name an archive or a backup with --source=.",
+                stream->page_revision, oldest);
+    return report_failure(stream->invocation->errors, &failure);
+}
+
+static int read_page(struct key_stream *stream) {
+    _cleanup_(response_free) Response *page = NULL;
+    struct failure failure = {0};
+    int r = call_for_page(stream, &page, &failure), status;
+
+    if (r == 0 && stream->is_latest && response_code(page) == ERROR_COMPACTED) {
+        response_free(&page);
+        stream->page_revision = 0;
+        r = call_for_page(stream, &page, &failure);
+    }
+    if (r == 0 && response_code(page) == ERROR_COMPACTED)
+        return report_compacted(stream, page->error->compacted_revision);
+    status = report_call(stream->invocation, r, page, &failure);
+    if (status != 0)
+        return status;
+    if (stream->page_revision == 0)
+        stream->page_revision = is_get(page) ? page->transaction->revision : page->list->revision;
+    response_free(&stream->page);
+    stream->page = TAKE(page);
+    stream->next = 0;
+    return 0;
+}
+
+static int advance_in_cluster(struct key_stream *stream) {
+    const Raftkv__V1__ListResponse *list;
+
+    if (is_get(stream->page)) {
+        stream->item = stream->next++ == 0 ? item_of_get(stream->page->transaction) : NULL;
+        return 0;
+    }
+    for (list = stream->page->list; stream->next == list->n_items && list->continuation.len > 0;
+         list = stream->page->list) {
+        int status = read_page(stream);
+
+        if (status != 0)
+            return status;
+    }
+    stream->item = stream->next < list->n_items ? list->items[stream->next++] : NULL;
+    return 0;
+}
+
+int key_stream_open_cluster(struct key_stream *stream, struct invocation *invocation,
+                            uint64_t revision) {
+    int status;
+
+    *stream = (struct key_stream){
+        .invocation = invocation, .is_latest = revision == 0, .page_revision = revision};
+    status = read_page(stream);
+    stream->revision = stream->page_revision;
+    return status != 0 ? status : key_stream_advance(stream);
+}
+
+/* ---- a backup or an archive ---- */
+
+static int report_source(const struct key_stream *stream, int r, const struct failure *failure) {
+    if (r > 0)
+        return report_failure(stream->invocation->errors, failure);
+    fprintf(stream->invocation->errors, "raftkvctl: %s: %s\n", stream->path, failure->message);
+    return EXIT_STATUS_LOCAL;
+}
+
+static int advance_in_source(struct key_stream *stream) {
+    const struct snapshot_record *next;
+    struct failure failure = {0};
+    int r = backup_keys_next(&stream->source.keys, &next, &failure);
+
+    stream->item = NULL;
+    if (r != 0)
+        return r == ERROR_NOT_FOUND ? 0 : report_source(stream, r, &failure);
+    stream->record.key = bytes_field(next->key, next->key_size);
+    stream->record.value = bytes_field(next->record.value, next->record.value_size);
+    stream->record.create_revision = next->record.create_revision;
+    stream->record.modify_revision = next->record.modify_revision;
+    stream->record.version = next->record.version;
+    stream->record.lease = next->record.lease;
+    stream->item = &stream->record;
+    return 0;
+}
+
+static void warn(void *data, const char *sentence) {
+    const struct key_stream *stream = data;
+
+    report_warning(stream->invocation->errors, sentence);
+}
+
+static void show_progress(void *data, const char *phase, uint64_t done, uint64_t total) {
+    const struct key_stream *stream = data;
+
+    if (!stream->item)
+        progress_count(phase, done, total, "bytes");
+}
+
+int key_stream_open_source(struct key_stream *stream, struct invocation *invocation,
+                           const char *path, struct point point) {
+    const struct backup_source_options options = {
+        .context = {.prefix = selection_prefix(invocation->arguments),
+                    .keys_only = true,
+                    .warn = warn,
+                    .progress = show_progress,
+                    .data = stream},
+    };
+    struct failure failure = {0};
+    int r;
+
+    *stream = (struct key_stream){
+        .invocation = invocation, .path = path, .record = RAFTKV__V1__KEY_VALUE__INIT};
+    r = backup_source_open(&stream->source, path, &options, &failure);
+    if (r == 0 && (point.revision > 0 || point.time > 0))
+        r = failure_set(&failure, ERROR_INVALID_ARGUMENT, "A backup holds only one point in time.");
+    if (r == 0)
+        r = backup_keys_verify(&stream->source.keys, &failure);
+    if (r != 0)
+        return report_source(stream, r, &failure);
+    stream->revision = stream->source.keys.summary.header.snapshot.index;
+    return key_stream_advance(stream);
+}
+
+/* ---- both ---- */
+
+int key_stream_advance(struct key_stream *stream) {
+    int status;
+
+    do
+        status = stream->path ? advance_in_source(stream) : advance_in_cluster(stream);
+    while (status == 0 && stream->item &&
+           !selection_contains(stream->invocation->arguments,
+                               (struct bytes){stream->item->key.data, stream->item->key.len}));
+    return status;
+}
+
+void key_stream_close(struct key_stream *stream) {
+    backup_source_close(&stream->source);
+    response_free(&stream->page);
+}

@@ -1,0 +1,36 @@
+/*
+ * The selected keys of the cluster at one revision, or of a backup or an archive, in ascending
+ * order. Functions that return an int return an exit status, and have printed the error.
+ */
+#pragma once
+
+#include "backup_source/backup_source.h"
+#include "client/core/invocation.h"
+
+/* Must not be moved once it is open. Zeroed, it is closed. */
+struct key_stream {
+    struct invocation *invocation;
+    uint64_t revision;
+    const Raftkv__V1__KeyValue *item; /* the current key; NULL after the last */
+
+    const char *path; /* of the source; NULL for the cluster */
+    struct backup_source source;
+    Raftkv__V1__KeyValue record;
+
+    bool is_latest;
+    uint64_t page_revision;
+    Raftkv__V1__Response *page;
+    size_t next; /* in the page */
+};
+
+/*
+ * Both move to the first key. Revision 0 is the latest one. If that is compacted while it is being
+ * read, the stream continues at a later one, and `revision` stays the first.
+ */
+int key_stream_open_cluster(struct key_stream *stream, struct invocation *invocation,
+                            uint64_t revision);
+/* An empty point is the latest state that the source has. */
+int key_stream_open_source(struct key_stream *stream, struct invocation *invocation,
+                           const char *path, struct point point);
+int key_stream_advance(struct key_stream *stream);
+void key_stream_close(struct key_stream *stream);

@@ -1,0 +1,87 @@
+#include "client/compare/selection.h"
+
+#include <fnmatch.h>
+
+#include "client/output/text.h"
+
+const char *selection_key(const struct arguments *arguments) {
+    return arguments->positional_count > 0 ? arguments->positional[0] : NULL;
+}
+
+const char *selection_check(const struct arguments *arguments) {
+    bool has_range = arguments->prefix || arguments->match.count > 0;
+
+    if (!selection_key(arguments) && !has_range)
+        return "Select keys with KEY, --prefix=PREFIX or --match=PATTERN.";
+    if (selection_key(arguments) && (has_range || arguments->exclude.count > 0))
+        return "KEY cannot be used with --prefix, --match or --exclude.";
+    /* It usually comes from an unset shell variable. */
+    if (arguments->prefix && !*arguments->prefix)
+        return "--prefix must not be empty. To select all keys, use --match='*'.";
+    return NULL;
+}
+
+/* Reading only this range is faster, and may be all that the user's roles allow. */
+static struct bytes common_start(const struct word_list *patterns) {
+    const char *first = patterns->words[0];
+    size_t size = strcspn(first, "*?[\\");
+
+    for (size_t i = 1; i < patterns->count; i++)
+        while (strncmp(first, patterns->words[i], size) != 0)
+            size--;
+    return (struct bytes){(const uint8_t *)first, size};
+}
+
+struct bytes selection_prefix(const struct arguments *arguments) {
+    const char *prefix = selection_key(arguments) ?: arguments->prefix;
+
+    return prefix ? (struct bytes){(const uint8_t *)prefix, strlen(prefix)}
+                  : common_start(&arguments->match);
+}
+
+static bool matches_any(const struct word_list *patterns, const char *key) {
+    for (size_t i = 0; i < patterns->count; i++)
+        if (fnmatch(patterns->words[i], key, 0) == 0)
+            return true;
+    return false;
+}
+
+bool selection_contains(const struct arguments *arguments, struct bytes key) {
+    _cleanup_free_ char *text = NULL;
+
+    if (selection_key(arguments))
+        return key.size == strlen(selection_key(arguments));
+    if (arguments->match.count + arguments->exclude.count == 0)
+        return true;
+    /* fnmatch() would stop at a NUL, so it gets a byte that is in no text instead. */
+    text = xcalloc(key.size + 1, 1);
+    for (size_t i = 0; i < key.size; i++)
+        text[i] = (char)(key.data[i] ?: 0xff);
+    return (arguments->match.count == 0 || matches_any(&arguments->match, text)) &&
+           !matches_any(&arguments->exclude, text);
+}
+
+static void add_word(struct buffer *words, const char *option, const char *value) {
+    _cleanup_free_ char *quoted = text_shell_word((const uint8_t *)value, strlen(value));
+
+    if (words->size > 0)
+        buffer_append(words, " ", 1);
+    buffer_append(words, option, strlen(option));
+    buffer_append(words, quoted, strlen(quoted));
+}
+
+char *selection_words(const struct arguments *arguments) {
+    const char *key = selection_key(arguments);
+    struct buffer words = BUFFER_NULL;
+
+    if (key)
+        add_word(&words, *key == '-' ? "-- " : "", key);
+    if (arguments->prefix)
+        add_word(&words, "--prefix=", arguments->prefix);
+    for (size_t i = 0; i < arguments->match.count; i++)
+        add_word(&words, "--match=", arguments->match.words[i]);
+    for (size_t i = 0; i < arguments->exclude.count; i++)
+        add_word(&words, "--exclude=", arguments->exclude.words[i]);
+    buffer_append(&words, "", 1);
+    return (char *)words.data;
+}

@@ -1,0 +1,55 @@
+/*
+ * Prints what diff finds, and what revert and import do to keys. Each result is printed key by key,
+ * so that memory does not grow with it. The JSON documents are:
+ *
+ *   diff     {"differences": [{"key", "change" ("added", "deleted" or "changed"), "old" and "new":
+ *             as get, or null}], "from_revision", "to_revision"}
+ *   revert   {"skipped": [{"key", "action": "skip", "reason" ("lease" or "changed")}], "restored",
+ *             "overwritten", "deleted", "to_revision", "preview_revision", "undo_revision" (0:
+ * nothing was written), "finished"} revert --dry-run, import --dry-run       {"actions": [{"key",
+ * "action", and of a skipped key "reason"}], "counts": {ACTION: number}}
+ */
+#pragma once
+
+#include "client/output/output.h"
+
+/* Start with `output` set, and zeros in the rest. */
+struct output_changes {
+    const struct output *output;
+    bool dry_run; /* for revert and import */
+    struct json_array array;
+};
+
+/* NULL: the key does not exist on that side. */
+void output_difference(struct output_changes *changes, const Raftkv__V1__KeyValue *before,
+                       const Raftkv__V1__KeyValue *after, bool keys_only);
+void output_differences_end(struct output_changes *changes, uint64_t from, uint64_t to);
+
+enum key_action {
+    ACTION_RESTORE,
+    ACTION_CREATE,
+    ACTION_OVERWRITE,
+    ACTION_DELETE,
+    ACTION_KEEP,
+    ACTION_SKIP_LEASE,
+    ACTION_SKIP_CHANGED,
+    ACTION_COUNT,
+};
+
+struct action_counts {
+    uint64_t of[ACTION_COUNT];
+};
+
+void output_action(struct output_changes *changes, enum key_action action, struct bytes key);
+/* Such as "2 keys to restore, 1 to delete". Returns a malloc'd string. */
+char *action_counts_describe(const struct action_counts *counts);
+void output_dry_run_end(struct output_changes *changes, const struct action_counts *counts);
+
+struct revert_result {
+    struct action_counts done;
+    uint64_t to_revision, preview_revision, undo_revision;
+    const char *undo_command; /* if there is an undo_revision */
+    bool finished;
+};
+
+void output_revert_end(struct output_changes *changes, const struct revert_result *result);

@@ -1,0 +1,456 @@
+"""raftkvctl diff and revert, and the options of import that protect existing keys."""
+
+import json
+import os
+import pty
+import random
+import re
+import shlex
+import signal
+import subprocess
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, suppress
+
+import pytest
+
+from lib import figures
+from lib.backup_file import make_backup
+from lib.cluster import RAFTKVCTL, assert_no_complaint, environment, run
+from lib.processes import die_with_the_tests
+from lib.protocol import raftkv, snapshot
+from lib.waiting import LIMIT, deferred_to_plain_build, wait_until
+
+DIFFERS, INCOMPLETE = 6, 7
+
+
+class Ctl:
+    def __init__(self, *where):
+        self.where = where
+
+    def __call__(self, *words, status=0, **options):
+        result = run(RAFTKVCTL, *self.where, *map(str, words), **options)
+        assert result.returncode == status, result.stdout + result.stderr
+        return result
+
+    def json(self, *words, **options):
+        return json.loads(self("--output=json", *words, **options).stdout)
+
+    @contextmanager
+    def asking(self, *words):
+        """A revert that waits at its question."""
+        keyboard, terminal = pty.openpty()
+        with subprocess.Popen(
+            [RAFTKVCTL, *self.where, "revert", *words], stdin=terminal, stdout=subprocess.PIPE, bufsize=0,
+            stderr=subprocess.PIPE, env=environment(), preexec_fn=die_with_the_tests,
+        ) as process:  # fmt: skip
+            try:
+                yield Question(process, keyboard)
+            finally:
+                process.kill()
+                os.close(keyboard)
+                os.close(terminal)
+
+
+class Question:
+    def __init__(self, process, keyboard):
+        self.process, self.keyboard, self.summary = process, keyboard, ""
+        while not self.summary.endswith("[y/N] "):
+            part = process.stderr.read(4096)
+            assert part, self.summary
+            self.summary += part.decode()
+
+    def answer(self, text="y"):
+        os.write(self.keyboard, f"{text}\n".encode())
+
+    def result(self, status):
+        output, errors = (part.decode() for part in self.process.communicate(timeout=LIMIT))
+        assert_no_complaint(errors)
+        assert self.process.returncode == status, errors
+        return output, errors
+
+
+def over_tcp(*nodes):
+    return Ctl("--endpoints=" + ",".join(node.client_address for node in nodes))
+
+
+def over_bus(node):
+    return Ctl(f"--bus={node.bus.address}", f"--node={node.name}")
+
+
+@pytest.fixture(params=[over_tcp, over_bus])
+def ctl(request, cluster):
+    yield request.param(cluster.nodes[1])
+    with cluster.leader().client() as connected:
+        connected.call("delete", range=raftkv.KeyRange())
+
+
+@pytest.fixture
+def client(cluster):
+    with cluster.leader().client() as connected:
+        yield connected
+
+
+def stored(client, prefix=b""):
+    return {item.key: item.value for item in client.list_all(prefix)}
+
+
+def put_all(client, values, **options):
+    """Returns the last revision."""
+    puts = [raftkv.PutRequest(key=key, value=value, **options) for key, value in values.items()]
+    for first in range(0, len(puts), 128):
+        operations = [raftkv.TransactionOperation(put=put) for put in puts[first:][:128]]
+        revision = client.call("transaction", operations=operations).revision
+    return revision
+
+
+def delete_prefix(client, prefix):
+    return client.call("delete", range=raftkv.KeyRange(prefix=prefix)).revision
+
+
+def grant(client):
+    return client.call("grant_lease", ttl_ms=600_000).lease
+
+
+# diff
+
+
+def test_diff_shows_text_and_is_safe_for_terminals(ctl, client):
+    old = put_all(client, {b"d/bin": b"\0", b"d/gone": b"x", b"d/same": b"=", b"d/text": b"a\nb", b"e": b"1"})
+    client.delete(b"d/gone")
+    values = {b"d/bin": b"\xff\1", b"d/new\033": b"\033[2J", b"d/same": b"=", b"d/text": b"a\nc\n"}
+    new = put_all(client, {**values, b"e": b"2"})
+    words = "diff", "--prefix=d/", f"--from={old}"
+    assert ctl(*words, status=DIFFERS).stdout.splitlines() == [
+        f"--- d/bin\trevision {old}", f"+++ d/bin\trevision {new}", "Binary values differ (1 and 2 bytes)",
+        f"--- d/gone\trevision {old}", "+++ d/gone\tabsent", "@@ -1 +0,0 @@", "-x",
+        "--- d/new\\x1b\tabsent", f"+++ d/new\\x1b\trevision {new}", "@@ -0,0 +1 @@", "+\\x1b[2J",
+        f"--- d/text\trevision {old}", f"+++ d/text\trevision {new}", "@@ -1,2 +1,2 @@",
+        " a", "-b", "\\ No newline at end of value", "+c",
+    ]  # fmt: skip
+    listed = ctl(*words, "--keys-only", "--exclude=*/text", status=DIFFERS).stdout
+    assert listed == "changed\td/bin\ndeleted\td/gone\nadded\td/new\\x1b\n"
+    found = ctl.json(*words, f"--to={new}", status=DIFFERS)
+    binary, gone, *_ = found["differences"]
+    assert (found["from_revision"], found["to_revision"], binary["new"]["value_base64"]) == (old, new, "/wE=")
+    assert (gone["change"], gone["old"]["value"], gone["new"]) == ("deleted", "x", None)
+    assert ctl("diff", "d/same", f"--from={old}").stdout == ""
+    assert ctl("diff", "d/text", f"--from={old}", f"--to={new - 1}").stdout == ""
+    assert ctl.json("diff", "--match=*", "--from=now")["differences"] == []
+
+
+def test_hunks_are_minimal_and_patch_applies_them(cluster, client, tmp_path):
+    draw = random.Random(1)
+
+    def text(count, kinds):
+        return [b"%d\n" % draw.randrange(kinds) for _ in range(count)]
+
+    def edited(lines):
+        lines = list(lines)
+        for _ in range(draw.randrange(1, 6)):
+            at = draw.randrange(len(lines) + 1)
+            lines[at : at + draw.randrange(3)] = text(draw.randrange(3), 5)  # noqa: E203
+        return lines
+
+    old = {b"hunks/%d" % i: text(draw.randrange(60), draw.choice([2, 5, 99])) for i in range(100)}
+    new = {key: edited(lines) for key, lines in old.items()}
+    old[b"hunks/unlike"], new[b"hunks/unlike"] = text(1100, 10**9), text(1100, 10**9)
+    for side, values in (("old", old), ("new", new)):
+        (tmp_path / side / "hunks").mkdir(parents=True)
+        for key, lines in values.items():
+            (tmp_path / side / key.decode()).write_bytes(b"".join(lines))
+    revision = put_all(client, {key: b"".join(lines) for key, lines in old.items()})
+    put_all(client, {key: b"".join(lines) for key, lines in new.items()})
+
+    ours = over_tcp(cluster.leader())("diff", "--prefix=hunks/", f"--from={revision}", status=DIFFERS).stdout
+    theirs = run("diff", "--minimal", "-ru", "old", "new", cwd=tmp_path).stdout
+    assert len(re.findall(r"(?m)^[-+]\d", ours)) == len(re.findall(r"(?m)^[-+]\d", theirs))
+    patched = run("patch", "-p0", "--fuzz=0", input=ours, cwd=tmp_path / "old", check=True)
+    assert "offset" not in patched.stdout
+    assert run("diff", "-r", "old", "new", cwd=tmp_path).stdout == ""
+    delete_prefix(client, b"hunks/")
+
+
+# revert
+
+
+def test_a_revert_is_one_transaction_and_can_be_undone(ctl, client):
+    old = {b"r/%03d" % i: b"old" for i in range(499)}
+    point = put_all(client, old)
+    delete_prefix(client, b"r/")
+    new = {b"r/000": b"new", b"r/added": b"", b"other": b"new"}
+    put_all(client, new)
+    words = "revert", "--prefix=r/", f"--to={point}"
+
+    assert "not a terminal" in ctl(*words, stdin=subprocess.DEVNULL, status=2).stderr
+    lines = ctl(*words, "--dry-run").stdout.splitlines()
+    assert lines[:2] == ["overwrite  r/000", "restore    r/001"] and len(lines) == 501
+    assert lines[-2:] == ["delete     r/added", "dry run: 498 keys to restore, 1 to overwrite, 1 to delete"]
+    assert ctl.json(*words, "--dry-run", "--only-deleted")["counts"]["overwrite"] == 0
+    with ctl.asking(*words[1:]) as question:
+        assert "480 more" in question.summary and "1 to delete, in one transaction." in question.summary
+        question.answer("")
+        assert question.result(1) == ("", "raftkvctl: No key was written.\n")
+    assert stored(client) == new
+
+    done, undo = ctl(*words, "--yes").stdout.splitlines()
+    assert done == "reverted 500 keys" and stored(client) == {**old, b"other": b"new"}
+    assert len({item.modify_revision for item in client.list_all(b"r/")}) == 1
+    assert ctl(*words, "--yes").stdout == "reverted 0 keys\n"
+    ctl(*shlex.split(undo.removeprefix("To undo this: raftkvctl")), "--yes")
+    assert stored(client) == new
+    assert ctl.json(*words, "--only-deleted", "--yes")["restored"] == 498
+    assert stored(client) == {**old, **new}
+
+
+def test_later_writes_and_ended_leases_are_skipped_and_named(ctl, client):
+    leases = {name: grant(client) for name in (b"s/ended", b"s/ends", b"s/lives")}
+    for key, lease in leases.items():
+        client.put(key, b"old", lease=lease)
+    point = put_all(client, dict.fromkeys([b"s/brief", b"s/changed", b"s/created", b"s/plain"], b"old"))
+    delete_prefix(client, b"s/")
+    put_all(client, {b"s/changed": b"wrong", b"s/extra": b"wrong"})
+    client.call("revoke_lease", lease=leases[b"s/ended"])
+
+    with ctl.asking("--prefix=s/", f"--to={point}") as question:
+        assert "skip       s/ended  (its lease is gone)" in question.summary
+        later = dict.fromkeys([b"s/changed", b"s/created", b"s/extra"], b"later")
+        put_all(client, {**later, b"s/brief": b""})
+        client.delete(b"s/brief")
+        client.call("revoke_lease", lease=leases[b"s/ends"])
+        question.answer()
+        output, errors = question.result(INCOMPLETE)
+    assert not errors and "reverted 2 keys, skipped 6" in output
+    assert re.findall(r"s/(\w+)  \(its lease", output) == ["ended", "ends"]
+    assert re.findall(r"s/(\w+)  \(it was written", output) == ["brief", "changed", "created", "extra"]
+    assert stored(client) == {**later, b"s/lives": b"old", b"s/plain": b"old"}
+    assert client.call("get", key=b"s/lives").item.lease == leases[b"s/lives"]
+
+
+def test_the_largest_keys_and_values_come_back(cluster, client):
+    ctl, key, value = over_tcp(cluster.leader()), "l" * 4096, b"\0" * (4 << 20)
+    point = client.put(key.encode(), value).revision
+    client.delete(key.encode())
+    with ctl.asking(key, f"--to={point}") as question:
+        ctl("revert", key, f"--to={point}", "--yes")
+        question.answer()
+        assert question.result(0)[0].startswith("reverted 1 key\n")  # it finds the key as it should be
+    assert client.delete(key.encode(), previous=True).previous[0].value == value
+
+
+def test_a_compacted_point_names_the_earliest_one_and_a_backup_serves_instead(ctl, client, tmp_path):
+    old = {b"c/a": b"1", b"c/b": b"2", b"c/\0/x": b"3"}
+    client.put(b"c/leased", b"", lease=(lease := grant(client)))
+    point = put_all(client, {**old, b"other": b""})
+    ctl("backup", tmp_path / "backup")
+    delete_prefix(client, b"")
+    earliest = client.put(b"c/b", b"new").revision
+    ctl("compact", earliest)
+    for words in (["diff", f"--from={point}"], ["revert", f"--to={point}", "--yes"]):
+        errors = ctl(*words, "--prefix=c/", status=21).stderr
+        assert f"earliest revision is {earliest}." in errors and "archive" in errors
+
+    source = f"--source={tmp_path}/backup"
+    found = ctl.json("diff", source, "--match=c/*/x", "--match=c/[b]", status=DIFFERS)["differences"]
+    assert [difference["change"] for difference in found] == ["deleted", "changed"]
+    ctl("revert", source, "c/a", "--yes")
+    assert stored(client) == {b"c/a": b"1", b"c/b": b"new"}
+    ctl("revert", source, "--prefix=c/", "--yes")
+    assert stored(client) == {**old, b"c/leased": b""} and not ctl("diff", source, "--prefix=c/").stdout
+
+    # In another cluster, the same ID was another lease.
+    record = snapshot.SnapshotRecord(key=b"f", create_revision=2, modify_revision=point, version=1)
+    record.lease = lease
+    (tmp_path / "backup").write_bytes(make_backup([record], point, 1))
+    assert ctl.json("revert", source, "f", "--yes", status=INCOMPLETE)["skipped"][0]["reason"] == "lease"
+    assert "missing: No such file" in ctl("diff", "f", f"--source={tmp_path}/missing", status=1).stderr
+
+
+@pytest.mark.parametrize(
+    "words",
+    ["diff k", "diff --from=1", "revert k --yes", "revert --prefix= --to=1 --yes",
+     "diff k --match=k --from=1", "diff --match= --from=1", "diff k --from=soon"],
+)  # fmt: skip
+def test_an_incomplete_or_ambiguous_command_is_refused(cluster, words):
+    over_tcp(cluster.leader())(*words.split(), status=2)
+
+
+def lose_keys_around_much_output(client):
+    """The names of the skipped keys fill a pipe, which stops the revert between two transactions."""
+    old = {b"%s/%03d" % (folder, i): b"old" for folder in (b"a", b"z") for i in range(600)}
+    put_all(client, {b"m/%04000d" % i: b"" for i in range(50)}, lease=(lease := grant(client)))
+    point = put_all(client, old)
+    client.call("revoke_lease", lease=lease)
+    delete_prefix(client, b"")
+    return old, point
+
+
+def test_a_large_revert_outlasts_interruptions_compactions_and_leaders(make_cluster):
+    cluster = make_cluster()
+    leader, follower = cluster.leader(), cluster.followers()[0]
+    ctl = over_tcp(leader, *cluster.followers())
+    with follower.client() as client:
+        old, point = lose_keys_around_much_output(client)
+        with ctl.asking("--match=*", f"--to={point}") as question:
+            assert "several transactions" in question.summary
+            question.answer()
+            question.process.stdout.read(1)
+            question.process.send_signal(signal.SIGTERM)
+            _, errors = question.result(-signal.SIGTERM)
+        assert f"repeat the command with --to={point}." in errors and len(stored(client)) == 500
+        ctl("revert", "--match=*", "--yes", "--to=" + re.search(r"to revision (\d+)", errors)[1])
+        assert not stored(client)
+
+        with ctl.asking("--match=*", f"--to={point}") as question:
+            question.answer()
+            question.process.stdout.read(1)
+            client.call("compact", revision=client.put(b"z/599", b"later").revision)
+            leader.kill()
+            output, errors = question.result(INCOMPLETE)
+        assert "reverted 1199 keys, skipped 51" in output and "history has been compacted" in errors
+        assert stored(client) == {**old, b"z/599": b"later"}
+    cluster.kill_all_at_once()
+
+
+def test_a_user_reverts_what_their_role_allows(make_cluster, tmp_path):
+    cluster = make_cluster(1)
+    root, tcp = over_bus(cluster.leader()), over_tcp(cluster.leader())
+    with cluster.leader().client() as client:
+        client.put(b"app/leased", b"", lease=grant(client))
+        point = put_all(client, {b"app/a": b"1", b"config/a": b"1"})
+        delete_prefix(client, b"")
+    root("user", "set", "shop", "app")
+    root("user", "set", "admin", "admin", "--account=4711")
+    (tmp_path / "token").write_text(root("user", "token", "shop").stdout)
+    root("role", "set", "admin", "administer")
+    root("role", "set", "app", "read-write:app/", "read:config/")
+    shop = Ctl(*tcp.where, "--user=shop", f"--password-file={tmp_path}/token")
+
+    shop("diff", "--match=*", f"--from={point}", status=24)
+    assert "No key was written" in shop("revert", "config/a", f"--to={point}", "--yes", status=24).stderr
+    result = shop.json("revert", "--match=app/*", f"--to={point}", "--yes", status=INCOMPLETE)
+    assert result["restored"] == 1 and [key["key"] for key in result["skipped"]] == ["app/leased"]
+
+
+class Model:
+    """All changes that the test has made, by key: (revision, value or None)."""
+
+    def __init__(self, keys):
+        self.changes = {key: [] for key in keys}
+        self.count = 0
+
+    def write(self, client, draw, key):
+        for _ in range(draw.choice([1, 1, 2])):
+            if draw.random() < 0.5:
+                value = b"%d" % draw.randrange(5)
+                self.changes[key].append((client.put(key, value).revision, value))
+            elif (deleted := client.delete(key)).existed:
+                self.changes[key].append((deleted.revision, None))
+        self.count += 1
+
+    def at(self, key, revision):
+        return max((change for change in self.changes[key] if change[0] <= revision), default=(0, None))[1]
+
+    def check_revert(self, client, result, only_deleted):
+        """Compares what else has been written with the model, and adds it."""
+        preview, skipped = result["preview_revision"], {item["key"].encode() for item in result["skipped"]}
+        for key, known in self.changes.items():
+            wanted, seen = self.at(key, result["to_revision"]), self.at(key, preview)
+            events = client.call("history", key=key).events
+            actual = {(e.item.modify_revision, None if e.kind else e.item.value) for e in events}
+            reverted, later = actual - set(known), [change for change in known if change[0] > preview]
+            if wanted == seen or (only_deleted and seen is not None):
+                assert not reverted and key not in skipped, key
+            elif reverted:
+                [(revision, value)] = reverted
+                assert value == wanted and revision > result["undo_revision"] and key not in skipped, key
+                assert all(change[0] > revision for change in later), f"a write to {key} was overwritten"
+            else:
+                assert later and (key in skipped or wanted in [value for _, value in later]), key
+            known += reverted
+
+
+@pytest.mark.parametrize("seed", [1, 2, *(pytest.param(n, marks=pytest.mark.long) for n in range(3, 30))])
+def test_a_revert_among_concurrent_writers_agrees_with_a_model(cluster, client, seed):
+    draw, prefix, stop = random.Random(seed), b"model/%d/" % seed, threading.Event()
+    keys = [prefix + b"%03d" % i for i in range(900)]
+    model = Model(keys)
+
+    def change_many(share):
+        for first in range(0, len(keys), 128):
+            values = {key: b"%d" % draw.randrange(5) for key in keys[first:][:128] if draw.random() < share}
+            revision = put_all(client, values)
+            for key, value in values.items():
+                model.changes[key].append((revision, value))
+        return revision
+
+    def write_until_stopped(number):
+        own = random.Random(seed * 10 + number)
+        with cluster.nodes[number].client() as connected:
+            while not stop.is_set():
+                model.write(connected, own, own.choice(keys))
+
+    point = change_many(0.8)
+    deleted = delete_prefix(client, prefix)
+    for changes in model.changes.values():
+        changes += [(deleted, None)] * len(changes)
+    change_many(0.3)
+    ctl, options = [over_tcp, over_bus][seed % 2](cluster.nodes[0]), ["--only-deleted"] * (seed % 3 == 2)
+    with ThreadPoolExecutor() as pool:
+        writers = [pool.submit(write_until_stopped, number) for number in range(3)]
+        try:
+            with ctl.asking(f"--prefix={prefix.decode()}", f"--to={point}", "-ojson", *options) as question:
+                enough = model.count + 100
+                wait_until("keys are written after the preview", lambda: model.count > enough)
+                question.answer()
+                output, _ = question.result(INCOMPLETE)
+        finally:
+            stop.set()
+            for writer in writers:
+                writer.result()
+    model.check_revert(client, json.loads(output), options)
+    delete_prefix(client, prefix)
+
+
+@pytest.mark.long
+def test_a_million_keys_take_bounded_memory(make_cluster):
+    count, node = int(os.environ.get("RAFTKV_REVERT_KEYS", 1_000_000)), make_cluster(1).leader()
+    with node.client() as client:
+        for first in range(0, count, 10_000):
+            point = put_all(client, {b"many/%07d" % i: b"x" * 100 for i in range(first, first + 10_000)})
+        client.call("delete", timeout_ms=600_000, range=raftkv.KeyRange(prefix=b"many/"))
+    ctl, start, peak = over_tcp(node), time.monotonic(), 0
+    with ctl.asking("--prefix=many/", f"--to={point}") as question:
+        planned = time.monotonic()
+        question.answer()
+        while question.process.poll() is None:
+            with open(f"/proc/{question.process.pid}/status") as status, suppress(TypeError):
+                peak = int(re.search(r"VmHWM:\s*(\d+)", status.read())[1]) >> 10
+            with suppress(subprocess.TimeoutExpired):
+                question.process.wait(0.1)
+        assert question.result(0)[0].startswith(f"reverted {count} keys")
+    seconds = {"plan_seconds": round(planned - start), "write_seconds": round(time.monotonic() - planned)}
+    figures.record("revert", True, keys=count, peak_mib=peak, **seconds)
+    assert deferred_to_plain_build() or peak < 80
+    ctl("diff", "--prefix=many/", f"--from={point}")
+
+
+# import
+
+
+def test_import_previews_its_writes_and_can_keep_existing_keys(ctl, client):
+    before = {b"i/other": b"mine", b"i/same": b"1"}
+    put_all(client, before)
+    keys = ["i/same", *(f"i/new/{i}" for i in range(600)), "i/other"]
+    items = [{"key": key, "value": "1"} for key in keys] + [{"key": "i/lock", "value": "", "lease": 5}]
+    export = {"input": json.dumps({"items": items})}
+
+    lines = ctl("import", "-", "--dry-run", **export).stdout.splitlines()
+    assert lines[0] == "create     i/new/0" and lines[-2] == "overwrite  i/other"
+    assert lines[-1] == "dry run: 600 keys to create, 1 to overwrite, 1 to keep, 1 to skip"
+    counts = ctl.json("import", "-", "--dry-run", "--keep-existing", **export)["counts"]
+    assert (counts["create"], counts["overwrite"], counts["keep"]) == (600, 0, 2) and stored(client) == before
+    result = ctl("import", "-", "--keep-existing", **export)
+    assert result.stdout == "imported 600 keys, kept 2 existing, left out 1 with a lease\n"
+    assert stored(client) == {**{key.encode(): b"1" for key in keys}, **before}
