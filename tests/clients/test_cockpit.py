@@ -154,9 +154,33 @@ def test_an_edit_detects_a_concurrent_change_and_history_restores_it(page, clien
     page.confirm("Delete anyway")
     page.shows("This key does not exist")
     page.lists("History", "Change", ["Deleted", "Updated", "Updated", "Updated", "Created"])
-    page.click(f"Restore revision {page.column('History', 'Revision')[-1]}")
-    page.confirm("Save")
-    assert client.get(key) == b"one"
+
+    page.go("keys", prefix=key.decode())
+    page.click("Look for a deleted key with this name")
+    events = client.call("history", key=key).events
+    page.lists("History", "Revision", [str(event.item.modify_revision) for event in events])
+    shown = page.script("return arguments[0].map(Date.parse)", page.column("History", "Written"))
+    assert shown == [event.time * 1000 for event in events]
+    first, second = (f"Restore revision {events[i].item.modify_revision}" for i in (-1, -2))
+    page.click(first)
+    client.put(key, b"brief")
+    client.delete(key)
+    page.submit("Restore")
+    page.shows("The key was deleted in the meantime", "dialog")
+    assert not client.list(key).items
+    page.confirm("Restore anyway")
+    page.shows("one", "pre")
+    page.click(second)
+    client.put(key, b"newer")
+    page.submit("Restore")
+    page.shows("newer", "dialog [role=alert]")
+    assert client.get(key) == b"newer"
+    page.submit("Cancel")
+    client.delete(key)
+    page.shows("This key does not exist")
+    page.click(second)
+    page.confirm("Restore")
+    assert client.get(key) == b"theirs"
 
 
 def test_markup_is_shown_as_text(page, client):

@@ -5,6 +5,7 @@ import { call } from "./bus.js";
 const BUS_PREFIX = "org.raftkv1.";
 const STATUS_TIMEOUT_MS = 5000;
 const CHANGE_TIMEOUT_MS = 3700 * 1000; // longer than the node's own limit
+const NO_HISTORY = ["Compacted", "Unavailable", "Unsupported", "InvalidArgument"]; // the last is from older nodes
 const OPTION_TYPES = { limit: "u", roles: "as", sort: "s" };
 
 function variant(value, type) {
@@ -147,6 +148,7 @@ export class Node {
         const page = await this.request("KV.GetHistory", { ...options, stale: true }, key);
         const toVersion = event => ({
             ...toItem(event.item, event.item_lease), deleted: event.kind === "delete", endedLease: event.ended_lease,
+            time: event.time,
         });
 
         return { versions: page.events.map(toVersion), next: page.next, compacted: page.compacted_revision };
@@ -159,6 +161,18 @@ export class Node {
         const keep = typeof lease === "bigint" ? { ignore_lease: true } : { lease };
 
         return this.request("KV.PutWithOptions", { only_if: { modify_revision: modified }, ...keep }, key, value);
+    }
+
+    // Fails with CompareFailed if the key has existed since that revision, as far as the cluster can tell.
+    async recreate(key, value, revision) {
+        try {
+            await this.call("org.raftkv1.KV.Transact", "aa{sv}a(sa{sv})a{sv}",
+                [[dictionary({ key, absent_since: revision })], [["put", dictionary({ key, value })]], {}]);
+        } catch (error) {
+            if (!NO_HISTORY.includes(error.code))
+                throw error;
+            await this.put(key, value, null);
+        }
     }
 
     delete(base) {

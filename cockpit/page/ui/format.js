@@ -15,6 +15,9 @@ export const rounded = number => number.toLocaleString("en", { maximumSignifican
 export const hexId = id => id.toString(16).padStart(16, "0");
 export const capitalize = text => text.charAt(0).toUpperCase() + text.slice(1);
 
+export const time = (seconds, timeStyle = "short") =>
+    new Date(seconds * 1000).toLocaleString("en", { dateStyle: "medium", timeStyle });
+
 export function size(bytes) {
     if (bytes === undefined)
         return NONE;

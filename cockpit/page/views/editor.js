@@ -77,6 +77,32 @@ export function editKey(context, name, item, initial = "") {
     });
 }
 
+// `item` is the key's current version. If that is null, `modified` is the revision of its delete.
+export function restoreVersion({ node }, { key, item, modified }, version) {
+    let base = item;
+    let write = item ? () => node.put(key, version.value, base) : () => node.recreate(key, version.value, modified);
+
+    new Dialog({
+        title: `Restore the value of revision ${version.modified}?`,
+        action: "Restore",
+        body: [
+            h("p", code(key)),
+            valueBlock(version.value),
+            Boolean(version.lease) && !(item && item.lease) &&
+                alert("warning", "This version had a lease", h("p", "The restored key has none, so it never expires.")),
+        ],
+        async submit(_, dialog) {
+            if (await succeeds(write()))
+                return true;
+            base = await node.get(key, { stale: false });
+            write = () => node.put(key, version.value, base);
+            dialog.show(conflict(item, base));
+            dialog.confirm.textContent = "Restore anyway";
+            return false;
+        },
+    });
+}
+
 export function deleteKey(context, item) {
     let base = item;
 

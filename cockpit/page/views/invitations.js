@@ -2,7 +2,7 @@
 
 import { Dialog } from "../ui/dialog.js";
 import { h } from "../ui/dom.js";
-import { NONE, capitalize } from "../ui/format.js";
+import { NONE, capitalize, time } from "../ui/format.js";
 import { badge, button, card, field, table } from "../ui/widgets.js";
 
 const HOUR_MS = 3600 * 1000;
@@ -12,8 +12,6 @@ const ADVICE = {
     node: "Run this as root on the new machine. The token gives it the key of the cluster's CA.",
     user: "Run this on the user's machine, as the account that will use the certificate.",
 };
-
-const time = seconds => new Date(seconds * 1000).toLocaleString("en", { dateStyle: "medium", timeStyle: "short" });
 
 export const tab = "invitations";
 

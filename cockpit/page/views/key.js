@@ -3,9 +3,9 @@
 import { fromEscaped, toArray, toEscaped } from "../model/bytes.js";
 import { Dialog } from "../ui/dialog.js";
 import { h } from "../ui/dom.js";
-import { breadcrumbs, leaseLink, preview, size, valueBlock } from "../ui/format.js";
+import { NONE, breadcrumbs, leaseLink, preview, size, time, valueBlock } from "../ui/format.js";
 import { badge, button, card, details, pager, table } from "../ui/widgets.js";
-import { EDIT_LIMIT, EDIT_MAX, deleteKey, editKey } from "./editor.js";
+import { EDIT_LIMIT, EDIT_MAX, deleteKey, editKey, restoreVersion } from "./editor.js";
 
 const VERSIONS = 20;
 
@@ -60,13 +60,15 @@ function valueCard(context, { key, item }) {
     }));
 }
 
-function historyCard(context, { key, item, versions, next, compacted }) {
+function historyCard(context, data) {
+    const { item, versions, next, compacted } = data;
     const action = (label, { modified }, onclick, disabled) =>
         button(label, onclick, { kind: "link", disabled, "aria-label": `${label} revision ${modified}` });
 
     return card("History", compacted > 1 && h("span.muted", `Retained since revision ${compacted}`),
         table(versions, version => version.modified, {
             Revision: version => version.modified,
+            Written: version => version.time ? time(version.time, "medium") : NONE,
             Change: ({ deleted, endedLease, version }) => deleted
                 ? badge("danger", endedLease ? "Lease ended" : "Deleted")
                 : badge("plain", version === 1 ? "Created" : "Updated"),
@@ -74,7 +76,7 @@ function historyCard(context, { key, item, versions, next, compacted }) {
             Size: version => !version.deleted && size(version.value.length),
             Actions: version => !version.deleted && [
                 !(item && item.modified === version.modified) && version.value.length <= EDIT_MAX &&
-                    action("Restore", version, () => editKey(context, key, item, version.value),
+                    action("Restore", version, () => restoreVersion(context, data, version),
                         !context.status.Leader),
                 action("View", version, () => showVersion(version)),
             ],

@@ -4,7 +4,7 @@ import { browse } from "../model/browse.js";
 import { fromEscaped, toEscaped } from "../model/bytes.js";
 import { Dialog, failure } from "../ui/dialog.js";
 import { h } from "../ui/dom.js";
-import { breadcrumbs, code, count, keyLink, leaseLink, prefixLink, preview, size } from "../ui/format.js";
+import { breadcrumbs, code, count, keyLink, leaseLink, link, prefixLink, preview, size } from "../ui/format.js";
 import { button, card, details, icon, pager, prefixForm, spinner, table } from "../ui/widgets.js";
 import { editKey } from "./editor.js";
 
@@ -54,5 +54,7 @@ export function render(context, { prefix, rows, next }, options) {
             Revision: row => row.modified,
             Lease: row => !row.folder && leaseLink(row.lease),
         }, prefix ? "No key has this prefix." : "There are no keys."), pager(toEscaped(next))),
+        Boolean(prefix) && !prefix.endsWith("/") && !rows.some(row => row.key === prefix) &&
+            h("p", link("Look for a deleted key with this name", "key", { key: toEscaped(prefix) })),
     ];
 }
