@@ -23,6 +23,7 @@ GUIDE = "docs/guide/kubernetes.md"
 COUNTER = f"{CONFIG_MAPS}/counter"
 EVENTS = "/api/v1/namespaces/default/events"
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+REPLICA_SETS = "/apis/apps/v1/namespaces/shop/replicasets"
 ORDERS = "/apis/shop.example/v1/namespaces/shop/orders"
 
 
@@ -35,9 +36,9 @@ def servers(nodes):
     return "--etcd-servers=" + ",".join(f"http://{node.etcd_address}" for node in nodes)
 
 
-def guide_commands(heading):
+def guide_commands(heading, guide=GUIDE):
     """The words of each command in the console blocks of a section."""
-    listed = blocks(section(GUIDE, heading), "console")
+    listed = blocks(section(guide, heading), "console")
     return [shlex.split(command) for block in listed for _, command, _ in commands(block)]
 
 
@@ -185,6 +186,52 @@ def objects(plane):
     return found
 
 
+def contents_of_namespace(plane):
+    """All but the resource versions."""
+    kinds = ["pods", "configmaps", "secrets", "serviceaccounts"]
+    paths = [*(f"{NAMESPACE}/{kind}" for kind in kinds), DEPLOYMENTS, REPLICA_SETS, ORDERS]
+    items = [plane.get(NAMESPACE), *(item for path in paths for item in plane.get(path)["items"])]
+    return [{**item, "metadata": {**item["metadata"], "resourceVersion": None}} for item in items]
+
+
+def delete_and_revert_the_namespace(plane, programs, cluster):
+    """Follows docs/guide/undo.md, while the API server runs with its caches."""
+
+    def is_settled():
+        status = plane.get(f"{DEPLOYMENTS}/web")["status"]
+        return status["replicas"] == len(pods) and contents_of_namespace(plane)
+
+    def follow_the_guide():
+        marked = re.search(r"(?m)^(\d+) +put +2$", programs.run(RAFTKVCTL, *history[1:], **variables))[1]
+        words = [re.sub(r"^--to=\d+", f"--to={int(marked) - 1}", word) for word in revert[1:]]
+        programs.run(RAFTKVCTL, *words, "--yes", **variables)
+        assert plane.kubectl(*check[1:]) == "Active"
+
+    history, revert, check = guide_commands("## A Kubernetes namespace", "docs/guide/undo.md")
+    endpoints = ",".join(node.client_address for node in cluster.running())
+    variables = {"RAFTKV_TLS": "no", "RAFTKV_ENDPOINTS": endpoints}
+    pods = plane.pods()
+    before = wait_until("nothing changes", lambda: (found := is_settled()) == is_settled() and found)
+    plane.delete(NAMESPACE)
+    plane.create("/api/v1/namespaces/default/configmaps", "shop", data={"made": "later"})
+    plane.wait_until_deleted(NAMESPACE)
+    events = plane.watch(CONFIG_MAPS, version_of(plane.get(CONFIG_MAPS)))
+    plane.manager.kill()
+
+    follow_the_guide()
+    assert next(events)[0] == "ADDED"
+    plane.delete(NAMESPACE)
+    assert plane.get(NAMESPACE)["status"]["phase"] == "Terminating"
+    follow_the_guide()
+    assert contents_of_namespace(plane) == before and not plane.get(f"{NAMESPACE}/events")["items"]
+    assert plane.exists("/api/v1/namespaces/default/configmaps/shop")
+
+    plane.start_manager("--leader-elect=false")
+    plane.scale(len(pods) + 1)
+    plane.wait_for_pods(len(pods) + 1)
+    assert pods < plane.pods()
+
+
 def test_a_control_plane_moves_from_etcd_with_its_resource_versions(plane, programs, make_cluster):
     cluster = make_cluster(0)
     first = cluster.make_node()
@@ -239,3 +286,5 @@ def test_a_control_plane_moves_from_etcd_with_its_resource_versions(plane, progr
     plane.scale(12)
     kill_leader(cluster)
     plane.wait_for_pods(12)
+
+    delete_and_revert_the_namespace(plane, programs, cluster)
