@@ -21,7 +21,7 @@ def record_meson_suite(suite: str) -> None:
 
 
 def read_ledger(path: Path, *events: str) -> dict[str, str]:
-    """Test -> reason, for the tests with one of these events (tests/ledger.py)."""
+    """Test -> reason, for the tests with one of these events (tests/lib/outcomes.py)."""
     lines = map(json.loads, path.read_text().splitlines())
     return {test: reason for event, test, reason in lines if event in events}
 

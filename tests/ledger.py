@@ -1,24 +1,10 @@
-"""A pytest plugin that records which tests exist and what became of them, for scripts/test.
-
-Each line of the file that RAFTKV_LEDGER names is a JSON array: the event, the test's ID, and a reason.
-The plugin also leaves out the tests marked "rotating" that are not in turn."""
-
-import json
-import os
+"""A pytest plugin that records each test in the ledger (lib/outcomes.py), and leaves out the tests marked
+"rotating" that are not in turn."""
 
 import pytest
 
 from .lib import rotation
-
-
-def record(event, test, reason=""):
-    if path := os.environ.get("RAFTKV_LEDGER"):
-        with open(path, "a") as file:
-            file.write(json.dumps([event, test, reason]) + "\n")
-
-
-def record_current(event):
-    record(event, os.environ["PYTEST_CURRENT_TEST"].rpartition(" ")[0])
+from .lib.outcomes import record
 
 
 def pytest_itemcollected(item):

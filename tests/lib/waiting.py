@@ -4,6 +4,8 @@ import os
 import time
 from pathlib import Path
 
+from . import outcomes
+
 BUILD = Path(os.environ.get("RAFTKV_BUILD", "build-test")).resolve()
 
 
@@ -24,10 +26,8 @@ PATIENT = ("[Raft]", "ElectionTimeoutSec=5s")
 
 def deferred_to_plain_build():
     """True under sanitizers, which distort memory use and CPU time. scripts/test then repeats the calling test without them."""
-    import ledger
-
     if SANITIZED:
-        ledger.record_current("deferred")
+        outcomes.record_current("deferred")
     return SANITIZED
 
 
