@@ -179,6 +179,8 @@
         backups.last_time (s): Unix time of the last backup of this node; 0 if there was none since it started;
         backups.last_revision: revision of the last backup;
         backups.last_bytes (bytes): size of the last backup;
+        archive.time (s): Unix time through which the continuous archive is complete, or 0;
+        archive.lag (s): how long ago that was;
         scrub.passes: completed passes over all files of this node;
         scrub.bytes (bytes): data read to check the files;
         scrub.last_time (s): when the last pass ended, also before a restart; 0 if none has;
