@@ -176,6 +176,14 @@ static void set_avoids(struct machine *machine, bool avoids) {
     machine_turn(machine);
 }
 
+/* A damaged file outlasts the faults, and weighs more than Leadership=avoid. */
+static bool has_damaged_file(void) {
+    for (unsigned i = 1; i <= machine_count; i++)
+        if (view_of(&machines[i]).handicaps & HANDICAP_FILE_DAMAGED)
+            return true;
+    return false;
+}
+
 static void require_other_leader(struct machine *tie_breaker) {
     must(write_within(tie_breaker, OBSERVATION), "writes stall with the tie-breaker %s",
          tie_breaker->name);
@@ -204,7 +212,7 @@ void handicaps_check_tie_breakers(uint64_t seed) {
         return;
     recover();
     tie_breaker = oracle_leader();
-    if (!other_voter(tie_breaker))
+    if (!other_voter(tie_breaker) || has_damaged_file())
         return;
     set_avoids(tie_breaker, true);
     require_other_leader(tie_breaker);
