@@ -385,7 +385,7 @@ static void new_session(struct http2 *h) {
 
 static void start(struct http_client *client) {
     const nghttp2_settings_entry settings[] = {
-        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, client->server->max_streams},
+        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, client->server->max_streams ?: HTTP_STREAMS_MAX},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, HTTP_HEADER_BYTES_MAX},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, HTTP_STREAM_WINDOW},
     };

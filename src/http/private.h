@@ -21,7 +21,7 @@ struct http_server {
     http_refuser refuser;     /* NULL: plain text */
     http_successor successor; /* may be NULL */
     void *successor_data;
-    unsigned max_streams;
+    unsigned max_streams; /* 0: HTTP_STREAMS_MAX */
 
     struct list clients; /* that have not ended */
     struct list timed;   /* streams with a timeout or an awaited request */

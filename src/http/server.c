@@ -26,7 +26,7 @@ int http_server_open(struct http_server **ret, const struct http_server_options 
     if (r != 0)
         return r;
     server->name = options->name;
-    server->max_streams = options->max_streams ?: HTTP_STREAMS_MAX;
+    server->max_streams = options->max_streams;
     server->port.max_connections = options->max_connections;
     server->port.network.carries_http = true;
     server->request_timeout_ms = HTTP_REQUEST_TIMEOUT_MS;
