@@ -157,15 +157,6 @@ static int choose_address(struct settings *settings, const struct stored_member 
 /* A node connects to all of its peers in the same way. */
 static int check_schemes(const struct settings *settings, const struct url *own,
                          const struct entries *entries, struct failure *failure) {
-    struct urls listened = {0};
-    int r = urls_add(&listened, settings, "listen-peer-urls", failure);
-
-    if (r != 0)
-        return r;
-    if ((urls_count_https(&listened) > 0) != own->is_https)
-        return settings_refuse(settings, "listen-peer-urls", failure,
-                               "the node advertises %s%s. All peer URLs must have the same scheme.",
-                               url_scheme(own), own->address);
     for (size_t i = 0; i < entries->count; i++)
         if (entries->items[i].url.is_https != own->is_https)
             return settings_refuse(settings, CLUSTER, failure,
@@ -174,6 +165,19 @@ static int check_schemes(const struct settings *settings, const struct url *own,
                                    url_scheme(&entries->items[i].url),
                                    entries->items[i].url.address, url_scheme(own), own->address);
     return 0;
+}
+
+int translate_check_listened(const struct settings *settings, const struct translation *translation,
+                             struct failure *failure) {
+    struct urls listened = {0};
+    int r = urls_add(&listened, settings, "listen-peer-urls", failure);
+
+    if (r != 0 || (urls_count_https(&listened) > 0) == translation->advertises_https)
+        return r;
+    return settings_refuse(settings, "listen-peer-urls", failure,
+                           "the node advertises %s://%s. All peer URLs must have the same scheme.",
+                           translation->advertises_https ? "https" : "http",
+                           translation->values[KEY_ADVERTISE_PEERS]);
 }
 
 /* ---- founding and joining ---- */
@@ -288,6 +292,7 @@ int translate_member(struct settings *settings, const struct stored_member *stor
     if (r != 0)
         return r;
     translation_set(translation, KEY_ADVERTISE_PEERS, own.address);
+    translation->advertises_https = own.is_https;
     if (stored && stored->is_restored) {
         settings_ignore(settings, "force-new-cluster", "the restore has chosen the members");
         return 0;

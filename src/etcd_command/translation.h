@@ -7,6 +7,7 @@
 struct translation {
     char *values[KEY_COUNT]; /* NULL: raftkvd's default */
     bool recovers;           /* raftkvd --recover has to run first */
+    bool advertises_https;   /* the scheme of the node's peer URL */
 };
 
 /* What the data directory of a cluster's member says. */
@@ -32,6 +33,9 @@ char *translate_data_directory(const struct settings *settings);
 /* The name, the data directory, the peer address, and how the node finds its cluster. */
 int translate_member(struct settings *settings, const struct stored_member *stored,
                      struct translation *translation, struct failure *failure);
+/* Refuses to listen with another scheme than the one that translate_member() has found. */
+int translate_check_listened(const struct settings *settings, const struct translation *translation,
+                             struct failure *failure);
 /* The ports and TLS. */
 int translate_ports(struct settings *settings, struct translation *translation,
                     struct failure *failure);

@@ -114,6 +114,11 @@ def test_one_member_takes_any_name_and_its_own_snapshot(old, members, connect, d
     assert connect(successor).call("Put", key=b"new").header.revision > status["revision"] + 2**51
 
 
+def test_a_member_with_an_https_peer_url_can_be_restored(old, directory):
+    members = [Member(directory, name, scheme="https") for name in ("first", "second")]
+    assert "Restored" in restore(members[0], old.file, members)
+
+
 def test_mistakes_are_refused(old, members, directory):
     first, second, third = members
     damaged = directory / "damaged.db"
