@@ -46,8 +46,9 @@ def wait_until_ready(port):
 
 
 def ctl(node, *words, bus=False):
-    over_bus = [f"--bus={node.bus.address}", f"--node={node.name}"]
-    return run(RAFTKVCTL, *(over_bus if bus else [f"--endpoints={node.client_address}"]), *words)
+    if bus:
+        return run(RAFTKVCTL, f"--bus={node.bus.address}", f"--node={node.name}", *words)
+    return run(RAFTKVCTL, f"--endpoints={node.client_address}", *words)
 
 
 def numbers(node):
