@@ -289,10 +289,12 @@ unless it is a number.
 		The old state. Required without *--source*=.
 
 	*--to*=_POINT_
-		The new state, from the history. The default is now.
+		The new state: from the archive if *--source*= names one, and otherwise from the history. The default is the cluster's
+		current state.
 
 	*--source*=_PATH_
 		Read the old state from a backup, or from the directory of an archive. For an archive, the point defaults to its end.
+		A point that it cannot restore fails with _NotFound_, and the nearest points that work are named.
 
 	*--keys-only*
 		Print only added, deleted or changed, a tab and the key.
@@ -337,8 +339,9 @@ unless it is a number.
 	*--yes*
 		Do not ask. Required unless standard input is a terminal.
 
-*import* _FILE_
-	Writes the keys in _FILE_ ("-" for standard input) and prints how many. The input is a raftkv backup, a snapshot of etcd, or the output of
+*import* _PATH_
+	Writes the keys in _PATH_ ("-" for standard input) and prints how many. The input is a raftkv backup, the directory of an
+	archive, a snapshot of etcd, or the output of
 	*raftkvctl list --output=json*, *etcdctl get -w json* or *consul kv export*; the format is detected automatically. Existing
 	keys are overwritten, and keys that are not in the input are unchanged. Keys that have a lease in the input, such as locks,
 	are skipped because they would never expire.
@@ -355,7 +358,10 @@ unless it is a number.
 	If an error, SIGINT, SIGTERM or SIGHUP stops the import, the command fails and reports what it wrote and how to resume.
 
 	*--prefix*=_PREFIX_
-		Import only the keys that start with _PREFIX_. The input must be a backup.
+		Import only the keys that start with _PREFIX_. The input must be a backup or an archive.
+
+	*--until*=_POINT_
+		Read an archive at this revision or time, instead of at its end.
 
 	*--keep-existing*
 		Write only keys that do not exist. This also needs the permission to read them.

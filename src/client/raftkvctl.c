@@ -18,7 +18,7 @@
 #include "client/certificates/certificate.h"
 #include "client/certificates/renewal.h"
 #include "client/commands/commands.h"
-#include "client/commands/point.h"
+#include "client/core/point.h"
 #include "client/commands/new_transport.h"
 #include "client/core/help.h"
 #include "client/core/option_rules.h"

@@ -1,5 +1,7 @@
 """Carries out the commands that docs/guide/recovery.md gives for a disaster, on the nodes of a test."""
 
+import shlex
+
 from documents import blocks, section
 from lib.cluster import RAFTKVCTL, RAFTKVD, run
 
@@ -14,7 +16,10 @@ class Operator:
     def carry_out(self, heading):
         """Returns what each command printed."""
         [block] = blocks(section("docs/guide/recovery.md", f"## {heading}"))
-        return [self._command(line.split()) for line in block.splitlines()]
+        return self.run_block(block)
+
+    def run_block(self, block):
+        return [self._command(shlex.split(line)) for line in block.splitlines()]
 
     def _command(self, words):
         if words[:2] == ["rm", "-rf"]:

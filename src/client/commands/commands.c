@@ -121,8 +121,8 @@ const struct command commands[] = {
     {"diff", "[KEY]", "Show how keys have changed",
      "Compares KEY, or the keys selected by --prefix, --match and --exclude, between two points. A "
      "point is a revision or a time, and --to defaults to now. Text values are shown as a unified "
-     "diff. With --source, the old keys come from a backup, or from an archive at --from. The exit "
-     "status is 6 if there are differences.",
+     "diff. With --source, the old keys come from a backup or an archive. An archive is read at "
+     "--from, and also at --to if that is given. The exit status is 6 if there are differences.",
      OPTIONS(OPTION_PREFIX, OPTION_MATCH, OPTION_EXCLUDE, OPTION_FROM_POINT, OPTION_TO_POINT,
              OPTION_SOURCE, OPTION_KEYS_ONLY),
      0, 1, run_diff, GROUP_KEYS,
@@ -143,16 +143,18 @@ const struct command commands[] = {
      "raftkvctl revert --prefix=app/ --to='10 min ago'\n"
      "raftkvctl revert app/colour --to=1000 --yes\n"
      "raftkvctl revert --prefix=app/ --source=saved.raftkv --only-deleted --dry-run"},
-    {"import", "FILE", "Import keys from a backup or a JSON file",
-     "Writes the keys in FILE (\"-\" for standard input), which is a raftkv backup or the output "
-     "of \"raftkvctl list --output=json\", \"etcdctl get -w json\" or \"consul kv export\". "
-     "--prefix selects keys from a backup. Existing keys are overwritten unless you pass "
-     "--keep-existing, and keys that have a "
+    {"import", "PATH", "Import keys from a backup, an archive or a JSON file",
+     "Writes the keys in PATH (\"-\" for standard input), which is a raftkv backup, the directory "
+     "of an archive, or the output of \"raftkvctl list --output=json\", \"etcdctl get -w json\" "
+     "or \"consul kv export\". --prefix selects keys from a backup or an archive. Existing keys "
+     "are overwritten unless you pass --keep-existing, and keys that have a "
      "lease in the input are skipped. A backup or a regular file is validated before anything is "
      "written. An import that stops early reports what it wrote and how to resume with --skip.",
-     OPTIONS(OPTION_PREFIX, OPTION_KEEP_EXISTING, OPTION_DRY_RUN, OPTION_SKIP), 1, 1, run_import, GROUP_KEYS,
+     OPTIONS(OPTION_PREFIX, OPTION_UNTIL, OPTION_KEEP_EXISTING, OPTION_DRY_RUN, OPTION_SKIP),
+     1, 1, run_import, GROUP_KEYS,
      "raftkvctl import keys.json\n"
-     "raftkvctl import saved.raftkv --prefix=app/"},
+     "raftkvctl import saved.raftkv --prefix=app/\n"
+     "raftkvctl import /var/backups/shop.archive --until=yesterday --keep-existing"},
     {"compact", "REVISION|TIME", "Discard the history before a revision",
      "Discards old versions on all members. REVISION itself can still be read and watched from. "
      "Nodes also compact automatically, according to HistorySec= and HistoryBytes=.",

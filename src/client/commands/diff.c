@@ -1,6 +1,5 @@
 /* diff: shows how the selected keys have changed between two points. */
 #include "client/commands/commands.h"
-#include "client/commands/point.h"
 #include "client/compare/comparison.h"
 #include "client/compare/selection.h"
 #include "client/output/output_changes.h"
@@ -8,11 +7,9 @@
 int run_diff(struct invocation *invocation, const struct arguments *arguments) {
     _cleanup_(comparison_close) struct comparison comparison = {0};
     struct output_changes changes = {.output = &invocation->output};
-    struct point from = arguments->from_point;
     const char *wrong = selection_check(arguments);
     FILE *file = invocation->output.file;
     bool differs = false;
-    uint64_t to = 0;
     int status;
 
     if (!wrong && !arguments->given[OPTION_FROM_POINT] && !arguments->source)
@@ -21,11 +18,7 @@ int run_diff(struct invocation *invocation, const struct arguments *arguments) {
         fprintf(invocation->errors, "raftkvctl: %s\n", wrong);
         return EXIT_STATUS_USAGE;
     }
-    status = arguments->source ? 0 : point_resolve(invocation, from, &from.revision);
-    if (status == 0)
-        status = point_resolve(invocation, arguments->to_point, &to);
-    if (status == 0)
-        status = comparison_open(&comparison, invocation, from, to);
+    status = comparison_open(&comparison, invocation, arguments->from_point, arguments->to_point);
     while (status == 0 && !comparison_ended(&comparison)) {
         differs = true;
         output_difference(&changes, comparison.old_item, comparison.new_item, arguments->keys_only);

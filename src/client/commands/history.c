@@ -4,7 +4,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "client/commands/commands.h"
-#include "client/commands/point.h"
+#include "client/core/point.h"
 #include "client/output/output_history.h"
 
 int run_history(struct invocation *invocation, const struct arguments *arguments) {

@@ -1,5 +1,5 @@
 /*
- * import: writes the keys of an export (input/export.h) or a backup (src/backup_source) in
+ * import: writes the keys of an export (input/export.h) or of src/backup_source in
  * transactions of many puts. Keys with a lease, such as those of locks, are skipped: the lease ends
  * with its owner, and without it they would never expire.
  */
@@ -13,20 +13,22 @@
 #include "backup_source/backup_source.h"
 #include "client/commands/batch.h"
 #include "client/commands/interruption.h"
+#include "client/core/point.h"
 #include "client/input/export.h"
 #include "client/output/output_changes.h"
 
 struct import {
     struct invocation *invocation;
     struct source source;
-    uint64_t size;    /* of the file; 0: not known */
-    uint64_t total;   /* keys that the check found */
-    bool is_typed;    /* the input is a terminal */
-    bool only_checks; /* nothing is written yet */
-    uint64_t skip;    /* keys to leave out, from the beginning */
-    uint64_t written; /* keys, including skipped ones */
-    uint64_t batched; /* the same, since the last batch */
-    int status;       /* the exit status of a failed request, already reported */
+    uint64_t size;              /* of the file; 0: not known */
+    uint64_t total;             /* keys that the check found */
+    bool is_typed;              /* the input is a terminal */
+    bool only_checks;           /* nothing is written yet */
+    uint64_t skip;              /* keys to leave out, from the beginning */
+    uint64_t written;           /* keys, including skipped ones */
+    uint64_t batched;           /* the same, since the last batch */
+    int status;                 /* the exit status of a failed request, already reported */
+    uint64_t archived_revision; /* at which an archive was read; 0: the input is none */
     struct batch *batch;
     struct output_changes changes;
     struct action_counts counts; /* only a dry run knows which keys are created */
@@ -45,14 +47,18 @@ static void show_progress(const struct import *import) {
 /* Records that the first `written` keys are done, and that the next `in_flight` may be. */
 static void note_progress(const struct import *import, uint64_t in_flight) {
     uint64_t written = import->changes.dry_run ? 0 : import->written;
-    char unknown[80] = "";
+    char unknown[80] = "", until[48] = "";
 
+    /* The end of an archive and a relative time move on, and --skip counts the keys of one state.
+     */
+    if (import->archived_revision > 0)
+        snprintf(until, sizeof until, "--until=%" PRIu64 " ", import->archived_revision);
     if (in_flight > 0)
         snprintf(unknown, sizeof unknown, " the next %" PRIu64 " may have been,", in_flight);
     if (written > 0)
         interruption_set("raftkvctl: The first %" PRIu64 " keys were written,%s and the rest were "
-                         "not. Use --skip=%" PRIu64 " to resume.\n",
-                         written, unknown, written);
+                         "not. Use %s--skip=%" PRIu64 " to resume.\n",
+                         written, unknown, until, written);
     else if (in_flight > 0)
         interruption_set("raftkvctl: The first %" PRIu64 " keys may have been written, and the "
                          "rest were not. Run the import again without --skip.\n",
@@ -189,18 +195,28 @@ static int import_keys(struct import *import, struct backup_keys *keys, struct f
     return 0;
 }
 
-static int import_backup(struct import *import, const char *prefix, struct failure *failure) {
+/* `directory` is that of an archive, or NULL for the input that is open. */
+static int import_backup(struct import *import, const char *directory, struct failure *failure) {
+    const struct arguments *arguments = import->invocation->arguments;
     const struct backup_source_options options = {
-        .context.prefix = {(const uint8_t *)prefix, strlen(prefix)},
+        .context.prefix = text_bytes(arguments->prefix ?: ""),
         .context.keys_only = true,
         .context.warn = report_warning,
         .context.progress = show_backup_progress,
         .context.data = import->invocation->errors,
+        .until = arguments->until,
     };
     _cleanup_(backup_source_close) struct backup_source source = {0};
-    int r = backup_source_open_fd(&source, import->source.fd, buffer_bytes(&import->source.buffer),
-                                  &options, failure);
+    int r = directory
+                ? backup_source_open(&source, directory, &options, failure)
+                : backup_source_open_fd(&source, import->source.fd,
+                                        buffer_bytes(&import->source.buffer), &options, failure);
 
+    if (r == 0 && source.kind == BACKUP_SOURCE_ARCHIVE) {
+        point_show_archived(import->invocation->errors, arguments->until,
+                            source.point.position.time, source.point.position.revision);
+        import->archived_revision = source.point.position.revision;
+    }
     if (r == 0)
         r = backup_keys_verify(&source.keys, failure);
     return r != 0 ? r : import_keys(import, &source.keys, failure);
@@ -232,10 +248,10 @@ static void show_result(struct import *import) {
 }
 
 static int import_from(struct import *import, const char *path, int fd) {
-    const char *prefix = import->invocation->arguments->prefix;
+    const struct arguments *arguments = import->invocation->arguments;
     off_t start = lseek(fd, 0, SEEK_CUR);
     struct failure failure = {0};
-    struct stat found;
+    struct stat found = {0};
     int r;
 
     if (fstat(fd, &found) == 0 && S_ISREG(found.st_mode)) {
@@ -244,12 +260,17 @@ static int import_from(struct import *import, const char *path, int fd) {
     }
     source_init(&import->source, fd, import->invocation->errors);
     show_progress(import);
-    if (source_peek(&import->source) >= 0 &&
-        backup_source_matches(buffer_bytes(&import->source.buffer)))
-        r = import_backup(import, prefix ?: "", &failure);
+    if (S_ISDIR(found.st_mode) && fd != STDIN_FILENO)
+        r = import_backup(import, path, &failure);
+    else if (source_peek(&import->source) >= 0 &&
+             backup_source_matches(buffer_bytes(&import->source.buffer)))
+        r = import_backup(import, NULL, &failure);
     else if (import->source.error)
         r = -import->source.error;
-    else if (prefix)
+    else if (arguments->given[OPTION_UNTIL])
+        r = failure_set(&failure, ERROR_INVALID_ARGUMENT,
+                        "--until requires the directory of an archive, and the input is not one.");
+    else if (arguments->prefix)
         r = failure_set(&failure, ERROR_INVALID_ARGUMENT,
                         "--prefix requires a raftkv backup, and the input is not one.");
     else

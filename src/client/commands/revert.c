@@ -70,7 +70,8 @@ static bool is_confirmed(const struct revert_plan *plan) {
 
 /* ---- writing ---- */
 
-/* A relative time would mean another revision later, so the advice has the number. */
+/* A relative time or the end of an archive would be another revision later, so the advice has the
+ * number. */
 static void note_progress(const struct revert *revert, bool may_have_written) {
     uint64_t undo = revert->result.undo_revision;
     char option[48] = "";
@@ -79,7 +80,7 @@ static void note_progress(const struct revert *revert, bool may_have_written) {
         interruption_set("raftkvctl: No key was written.\n");
         return;
     }
-    if (revert->invocation->arguments->given[OPTION_TO_POINT])
+    if (revert->plan.has_points)
         snprintf(option, sizeof option, " with --to=%" PRIu64, revert->plan.to_revision);
     interruption_set(
         "raftkvctl: At least %" PRIu64 " of %" PRIu64 " keys are done. To finish, "

@@ -1,7 +1,6 @@
 #include "client/commands/revert_plan.h"
 
 #include "base/temporary.h"
-#include "client/commands/point.h"
 #include "client/compare/comparison.h"
 
 /* Stored before the value of each step. */
@@ -115,14 +114,14 @@ static int add_step(struct planner *planner, const Raftkv__V1__KeyValue *old,
 int revert_plan_make(struct revert_plan *plan, struct invocation *invocation) {
     _cleanup_(comparison_close) struct comparison comparison = {0};
     struct planner planner = {.plan = plan};
-    struct point to = invocation->arguments->to_point;
-    int status = invocation->arguments->source ? 0 : point_resolve(invocation, to, &to.revision);
+    int status = comparison_open(&comparison, invocation, invocation->arguments->to_point,
+                                 (struct point){0});
 
-    if (status == 0)
-        status = comparison_open(&comparison, invocation, to, 0);
     *plan = (struct revert_plan){
         .invocation = invocation,
         .to_revision = comparison.before.revision,
+        .has_points =
+            !comparison.before.path || comparison.before.source.kind == BACKUP_SOURCE_ARCHIVE,
         .preview_revision = comparison.after.revision,
         .store = sorter_new(temporary_directory(), SORTER_MEMORY_DEFAULT),
     };

@@ -20,6 +20,7 @@ struct plan_step {
 struct revert_plan {
     struct invocation *invocation;
     uint64_t to_revision;
+    bool has_points; /* the old keys are from the history or an archive, and not from a backup */
     uint64_t preview_revision; /* at which the current keys were read */
     struct action_counts counts;
     uint64_t steps;

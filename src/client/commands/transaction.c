@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "client/input/transaction_input.h"
-#include "client/commands/point.h"
+#include "client/core/point.h"
 #include "client/commands/writes.h"
 
 typedef Raftkv__V1__TransactionRequest Transaction;

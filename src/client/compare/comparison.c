@@ -36,12 +36,16 @@ int comparison_next(struct comparison *comparison) {
 }
 
 int comparison_open(struct comparison *comparison, struct invocation *invocation, struct point from,
-                    uint64_t to) {
+                    struct point to) {
     const char *source = invocation->arguments->source;
     int status = source ? key_stream_open_source(&comparison->before, invocation, source, from)
-                        : key_stream_open_cluster(&comparison->before, invocation, from.revision);
+                        : key_stream_open_cluster(&comparison->before, invocation, from);
 
-    if (status == 0)
+    if (status != 0)
+        return status;
+    if (comparison->before.source.kind == BACKUP_SOURCE_ARCHIVE && (to.revision > 0 || to.time > 0))
+        status = key_stream_open_source(&comparison->after, invocation, source, to);
+    else
         status = key_stream_open_cluster(&comparison->after, invocation, to);
     return status != 0 ? status : comparison_next(comparison);
 }

@@ -16,10 +16,11 @@ struct comparison {
     uint64_t keys; /* that have been compared */
 };
 
-/* Moves to the first difference between --source at `from`, or else the cluster at `from.revision`,
- * and the cluster at `to`. 0 and an empty point mean the latest state. */
+/* Moves to the first difference. `from` is read from --source, or else from the cluster. `to` is
+ * read from the cluster, unless it is not empty and --source is an archive. An empty point means
+ * the latest state. */
 int comparison_open(struct comparison *comparison, struct invocation *invocation, struct point from,
-                    uint64_t to);
+                    struct point to);
 /* Moves to the next key whose existence, value or lease differs. */
 int comparison_next(struct comparison *comparison);
 void comparison_close(struct comparison *comparison);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/limits.h"
+#include "client/core/point.h"
 #include "client/compare/selection.h"
 #include "proto/bytes.h"
 
@@ -110,9 +111,12 @@ static int advance_in_cluster(struct key_stream *stream) {
 }
 
 int key_stream_open_cluster(struct key_stream *stream, struct invocation *invocation,
-                            uint64_t revision) {
-    int status;
+                            struct point point) {
+    uint64_t revision;
+    int status = point_resolve(invocation, point, &revision);
 
+    if (status != 0)
+        return status;
     *stream = (struct key_stream){
         .invocation = invocation, .is_latest = revision == 0, .page_revision = revision};
     status = read_page(stream);
@@ -168,6 +172,7 @@ int key_stream_open_source(struct key_stream *stream, struct invocation *invocat
                     .warn = warn,
                     .progress = show_progress,
                     .data = stream},
+        .until = point,
     };
     struct failure failure = {0};
     int r;
@@ -175,12 +180,13 @@ int key_stream_open_source(struct key_stream *stream, struct invocation *invocat
     *stream = (struct key_stream){
         .invocation = invocation, .path = path, .record = RAFTKV__V1__KEY_VALUE__INIT};
     r = backup_source_open(&stream->source, path, &options, &failure);
-    if (r == 0 && (point.revision > 0 || point.time > 0))
-        r = failure_set(&failure, ERROR_INVALID_ARGUMENT, "A backup holds only one point in time.");
     if (r == 0)
         r = backup_keys_verify(&stream->source.keys, &failure);
     if (r != 0)
         return report_source(stream, r, &failure);
+    if (stream->source.kind == BACKUP_SOURCE_ARCHIVE)
+        point_show_archived(invocation->errors, point, stream->source.point.position.time,
+                            stream->source.point.position.revision);
     stream->revision = stream->source.keys.summary.header.snapshot.index;
     return key_stream_advance(stream);
 }

@@ -24,12 +24,11 @@ struct key_stream {
 };
 
 /*
- * Both move to the first key. Revision 0 is the latest one. If that is compacted while it is being
- * read, the stream continues at a later one, and `revision` stays the first.
+ * Both move to the first key. An empty point is the latest state. If the cluster compacts that
+ * while it is being read, the stream continues at a later revision, and `revision` stays the first.
  */
 int key_stream_open_cluster(struct key_stream *stream, struct invocation *invocation,
-                            uint64_t revision);
-/* An empty point is the latest state that the source has. */
+                            struct point point);
 int key_stream_open_source(struct key_stream *stream, struct invocation *invocation,
                            const char *path, struct point point);
 int key_stream_advance(struct key_stream *stream);

@@ -36,7 +36,7 @@ _raftkvctl() {
         [get]='--raw --stale --min-revision= --revision= --consistent --prefix= --from= --to= --reverse --limit= --keys-only --count --full'
         [health]='--strict'
         [history]='--limit= --revision= --keys-only --stale --full --show-time'
-        [import]='--prefix= --keep-existing --dry-run --skip='
+        [import]='--prefix= --until= --keep-existing --dry-run --skip='
         [init]='--name= --address= --port= --etcd-port= --metrics-port= --lifetime= --directory='
         [invite]='--user= --role= --ttl='
         [join]='--file= --address= --port= --etcd-port= --metrics-port= --directory= --force'
@@ -73,7 +73,7 @@ _raftkvctl() {
         case ${COMP_WORDS[i]} in
         -o | --endpoints | --bus | --node | --output | --timeout | --file | --from | --to | --prefix | --limit | --expected-index | \
             --if-revision | --if-value | --min-revision | --revision | --skip | --from-revision | --lease | --ttl | --value | \
-            --name | --port | --etcd-port | --metrics-port | --lifetime | --role | --match | --exclude | --source | \
+            --name | --port | --etcd-port | --metrics-port | --lifetime | --role | --match | --exclude | --source | --until | \
             --cacert | --cert | --key | --address | --authority | --days | --directory | --user | --password-file | --config | --account | --keep | --retention | --base-interval | --depth | --separator)
             i=$((i + 1))
             ;;

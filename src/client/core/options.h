@@ -62,6 +62,7 @@ enum option_id {
     OPTION_TO_POINT,
     OPTION_SOURCE,
     OPTION_ONLY_DELETED,
+    OPTION_UNTIL,
     OPTION_KEEP_EXISTING,
     OPTION_DRY_RUN,
     OPTION_YES,
@@ -165,7 +166,7 @@ struct arguments {
     struct point read_at, watch_from; /* `revision` and `from_revision` before they are resolved */
     bool show_time;
     struct word_list match, exclude;
-    struct point from_point, to_point;
+    struct point from_point, to_point, until;
     const char *source;
     bool only_deleted, keep_existing, dry_run, yes;
     uint64_t skip;

@@ -6,5 +6,7 @@
 
 /* Returns an exit status. For a time, it asks the cluster and prints the revision as a remark. */
 int point_resolve(struct invocation *invocation, struct point point, uint64_t *ret_revision);
-/* The same for --revision and --from-revision. Sets `revision` and `from_revision`. */
+/* Prints the same remark for an archive that was read at a time or at its end. */
+void point_show_archived(FILE *errors, struct point point, uint64_t time, uint64_t revision);
+/* point_resolve() for --revision and --from-revision. Sets `revision` and `from_revision`. */
 int points_resolve(struct invocation *invocation, struct arguments *arguments);

@@ -1,8 +1,20 @@
-#include "client/commands/point.h"
+#include "client/core/point.h"
 
 #include <inttypes.h>
 
 #include "base/memory.h"
+
+static void show_revision(FILE *errors, int64_t time, uint64_t revision) {
+    fprintf(errors, "raftkvctl: At %s, the data was at revision %" PRIu64 ".\n",
+            moment_format(time).text, revision);
+}
+
+void point_show_archived(FILE *errors, struct point point, uint64_t time, uint64_t revision) {
+    if (point.revision > 0)
+        return;
+    progress_end();
+    show_revision(errors, (int64_t)time, revision);
+}
 
 int point_resolve(struct invocation *invocation, struct point point, uint64_t *ret_revision) {
     Raftkv__V1__RevisionTimeRequest body = RAFTKV__V1__REVISION_TIME_REQUEST__INIT;
@@ -22,8 +34,7 @@ int point_resolve(struct invocation *invocation, struct point point, uint64_t *r
     if (status != 0)
         return status;
     *ret_revision = response->revision_time->revision;
-    fprintf(invocation->errors, "raftkvctl: At %s, the data was at revision %" PRIu64 ".\n",
-            moment_format(point.time).text, *ret_revision);
+    show_revision(invocation->errors, point.time, *ret_revision);
     return 0;
 }
 
