@@ -44,7 +44,8 @@ characters.
 ## The data directory
 
 The default of *--data-dir* is _NAME.etcd_. The node's data is in its subdirectory _raftkv_, and other files may lie next to
-that. A process that runs as root switches to the owner of the data, who must then be able to read the keys for TLS.
+that. A directory that directly holds a node's data is refused. A process that runs as root switches to the owner of the
+data, who must then be able to read the keys for TLS.
 
 If the directory holds etcd's _member/snap_ or _member/wal_, *raftkv-etcd* changes nothing and exits. To move the data, save
 a snapshot with *etcdctl snapshot save*, and stop all members. On each machine, move _member_ out of the directory, and run

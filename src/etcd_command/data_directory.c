@@ -19,6 +19,34 @@ static int find_wal(void *data, const char *name) {
     return suffix && strcmp(suffix, ".wal") == 0;
 }
 
+static bool is_directory_of_node(const char *path) {
+    _cleanup_free_ char *identity = NULL;
+    struct initial_state initial;
+
+    return store_read_file(path, DIRECTORY_IDENTITY, &identity) == 0 ||
+           initial_state_read(path, &initial) == 0;
+}
+
+/* A --data-dir that is one level too deep would get an empty cluster next to the data. */
+static int check_level(const struct settings *settings, const char *top, struct failure *failure) {
+    _cleanup_free_ char *database = xasprintf("%s/snap/db", top);
+    struct stat status;
+
+    if (stat(database, &status) == 0 && S_ISREG(status.st_mode))
+        return settings_refuse(settings, "data-dir", failure,
+                               "%.200s holds data of etcd; nothing was changed. Move it into "
+                               "another directory with `raftkv-etcd snapshot restore`. See "
+                               "raftkv-etcd(8).",
+                               top);
+    if (is_directory_of_node(top))
+        return settings_refuse(settings, "data-dir", failure,
+                               "%.200s is the data directory of a raftkv node; nothing was "
+                               "changed. Expected the directory that has it as its subdirectory "
+                               "`raftkv`.",
+                               top);
+    return 0;
+}
+
 int data_directory_check(const struct settings *settings, struct failure *failure) {
     _cleanup_free_ char *top = translate_data_dir(settings);
     const char *wal = settings_text(settings, "wal-dir");
@@ -45,7 +73,7 @@ int data_directory_check(const struct settings *settings, struct failure *failur
                                "%.200s holds a log of etcd; nothing was changed. Move it away once "
                                "the data is in raftkv. See raftkv-etcd(8).",
                                wal);
-    return 0;
+    return check_level(settings, top, failure);
 }
 
 static void read_address(const char *top, char ret[static ADDRESS_MAX + 1]) {

@@ -3,7 +3,8 @@
 
 #include "etcd_command/translation.h"
 
-/* Refuses a --data-dir or --wal-dir that holds etcd's data, and says how to move it. */
+/* Refuses a --data-dir or --wal-dir that holds etcd's data, and says how to move it. Also refuses a
+ * --data-dir that is itself the data directory of a node. */
 int data_directory_check(const struct settings *settings, struct failure *failure);
 /* Returns whether the node already belongs to a cluster or was restored, and fills *ret if so. */
 bool data_directory_read(const struct settings *settings, struct stored_member *ret);
