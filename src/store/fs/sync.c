@@ -163,8 +163,10 @@ static int write_all(int fd, const char *data, size_t size) {
     return 0;
 }
 
+/* Root may be writing into a directory of another user, who may have put a link there. */
 static int write_and_sync(const char *path, const char *text) {
-    _cleanup_close_ int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    _cleanup_close_ int fd =
+        open(path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
     int r;
 
     if (fd < 0)

@@ -150,7 +150,9 @@ def test_the_process_is_the_node_for_signals_notifications_and_the_log(empty):
     assert not re.search(" (info|notice|error): ", log.read_text())
 
 
-@pytest.mark.parametrize("file", ["data/member/snap/db", "data/member/wal/0-0.wal", "wal/0-0.wal"])
+@pytest.mark.parametrize(
+    "file", ["data/member/snap/db", "data/member/wal/0-0.wal", "data/snap/db", "wal/0-0.wal"]
+)
 def test_the_data_of_etcd_stays_unchanged(empty, file):
     member, top = add(empty), empty.directory / "etcd"
     member.settings |= {"data-dir": top / "data", "wal-dir": top / "wal", "log-outputs": top / "log"}
@@ -161,6 +163,25 @@ def test_the_data_of_etcd_stays_unchanged(empty, file):
     assert status == 78 and "of etcd; nothing was changed" in said
     assert "raftkv-etcd snapshot restore" in said or file.startswith("wal")
     assert sorted(top.rglob("*")) == before
+
+
+def test_the_data_directory_of_a_node_does_not_get_a_second_cluster(empty):
+    member = add(empty)
+    member.start()
+    member.stop()
+    member.settings["data-dir"] = member.data / "raftkv"
+    status, said = member.fails_to_start()
+    assert status == 78 and "is the data directory of a raftkv node" in said
+    assert not (member.data / "raftkv/raftkv").exists()
+
+
+def test_a_link_in_the_data_directory_is_not_written_through(empty):
+    member, other = add(empty), empty.directory / "other"
+    other.write_text("unchanged")
+    member.data.mkdir()
+    (member.data / "peer-address.new").symlink_to(other)
+    assert "Cannot write" in member.fails_to_start()[1]
+    assert other.read_text() == "unchanged"
 
 
 def test_wrong_settings_are_refused_and_the_version_is_that_of_the_api(empty):
