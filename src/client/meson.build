@@ -8,6 +8,7 @@ lib_client = static_library(
     'certificates/certificate_revoke.c',
     'certificates/certificate_show.c',
     'certificates/issuer.c',
+    'certificates/owner.c',
     'certificates/renewal.c',
     'commands/access.c',
     'commands/archive.c',

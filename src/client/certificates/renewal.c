@@ -2,7 +2,6 @@
 
 #include <ctype.h>
 #include <errno.h>
-#include <grp.h>
 #include <pwd.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -13,6 +12,7 @@
 #include "base/message_ids.h"
 #include "certificates/signer.h"
 #include "client/certificates/certificate.h"
+#include "client/certificates/owner.h"
 #include "client/core/hints.h"
 #include "client/output/service_log.h"
 #include "client/dbus/bus.h"
@@ -185,12 +185,11 @@ bool renewal_needs_node(const struct arguments *arguments) {
 }
 
 static int become(const struct stat *owned) {
-    const struct passwd *user = getpwuid(owned->st_uid);
-    gid_t group = user ? user->pw_gid : owned->st_gid;
+    const struct passwd *user;
 
-    if ((user ? initgroups(user->pw_name, group) : setgroups(0, NULL)) < 0 || setgid(group) < 0 ||
-        setuid(owned->st_uid) < 0)
+    if (owner_take_groups(owned) < 0 || setgid(getegid()) < 0 || setuid(owned->st_uid) < 0)
         return -1;
+    user = getpwuid(owned->st_uid);
     unsetenv("XDG_CONFIG_HOME");
     return user ? setenv("HOME", user->pw_dir, true) : unsetenv("HOME");
 }

@@ -1,9 +1,11 @@
 /* join for a user or an application: its certificate, and a client.conf next to it. */
+#include <grp.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/address.h"
 #include "base/check.h"
+#include "client/certificates/owner.h"
 #include "client/setup/addresses.h"
 #include "client/setup/credentials.h"
 #include "client/setup/join.h"
@@ -50,9 +52,11 @@ static int write_files(struct task *task, const struct invitation_token *token,
     const struct identity identity = {CERTIFICATE_USER, .name = task->name};
     _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
     _cleanup_free_ char *endpoints = NULL;
-    const char *directory = marker->directory;
-    int r;
+    _cleanup_free_ char *directory = TAKE(marker->directory);
+    int r = marker_load(task, directory, marker);
 
+    if (r != 0)
+        return r;
     if (!marker->is_resumed && !task->arguments->force && credentials_exist(directory))
         return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
                            "%s already has a key or certificate, so nothing was changed. Replace "
@@ -67,23 +71,38 @@ static int write_files(struct task *task, const struct invitation_token *token,
     return write_configuration(task, directory, endpoints);
 }
 
+typedef int directory_step(struct task *task, const struct invitation_token *token,
+                           struct marker *marker);
+
+static int finish(struct task *task, const struct invitation_token *token, struct marker *marker) {
+    (void)token;
+    return marker_remove(task, marker, CERTIFICATE_USER);
+}
+
 /* Root may set up the directory of an application, which must be able to read its key. Acting as
- * the owner also keeps that user's symbolic links from redirecting root's writes. */
-static int write_files_as_owner(struct task *task, const struct invitation_token *token,
-                                struct marker *marker) {
+ * the owner also keeps that user's symbolic links from redirecting what root reads and writes. */
+static int run_as_owner(directory_step *step, struct task *task,
+                        const struct invitation_token *token, struct marker *marker) {
     const gid_t group = getegid();
+    const int count = getgroups(0, NULL);
+    _cleanup_free_ gid_t *groups = NULL;
     struct stat status;
     int r;
 
     if (fstat(task->lock, &status) < 0)
         return task_fail_errno(task, marker->directory);
     if (geteuid() != 0 || status.st_uid == 0)
-        return write_files(task, token, marker);
-    if (setegid(status.st_gid) < 0 || seteuid(status.st_uid) < 0)
+        return step(task, token, marker);
+    groups = xcalloc((size_t)count + 1, sizeof *groups);
+    check(count >= 0 && getgroups(count, groups) == count);
+    /* A process that cannot change its groups cannot restore them either. */
+    if (setgroups((size_t)count, groups) < 0)
+        return task_fail_errno(task, marker->directory);
+    if (owner_take_groups(&status) < 0 || seteuid(status.st_uid) < 0)
         r = task_fail_errno(task, marker->directory);
     else
-        r = write_files(task, token, marker);
-    check(seteuid(0) == 0 && setegid(group) == 0);
+        r = step(task, token, marker);
+    check(seteuid(0) == 0 && setegid(group) == 0 && setgroups((size_t)count, groups) == 0);
     return r;
 }
 
@@ -104,10 +123,9 @@ int join_as_user(struct task *task, const struct invitation_token *token) {
         return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
                            CONFIG_CLIENT_FILE " cannot name a directory with a double quote or a "
                                               "line break in its path. Use --directory=.");
-    r = marker_load(task, directory, &marker);
-    if (r == 0)
-        r = write_files_as_owner(task, token, &marker);
+    marker.directory = xstrdup(directory);
+    r = run_as_owner(write_files, task, token, &marker);
     if (r == 0)
         r = credentials_keep_renewed(task, directory);
-    return r != 0 ? r : marker_remove(task, &marker, CERTIFICATE_USER);
+    return r != 0 ? r : run_as_owner(finish, task, token, &marker);
 }

@@ -251,6 +251,22 @@ def test_a_user_gets_a_certificate_and_a_configuration(first, machine):
     assert machine.ok(f"--config={place}/client.conf", "whoami")["user"] == "other"
 
 
+def test_root_has_only_the_rights_of_the_user_whose_directory_it_sets_up(first, machine):
+    secret = machine.directory / "secret"
+    openssl("genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out", secret)
+    write(secret, "raftkvctl join", secret.read_text())
+    os.chown(secret, 0, 4712)
+    secret.chmod(0o640)
+    place = machine.directory / "place"
+    place.mkdir(0o700)
+    os.chown(place, 4711, 4711)
+    (place / "unfinished").symlink_to(secret)
+    token = first.ok("invite", "--user=linker")["token"]
+    result = machine.ctl("join", f"--directory={place}", token, wrapper=["setpriv", "--groups=4712"])
+    assert "unfinished" in result.stderr and "Permission denied" in result.stderr
+    assert [file.name for file in place.iterdir()] == ["unfinished"]
+
+
 def test_a_refused_token_leaves_nothing_behind(first, machine):
     def refused(token, status=PERMISSION_DENIED):
         message = refusal(machine.ctl("join", token), status)
