@@ -118,6 +118,10 @@ struct feature {
     /* Another member's state, as of this index, has replaced ours. */
     void (*state_replaced)(struct service *service, uint64_t index);
 
+    /* With etcd's access rules: whether a write is large (write_queue.h), although its request
+     * does not show that. */
+    bool (*write_is_large)(const struct call *call);
+
     void (*client_closed)(struct service *service, struct service_client *client);
     /* A call ends after at least SlowRequestSec=. The outcome is "OK", "Cancelled" or an error. */
     void (*call_was_slow)(struct service *service, const struct call *call, const char *outcome);

@@ -101,10 +101,19 @@ static void enter_queue(struct write_queue *queue, struct call *call) {
     schedule(queue, tenant);
 }
 
+static bool is_large_for_a_feature(const struct call *call) {
+    for (const struct feature *const *feature = call->service->features; *feature; feature++)
+        if ((*feature)->write_is_large && (*feature)->write_is_large(call))
+            return true;
+    return false;
+}
+
 /* 0 for a light write. */
 static uint64_t estimate(const struct call *call) {
     uint64_t work = call->handler->work ? call->handler->work(call->request) : 0;
 
+    if (call->service->etcd_access_rules && is_large_for_a_feature(call))
+        return WORK_LARGE;
     if (work == WORK_UNKNOWN)
         return work;
     work += call->bytes / KV_BYTES_PER_WORK;

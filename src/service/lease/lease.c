@@ -2,6 +2,8 @@
 
 #include "base/memory.h"
 #include "metrics/statistics.h"
+#include "proto/transactions.h"
+#include "service/auth/rights.h"
 #include "service/core/core.h"
 #include "service/lease/checkpoints.h"
 #include "service/lease/holders.h"
@@ -23,6 +25,40 @@ static void applied(struct service *service, const struct service_batch *batch) 
     for (size_t i = 0; service->leases->holdings && i < batch->count; i++)
         if (batch->results[i].ended_lease != 0)
             holders_lease_ended(service, batch->results[i].ended_lease);
+}
+
+struct lease_user {
+    const struct service *service;
+    uint64_t id;
+};
+
+/* A new leader has yet to read some of the leases. */
+static bool may_be_foreign(const struct lease_user *user, uint64_t id) {
+    const struct lease *lease;
+
+    if (id == 0)
+        return false;
+    lease = leases_find(user->service, id);
+    return lease ? lease->user != user->id : !user->service->leases->known;
+}
+
+static bool puts_on_foreign_lease(const Raftkv__V1__TransactionOperation *operation, void *user) {
+    return operation->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT &&
+           may_be_foreign(user, operation->put->lease);
+}
+
+/* A put on another user's lease is checked against all keys of that lease. */
+static bool write_is_large(const struct call *call) {
+    const Raftkv__V1__Request *request = call->request;
+    struct lease_user user = {call->service,
+                              rights_lease_owner(call->service->access, &call->asker)};
+
+    if (user.id == 0)
+        return false;
+    if (request->body_case == RAFTKV__V1__REQUEST__BODY_PUT)
+        return may_be_foreign(&user, request->put->lease);
+    return request->body_case == RAFTKV__V1__REQUEST__BODY_TRANSACTION &&
+           transaction_any(request->transaction, puts_on_foreign_lease, &user);
 }
 
 static void add_statistics(struct service *service, struct statistics *statistics) {
@@ -47,6 +83,7 @@ const struct feature lease_feature = {
     .access_changed = leases_check_owners,
     .applied = applied,
     .state_replaced = holders_state_replaced,
+    .write_is_large = write_is_large,
     .client_closed = holders_client_closed,
     .add_statistics = add_statistics,
 };

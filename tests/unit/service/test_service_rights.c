@@ -433,7 +433,7 @@ static const struct {
      "compares operations otherwise always_respond stale long_lists"},
     {&raftkv__v1__transaction_operation__descriptor, "get list put delete transaction"},
     {&raftkv__v1__compare__descriptor,
-     "key relation exists create_revision modify_revision version value lease range"},
+     "key relation exists create_revision modify_revision version value lease range absent_since"},
     {&raftkv__v1__key_range__descriptor, "prefix from to"},
     {&raftkv__v1__watch_request__descriptor,
      "keys ranges from_revision keys_only previous without_puts without_deletes"},
@@ -740,6 +740,37 @@ static void the_lease_of_another_user_is_not_renewed(void **state) {
     have_users(10, "writes-a", WRITER);
     become_leader();
     assert_int_equal(renew(&writer), 1);
+}
+
+/* How many of three equal writes are proposed at once. */
+static size_t count_proposed(uint64_t user, const char *request) {
+    const struct asker asker = asker_through(DOOR_ACCOUNT, user);
+    struct caller callers[3] = {0};
+    size_t proposed;
+
+    for (size_t i = 0; i < 3; i++)
+        ask_as(&callers[i], &asker, make_request(request));
+    proposed = world.proposed_count;
+    for (size_t i = 0; i < 3; i++) {
+        finish_proposal(NULL, &(struct kv_result){.code = ERROR_NOT_FOUND});
+        run_jobs();
+        assert_int_equal(callers[i].answers, 1);
+        caller_clear(&callers[i]);
+    }
+    return proposed;
+}
+
+static void puts_on_the_lease_of_another_user_are_proposed_one_at_a_time(void **state) {
+    (void)state;
+    service_use_etcd_access_rules(world.service);
+    world.lease_count = 1;
+    world.lease_user = READER;
+    have_users(10, "writes-a", WRITER);
+    become_leader();
+    run_jobs();
+    assert_int_equal(count_proposed(WRITER, "put key=a/1 lease=1"), 1);
+    assert_int_equal(count_proposed(WRITER, "put key=a/1"), 3);
+    assert_int_equal(count_proposed(ADMINISTRATOR, "put key=a/1 lease=1"), 3);
 }
 
 static bool is_granted_a_lease(uint64_t user) {
@@ -1266,6 +1297,7 @@ int main(void) {
         IN_A_WORLD(a_leader_that_lags_behind_refuses_nothing_before_it_has_caught_up),
         IN_A_WORLD(a_lease_with_a_key_that_its_owner_may_not_write_is_not_renewed),
         IN_A_WORLD(the_lease_of_another_user_is_not_renewed),
+        IN_A_WORLD(puts_on_the_lease_of_another_user_are_proposed_one_at_a_time),
         IN_A_WORLD(a_watch_ends_with_the_right_to_it),
         IN_A_WORLD(with_a_new_password_the_old_one_is_nobodys),
         IN_A_WORLD(a_password_is_not_taken_where_others_can_read_it),
