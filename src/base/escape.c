@@ -54,7 +54,7 @@ static char short_escape(uint8_t byte) {
     }
 }
 
-char *text_escape(const uint8_t *data, size_t size) {
+static char *escape_bytes(const uint8_t *data, size_t size, bool within_quotes) {
     char *text = xmalloc(size * 4 + 1), *end = text;
 
     for (size_t i = 0; i < size;) {
@@ -64,7 +64,8 @@ char *text_escape(const uint8_t *data, size_t size) {
         if (short_escape(data[i])) {
             *end++ = '\\';
             *end++ = short_escape(data[i++]);
-        } else if (length > 0 && !escape_is_control(character)) {
+        } else if (length > 0 && !escape_is_control(character) &&
+                   !(within_quotes && character == '"')) {
             end = mempcpy(end, data + i, length);
             i += length;
         } else {
@@ -78,10 +79,15 @@ char *text_escape(const uint8_t *data, size_t size) {
     return text;
 }
 
+char *text_escape(const uint8_t *data, size_t size) {
+    return escape_bytes(data, size, false);
+}
+
+/* A quotation mark is escaped too, so that a key cannot pose as the rest of the message. */
 char *escape_excerpt(struct bytes key) {
     enum { EXCERPT_SIZE = 100 };
     bool is_cut = key.size > EXCERPT_SIZE;
-    _cleanup_free_ char *start = text_escape(key.data, is_cut ? EXCERPT_SIZE : key.size);
+    _cleanup_free_ char *start = escape_bytes(key.data, is_cut ? EXCERPT_SIZE : key.size, true);
 
     return xasprintf("\"%s\"%s", start, is_cut ? "..." : "");
 }

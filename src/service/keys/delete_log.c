@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "base/escape.h"
 #include "base/memory.h"
 #include "base/message_ids.h"
 #include "proto/transactions.h"
@@ -15,7 +16,6 @@ enum {
     ALWAYS_LOGGED_KEYS = 100,
     SMALL_DELETES_MAX = 100, /* that are logged in one interval */
     INTERVAL_MS = 10 * 1000,
-    SHOWN_BYTES = 160, /* of each bound */
 };
 
 static bool is_within_rate(struct delete_log *log, uint64_t now) {
@@ -27,16 +27,12 @@ static bool is_within_rate(struct delete_log *log, uint64_t now) {
 }
 
 static void put_bound(FILE *file, const char *name, ProtobufCBinaryData bound) {
+    _cleanup_free_ char *excerpt = NULL;
+
     if (bound.len == 0)
         return;
-    fprintf(file, "%s%s \"", ftell(file) > 0 ? " " : "", name);
-    for (size_t i = 0; i < bound.len && i < SHOWN_BYTES; i++) {
-        uint8_t byte = bound.data[i];
-        bool is_plain = byte >= ' ' && byte <= '~' && byte != '"' && byte != '\\';
-
-        fprintf(file, is_plain ? "%c" : "\\x%02x", byte);
-    }
-    fputs(bound.len > SHOWN_BYTES ? "\"..." : "\"", file);
+    excerpt = escape_excerpt(bytes_of(bound));
+    fprintf(file, "%s%s %s", ftell(file) > 0 ? " " : "", name, excerpt);
 }
 
 static char *describe(const Raftkv__V1__KeyRange *range) {

@@ -77,10 +77,10 @@ def test_range_deletes_are_logged_and_small_ones_cannot_hide_a_large_one(cluster
         return "".join(node.said() for node in cluster.nodes)
 
     with cluster.nodes[2].client() as client:
-        client.call("transaction", operations=put(b"log/a\n1", b"log/a\n2", b"log/b"))
+        client.call("transaction", operations=put(b'log/"\n1', b'log/"\n2', b"log/b"))
         revision = client.call("transaction", operations=[
-            {"transaction": {"operations": [{"delete": {"range": {"prefix": b"log/a\n"}}}]}}]).revision
-        wait_until("the message", lambda: f'at revision {revision}: 2 keys, prefix "log/a\\x0a".' in said())
+            {"transaction": {"operations": [{"delete": {"range": {"prefix": b'log/"\n'}}}]}}]).revision
+        wait_until("the message", lambda: f'at revision {revision}: 2 keys, prefix "log/\\x22\\n".' in said())
         deletes = 0
         while said().count('"log/small"') == deletes:
             client.put(b"log/small", b"")
