@@ -18,7 +18,7 @@ enum { BLOCK_SIZE = 64 * 1024 }; /* of reads and writes */
 /* Precedes the key and the value, in memory and in a run. */
 struct item_header {
     uint32_t key_size, value_size;
-    uint32_t checksum; /* of both */
+    uint32_t checksum; /* of both; only in a run */
 };
 
 struct run {
@@ -145,7 +145,7 @@ static size_t count_items(const struct sorter *sorter) {
     return sorter->offsets.size / sizeof(size_t);
 }
 
-static const uint8_t *item_at(const struct sorter *sorter, size_t index) {
+static uint8_t *item_at(const struct sorter *sorter, size_t index) {
     return sorter->items.data + ((const size_t *)sorter->offsets.data)[index];
 }
 
@@ -155,21 +155,29 @@ static void sort_items(struct sorter *sorter) {
                 sorter->items.data);
 }
 
+static void set_checksum(uint8_t *item) {
+    struct item_header header;
+
+    memcpy(&header, item, sizeof header);
+    header.checksum = crc32c(0, item + sizeof header, (size_t)header.key_size + header.value_size);
+    memcpy(item, &header, sizeof header);
+}
+
 static int spill(struct sorter *sorter, struct failure *failure) {
     int r = 0;
 
     sort_items(sorter);
-    for (size_t i = 0; r == 0 && i < count_items(sorter); i++)
+    for (size_t i = 0; r == 0 && i < count_items(sorter); i++) {
+        set_checksum(item_at(sorter, i));
         r = write_item(sorter, &sorter->file, item_at(sorter, i), failure);
+    }
     sorter->items.size = sorter->offsets.size = 0;
     return r != 0 ? r : end_run(sorter, &sorter->file, failure);
 }
 
 int sorter_add(struct sorter *sorter, struct bytes key, struct bytes value,
                struct failure *failure) {
-    const struct item_header header = {
-        (uint32_t)key.size, (uint32_t)value.size,
-        crc32c(crc32c(0, key.data, key.size), value.data, value.size)};
+    const struct item_header header = {(uint32_t)key.size, (uint32_t)value.size, 0};
     /* qsort_r() needs a second array of offsets. */
     size_t needed =
         sorter->items.size + 2 * sorter->offsets.size + sizeof header + key.size + value.size;
