@@ -134,6 +134,20 @@ int kv_moment_after(struct state *state, uint64_t revision, struct kv_moment *re
     return read_time(state, &stored) ?: moment_after(state, &stored, revision, ret);
 }
 
+int kv_add_times(struct state *state, struct kv_changes *changes) {
+    struct stored_time stored;
+    int r = read_time(state, &stored);
+
+    for (size_t i = 0; r == 0 && i < changes->count; i++) {
+        struct kv_change *change = &changes->events[i].change;
+        struct kv_moment moment = {0};
+
+        r = moment_after(state, &stored, change->revision - 1, &moment);
+        change->time = moment.revision == change->revision ? moment.time : 0;
+    }
+    return r;
+}
+
 /* The last change that exceeds neither member of the limit. */
 static int find_last(struct state *state, struct kv_moment limit, struct kv_moment *ret) {
     uint64_t low = state_floor(state), high, term;

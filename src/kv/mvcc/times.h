@@ -22,6 +22,9 @@ struct kv_moment {
 };
 /* The first retained change after a revision that has a time. All zero if there is none. */
 int kv_moment_after(struct state *state, uint64_t revision, struct kv_moment *ret);
+struct kv_changes;
+/* Sets the time of each of these retained changes, or 0 if it has none. */
+int kv_add_times(struct state *state, struct kv_changes *changes);
 /* The last retained change whose time is at most this one; 0 if there is none. */
 int kv_revision_at(struct state *state, uint64_t time, uint64_t *ret);
 /* The last retained change with a time up to this revision. All zero if there is none. */

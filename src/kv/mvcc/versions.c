@@ -76,19 +76,6 @@ static int read_page(struct state *state, struct page *page) {
 }
 
 /* A version that is older than the history has no time. */
-static int add_times(struct state *state, struct kv_changes *changes) {
-    for (size_t i = 0; i < changes->count; i++) {
-        struct kv_change *change = &changes->events[i].change;
-        struct kv_moment moment;
-        int r = kv_moment_after(state, change->revision - 1, &moment);
-
-        if (r != 0)
-            return r;
-        change->time = moment.revision == change->revision ? moment.time : 0;
-    }
-    return 0;
-}
-
 int kv_read_versions(struct state *state, const Raftkv__V1__HistoryRequest *request,
                      struct kv_versions *versions) {
     struct page page = {.request = request, .versions = versions};
@@ -107,5 +94,5 @@ int kv_read_versions(struct state *state, const Raftkv__V1__HistoryRequest *requ
     page.newest = MIN(request->revision ?: UINT64_MAX, versions->revision);
     if (page.newest < page.oldest)
         return ERROR_COMPACTED;
-    return read_page(state, &page) ?: add_times(state, &versions->changes);
+    return read_page(state, &page) ?: kv_add_times(state, &versions->changes);
 }
