@@ -9,38 +9,11 @@
 #include <time.h>
 
 #include "base/memory.h"
+#include "base/time_unit.h"
 
 enum { HOUR = 3600, DAY = 24 * HOUR };
 
 /* ---- time spans ---- */
-
-/* The seconds in the unit at the start of the text; 0: there is no such unit. */
-static double take_unit(const char **text) {
-    static const struct {
-        const char *names[5];
-        double seconds;
-    } units[] = {
-        {{"us", "usec"}, 1e-6},
-        {{"ms", "msec"}, 1e-3},
-        {{"s", "sec", "second", "seconds", ""}, 1},
-        {{"m", "min", "minute", "minutes"}, 60},
-        {{"h", "hr", "hour", "hours"}, HOUR},
-        {{"d", "day", "days"}, DAY},
-        {{"w", "week", "weeks"}, 7 * DAY},
-        {{"M", "month", "months"}, 30.4375 * DAY},
-        {{"y", "year", "years"}, 365.25 * DAY},
-    };
-    size_t length = strspn(*text, "abcdefghijklmnopqrstuvwxyzM");
-
-    for (size_t i = 0; i < sizeof units / sizeof *units; i++)
-        for (size_t j = 0; j < 5 && units[i].names[j]; j++)
-            if (strlen(units[i].names[j]) == length &&
-                strncmp(*text, units[i].names[j], length) == 0) {
-                *text += length;
-                return units[i].seconds;
-            }
-    return 0;
-}
 
 double seconds_parse(const char *text) {
     double seconds = 0;
@@ -56,7 +29,7 @@ double seconds_parse(const char *text) {
         if (end == text)
             return 0;
         text = end + strspn(end, " ");
-        unit = take_unit(&text);
+        unit = (double)time_unit_take(&text) / 1e6;
         if (unit == 0)
             return 0;
         seconds += number * unit;

@@ -4,10 +4,10 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-const char *temporary_directory(void) {
-    const char *variable = getenv("TMPDIR");
+#include "base/environment.h"
 
-    return variable && *variable ? variable : "/var/tmp";
+const char *temporary_directory(void) {
+    return environment_value("TMPDIR") ?: "/var/tmp";
 }
 
 static int fail(const char *directory, struct failure *failure) {

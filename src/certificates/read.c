@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/escape.h"
+#include "base/moment.h"
 #include "certificates/certificates.h"
 
 void certificate_free(X509 **certificate) {
@@ -188,9 +189,7 @@ struct certificate_text certificate_label(const X509_NAME *name) {
 
 struct certificate_text certificate_time(int64_t seconds) {
     struct certificate_text date;
-    struct tm parts = {0};
 
-    gmtime_r(&(time_t){seconds}, &parts);
-    strftime(date.text, sizeof date.text, "%Y-%m-%dT%H:%M:%SZ", &parts);
+    snprintf(date.text, sizeof date.text, "%s", moment_format_utc(seconds).text);
     return date;
 }

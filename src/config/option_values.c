@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/join_policy.h"
 #include "base/log_levels.h"
+#include "base/time_unit.h"
 #include "config/options.h"
 #include "tls/tls.h"
 
@@ -161,31 +162,15 @@ int size_parse(const char *text, uint64_t *ret) {
     return 0;
 }
 
-static const struct {
-    const char *name;
-    uint64_t ms;
-} units[] = {
-    {"", 1000}, /* a number alone is seconds */
-    {"ms", 1},          {"msec", 1},        {"s", 1000},     {"sec", 1000},
-    {"second", 1000},   {"seconds", 1000},  {"m", 60000},    {"min", 60000},
-    {"minute", 60000},  {"minutes", 60000}, {"h", 3600000},  {"hr", 3600000},
-    {"hour", 3600000},  {"hours", 3600000}, {"d", 86400000}, {"day", 86400000},
-    {"days", 86400000},
-};
-
-/* Reads the letters of a unit at *text and moves behind them. */
+/* A configuration has only the units from milliseconds to days. */
 static int take_unit(const char **text, uint64_t *ret_ms) {
-    size_t length = 0;
+    enum { DAY_MS = 24 * 3600 * 1000 };
+    uint64_t ms = time_unit_take(text) / 1000;
 
-    while (isalpha((unsigned char)(*text)[length]))
-        length++;
-    for (size_t i = 0; i < sizeof units / sizeof *units; i++)
-        if (strlen(units[i].name) == length && strncmp(units[i].name, *text, length) == 0) {
-            *text += length;
-            *ret_ms = units[i].ms;
-            return 0;
-        }
-    return -EINVAL;
+    if (ms == 0 || ms > DAY_MS)
+        return -EINVAL;
+    *ret_ms = ms;
+    return 0;
 }
 
 static void skip_blanks(const char **text) {

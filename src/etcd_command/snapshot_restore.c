@@ -5,6 +5,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/environment.h"
 #include "etcd_command/data_directory.h"
 #include "etcd_command/snapshot.h"
 #include "offline/offline.h"
@@ -12,10 +13,10 @@
 
 /* A container may have no other place to write to. The caller frees the result. */
 static char *choose_temporary_directory(const char *data_directory) {
-    const char *variable = getenv("TMPDIR");
-    char *path = xstrdup(variable && *variable ? variable : data_directory);
+    const char *variable = environment_value("TMPDIR");
+    char *path = xstrdup(variable ?: data_directory);
 
-    while (!(variable && *variable) && access(path, F_OK) < 0) {
+    while (!variable && access(path, F_OK) < 0) {
         _cleanup_free_ char *child = path;
 
         path = xstrdup(dirname(child));

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "base/address.h"
+#include "base/environment.h"
 #include "etcd_command/translation.h"
 #include "etcd_command/urls.h"
 

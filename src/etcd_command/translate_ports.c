@@ -1,5 +1,6 @@
 /* The ports, and their TLS. As in etcd, the scheme of a URL decides whether it uses TLS. */
 #include "base/address.h"
+#include "base/environment.h"
 #include "etcd_command/translation.h"
 #include "etcd_command/urls.h"
 

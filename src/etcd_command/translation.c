@@ -2,7 +2,6 @@
 
 #include <ctype.h>
 #include <stdio.h>
-#include <unistd.h>
 
 #include "base/check.h"
 
@@ -30,14 +29,6 @@ int translation_set_text(struct translation *translation, int key, const char *t
     if (*text)
         translation_set(translation, key, text);
     return 0;
-}
-
-char *absolute_path(const char *path) {
-    _cleanup_free_ char *directory = path[0] && path[0] != '/' ? get_current_dir_name() : NULL;
-
-    if (!directory) /* raftkvd refuses a path that stays relative */
-        return xstrdup(path);
-    return xasprintf("%s/%s", strcmp(directory, "/") == 0 ? "" : directory, path);
 }
 
 static const char *quote_for(const struct option_key *key, const char *value) {

@@ -50,5 +50,3 @@ void translation_set(struct translation *translation, int key, const char *value
 int translation_set_text(struct translation *translation, int key, const char *text,
                          const struct settings *settings, const char *name,
                          struct failure *failure);
-/* Resolves a relative path against the working directory. Malloc'd. */
-char *absolute_path(const char *path);

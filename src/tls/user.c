@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/environment.h"
 #include "base/memory.h"
 #include "tls/policy.h"
 
@@ -35,22 +36,16 @@ static int load(const char *directory, struct tls_credentials **ret, struct fail
     return tls_credentials_load(ret, &files, failure);
 }
 
-static const char *variable(const char *name) {
-    const char *value = getenv(name);
-
-    return value && *value ? value : NULL;
-}
-
 bool tls_files_are_named(void) {
-    return !variable("RAFTKV_TLS") &&
-           (variable(TLS_VARIABLE_AUTHORITY) || variable(TLS_VARIABLE_CERTIFICATE));
+    return !environment_value("RAFTKV_TLS") && (environment_value(TLS_VARIABLE_AUTHORITY) ||
+                                                environment_value(TLS_VARIABLE_CERTIFICATE));
 }
 
 static int load_named(struct tls_credentials **ret, struct failure *failure) {
     const struct tls_policy policy = {.verifies = true, .max_version = TLS_VERSION_1_3};
-    const struct tls_files files = {.certificate = variable(TLS_VARIABLE_CERTIFICATE),
-                                    .key = variable(TLS_VARIABLE_KEY),
-                                    .authority = variable(TLS_VARIABLE_AUTHORITY)};
+    const struct tls_files files = {.certificate = environment_value(TLS_VARIABLE_CERTIFICATE),
+                                    .key = environment_value(TLS_VARIABLE_KEY),
+                                    .authority = environment_value(TLS_VARIABLE_AUTHORITY)};
 
     if (!files.certificate != !files.key)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
@@ -69,7 +64,7 @@ char *tls_directory_in_home(void) {
 }
 
 char *tls_directory_of_user(void) {
-    const char *given = variable("RAFTKV_TLS");
+    const char *given = environment_value("RAFTKV_TLS");
     char *own;
 
     if (tls_files_are_named())

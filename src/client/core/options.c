@@ -8,6 +8,7 @@
 
 #include "base/address.h"
 #include "base/command_line.h"
+#include "base/environment.h"
 #include "base/limits.h"
 #include "base/memory.h"
 #include "client/core/etcdctl_names.h"
@@ -493,14 +494,8 @@ static int check_positional(const struct arguments *arguments) {
                  command->arguments);
 }
 
-static const char *variable(const char *name) {
-    const char *value = getenv(name);
-
-    return value && *value ? value : NULL;
-}
-
 static int check_transport(struct arguments *arguments) {
-    const char *list = variable("RAFTKV_ENDPOINTS");
+    const char *list = environment_value("RAFTKV_ENDPOINTS");
 
     if (arguments->bus && !arguments->node)
         return wrong("--bus requires --node=NAME.");
@@ -527,9 +522,9 @@ static int check_user(struct arguments *arguments) {
     if (arguments->bus)
         return 0;
     if (!arguments->login.user)
-        arguments->login.user = variable("RAFTKV_USER");
+        arguments->login.user = environment_value("RAFTKV_USER");
     if (!arguments->password_file)
-        arguments->password_file = variable("RAFTKV_PASSWORD_FILE");
+        arguments->password_file = environment_value("RAFTKV_PASSWORD_FILE");
     return 0;
 }
 
@@ -578,7 +573,7 @@ int command_arguments_parse(struct arguments *arguments, int argc, char **argv,
     if (r < 0 || check_positional(arguments) < 0)
         return -EINVAL;
     if (!arguments->config)
-        arguments->config = variable("RAFTKV_CONFIG");
+        arguments->config = environment_value("RAFTKV_CONFIG");
     if (check_user(arguments) < 0)
         return -EINVAL;
     return check_transport(arguments);

@@ -5,10 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "base/moment.h"
 #include "base/without_const.h"
 #include "client/output/json.h"
 #include "client/output/output_health.h"
@@ -392,11 +392,9 @@ void output_backup(const struct output *output, const struct backup_summary *sum
     const struct backup_header *header = &summary->header;
     _cleanup_free_ char *version =
         text_escape((const uint8_t *)header->version, strlen(header->version));
-    char taken[sizeof "9999-12-31T23:59:59Z"] = "";
-    struct tm utc;
+    const struct moment_text moment = moment_format_utc((int64_t)header->taken);
+    const char *taken = header->taken > 0 ? moment.text : "";
 
-    if (header->taken > 0 && gmtime_r(&(time_t){(time_t)header->taken}, &utc))
-        strftime(taken, sizeof taken, "%Y-%m-%dT%H:%M:%SZ", &utc);
     if (output->json) {
         struct json_object *object = json_object_new_object();
 

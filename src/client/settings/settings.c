@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/environment.h"
 #include "base/memory.h"
 #include "client/core/invocation.h"
 #include "client/settings/local_route.h"
@@ -29,12 +30,11 @@ static bool tls_is_chosen(void) {
 
 /* The path is made absolute, because a command that raftkvctl runs may change its directory. */
 static void export_path(const char *variable, const char *path) {
-    _cleanup_free_ char *directory = path && path[0] != '/' ? getcwd(NULL, 0) : NULL;
-    _cleanup_free_ char *absolute = directory ? xasprintf("%s/%s", directory, path) : NULL;
+    _cleanup_free_ char *absolute = path ? absolute_path(path) : NULL;
 
     if (!path)
         return;
-    setenv(variable, absolute ?: path, true);
+    setenv(variable, absolute, true);
     unsetenv("RAFTKV_TLS");
 }
 
