@@ -1,9 +1,15 @@
 #include "daemon/ports/metrics_port.h"
 
+#include <sys/param.h>
+#include <sys/resource.h>
+
 #include "api/etcd/etcd.h"
 #include "base/address.h"
+#include "base/check.h"
 #include "daemon/ports/probes.h"
 #include "service/monitor/probes.h"
+
+enum { CONNECTIONS_MAX = 1024, SHARE_OF_DESCRIPTORS = 16 };
 
 struct page_scrape {
     struct scrape scrape;
@@ -52,6 +58,13 @@ static char *with_default_scheme(const char *addresses) {
     return urls;
 }
 
+unsigned metrics_port_connections_max(void) {
+    struct rlimit limit;
+
+    check(getrlimit(RLIMIT_NOFILE, &limit) == 0);
+    return (unsigned)MIN(limit.rlim_cur / SHARE_OF_DESCRIPTORS, CONNECTIONS_MAX);
+}
+
 int metrics_port_open(struct metrics_port *port, uv_loop_t *loop, const char *addresses,
                       const struct secure_rules *rules, struct failure *failure) {
     _cleanup_free_ char *urls = with_default_scheme(addresses);
@@ -60,7 +73,7 @@ int metrics_port_open(struct metrics_port *port, uv_loop_t *loop, const char *ad
         .name = "metrics",
         .listen = urls,
         .rules = *rules,
-        .max_connections = METRICS_CONNECTIONS_MAX,
+        .max_connections = metrics_port_connections_max(),
     };
     int r;
 

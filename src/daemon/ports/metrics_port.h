@@ -7,14 +7,14 @@
 #include "http/server.h"
 #include "service/service.h"
 
-enum { METRICS_CONNECTIONS_MAX = 1024 };
-
 /* Zero-initialised is closed. Set `service` before use. */
 struct metrics_port {
     struct service *service;
     struct http_server *http; /* NULL: not open, or closed */
 };
 
+/* How many connections the port accepts under the current limit of open files. */
+unsigned metrics_port_connections_max(void);
 /* Does nothing if the list is empty. The rules are for its https:// addresses. Returns 0, or an
  * error code with a failure. */
 int metrics_port_open(struct metrics_port *port, uv_loop_t *loop, const char *addresses,

@@ -50,8 +50,7 @@ static void peer_describe(void *data, uint64_t member_id, struct journal_event *
 
 unsigned ports_raise_descriptor_limit(const struct options *options) {
     uint64_t max_connections = options->max_connections, ports = options->listen_etcd[0] ? 2 : 1;
-    uint64_t kept = DESCRIPTORS_KEPT + (options->listen_metrics[0] ? METRICS_CONNECTIONS_MAX : 0);
-    uint64_t wanted = ports * max_connections + kept, left;
+    uint64_t kept, wanted, left;
     struct rlimit limit;
 
     check(getrlimit(RLIMIT_NOFILE, &limit) == 0);
@@ -59,6 +58,8 @@ unsigned ports_raise_descriptor_limit(const struct options *options) {
         setrlimit(RLIMIT_NOFILE, &(struct rlimit){limit.rlim_max, limit.rlim_max}) < 0)
         journal(LOG_WARNING, "Cannot raise the limit of open files: %s", strerror(errno));
     check(getrlimit(RLIMIT_NOFILE, &limit) == 0);
+    kept = DESCRIPTORS_KEPT + (options->listen_metrics[0] ? metrics_port_connections_max() : 0);
+    wanted = ports * max_connections + kept;
     if (limit.rlim_cur >= wanted)
         return (unsigned)max_connections;
     left = limit.rlim_cur > kept + ports ? (limit.rlim_cur - kept) / ports : 1;

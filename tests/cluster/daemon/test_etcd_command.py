@@ -9,7 +9,7 @@ from signal import SIGHUP
 
 import pytest
 
-from lib.cluster import RAFTKVCTL, RAFTKVD, run
+from lib.cluster import RAFTKVCTL, RAFTKVD, free_port, run
 from lib.etcd_command import RAFTKV_ETCD, Member, initial_cluster
 from lib.waiting import LIMIT, wait_until
 
@@ -198,3 +198,12 @@ def test_wrong_settings_are_refused_and_the_version_is_that_of_the_api(empty):
     empty.leader()
     version = post(member, "maintenance/status")["version"]
     assert run(RAFTKV_ETCD, "--version").stdout.startswith(f"etcd Version: {version}\n")
+
+
+def test_the_metrics_port_leaves_descriptors_for_clients_under_a_containers_limit(empty):
+    member = add(empty)
+    member.settings["listen-metrics-urls"] = f"http://127.0.0.1:{free_port()}"
+    member.start(wrapper=["prlimit", "--nofile=1024"])
+    assert "client connections are limited to 224" in member.said()
+    with member.client() as first, member.client() as second:
+        assert first.call("status") and second.call("status")
