@@ -38,6 +38,8 @@ class RealEtcd:
     def _serves(self):
         said = self.journal.read_text()
         assert self.process.poll() is None, said[-2000:]
+        if self.version >= (3, 6) and "updated storage version" not in said:
+            return False  # until then, its files look like those of 3.5
         return re.search("serving (insecure )?client", said) and "enabled capabilities" in said
 
     def __exit__(self, *_):
