@@ -113,7 +113,7 @@ def test_the_guide_sets_up_mutual_tls_and_access_control(plane, programs, secure
         return with_addresses(text, cluster.nodes).replace("/etc/kubernetes/pki", str(plane.pki))
 
     cluster = secured.cluster
-    preparation = guide_commands("## Prepare the nodes")
+    preparation = guide_commands("### Prepare the nodes")
     for words in preparation[:3]:
         plane.kubeadm(*words[1:])
     for name in ("nodeA", "nodeB", "nodeC"):
@@ -122,10 +122,10 @@ def test_the_guide_sets_up_mutual_tls_and_access_control(plane, programs, secure
             programs.run("install", "-D", "-m", mode, local(source), target)
     secured.start(3)
     lines = ("user set alice admin", "user token alice", "role set admin administer")
-    for words in [*map(str.split, lines), guide_commands("## Access control")[0][1:]]:
+    for words in [*map(str.split, lines), guide_commands("### Access control")[0][1:]]:
         assert ask(cluster.leader(), secured.user, *words).returncode == 0
 
-    text = local(section(GUIDE, "## Configure the API server"))
+    text = local(section(GUIDE, "### Configure the API server"))
     options = blocks(text, "sh")[0].split()
     manifests = programs.directory / "manifests"
     manifests.mkdir()
@@ -138,7 +138,7 @@ def test_the_guide_sets_up_mutual_tls_and_access_control(plane, programs, secure
 
     plane.start_server(*options, "--watch-cache=false", "--etcd-compaction-interval=5s", "--event-ttl=3s")
     token = plane.get("/api/v1/namespaces", limit=1)["metadata"]["continue"]
-    [check] = guide_commands("## Configure the API server")
+    [check] = guide_commands("### Configure the API server")
     assert plane.kubectl(*check[1:]) == "ok"
     plane.start_manager()
     plane.deploy(2)

@@ -1,0 +1,173 @@
+"""kubeadm's static Pods with raftkv-etcd as their etcd, as docs/guide/kubernetes.md describes."""
+
+import json
+import os
+import re
+import shutil
+
+import pytest
+import yaml
+
+import kubernetes_programs
+from control_plane import PATHS
+from documents import blocks, section
+from kubeadm_hosts import CONFIGURATION, ETCDCTL, ETCDUTL, Host, install_programs
+from lib.machines import Network
+from lib.waiting import LIMIT, wait_until
+
+pytestmark = [
+    pytest.mark.rotating,
+    pytest.mark.skipif(not PATHS, reason=kubernetes_programs.MISSING),
+    pytest.mark.skipif(os.geteuid() != 0, reason="needs root, for namespaces"),
+]
+
+GUIDE = "docs/guide/kubernetes.md"
+MOVE = section(GUIDE, "## Move a kubeadm cluster")
+SHELL_SETTINGS = blocks(MOVE, "sh")[0]
+MEMBERS = re.search("^members=(.*)", SHELL_SETTINGS, re.MULTILINE)[1]
+FIRST_PHASES = ("certs all", "kubeconfig all", "etcd local", "control-plane apiserver")
+
+
+@pytest.fixture
+def hosts(programs):
+    install_programs(programs.directory)
+    network = Network(programs.directory)
+    yield [Host(programs, network) for _ in range(3)]
+    network.close()
+
+
+def shell(host, script):
+    clean_up = "trap 'jobs -pr | xargs -r kill || :' EXIT\n"
+    command = ["bash", "-e", "-o", "pipefail", "-c", clean_up + SHELL_SETTINGS + script]
+    return host.run(*command, ETCDCTL_DIAL_TIMEOUT=f"{LIMIT}s")
+
+
+def follow(hosts, text):
+    """Runs the numbered steps of a section, and copies the files that it names."""
+    for step in text.split("\n### ")[1:]:
+        [script] = blocks(step, "sh")
+        for host in hosts if "On every host" in step else hosts[:1]:
+            shell(host, script)
+        for names in re.findall(r"^Copy (.*) to the same directory", step, re.MULTILINE):
+            for name in re.findall("`(.*?)`", names):
+                for host in hosts[1:]:
+                    shutil.copy(hosts[0].lib / "etcd-move" / name, host.lib / "etcd-move")
+        for host in hosts:
+            host.sync_pods()
+    hosts[0].wait_for_probes("kube-apiserver")
+
+
+def set_stage(host, stage):
+    host.apply({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": stage}, "data": {"a": stage}})
+
+
+def objects(host):
+    kinds = "namespaces,configmaps,secrets,services,clusterroles"
+    listed = json.loads(host.kubectl("get", kinds, "--all-namespaces", "--output=json"))["items"]
+    return {item["metadata"]["uid"]: item for item in listed if item["metadata"]["name"] != "kubeadm-config"}
+
+
+def kubeadm_config(host):
+    words = ["--namespace=kube-system", "configmap/kubeadm-config", "-ojsonpath={.data.ClusterConfiguration}"]
+    return yaml.safe_load(host.kubectl("get", *words))
+
+
+def served_certificate(host, port):
+    files = "/etc/kubernetes/pki/etcd/peer"
+    command = ["openssl", "s_client", f"-connect={host.address}:{port}", f"-cert={files}.crt"]
+    return re.search("-+BEGIN.*CERTIFICATE-+\n", host.run(*command, f"-key={files}.key"), re.DOTALL)[0]
+
+
+def test_the_pod_for_etcd_3_6_runs_with_only_its_image_changed(hosts):
+    host = hosts[0]
+    certificates = [f"certs etcd-{name}" for name in ("ca", "server", "peer", "healthcheck-client")]
+    host.init({"kind": "ClusterConfiguration"}, *certificates, "etcd local")
+    text, count = re.subn(r"image: .*/etcd:3\.6\..*", "image: raftkv/etcd", host.manifest("etcd").read_text())
+    assert count == 1
+    host.manifest("etcd").write_text(text)
+    host.sync_pods()
+    host.wait_for_probes("etcd")
+    assert host.members() == {"cp-1": True}
+    [status] = json.loads(host.run(*ETCDCTL, "endpoint", "status", "--write-out=json"))
+    assert f"/etcd:{status['Status']['version']}-" in SHELL_SETTINGS
+
+
+def test_kubeadm_creates_joins_renews_and_resets(hosts):
+    first, second, third = hosts
+    [block] = blocks(section(GUIDE, "## Create a kubeadm cluster"), "yaml")
+    first.init(yaml.safe_load(block), *FIRST_PHASES)
+    first.sync_pods()
+    first.wait_for_probes("etcd")
+    first.wait_for_probes("kube-apiserver")
+    first.run("kubeadm", "init", "phase", "bootstrap-token", CONFIGURATION)
+    first.register()
+    first.run("kubeadm", "init", "phase", "upload-config", "all", CONFIGURATION)
+
+    for host in second, third:
+        host.join(first)
+        host.wait_for_probes("etcd")
+        host.register()
+        assert "raftkv" in host.pod("etcd")["spec"]["containers"][0]["image"]
+    assert third.members() == {"cp-1": True, "cp-2": True, "cp-3": True}
+
+    renew, status = blocks(section(GUIDE, "## Renew certificates"), "sh")
+    before = served_certificate(third, 2379)
+    shell(third, renew)
+    for port, name in (2379, "server"), (2380, "peer"):
+        renewed = (third.kubernetes / f"pki/etcd/{name}.crt").read_text()
+        assert renewed != before
+        wait_until(f"{name}.crt is in use", lambda: served_certificate(third, port) == renewed)
+    assert "cp-2" in shell(third, status)
+
+    second.init(yaml.safe_load(block), "kubeconfig kubelet")
+    second.run("kubeadm", "reset", "phase", "remove-etcd-member")
+    assert first.members() == {"cp-1": True, "cp-3": True}
+    set_stage(first, "reset")
+    assert "reset" in third.run(*ETCDCTL, "get", "/registry/configmaps/default/reset", "--keys-only")
+
+
+def test_a_kubeadm_cluster_moves_to_raftkv_and_back(hosts):
+    first = hosts[0]
+    # kubeadm selects the flags by the tag.
+    tag = first.run("etcd", "--version").split()[2] + "-0"
+    local = {"imageTag": tag, "extraArgs": [{"name": "initial-cluster", "value": MEMBERS}]}
+    settings = {"kind": "ClusterConfiguration", "etcd": {"local": local}}
+    first.init(settings, *FIRST_PHASES)
+    for host in hosts[1:]:
+        host.copy_authorities(first)
+        certificates = [f"certs etcd-{name}" for name in ("server", "peer", "healthcheck-client")]
+        host.init(settings, *certificates, *FIRST_PHASES[2:])
+    # As after "kubeadm join", no manifest but the last lists all members.
+    for host in hosts:
+        host.sync_pods()
+        text = host.manifest("etcd").read_text()
+        text = text.replace(MEMBERS, ",".join(MEMBERS.split(",")[: host.number]))
+        state = "" if host is first else "    - --initial-cluster-state=existing\n"
+        host.manifest("etcd").write_text(text.replace("    - --key-file", f"{state}    - --key-file"))
+    first.wait_for_probes("kube-apiserver")
+    first.init({"kind": "ClusterConfiguration"}, "upload-config kubeadm")
+    set_stage(first, "etcd")
+    before = wait_until("nothing changes", lambda: (found := objects(first)) == objects(first) and found)
+
+    follow(hosts, MOVE)
+    for host in hosts:
+        host.wait_for_probes("etcd")
+        assert "raftkv_is_leader" in host.run("curl", "-sS", "http://127.0.0.1:2381/metrics")
+    assert first.members() == {"cp-1": True, "cp-2": True, "cp-3": True}
+    assert before.items() <= objects(first).items()
+    [block] = blocks(section(GUIDE, "## Create a kubeadm cluster"), "yaml")
+    assert yaml.safe_load(block)["etcd"]["local"].items() < kubeadm_config(first)["etcd"]["local"].items()
+    set_stage(first, "raftkv")
+    before = objects(first)
+
+    follow(hosts, section(GUIDE, "## Go back to etcd"))
+    assert "go_goroutines" in hosts[2].run("curl", "-sS", "http://127.0.0.1:2381/metrics")
+    assert "imageTag" not in kubeadm_config(first)["etcd"]["local"]
+    after = objects(first)
+    for item in [*before.values(), *after.values()]:
+        del item["metadata"]["resourceVersion"]
+    assert before.items() <= after.items()
+    set_stage(first, "back")
+    if ETCDUTL.exists():
+        version = first.kubectl("get", "configmap/back", "-ojsonpath={.metadata.resourceVersion}")
+        assert int(version) > int((first.lib / "etcd-move/revision").read_text())
