@@ -1,5 +1,7 @@
-"""Two Patroni with PostgreSQL on three nodes, configured as docs/guide/patroni.md describes."""
+"""Two Patroni with PostgreSQL on three nodes, configured as docs/guide/patroni.md describes. The ways to
+set up the nodes take turns."""
 
+import base64
 import contextlib
 import json
 import os
@@ -12,12 +14,15 @@ import pytest
 import yaml
 
 from documents import blocks, commands, section
+from installers import INSTALLERS
 from lib.cluster import RAFTKVCTL, free_port, run
+from lib.rotation import in_turn
 from lib.waiting import LIMIT, wait_until
 from programs import kill_leader, with_addresses
 
 GUIDE = "docs/guide/patroni.md"
-SCOPE = "/service/shop"
+[SETTINGS] = blocks(section(GUIDE, "## Configure Patroni"), "yaml")
+LOCK = "/service/shop/leader"
 # PostgreSQL refuses to run as root.
 USER = pwd.getpwnam("nobody") if os.geteuid() == 0 else None
 
@@ -94,30 +99,73 @@ def start_database(programs):
         yield start
 
 
-def test_patroni_survives_the_leader_and_then_fails_over(make_cluster, programs, start_database):
-    def raftkvctl(*words):
-        endpoints = ",".join(node.client_address for node in cluster.running())
-        result = run(RAFTKVCTL, f"--endpoints={endpoints}", f"--timeout={LIMIT}", *words, variables=login)
+class GuideStore:
+    """Nodes of raftkvd with roles, set up by the guide's commands."""
+
+    ttl = yaml.safe_load(SETTINGS)["bootstrap"]["dcs"]["ttl"]
+
+    def __init__(self, cluster, programs):
+        self.cluster, self.login = cluster, {}
+        self.raftkvctl("user", "set", "alice", "admin")
+        password = programs.directory / "alice.password"
+        password.write_text(self.raftkvctl("user", "token", "alice"))
+        self.raftkvctl("role", "set", "admin", "administer")
+        self.login = {"RAFTKV_USER": "alice", "RAFTKV_PASSWORD_FILE": str(password)}
+        self.settings = yaml.safe_load(with_addresses(SETTINGS, cluster.nodes))["etcd3"]
+        self.settings |= {"username": "patroni", "password": self.follow("## Access control and TLS")}
+
+    def raftkvctl(self, *words):
+        endpoints = ",".join(node.client_address for node in self.cluster.running())
+        options = [f"--endpoints={endpoints}", f"--timeout={LIMIT}"]
+        result = run(RAFTKVCTL, *options, *words, variables=self.login)
         assert result.returncode == 0, result.stderr
         return result.stdout.strip()
 
-    def guide(heading):
+    def follow(self, heading):
         [block] = blocks(section(GUIDE, heading), "console")
-        return [raftkvctl(*command.split()[1:]) for _, command, _ in commands(block)][-1]
+        return [self.raftkvctl(*command.split()[1:]) for _, command, _ in commands(block)][-1]
 
-    cluster, login = make_cluster(), {}
-    raftkvctl("user", "set", "alice", "admin")
-    password = programs.directory / "alice.password"
-    password.write_text(raftkvctl("user", "token", "alice"))
-    raftkvctl("role", "set", "admin", "administer")
-    login = {"RAFTKV_USER": "alice", "RAFTKV_PASSWORD_FILE": str(password)}
+    def lock(self):
+        """Returns its holder and the revision at which it was taken."""
+        item = json.loads(self.raftkvctl("--output=json", "get", LOCK))
+        return self.follow("## Configure Patroni"), item["create_revision"]
 
-    [block] = blocks(section(GUIDE, "## Configure Patroni"), "yaml")
-    shared = yaml.safe_load(with_addresses(block, cluster.nodes))
-    shared["etcd3"] |= {"username": "patroni", "password": guide("## Access control and TLS")}
+    def replace_leader(self):
+        """Returns a function that starts the old one again."""
+        killed = kill_leader(self.cluster)
+        self.cluster.leader()
+        return killed.start
+
+
+class InstalledStore:
+    """The same for members of raftkv-etcd, as an installer sets them up."""
+
+    ttl = 46  # with their timeouts, an election with a split vote takes up to 20 s
+
+    def __init__(self, cluster):
+        self.cluster, self.settings = cluster, cluster.patroni_settings()
+
+    def lock(self):
+        [item] = json.loads(self.cluster.etcdctl("get", LOCK, "--write-out=json"))["kvs"]
+        return base64.b64decode(item["value"]).decode(), item["create_revision"]
+
+    def replace_leader(self):
+        killed = self.cluster.leader()
+        killed.program.kill()
+        self.cluster.leader()
+        return lambda: self.cluster.start(killed)
+
+
+@pytest.fixture(params=in_turn([None, *INSTALLERS]), ids=lambda kind: kind.__name__ if kind else "guide")
+def store(request, make_cluster, programs):
+    return InstalledStore(request.param(programs)) if request.param else GuideStore(make_cluster(), programs)
+
+
+def test_patroni_survives_the_leader_and_then_fails_over(store, programs, start_database):
+    shared = yaml.safe_load(SETTINGS) | {"etcd3": store.settings}
     shared["bootstrap"]["initdb"] = ["no-sync"]
-    # Quicker rounds, and as much patience with a slow machine as the guide's ttl allows.
-    shared["bootstrap"]["dcs"] |= {"loop_wait": 1, "retry_timeout": 14}
+    # Quicker rounds, and as much patience with a slow machine as the ttl allows.
+    shared["bootstrap"]["dcs"] |= {"ttl": store.ttl, "loop_wait": 1, "retry_timeout": store.ttl // 2 - 1}
 
     primary = start_database("db1", shared)
     primary.patroni.wait_until("it has the lock", primary.renewals)
@@ -125,28 +173,26 @@ def test_patroni_survives_the_leader_and_then_fails_over(make_cluster, programs,
     standby = start_database("db2", shared)
     primary.wait_for("insert into orders values (1) returning id", (1,))
     standby.wait_for("select id from orders", (1,))
-    assert guide("## Configure Patroni") == "db1"
-    lock = raftkvctl("--output=json", "get", f"{SCOPE}/leader")
+    lock = store.lock()
+    assert lock[0] == "db1"
 
-    killed = kill_leader(cluster)
-    cluster.leader()
+    restart = store.replace_leader()
     patronictl = ["patronictl", f"--config-file={primary.file}"]
     programs.run(*patronictl, "edit-config", "--force", "--quiet", "--pg=work_mem=5MB")
     for database in (primary, standby):
         database.wait_for("show work_mem", ("5MB",))
     renewals = primary.renewals()
     primary.patroni.wait_until("the lock is renewed", lambda: primary.renewals() >= renewals + 3)
-    after = raftkvctl("--output=json", "get", f"{SCOPE}/leader")
-    assert json.loads(after)["create_revision"] == json.loads(lock)["create_revision"]
+    assert store.lock() == lock
     assert "demot" not in primary.patroni.output().lower()
     primary.wait_for("insert into orders values (2) returning id", (2,))
     standby.wait_for("select id from orders order by id", (1,), (2,))
 
-    killed.start()
+    restart()
     primary.crash()
     assert standby.query("select pg_is_in_recovery()") == [(True,)]
     standby.wait_for("insert into orders values (3) returning id", (3,))
     assert standby.query("select id from orders order by id") == [(1,), (2,), (3,)]
-    assert guide("## Configure Patroni") == "db2"
+    assert store.lock()[0] == "db2"
     members = json.loads(programs.run(*patronictl, "list", "--format=json"))
     assert [member["Member"] for member in members if member["Role"] == "Leader"] == ["db2"]
