@@ -1,4 +1,4 @@
-"""raftkv-backup@.timer and its service, and raftkv-archive@.service, on a fresh host; restores from their files."""
+"""The units for backups and for the archive on a fresh host, and restores from their files."""
 
 import json
 import re
