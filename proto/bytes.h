@@ -1,10 +1,15 @@
-/* Wraps bytes, without copying them, for a message that is only read. */
+/* Converts between bytes and the fields of a message that is only read, without copying them. */
 #pragma once
 
 #include <protobuf-c/protobuf-c.h>
 #include <string.h>
 
+#include "base/memory.h"
 #include "base/without_const.h"
+
+static inline struct bytes bytes_in(ProtobufCBinaryData field) {
+    return (struct bytes){field.data, field.len};
+}
 
 static inline ProtobufCBinaryData bytes_field(const void *data, size_t size) {
     return (ProtobufCBinaryData){.data = without_const(data), .len = size};

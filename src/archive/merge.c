@@ -6,16 +6,13 @@
 #include "base/check.h"
 #include "base/varint.h"
 #include "format/backup_builder.h"
+#include "proto/bytes.h"
 
 enum {
     SMALL_SORT_MEMORY = 4 * 1024 * 1024,
     /* Range deletes that each lie within an earlier one, and all cover one key. */
     NESTED_RANGES_MAX = 65536,
 };
-
-static struct bytes bytes_in(ProtobufCBinaryData field) {
-    return (struct bytes){field.data, field.len};
-}
 
 void merge_init(struct merge *merge, const struct backup_context *context) {
     *merge = (struct merge){
@@ -284,8 +281,9 @@ static int write_lease(struct backup_builder *builder, struct bytes name, struct
 
     if (!lease_decode(name, data, &lease))
         return failure_set(failure, ERROR_INVALID_ARGUMENT, "The base has an invalid lease.");
-    /* Such a lease cannot be a session. Its answers are not archived, so a write that a client
-     * repeats would take effect twice. */
+    /* The answers of a session are not archived, so a write that its client repeats would take
+     * effect twice. The only effect of `chosen` is that the lease is refused as a session
+     * (kv/write/session.c), so it is set although the cluster may have generated the ID. */
     lease.chosen = true;
     return backup_builder_add_lease(builder, shared_lease_of(name), &lease, failure);
 }

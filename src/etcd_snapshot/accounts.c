@@ -10,6 +10,7 @@
 #include "etcd_snapshot/schema.h"
 #include "format/bcrypt_password.h"
 #include "format/etcd_range.h"
+#include "proto/bytes.h"
 
 #define ROOT "root"
 #define NAME_RULE "raftkv's names have 1 to 64 letters, digits and the characters . _ - @ +"
@@ -28,10 +29,6 @@ struct accounts {
 struct account_name {
     char text[USER_NAME_MAX + 1];
 };
-
-static struct bytes bytes_in(ProtobufCBinaryData field) {
-    return (struct bytes){field.data, field.len};
-}
 
 static bool parse_name(struct bytes name, struct account_name *ret) {
     *ret = (struct account_name){0};

@@ -5,13 +5,10 @@
 #include <unistd.h>
 
 #include "format/shared_name.h"
+#include "proto/bytes.h"
 
 static const struct unpack_limits tombstone_limits = {
     .size = SHARED_DATA_MAX, .fields = 64, .depth = 2};
-
-static struct bytes bytes_in(ProtobufCBinaryData field) {
-    return (struct bytes){field.data, field.len};
-}
 
 static struct bytes key_of(const struct snapshot_record *record) {
     return (struct bytes){record->key, record->key_size};

@@ -1,10 +1,7 @@
 /* From a backup to a data directory. */
 #include "offline/sole_voter.h"
 
-#include <errno.h>
-#include <string.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 /* The backup is read twice: to check it, and to take it. */
 struct reading {
@@ -32,18 +29,10 @@ static struct reading reading_begin(int backup, offline_progress progress, void 
     };
 }
 
-static int rewind_backup(int backup, struct failure *failure) {
-    if (lseek(backup, 0, SEEK_SET) == 0)
-        return 0;
-    return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                       "Cannot seek in the backup (%s): it must be a regular file.",
-                       strerror(errno));
-}
-
 /* Every byte of it, before anything is written. */
 static int check_backup(int backup, struct reading *reading, struct failure *failure) {
     struct backup_summary summary;
-    int r = rewind_backup(backup, failure);
+    int r = offline_rewind_backup(backup, failure);
 
     if (r == 0)
         r = backup_check(backup, tell, reading, &summary, failure);
@@ -59,7 +48,7 @@ static int fill(int backup, struct reading *reading, struct directory *directory
                 struct restored *ret, struct failure *failure) {
     struct revision_choice start;
     struct backup_summary summary;
-    int r = rewind_backup(backup, failure);
+    int r = offline_rewind_backup(backup, failure);
 
     if (r == 0)
         r = backup_restore(backup, directory->state_path, tell, reading, &summary, failure);

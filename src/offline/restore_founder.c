@@ -1,10 +1,8 @@
 /* From a backup to the initial state of one founder of a new cluster. */
 #include <endian.h>
-#include <errno.h>
 #include <openssl/evp.h>
 #include <openssl/sha.h>
 #include <stdio.h>
-#include <unistd.h>
 
 #include "base/check.h"
 #include "format/backup_read.h"
@@ -21,10 +19,6 @@ static int hash_chunk(void *digest, const uint8_t *chunk, size_t size, struct fa
     return 0;
 }
 
-static int rewind_backup(int backup) {
-    return lseek(backup, 0, SEEK_SET) < 0 ? -errno : 0;
-}
-
 /* Checks the backup. The checksum covers what becomes the state, and not when or by which program
  * the file was written. */
 static int describe(int backup, const struct founders *founders, uint64_t now_us,
@@ -39,7 +33,8 @@ static int describe(int backup, const struct founders *founders, uint64_t now_us
     int r;
 
     check(digest && EVP_DigestInit(digest, EVP_sha256()) == 1);
-    r = rewind_backup(backup) ?: backup_read(backup, &visitor, NULL, NULL, &summary, failure);
+    r = offline_rewind_backup(backup, failure)
+            ?: backup_read(backup, &visitor, NULL, NULL, &summary, failure);
     if (r != 0)
         return r;
     options.minimum = header->index + founders->revision_step;
@@ -60,11 +55,12 @@ static int describe(int backup, const struct founders *founders, uint64_t now_us
 static int fill(int backup, struct directory *directory, const struct initial_state *initial,
                 struct backup_summary *ret, struct failure *failure) {
     _cleanup_free_ char *state_path = NULL;
-    int r = rewind_backup(backup) ?: initial_state_begin(directory->path, &state_path);
+    int r = initial_state_begin(directory->path, &state_path);
 
     if (r < 0)
         return offline_unwritten(directory->path, r, failure);
-    r = backup_restore(backup, state_path, NULL, NULL, ret, failure);
+    r = offline_rewind_backup(backup, failure)
+            ?: backup_restore(backup, state_path, NULL, NULL, ret, failure);
     if (r != 0)
         return r;
     r = initial_state_write(directory->path, initial) ?: directory_finish_as_empty(directory);

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/memory.h"
 #include "kv/backup.h"
@@ -21,6 +22,14 @@ int offline_unwritten(const char *path, int error, struct failure *failure) {
     return failure_set(failure, error == -ENOSPC ? ERROR_NO_SPACE : ERROR_INTERNAL,
                        "%s can't be written: %s.", path,
                        error < 0 ? strerror(-error) : "Berkeley DB reported an error");
+}
+
+int offline_rewind_backup(int backup, struct failure *failure) {
+    if (lseek(backup, 0, SEEK_SET) == 0)
+        return 0;
+    return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                       "Cannot seek in the backup (%s): it must be a regular file.",
+                       strerror(errno));
 }
 
 int offline_open_log(struct directory *directory, struct state *state, struct log_store **ret,

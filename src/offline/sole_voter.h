@@ -10,6 +10,9 @@ int offline_open_log(struct directory *directory, struct state *state, struct lo
 /* Fills the failure with what could not be written. Returns its code. */
 int offline_unwritten(const char *path, int error, struct failure *failure);
 
+/* Moves to the start of a backup that is read more than once. */
+int offline_rewind_backup(int backup, struct failure *failure);
+
 /*
  * Makes the node the only member of its cluster, as if by an entry with this index and term. The
  * index is above the applied one. The log and the history of watches start after it, so the whole
