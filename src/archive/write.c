@@ -13,7 +13,6 @@ struct archive_writer {
     struct archive_file next;     /* without its `through` */
     struct archive_position last; /* of the last added change, or else next.after */
     struct file_output output;    /* open from the first change on */
-    uint64_t idle_sec;            /* after which a file without changes is due */
     struct buffer record;
 };
 
@@ -28,7 +27,6 @@ struct archive_writer *archive_writer_new(const struct archive *archive, uint64_
                  .timeline = timeline,
                  .after = after},
         .last = after,
-        .idle_sec = 1,
     };
     return writer;
 }
@@ -89,23 +87,19 @@ int archive_writer_add(struct archive_writer *writer, const Raftkv__V1__Change *
 }
 
 int archive_writer_commit(struct archive_writer *writer, struct archive_position through,
-                          bool force, struct failure *failure) {
+                          struct failure *failure) {
     const struct archive_position after = writer->next.after;
-    const bool idle = !writer->output.temporary;
     int r;
 
     through.time = MAX(through.time, writer->last.time);
     if (through.revision < writer->last.revision || through.revision >= BACKUP_NUMBER_LIMIT ||
         through.time > BACKUP_TAKEN_MAX)
         return refuse(writer, through.revision, "the position is out of order.", failure);
-    if (archive_position_compare(through, after) == 0 ||
-        (idle && !force && through.time < after.time + writer->idle_sec))
+    if (archive_position_compare(through, after) == 0)
         return 0;
     r = open_output(writer, failure) ?: file_output_finish(&writer->output, through, failure);
-    if (r == 0) {
+    if (r == 0)
         writer->next.after = through;
-        writer->idle_sec = idle ? MIN(2 * writer->idle_sec, (uint64_t)ARCHIVE_IDLE_SEC) : 1;
-    }
     return start_over(writer, r);
 }
 

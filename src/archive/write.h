@@ -27,12 +27,11 @@ int archive_writer_add(struct archive_writer *writer, const Raftkv__V1__Change *
                        struct failure *failure);
 /*
  * Makes the added changes durable. They must be all that the cluster has through this position.
- * Call it about once a second. Without changes it writes a file only to complete the second of the
- * last change, and then at intervals that double up to ARCHIVE_IDLE_SEC, unless `force` is set.
+ * Call it about once a second. It writes a file also if only the time has advanced, because a
+ * reader cannot tell an idle cluster from a stopped archiver otherwise.
  */
 int archive_writer_commit(struct archive_writer *writer, struct archive_position through,
-                          bool force, struct failure *failure);
-enum { ARCHIVE_IDLE_SEC = 60 };
+                          struct failure *failure);
 
 enum { ARCHIVE_REASON_MAX = 255 };
 /* Records that no changes follow this position. The reason is a sentence for `check`. */

@@ -1,8 +1,10 @@
 """raftkvctl archive as a process."""
 
+import calendar
 import re
 import signal
 import subprocess
+import time
 
 from lib.cluster import RAFTKVCTL, assert_no_complaint, environment
 from lib.processes import die_with_the_tests
@@ -64,6 +66,21 @@ class Archiver:
             return bases and any(numbers_in(file.name)[-1] >= revision for file in last)
 
         wait_until(f"the archive has revision {revision}", has)
+
+    def wait_until_it_has_time(self, second):
+        """Until the state at that time can be restored."""
+
+        def has():
+            assert self.process.poll() is None, self.said()
+            return any(end_of(file)[0] >= second for file in self.files("changes"))
+
+        wait_until(f"the archive has the time {second}", has)
+
+
+def end_of(file):
+    """The time and the revision of a file's last position."""
+    moment, revision = file.stem.split("-")[-2:]
+    return calendar.timegm(time.strptime(moment, "%Y%m%dT%H%M%SZ")), int(revision)
 
 
 def numbers_in(name):

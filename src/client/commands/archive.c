@@ -116,15 +116,14 @@ static void resume(struct archiver *archiver) {
                archive_base_by(&archiver->archive, &span, UINT64_MAX));
 }
 
-static int store(struct archiver *archiver, bool force, struct failure *failure) {
+static int store(struct archiver *archiver, struct failure *failure) {
     const Position *position = &archiver->received;
     int r;
 
     if (position->partial_revision > 0)
         return 0;
-    r = archive_writer_commit(archiver->writer,
-                              (struct archive_position){position->revision, position->time}, force,
-                              failure);
+    r = archive_writer_commit(
+        archiver->writer, (struct archive_position){position->revision, position->time}, failure);
     if (r != 0) {
         archiver->received = archiver->stored; /* the writer has discarded the rest */
         return r;
@@ -136,7 +135,7 @@ static int store(struct archiver *archiver, bool force, struct failure *failure)
 
 static int end_span(struct archiver *archiver, const char *reason, struct failure *failure) {
     struct archive_position last;
-    int r = store(archiver, true, failure);
+    int r = store(archiver, failure);
 
     if (r != 0)
         return r;
@@ -258,10 +257,10 @@ static int step(struct archiver *archiver, struct failure *failure) {
     if (!archiver->writer)
         return r;
     if (r != 0 && archiver->received.revision > archiver->stored.revision)
-        return store(archiver, false, failure) ?: r;
+        return store(archiver, failure) ?: r;
     if (r != 0 || (!force && transport_now() < archiver->store_due))
         return r;
-    r = store(archiver, force, failure);
+    r = store(archiver, failure);
     if (r == 0)
         upkeep_stored(&archiver->upkeep, archive_writer_position(archiver->writer));
     return r;
@@ -308,7 +307,7 @@ static int finish(struct archiver *archiver) {
     while (r == 0 && archiver->more && transport_left(deadline) > 0);
     if (!archiver->writer)
         return 0;
-    if (store(archiver, true, &failure) != 0) {
+    if (store(archiver, &failure) != 0) {
         service_log(LOG_ERR, MESSAGE_ARCHIVE_FAILING, "Cannot store the last changes: %s",
                     failure.message);
         return EXIT_STATUS_LOCAL;

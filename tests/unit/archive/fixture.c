@@ -99,7 +99,7 @@ void add(struct fixture *f, Raftkv__V1__Change change) {
 }
 
 void commit(struct fixture *f, struct archive_position through) {
-    assert_int_equal(archive_writer_commit(f->writer, through, false, &f->failure), 0);
+    assert_int_equal(archive_writer_commit(f->writer, through, &f->failure), 0);
 }
 
 void write_files(struct fixture *f, uint64_t first, uint64_t last) {

@@ -80,19 +80,18 @@ static void a_file_under_another_name_is_damaged(void **state) {
     }
 }
 
-static void an_idle_hour_takes_a_file_a_minute(void **state) {
+static void each_idle_second_takes_one_file(void **state) {
     struct fixture *f = *state;
+    size_t before;
 
     write_files(f, 2, 2);
-    for (uint64_t second = 3; second < 3600; second++) {
+    before = count_files(f);
+    for (uint64_t second = 10; second < 20; second++) {
         commit(f, AT(2, second));
-        assert_true(archive_writer_position(f->writer).time + ARCHIVE_IDLE_SEC > START + second);
+        commit(f, AT(2, second));
+        assert_int_equal(archive_writer_position(f->writer).time, START + second);
     }
-    assert_in_range(count_files(f), 60, 66);
-    add(f, change_of(KIND(DELETE), AT(3, 3600), TEXT("k"), TEXT("")));
-    commit(f, AT(3, 3600));
-    commit(f, AT(3, 3601));
-    assert_int_equal(archive_writer_position(f->writer).time, START + 3601);
+    assert_int_equal(count_files(f), before + 10);
 }
 
 static void the_writer_stores_nothing_that_the_reader_refuses(void **state) {
@@ -134,7 +133,7 @@ static void a_write_that_fails_at_any_byte_leaves_nothing_and_can_be_repeated(vo
         assert_int_equal(archive_writer_position(f->writer).revision, 1);
         add(f, change_of(KIND(PUT), AT(2, 2), TEXT("k"), TEXT("v")));
         setrlimit(RLIMIT_FSIZE, &(struct rlimit){size, before.rlim_max});
-        r = archive_writer_commit(f->writer, AT(2, 3), false, NULL);
+        r = archive_writer_commit(f->writer, AT(2, 3), NULL);
         setrlimit(RLIMIT_FSIZE, &before);
     }
     assert_int_equal(count_files(f), 1);
@@ -199,7 +198,7 @@ int main(void) {
         cmocka_unit_test(only_the_exact_spelling_of_a_name_counts),
         WITH_ARCHIVE(every_changed_byte_and_every_cut_is_found),
         WITH_ARCHIVE(a_file_under_another_name_is_damaged),
-        WITH_ARCHIVE(an_idle_hour_takes_a_file_a_minute),
+        WITH_ARCHIVE(each_idle_second_takes_one_file),
         WITH_ARCHIVE(the_writer_stores_nothing_that_the_reader_refuses),
         WITH_ARCHIVE(a_write_that_fails_at_any_byte_leaves_nothing_and_can_be_repeated),
         WITH_ARCHIVE(past_minutes_hours_and_days_become_one_file_each),

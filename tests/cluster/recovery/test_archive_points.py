@@ -1,0 +1,156 @@
+"""Which points an archive can restore: recent ones, in a copy, and around gaps and damage."""
+
+import json
+import re
+import shutil
+import subprocess
+import time
+
+import pytest
+
+from lib.archiver import Archiver, end_of
+from lib.cluster import RAFTKVCTL, run
+from lib.damage import flip
+from lib.documented import raftkvd
+from lib.scraping import ctl, metrics_of
+from lib.waiting import LIMIT, wait_until
+from lib.writers import Writers
+
+
+def check(place):
+    """Returns the result, and the first and last revision of each span."""
+    result = run(RAFTKVCTL, "--output=json", "check", place)
+    spans = json.loads(result.stdout)["spans"]
+    return result, [(span["first_revision"], span["last_revision"]) for span in spans]
+
+
+def restored_revision(node, place, *until):
+    said = raftkvd(node, f"--restore={place}", *(f"--until={point}" for point in until))
+    node.wipe()
+    return int(re.search(r"of revision (\d+)", said)[1])
+
+
+def assert_refused(node, place, point, cause, nearest):
+    """The refusal names these revisions. They work, and so do the times that it names."""
+    said = raftkvd(node, f"--restore={place}", *([f"--until={point}"] if point else []), status=1)
+    assert f"cannot be restored: {cause}." in said and not node.data.exists()
+    named = re.findall(r"revision (\d+)(?: \((.*?)\))?", said.partition("The nearest")[2])
+    assert [int(revision) for revision, _ in named] == nearest, said
+    for revision, moment in named:
+        assert restored_revision(node, place, revision) == int(revision)
+        assert not moment or restored_revision(node, place, moment) > 0
+
+
+@pytest.mark.rotating
+def test_points_in_a_gap_or_behind_a_fault_are_refused_with_the_nearest(make_cluster, make_node, directory):
+    cluster, copy = make_cluster(1), make_node("copy")
+    node = cluster.nodes[0]
+
+    def put():
+        return cluster.put(node, b"key", b"value").revision
+
+    with Archiver(directory, f"--endpoints={node.client_address}") as archiver:
+        archiver.start()
+        archiver.wait_until_it_says("Saved a base")
+        revisions = []
+        for _ in range(3):
+            revisions.append(put())
+            archiver.wait_until_it_has(revisions[-1])
+        archiver.stop()
+        missed, missed_time = put(), int(time.time()) + 1
+        wait_until("the next second begins", lambda: time.time() > missed_time)
+        assert ctl(node, "compact", str(put())).returncode == 0
+        archiver.start()
+        archiver.wait_until_it_says("Saved a base")
+        last = put()
+        archiver.wait_until_it_has_time(int(time.time()) + 1)
+        archiver.stop()
+    place, (one, two, three) = archiver.place, revisions
+    old_base, new_base = archiver.files("base")
+    first, resumed = end_of(old_base)[1], end_of(new_base)[1]
+
+    result, spans = check(place)
+    assert result.returncode == 0 and spans == [(first, three), (resumed, last)]
+    table = run(RAFTKVCTL, "check", place).stdout.splitlines()
+    assert len(table) == 3 and "history has only the changes after" in table[1]
+    assert_refused(copy, place, missed, "it is in a gap", [three, resumed])
+    assert_refused(copy, place, f"@{missed_time}", "it is in a gap", [three, resumed])
+    assert_refused(copy, place, first - 1, "the archive begins after it", [first])
+    assert_refused(copy, place, last + 1, "the archive ends before it", [last])
+
+    middle = next(file for file in archiver.files("changes") if end_of(file)[1] == two)
+    for harm, complaint in (lambda: flip(middle, 60), middle.name), (middle.unlink, "are missing"):
+        harm()
+        assert_refused(copy, place, three, "a file is missing or damaged", [one, resumed])
+        result, spans = check(place)
+        assert result.returncode != 0 and complaint in result.stderr
+        assert spans == [(first, one), (resumed, last)]
+    assert restored_revision(copy, place) == last
+    flip(new_base, new_base.stat().st_size // 2)
+    assert_refused(copy, place, None, "a file is missing or damaged", [one])
+
+
+@pytest.mark.rotating
+def test_a_copy_that_is_made_while_the_archiver_runs_is_valid(make_cluster, make_node, directory):
+    cluster, copy, vault = make_cluster(1), make_node("copy"), directory / "vault"
+    node = cluster.nodes[0]
+    with Archiver(directory, f"--endpoints={node.client_address}", "--base-interval=1s") as archiver:
+        archiver.start()
+        archiver.wait_until_it_says("Saved a base")
+        writers = Writers(cluster.nodes, count=1, writes=10**6).start()
+        try:
+            for turn in range(6):
+                archived = node.status().applied_index
+                archiver.wait_until_it_has(archived)
+                if turn == 3:
+                    shutil.rmtree(vault)
+                command = ["rsync", "-a", "--delete-after", "--exclude=.*", f"{archiver.place}/", vault]
+                subprocess.run(command, check=True, timeout=LIMIT)
+                result, spans = check(vault)
+                assert result.returncode == 0 and len(spans) == 1 and spans[0][1] >= archived, result.stderr
+        finally:
+            writers.stop()
+    assert restored_revision(copy, vault) == spans[0][1]
+    raftkvd(copy, f"--restore={vault}")
+    copy.start()
+    expected = {key: item for key, item in node.contents().items() if item[1] <= spans[0][1]}
+    assert copy.contents() == expected and expected
+
+
+@pytest.mark.parametrize(
+    "idle", [pytest.param(4, marks=pytest.mark.rotating), pytest.param(130, marks=pytest.mark.long)]
+)
+def test_the_archive_is_at_most_two_seconds_behind(make_cluster, make_node, directory, idle):
+    """A loaded machine can delay any file, so each measurement is repeated until it is in time."""
+    cluster, copy = make_cluster(1), make_node("copy")
+    node = cluster.nodes[0]
+
+    def stays_current():
+        nonlocal current_since
+        lag = int(time.time()) - max(end_of(file)[0] for file in archiver.files("changes"))
+        if lag > 2 or metrics_of(node)["archive_lag_seconds"] > 3:
+            current_since = time.time()
+        return time.time() > current_since + 4
+
+    def has_a_recent_time():
+        result = ctl(node, "diff", "key", f"--source={archiver.place}", "--from=2 s ago")
+        return result.returncode == 0
+
+    def archives_a_write_in_time():
+        revision, written = cluster.put(node, b"key", b"new").revision, time.time()
+        archiver.wait_until_it_has(revision)
+        return time.time() < written + 2
+
+    with Archiver(directory, f"--endpoints={node.client_address}") as archiver:
+        archiver.start()
+        archiver.wait_until_it_says("Saved a base")
+        revision = cluster.put(node, b"key", b"old").revision
+        archiver.wait_until_it_has(revision)
+        assert ctl(node, "compact", str(revision)).returncode == 0  # as after a long idle time
+        current_since = time.time() + idle
+        wait_until("the cluster has been idle", lambda: time.time() > current_since, limit=idle + LIMIT)
+        wait_until("the archive stays current", stays_current)
+        wait_until("a recent time can be read", has_a_recent_time)
+        assert restored_revision(copy, archiver.place, "5 s ago") == revision
+        wait_until("a write is archived in time", archives_a_write_in_time)
+    assert not archiver.files("gap")
