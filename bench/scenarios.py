@@ -1,6 +1,7 @@
 """The scenarios of bench/compare. Each starts its own clusters, and yields rows with one figure per side."""
 
 import json
+import shutil
 import statistics
 import sys
 import threading
@@ -229,17 +230,49 @@ def puts_with_archiver(side: BenchSide, place: Path) -> Result:
     return result
 
 
+def replay_seconds(side: BenchSide, place: Path) -> float:
+    """The whole restore, including the base and the writing of the data directory."""
+    data, configuration = side.directory / "restored", side.directory / "restored.conf"
+    configuration.write_text(f"[Node]\nDataDirectory={data}\n")
+    begun = time.monotonic()
+    ended = side.call("src/daemon/raftkvd", f"--config={configuration}", f"--restore={place}", "restored")
+    elapsed = time.monotonic() - begun
+    if ended.returncode != 0:
+        sys.exit(f"compare: the archive cannot be restored: {ended.stderr.decode()}")
+    shutil.rmtree(data)
+    return elapsed
+
+
+def microseconds_per_put(results: list[Result], process: int) -> float:
+    return median(results, lambda r: 1e6 * r["node_cpu_seconds"][process] / r["operations_in_all"])
+
+
+def archive_figures(side: BenchSide) -> dict[str, float]:
+    plain, archived, replay_rates = [], [], []
+    for turn in range(side.options.rounds):
+        place = side.directory / f"archive{turn}"
+        plain.append(side.measure(Load("put", 64)))
+        archived.append(puts_with_archiver(side, place))
+        replay_rates.append(archived[-1]["operations_in_all"] / replay_seconds(side, place))
+        shutil.rmtree(place)
+    rate, replay_rate = median(archived, throughput), statistics.median(replay_rates)
+    follower = side.nodes - 1
+    reading = microseconds_per_put(archived, follower) - microseconds_per_put(plain, follower)
+    return {
+        "puts/s with an archive, 256 B": rate,
+        "cost of the archive, % of the puts": 100 * (1 - rate / median(plain, throughput)),
+        "CPU time of the archiver for a put, µs": microseconds_per_put(archived, -1),
+        "additional CPU time of its node for a put, µs": reading,
+        "puts/s that a restore replays": replay_rate,
+        "rate of the replay : rate of the puts": replay_rate / rate,
+    }
+
+
 def archive(options: Namespace) -> Rows:
     with running(options, 20000, 256, only=("raftkv",)) as sides:
         for side in sides:
-            plain, archived = [], []
-            for turn in range(options.rounds):
-                plain.append(side.measure(Load("put", 64)))
-                archived.append(puts_with_archiver(side, side.directory / f"archive{turn}"))
-            rate = median(archived, throughput)
-            yield "puts/s with an archive, 256 B", {side.title: rate}
-            cost = 1 - rate / median(plain, throughput)
-            yield "cost of the archive, % of the puts", {side.title: 100 * cost}
+            for title, figure in archive_figures(side).items():
+                yield title, {side.title: figure}
 
 
 ALL = {
