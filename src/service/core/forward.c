@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/defect.h"
+#include "base/escape.h"
 #include "base/memory.h"
 #include "proto/bytes.h"
 #include "proto/reason.h"
@@ -106,6 +107,9 @@ uint64_t forward_send(struct call *call, Raftkv__V1__Request *request, uint64_t 
     asker.password_revision = call->asker.password_revision;
     if (asker.password_revision == PASSWORD_UNVERIFIED)
         write_ticket(&call->asker.ticket, &asker);
+    if (request->body_case == RAFTKV__V1__REQUEST__BODY_DELETE ||
+        request->body_case == RAFTKV__V1__REQUEST__BODY_TRANSACTION)
+        asker.address = call->asker.address;
     question.asker = &asker;
     question.new_password = call->new_password;
     message.body_case = RAFTKV__V1__PEER_MESSAGE__BODY_FORWARD_REQUEST;
@@ -427,6 +431,8 @@ static struct asker read_asker(const struct service *service, const Raftkv__V1__
     asker.ticket.cluster_id = service->identity->cluster_id;
     asker.account = message->account;
     asker.machine = message->machine;
+    if (message->address[0])
+        escape_line(asker.address, sizeof asker.address, message->address);
     return asker;
 }
 

@@ -50,6 +50,10 @@ static char *describe(const Raftkv__V1__KeyRange *range) {
     return text;
 }
 
+static bool is_anonymous(const struct asker *asker) {
+    return !asker->machine && !asker->user[0] && asker->account == 0;
+}
+
 void log_delete(struct call *call, const Raftkv__V1__DeleteRequest *request,
                 const Raftkv__V1__DeleteResponse *response, uint64_t revision) {
     struct service *service = call->service;
@@ -77,7 +81,8 @@ void log_delete(struct call *call, const Raftkv__V1__DeleteRequest *request,
     journal_field(&event, "RAFTKV_INDEX=%" PRIu64, revision);
     journal_with(LOG_NOTICE, event.fields,
                  "Range delete by %s%s%s at revision %" PRIu64 ": %s%" PRIu64 " key%s, %s.%s",
-                 user.text, call->asker.address[0] ? " from " : "", call->asker.address, revision,
+                 is_anonymous(&call->asker) ? "an anonymous client" : user.text,
+                 call->asker.address[0] ? " from " : "", call->asker.address, revision,
                  response->at_least ? "at least " : "", response->deleted,
                  response->deleted == 1 ? "" : "s", range, omitted ?: "");
 }
