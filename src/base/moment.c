@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -76,9 +77,10 @@ static bool take_format(const char **text, const char *format, struct tm *parts)
 struct calendar {
     struct tm parts;
     bool has_date;
+    bool lacks_year;
     int days_back; /* without a date: from today */
     int weekday;   /* -1: not given */
-    const char *zone;
+    char zone[64];
 };
 
 static bool take_word(const char **text, const char *word) {
@@ -89,24 +91,55 @@ static bool take_word(const char **text, const char *word) {
     return matches;
 }
 
+static bool starts_with_year(const char *text) {
+    return text[0] == ' ' && strspn(text + 1, "0123456789") == 4;
+}
+
+/* "2026-03-01", or "Mar 01" as in the journal, with or without a year. */
+static bool take_date(const char **text, struct calendar *calendar) {
+    struct tm *parts = &calendar->parts;
+
+    if (!take_format(text, "%b %d", parts))
+        return take_format(text, "%y-%m-%d", parts) || take_format(text, "%Y-%m-%d", parts);
+    calendar->lacks_year = !(starts_with_year(*text) && take_format(text, " %Y", parts));
+    return true;
+}
+
+/* The zone may be followed by the year, as date(1) prints it. */
+static bool take_zone(const char *text, struct calendar *calendar) {
+    const char *end = text + strlen(text), *year = strrchr(text, ' ');
+
+    if (calendar->lacks_year && year && starts_with_year(year) && year + 5 == end) {
+        end = year;
+        calendar->lacks_year = !take_format(&year, " %Y", &calendar->parts);
+    }
+    while (text < end && *text == ' ')
+        text++;
+    snprintf(calendar->zone, sizeof calendar->zone, "%.*s", (int)(end - text), text);
+    return (size_t)(end - text) < sizeof calendar->zone;
+}
+
 static bool parse_calendar(const char *text, struct calendar *ret) {
     struct tm day = {.tm_wday = -1};
     bool has_day = true, has_clock;
 
     take_format(&text, "%a ", &day);
     *ret = (struct calendar){.weekday = day.tm_wday};
+    /* As in the names of backups and of an archive's files. */
+    if (strspn(text, "0123456789") == 8 && take_format(&text, "%Y%m%dT%H%M%S", &ret->parts)) {
+        ret->has_date = true;
+        return take_zone(skip_fraction(text), ret);
+    }
     if (take_word(&text, "yesterday"))
         ret->days_back = 1;
     else if (!take_word(&text, "today"))
-        has_day = ret->has_date = take_format(&text, "%y-%m-%d", &ret->parts) ||
-                                  take_format(&text, "%Y-%m-%d", &ret->parts);
+        has_day = ret->has_date = take_date(&text, ret);
     if (ret->has_date && toupper((unsigned char)text[0]) == 'T' && isdigit((unsigned char)text[1]))
         text++;
     has_clock = take_format(&text, " %H:%M", &ret->parts);
     if (has_clock && take_format(&text, ":%S", &ret->parts))
         text = skip_fraction(text);
-    ret->zone = text + strspn(text, " ");
-    return has_day || has_clock;
+    return (has_day || has_clock) && take_zone(text, ret);
 }
 
 /* In the zone of $TZ. `dst` is as tm_isdst. */
@@ -114,8 +147,11 @@ static int64_t convert(const struct calendar *calendar, int dst, int64_t now) {
     struct tm parts = calendar->parts, today;
 
     tzset();
+    localtime_r(&(time_t){(time_t)now}, &today);
+    /* A later time in this month is more likely a mistake than a time of last year. */
+    if (calendar->lacks_year)
+        parts.tm_year = today.tm_year - (parts.tm_mon > today.tm_mon);
     if (!calendar->has_date) {
-        localtime_r(&(time_t){(time_t)now}, &today);
         parts.tm_year = today.tm_year;
         parts.tm_mon = today.tm_mon;
         parts.tm_mday = today.tm_mday - calendar->days_back;
@@ -205,6 +241,15 @@ bool point_parse(const char *text, int64_t now, struct point *ret) {
         return false;
     *ret = point;
     return true;
+}
+
+char *point_explain_future(const char *text, int64_t now) {
+    int64_t time = parse_time(text, now);
+
+    if (time <= now + 1)
+        return NULL;
+    return xasprintf("\"%s\" is in the future: it was read as %s, and it is now %s.", text,
+                     moment_format(time).text, moment_format(now).text);
 }
 
 struct moment_text moment_format(int64_t time) {

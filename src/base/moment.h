@@ -20,6 +20,10 @@ struct point {
  * second, so that it includes all changes. */
 bool point_parse(const char *text, int64_t now, struct point *ret);
 
+/* If point_parse() refuses the text only because it is in the future, returns a malloc'd sentence
+ * that says how it was read. Otherwise NULL. */
+char *point_explain_future(const char *text, int64_t now);
+
 /* Seconds, or numbers with units such as "1min 30s". Returns 0 if the text is neither. */
 double seconds_parse(const char *text);
 

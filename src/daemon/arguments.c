@@ -11,6 +11,7 @@
 
 #include "base/address.h"
 #include "base/command_line.h"
+#include "base/memory.h"
 #include "base/version.h"
 #include "config/options.h"
 #include "offline/revision.h"
@@ -154,7 +155,12 @@ static int min_revision_parse(struct arguments *arguments, const char *text) {
 }
 
 static int until_parse(struct arguments *arguments, const char *text) {
-    if (!point_parse(text, time(NULL), &arguments->until))
+    const int64_t now = time(NULL);
+    _cleanup_free_ char *future = point_explain_future(text, now);
+
+    if (future)
+        return wrong("--until:", future);
+    if (!point_parse(text, now, &arguments->until))
         return wrong("--until must be " POINT_RULE ", not", text);
     return -1;
 }

@@ -46,7 +46,10 @@ int run_compact(struct invocation *invocation, const struct arguments *arguments
     int status;
 
     if (!point_parse(arguments->positional[0], time(NULL), &point)) {
-        fputs("raftkvctl: The argument must be " POINT_RULE ".\n", invocation->errors);
+        _cleanup_free_ char *future = point_explain_future(arguments->positional[0], time(NULL));
+
+        fprintf(invocation->errors, "raftkvctl: %s\n",
+                future ?: "The argument must be " POINT_RULE ".");
         return EXIT_STATUS_USAGE;
     }
     status = point_resolve(invocation, point, &body.revision);

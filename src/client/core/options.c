@@ -1,5 +1,6 @@
 #include "client/core/options.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -256,7 +257,12 @@ uint64_t time_parse(const char *text) {
 }
 
 static int parse_point(const char *option, const char *text, void *ret) {
-    if (!point_parse(text, time(NULL), ret))
+    const int64_t now = time(NULL);
+    _cleanup_free_ char *future = point_explain_future(text, now);
+
+    if (future)
+        return wrong("--%s: %s", option, future);
+    if (!point_parse(text, now, ret))
         return wrong("--%s must be %s, not \"%s\".", option, POINT_RULE, text);
     return 0;
 }
@@ -267,6 +273,16 @@ static int parse_ttl(const char *option, const char *text, void *ret) {
     if (milliseconds == 0)
         return wrong("--%s must be a number of seconds or a duration such as 2min, not \"%s\".",
                      option, text);
+    *(uint64_t *)ret = milliseconds;
+    return 0;
+}
+
+/* A bare number would be seconds, and so remove nearly all of an archive. */
+static int parse_span(const char *option, const char *text, void *ret) {
+    uint64_t milliseconds = time_parse(text);
+
+    if (milliseconds == 0 || !isalpha((unsigned char)text[strlen(text) - 1]))
+        return wrong("--%s must be a positive duration with a unit, such as 7d or 6h, not \"%s\".", option, text);
     *(uint64_t *)ret = milliseconds;
     return 0;
 }
@@ -382,8 +398,8 @@ static const struct {
     [OPTION_PENDING] = PLAIN(pending),
     [OPTION_REQUIRE_LEADER] = PLAIN(require_leader),
     [OPTION_KEEP] = PLAIN(keep),
-    [OPTION_RETENTION] = PARSED(retention_ms, parse_ttl),
-    [OPTION_BASE_INTERVAL] = PARSED(base_interval_ms, parse_ttl),
+    [OPTION_RETENTION] = PARSED(retention_ms, parse_span),
+    [OPTION_BASE_INTERVAL] = PARSED(base_interval_ms, parse_span),
     [OPTION_STRICT] = PLAIN(strict),
     [OPTION_NONVOTER] = PLAIN(nonvoter),
     [OPTION_IF_ABSENT] = PLAIN(if_absent),

@@ -43,9 +43,15 @@ static int set_member(const struct member *member, struct place place, const cha
             return fail_type(place, name, "\"=\", \"!=\", \"<\" or \">\"", failure);
         return 0;
     default:
-        if (json_object_is_type(value, json_type_string) &&
-            member_set_time(member, json_object_get_string(value)))
-            return 0;
+        if (json_object_is_type(value, json_type_string)) {
+            const char *text = json_object_get_string(value);
+            _cleanup_free_ char *future = member_explain_future(member, text);
+
+            if (future)
+                return fail_at(failure, place, "%s", future);
+            if (member_set_time(member, text))
+                return 0;
+        }
         if (!json_object_is_type(value, json_type_int) || (json_object_get_int64(value) < 0) ||
             !member_set_number(member, json_object_get_uint64(value)))
             return fail_type(place, name, member_describe_number(member), failure);

@@ -195,6 +195,10 @@ bool member_set_time(const struct member *member, const char *text) {
     return true;
 }
 
+char *member_explain_future(const struct member *member, const char *text) {
+    return is_revision(member) ? point_explain_future(text, time(NULL)) : NULL;
+}
+
 bool member_set_number(const struct member *member, uint64_t number) {
     if (is_revision(member) && number >= REVISION_IS_TIME)
         number = REVISION_IS_TIME - 1; /* just as far in the future */

@@ -200,6 +200,11 @@ static int set_member(const struct member *member, const struct word *word,
                        text ? "no" : "a");
     if (member_set_time(member, text))
         return 0;
+
+    _cleanup_free_ char *future = member_explain_future(member, text);
+
+    if (future)
+        return fail_at(failure, word->place, "%s", future);
     errno = 0;
     number = strtoull(text, &end, 10);
     if (*text < '0' || *text > '9' || *end || errno || !member_set_number(member, number))

@@ -7,7 +7,7 @@ import time
 import pytest
 
 from lib.client import Refused
-from lib.cluster import RAFTKVCTL, run
+from lib.cluster import RAFTKVCTL, RAFTKVD, run
 from lib.protocol import raftkv
 from lib.waiting import wait_until
 
@@ -67,6 +67,16 @@ def test_a_time_before_the_history_is_refused_with_the_earliest_one(cluster):
     assert result.returncode == 21 and f"The earliest time is {earliest}" in result.stderr
     assert run(RAFTKVCTL, where, "get", "times/gone", f"--revision={earliest}").stdout == "2\n"
     assert run(RAFTKVCTL, where, "get", "times/gone", "--revision=tomorrow").returncode == 2
+    future = "2090-01-01"
+    for words, text in (
+        ([RAFTKVCTL, where, "list", f"--revision={future}"], ""),
+        ([RAFTKVCTL, where, "compact", future], ""),
+        ([RAFTKVCTL, where, "txn"], f"get key --revision={future}"),
+        ([RAFTKVCTL, where, "txn"], json.dumps({"operations": [{"get": {"key": "k", "revision": future}}]})),
+        ([RAFTKVD, "--restore=archive", f"--until={future}", "nodeA"], ""),
+    ):
+        result = run(*words, input=text)
+        assert result.returncode != 0 and f"future: it was read as {future} 00:00:00" in result.stderr
 
 
 def test_range_deletes_are_logged_and_small_ones_cannot_hide_a_large_one(cluster):
@@ -76,12 +86,12 @@ def test_range_deletes_are_logged_and_small_ones_cannot_hide_a_large_one(cluster
     def said():
         return "".join(node.said() for node in cluster.nodes)
 
-    with cluster.nodes[2].client() as client:
+    with cluster.followers()[0].client() as client:
         client.call("transaction", operations=put(b'log/"\n1', b'log/"\n2', b"log/b"))
         revision = client.call("transaction", operations=[
             {"transaction": {"operations": [{"delete": {"range": {"prefix": b'log/"\n'}}}]}}]).revision
         wait_until("the message", lambda: f'at revision {revision}: 2 keys, prefix "log/\\x22\\n".' in said())
-        deletes = 0
+        first, deletes = revision, 0
         while said().count('"log/small"') == deletes:
             client.put(b"log/small", b"")
             client.call("delete", range=raftkv.KeyRange(prefix=b"log/small"), previous=True)
@@ -90,4 +100,6 @@ def test_range_deletes_are_logged_and_small_ones_cannot_hide_a_large_one(cluster
         client.call("transaction", operations=put(*(b"log/many/%d" % i for i in range(120))))
         revision = client.call("delete", range={"from": b"log/m", "to": b"log/n"}).revision
     wait_until("the message", lambda: f'at revision {revision}: 120 keys, from "log/m" to "log/n".' in said())
+    for at in first, revision:
+        assert f"Range delete by an anonymous client from 127.0.0.1 at revision {at}:" in said()
     assert "earlier small deletes were not logged" in said()

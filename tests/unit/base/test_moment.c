@@ -44,6 +44,13 @@ static void the_forms_of_journalctl_are_read(void **state) {
         {"2026-10-26T15:30:00+05:30", HOUR},
         {"2026-10-26T05:00:00-0500", HOUR},
         {"@1793012399", 1},
+        {"Oct 26 11:00:00", HOUR},
+        {"Mon Oct 26 11:00:00.123456", HOUR},
+        {"Oct 26 2026 11:00", HOUR},
+        {"Mon Oct 26 10:00:00 UTC 2026", HOUR},
+        {"Nov 01 12:00:00", 359 * DAY},
+        {"20261026T100000Z", HOUR},
+        {"20261026T100000.250Z", HOUR},
     };
 
     (void)state;
@@ -75,6 +82,9 @@ static void other_texts_are_refused(void **state) {
         "11:00 Nowhere",
         "Tue 2026-10-26",
         "Mon",
+        "Oct 27 11:00:00",
+        "Feb 30 11:00:00",
+        "20261026T10Z",
         "99 years ago",
         "18446744073709551616",
         "1e999 s ago",
@@ -86,6 +96,18 @@ static void other_texts_are_refused(void **state) {
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         if (point_parse(texts[i], now, &point))
             fail_msg("\"%s\" was accepted", texts[i]);
+}
+
+static void a_future_time_is_explained(void **state) {
+    char *text = point_explain_future("14:30 UTC", now);
+
+    (void)state;
+    assert_string_equal(text, "\"14:30 UTC\" is in the future: it was read as 2026-10-26 15:30:00 "
+                              "CET, and it is now 2026-10-26 12:00:00 CET.");
+    free(text);
+    assert_null(point_explain_future("now", now));
+    assert_null(point_explain_future("1893012399", now));
+    assert_null(point_explain_future("soon", now));
 }
 
 static void a_number_is_a_revision(void **state) {
@@ -113,6 +135,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_forms_of_journalctl_are_read),
         cmocka_unit_test(other_texts_are_refused),
+        cmocka_unit_test(a_future_time_is_explained),
         cmocka_unit_test(a_number_is_a_revision),
         cmocka_unit_test(printed_times_are_read_back),
     };
