@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/param.h>
+#include <sys/stat.h>
 #include <systemd/sd-daemon.h>
 #include <unistd.h>
 
@@ -11,6 +12,7 @@
 #include "archive/write.h"
 #include "base/limits.h"
 #include "base/moment.h"
+#include "base/store_text.h"
 #include "client/commands/archive_retention.h"
 #include "client/commands/archive_upkeep.h"
 #include "client/commands/commands.h"
@@ -98,13 +100,23 @@ static int begin_timeline(struct archiver *archiver, const Position *position,
 
 /* Continues the newest span, unless a gap has ended it. A damaged file shortens it. */
 static void resume(struct archiver *archiver) {
+    const struct archive *archive = &archiver->archive;
     Position position = RAFTKV__V1__CHANGE_POSITION__INIT;
     struct archive_span span;
 
     do {
         size_t count;
-        _cleanup_free_ struct archive_span *spans = archive_spans(&archiver->archive, &count);
+        _cleanup_free_ struct archive_span *spans = archive_spans(archive, &count);
 
+        if (archive->count > 0 &&
+            (count == 0 ||
+             !archive_same_timeline(spans[count - 1].base, &archive->files[archive->count - 1]))) {
+            service_log(LOG_WARNING, MESSAGE_ARCHIVE_FAILING,
+                        "The newest changes in %s have no base. They stay until they expire, and a "
+                        "new timeline begins.",
+                        archive->path);
+            return;
+        }
         if (count == 0 || spans[count - 1].gap)
             return;
         span = spans[count - 1];
@@ -140,14 +152,14 @@ static int end_span(struct archiver *archiver, const char *reason, struct failur
     if (r != 0)
         return r;
     last = archive_writer_position(archiver->writer);
-    if (archiver->upkeep.has_base)
+    if (archiver->upkeep.base_state != BASE_NONE)
         r = archive_write_gap(&archiver->archive, archiver->stored.cluster_id,
                               archiver->upkeep.timeline, last, reason, failure);
     if (r != 0)
         return r;
     archiver->writer = archive_writer_free(archiver->writer);
     upkeep_cancel(&archiver->upkeep);
-    archiver->upkeep.has_base = false;
+    archiver->upkeep.base_state = BASE_NONE;
     archiver->pause_ms = 0;
     service_log(LOG_WARNING, MESSAGE_ARCHIVE_GAP,
                 "The archive has a gap after revision %" PRIu64 " (%s), and needs a new base: %s",
@@ -216,21 +228,28 @@ static int take_page(struct archiver *archiver, const Raftkv__V1__ChangesRespons
     return 0;
 }
 
-static int poll_changes(struct archiver *archiver, uint64_t deadline, struct failure *failure) {
+/* Without `after`, the response has only the cluster's current position. */
+static int request_changes(struct archiver *archiver, Position *after, uint64_t deadline,
+                           Raftkv__V1__Response **ret, struct failure *failure) {
     Raftkv__V1__ChangesRequest body = RAFTKV__V1__CHANGES_REQUEST__INIT;
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
-    _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
-    struct failure refusal = {0};
-    int r;
 
-    body.after = archiver->writer ? &archiver->received : NULL;
-    body.archived_time = archiver->upkeep.has_base ? archiver->stored.time : 0;
+    body.after = after;
+    body.archived_time = archiver->upkeep.base_state == BASE_GOOD ? archiver->stored.time : 0;
     request.body_case = RAFTKV__V1__REQUEST__BODY_CHANGES;
     request.changes = &body;
+    transport_set_deadline(archiver->transport, deadline);
+    return transport_call_checked(archiver->transport, &request, ret, failure);
+}
+
+static int poll_changes(struct archiver *archiver, uint64_t deadline, struct failure *failure) {
+    _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
+    struct failure refusal = {0};
+    int r = request_changes(archiver, archiver->writer ? &archiver->received : NULL, deadline,
+                            &response, &refusal);
+
     archiver->more = false;
     archiver->pause_ms = IDLE_PAUSE_MS;
-    transport_set_deadline(archiver->transport, deadline);
-    r = transport_call_checked(archiver->transport, &request, &response, &refusal);
     archiver->was_answered |= r == 0;
     if (r == 0)
         return take_page(archiver, response->changes, failure);
@@ -266,24 +285,39 @@ static int step(struct archiver *archiver, struct failure *failure) {
     return r;
 }
 
+/* The page that cannot be stored has the time of its last change, by which no file would expire. */
+static void make_room(struct archiver *archiver) {
+    _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
+    struct failure failure;
+
+    if (request_changes(archiver, NULL, transport_now() + POLL_TIMEOUT_MS, &response, &failure) ==
+        0)
+        archiver->upkeep.cluster_time = response->changes->through->time;
+    upkeep_make_room(&archiver->upkeep);
+}
+
 static void report(struct archiver *archiver, int r, const struct failure *failure) {
     const Position *stored = &archiver->stored;
     uint64_t now = transport_now();
 
     if (r != 0 && (r != archiver->error || now >= archiver->error_logged_at + REPEAT_ERROR_MS)) {
-        service_log(LOG_ERR, MESSAGE_ARCHIVE_FAILING, "Cannot archive changes, trying again: %s",
-                    failure->message);
+        service_log(LOG_ERR, MESSAGE_ARCHIVE_FAILING, "Cannot archive changes, trying again: %s%s",
+                    failure->message,
+                    r == ERROR_NO_SPACE ? " Files are removed as they expire. To continue sooner, "
+                                          "add space or shorten the retention."
+                                        : "");
         sd_notifyf(0, "STATUS=Cannot archive changes (%s).",
                    r < 0 ? "no node can be reached" : error_name(r));
         archiver->error_logged_at = now;
     }
     if (r == 0 && archiver->error != 0)
         service_log(LOG_NOTICE, NULL, "Archiving changes again.");
-    if (r == 0 && archiver->upkeep.has_base)
+    if (r == 0 && archiver->upkeep.base_state == BASE_GOOD)
         sd_notifyf(0, "STATUS=Complete through revision %" PRIu64 ", %s.", stored->revision,
                    moment_format((int64_t)stored->time).text);
     else if (r == 0)
-        sd_notify(0, "STATUS=Taking a base.");
+        sd_notifyf(0, "STATUS=%s a base.",
+                   archiver->upkeep.base_state == BASE_NONE ? "Taking" : "Verifying");
     archiver->error = r;
 }
 
@@ -312,19 +346,28 @@ static int finish(struct archiver *archiver) {
                     failure.message);
         return EXIT_STATUS_LOCAL;
     }
-    if (archiver->upkeep.has_base)
+    if (archiver->upkeep.base_state == BASE_GOOD)
         service_log(LOG_INFO, NULL,
                     "Stopped. The archive is complete through revision %" PRIu64 ".",
                     archiver->stored.revision);
     else
-        service_log(LOG_WARNING, NULL, "Stopped before a base was saved.");
+        service_log(LOG_WARNING, NULL, "Stopped before a base was %s.",
+                    archiver->upkeep.base_state == BASE_NONE ? "saved" : "verified");
     return 0;
 }
 
 /* At the start, these are mistakes in the setup that no retry cures. */
 static bool is_permanent(int error) {
-    return error == ERROR_UNAUTHENTICATED || error == ERROR_PERMISSION_DENIED ||
-           error == ERROR_UNSUPPORTED;
+    return error == ERROR_UNAUTHENTICATED || error == ERROR_PERMISSION_DENIED;
+}
+
+/* The lock and the open files belong to the directory that had the name at the start. */
+static bool is_directory_gone(const struct archive *archive) {
+    struct stat named, opened;
+
+    if (stat(archive->path, &named) < 0 || fstat(archive->fd, &opened) < 0)
+        return errno == ENOENT || errno == ENOTDIR || errno == ESTALE;
+    return named.st_dev != opened.st_dev || named.st_ino != opened.st_ino;
 }
 
 static int run(struct archiver *archiver, const sigset_t *signals, FILE *errors) {
@@ -332,11 +375,19 @@ static int run(struct archiver *archiver, const sigset_t *signals, FILE *errors)
         struct failure failure = {0};
         int r;
 
+        if (is_directory_gone(&archiver->archive)) {
+            service_log(LOG_ERR, MESSAGE_ARCHIVE_FAILING,
+                        "The directory %s was removed or replaced. Start the archiver again.",
+                        archiver->archive.path);
+            return EXIT_STATUS_LOCAL;
+        }
         upkeep_collect(&archiver->upkeep);
         r = step(archiver, &failure);
         if (!archiver->was_answered && is_permanent(r))
             return report_failure(errors, &failure);
         report(archiver, r, &failure);
+        if (r == ERROR_NO_SPACE)
+            make_room(archiver);
         upkeep_tidy(&archiver->upkeep);
     } while (pause_for(signals, archiver->error != 0 ? IDLE_PAUSE_MS : archiver->pause_ms));
     return finish(archiver);
@@ -352,6 +403,12 @@ static int lock_directory(struct rotation *directory, const char *path) {
         usleep(LOCK_RETRY_MS * 1000);
     }
     return r == 0 && access(path, W_OK) < 0 ? -errno : r;
+}
+
+static bool is_data_directory(const char *path) {
+    _cleanup_free_ char *identity = xasprintf("%s/" DIRECTORY_IDENTITY, path);
+
+    return access(identity, F_OK) == 0;
 }
 
 static void block_signals(sigset_t *ret) {
@@ -372,8 +429,16 @@ int run_archive(struct invocation *invocation, const struct arguments *arguments
     const char *path = arguments->positional[0];
     struct failure failure;
     sigset_t signals;
-    int status, r = lock_directory(&directory, path);
+    int status, r;
 
+    if (is_data_directory(path)) {
+        fprintf(invocation->errors,
+                "raftkvctl: %s is the data directory of a node. An archive needs a directory of "
+                "its own.\n",
+                path);
+        return EXIT_STATUS_USAGE;
+    }
+    r = lock_directory(&directory, path);
     if (r < 0) {
         fprintf(invocation->errors, "raftkvctl: %s: %s\n", path,
                 r == -EWOULDBLOCK ? "Another archiver or backup is writing there." : strerror(-r));

@@ -33,11 +33,31 @@ static bool precedes(const struct archive_file *file, const struct archive_file 
     return archive_position_compare(file->through, base->through) < 0;
 }
 
-static bool is_oldest_file(const struct archive *archive, const struct archive_file *base) {
-    for (size_t i = 0; i < archive->count; i++)
+/* Returns how many files, from the first on, may be removed if they precede the base. Changes whose
+ * base is missing stay while they are recent, because that base may be put back. */
+static size_t count_old_files(const struct archive *archive, const struct archive_file *base,
+                              uint64_t horizon) {
+    size_t first = 0;
+
+    if (base->through.time <= horizon)
+        return archive->count;
+    while (!archive_same_timeline(&archive->files[first], base)) {
+        size_t end = archive_timeline_end(archive, first);
+
+        for (size_t i = first; i < end; i++)
+            if (archive->files[i].through.time >= horizon)
+                return first;
+        first = end;
+    }
+    return first;
+}
+
+static bool has_expired_files(const struct archive *archive, const struct archive_file *base,
+                              uint64_t horizon) {
+    for (size_t i = count_old_files(archive, base, horizon); i-- > 0;)
         if (precedes(&archive->files[i], base))
-            return false;
-    return true;
+            return true;
+    return false;
 }
 
 static bool is_newest_base(const struct archive *archive, const struct archive_file *base) {
@@ -49,12 +69,12 @@ static bool is_newest_base(const struct archive *archive, const struct archive_f
 
 /* Bases go first, so that an interruption leaves none whose changes are missing. */
 static int remove_before(const struct archive *archive, const struct archive_file *base,
-                         struct failure *failure) {
+                         uint64_t horizon, struct failure *failure) {
     static const enum archive_kind order[] = {ARCHIVE_BASE, ARCHIVE_CHANGES, ARCHIVE_GAP};
-    size_t removed = 0;
+    size_t count = count_old_files(archive, base, horizon), removed = 0;
 
     for (size_t k = 0; k < sizeof order / sizeof *order; k++) {
-        for (size_t i = 0; i < archive->count; i++) {
+        for (size_t i = 0; i < count; i++) {
             int r;
 
             if (archive->files[i].kind != order[k] || !precedes(&archive->files[i], base))
@@ -74,11 +94,12 @@ int archive_expire(struct archive *archive, uint64_t horizon, bool *ret_needs_ba
                    struct failure *failure) {
     struct archive_file *base;
 
-    while ((base = find_oldest_needed(archive, horizon)) && !is_oldest_file(archive, base)) {
+    while ((base = find_oldest_needed(archive, horizon)) &&
+           has_expired_files(archive, base, horizon)) {
         int r = archive_verify_file(archive, base, failure);
 
         if (r == 0)
-            return remove_before(archive, base, failure);
+            return remove_before(archive, base, horizon, failure);
         if (base->health != ARCHIVE_DAMAGED)
             return r;
         service_log(LOG_ERR, MESSAGE_ARCHIVE_FAILING,

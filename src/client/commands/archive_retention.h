@@ -5,7 +5,8 @@
 
 /*
  * Keeps everything from the base on that a restore to `horizon` would use, or else the next one.
- * That base is verified before anything is removed. *ret_needs_base: the newest base is damaged.
+ * That base is verified before anything is removed. Files that have lost their base stay too, until
+ * they are older than the horizon. *ret_needs_base: the newest base is damaged.
  */
 int archive_expire(struct archive *archive, uint64_t horizon, bool *ret_needs_base,
                    struct failure *failure);

@@ -11,6 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "archive/read.h"
 #include "archive/write.h"
 #include "base/check.h"
 #include "client/commands/archive_retention.h"
@@ -23,14 +24,16 @@
 enum {
     SECOND_MS = 1000,
     COMBINE_MS = 60 * SECOND_MS,
-    EXPIRE_MS = 3600 * SECOND_MS,
+    EXPIRE_MAX_MS = 60 * SECOND_MS,
+    EXPIRE_DAMAGED_MS = 3600 * SECOND_MS, /* each attempt reads the damaged base again */
     RETRY_MIN_MS = SECOND_MS,
     RETRY_DOUBLINGS = 9,
 };
 
 struct upkeep_result {
     uint64_t cluster_id, revision; /* of a new base */
-    bool needs_base;
+    bool base_verified, found_damage;
+    struct failure base_fault; /* why a new base is needed; the code is 0 if none is */
     struct failure failure;
 };
 
@@ -71,7 +74,10 @@ void upkeep_begin_span(struct upkeep *upkeep, uint64_t cluster_id, uint64_t time
         age = (now - MIN(now, base->through.time)) * SECOND_MS;
     upkeep->cluster_id = cluster_id;
     upkeep->timeline = timeline;
-    upkeep->has_base = base;
+    upkeep->base_state = base ? BASE_UNVERIFIED : BASE_NONE;
+    if (base)
+        upkeep->base = *base;
+    upkeep->stored_revision = 0;
     upkeep->base_due = transport_now() + interval - MIN(age, interval);
     upkeep->base_failures = 0;
 }
@@ -108,18 +114,62 @@ static bool expiry_is_due(const struct upkeep *upkeep) {
     return upkeep->cluster_time > 0 && transport_now() >= upkeep->expire_due;
 }
 
+/* Whether the stored changes can be restored, by the names of the files and the known damage. */
+static bool is_restorable(const struct upkeep *upkeep) {
+    size_t count;
+    _cleanup_free_ struct archive_span *spans = archive_spans(upkeep->archive, &count);
+
+    for (size_t i = 0; i < count; i++)
+        if (archive_same_timeline(spans[i].base, &upkeep->base) &&
+            spans[i].first.revision <= upkeep->base.through.revision &&
+            spans[i].last.revision >= MAX(upkeep->stored_revision, upkeep->base.through.revision))
+            return true;
+    return false;
+}
+
+static void check_base(const struct upkeep *upkeep) {
+    struct upkeep_result *result = upkeep->result;
+    struct archive_file base = upkeep->base;
+    struct failure failure;
+
+    if (upkeep->base_state == BASE_UNVERIFIED &&
+        archive_verify_file(upkeep->archive, &base, &failure) != 0)
+        result->base_fault = failure;
+    else if (!is_restorable(upkeep))
+        failure_set(&result->base_fault, ERROR_NOT_FOUND,
+                    "Changes after the last base are missing.");
+    else
+        result->base_verified = true;
+}
+
+static int expire(const struct upkeep *upkeep, uint64_t horizon) {
+    struct upkeep_result *result = upkeep->result;
+    struct archive *archive = upkeep->archive;
+    bool needs_base = false;
+    int r = archive_expire(archive, horizon, &needs_base, &result->failure);
+
+    if (needs_base)
+        failure_set(&result->base_fault, ERROR_INVALID_ARGUMENT, "The last base is damaged.");
+    for (size_t i = 0; i < archive->count; i++)
+        result->found_damage |=
+            archive->files[i].kind == ARCHIVE_BASE && archive->files[i].health == ARCHIVE_DAMAGED;
+    return r;
+}
+
 /* Files expire only if both clocks agree. That comes first, because it needs no space. */
 static int tidy(const struct upkeep *upkeep) {
     uint64_t now = (uint64_t)time(NULL), earlier = MIN(now, upkeep->cluster_time);
     uint64_t retention = upkeep->invocation->arguments->retention_ms / SECOND_MS;
     struct upkeep_result *result = upkeep->result;
-    int r = 0;
+    int r = archive_list(upkeep->archive, &result->failure);
 
-    if (expiry_is_due(upkeep))
-        r = archive_list(upkeep->archive, &result->failure)
-                ?: archive_expire(upkeep->archive, earlier - MIN(earlier, retention),
-                                  &result->needs_base, &result->failure);
-    return r ?: archive_combine(upkeep->archive, now, &result->failure);
+    if (r == 0 && upkeep->base_state != BASE_NONE)
+        check_base(upkeep);
+    if (r == 0 && expiry_is_due(upkeep))
+        r = expire(upkeep, earlier - MIN(earlier, retention));
+    if (r == 0 && transport_now() >= upkeep->combine_due)
+        r = archive_combine(upkeep->archive, now, &result->failure);
+    return r;
 }
 
 /* ---- jobs ---- */
@@ -134,13 +184,26 @@ static void base_failed(struct upkeep *upkeep, const char *reason) {
                 delay_ms / SECOND_MS, reason);
 }
 
+static void lose_base(struct upkeep *upkeep, const char *reason) {
+    if (upkeep->base_state == BASE_NONE)
+        return;
+    upkeep->base_state = BASE_NONE;
+    upkeep->base_due = 0;
+    service_log(LOG_ERR, MESSAGE_ARCHIVE_FAILING, "The archive needs a new base: %s", reason);
+}
+
 static void end_job(struct upkeep *upkeep, bool succeeded) {
+    const struct upkeep_result *result = upkeep->result;
     bool was_base = upkeep->phase == UPKEEP_TAKING_BASE;
 
     upkeep->child = 0;
     upkeep->phase = was_base && succeeded ? UPKEEP_BASE_TAKEN : UPKEEP_IDLE;
-    if (upkeep->result->needs_base)
-        upkeep->base_due = 0;
+    if (result->base_fault.code != 0)
+        lose_base(upkeep, result->base_fault.message);
+    if (result->base_verified && upkeep->base_state == BASE_UNVERIFIED)
+        upkeep->base_state = BASE_GOOD;
+    if (result->found_damage)
+        upkeep->expire_due = transport_now() + EXPIRE_DAMAGED_MS;
     if (was_base && !succeeded)
         base_failed(upkeep, upkeep->result->failure.message);
     else if (!succeeded)
@@ -169,17 +232,32 @@ void upkeep_collect(struct upkeep *upkeep) {
 
     if (upkeep->child > 0 && waitpid(upkeep->child, &status, WNOHANG) == upkeep->child)
         end_job(upkeep, status == 0);
+    if (upkeep->base_state != BASE_NONE &&
+        faccessat(upkeep->archive->fd, archive_name_of(&upkeep->base).text, F_OK, 0) < 0 &&
+        errno == ENOENT)
+        lose_base(upkeep, "The last base has been removed.");
+}
+
+/* A new base waits for the changes, and meanwhile takes their room and holds up the expiry. */
+void upkeep_make_room(struct upkeep *upkeep) {
+    if (upkeep->phase != UPKEEP_BASE_TAKEN)
+        return;
+    upkeep->phase = UPKEEP_IDLE;
+    base_failed(upkeep, "It leaves no room for the changes.");
 }
 
 void upkeep_tidy(struct upkeep *upkeep) {
-    if (upkeep->phase != UPKEEP_IDLE ||
-        (transport_now() < upkeep->combine_due && !expiry_is_due(upkeep)))
+    const uint64_t retention = upkeep->invocation->arguments->retention_ms, now = transport_now();
+    const bool combines = now >= upkeep->combine_due, expires = expiry_is_due(upkeep);
+
+    if (upkeep->phase != UPKEEP_IDLE || (!combines && !expires))
         return;
     upkeep->phase = UPKEEP_TIDYING;
     start_job(upkeep, tidy);
-    upkeep->combine_due = transport_now() + COMBINE_MS;
-    if (expiry_is_due(upkeep))
-        upkeep->expire_due = transport_now() + EXPIRE_MS;
+    if (combines)
+        upkeep->combine_due = now + COMBINE_MS;
+    if (expires)
+        upkeep->expire_due = now + MIN(MAX(retention / 10, SECOND_MS), EXPIRE_MAX_MS);
 }
 
 /* ---- bases ---- */
@@ -214,7 +292,8 @@ static void publish_base(struct upkeep *upkeep) {
         base_failed(upkeep, strerror(errno));
         return;
     }
-    upkeep->has_base = true;
+    upkeep->base_state = BASE_GOOD;
+    upkeep->base = base;
     upkeep->base_failures = 0;
     upkeep->base_due = transport_now() + upkeep->invocation->arguments->base_interval_ms;
     upkeep->expire_due = 0;
@@ -231,6 +310,7 @@ bool upkeep_wants_file(const struct upkeep *upkeep) {
 }
 
 void upkeep_stored(struct upkeep *upkeep, struct archive_position position) {
+    upkeep->stored_revision = position.revision;
     if (base_is_due(upkeep)) {
         upkeep->positions.size = 0;
         upkeep->phase = UPKEEP_TAKING_BASE;

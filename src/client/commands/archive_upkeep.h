@@ -1,6 +1,7 @@
 /*
- * The slow work of an archiver: taking bases, combining files, and removing expired ones. A child
- * process does one job at a time, so that changes are archived meanwhile and a stop need not wait.
+ * The slow work of an archiver: taking and checking bases, combining files, and removing expired
+ * ones. A child process does one job at a time, so that changes are archived meanwhile and a stop
+ * need not wait.
  */
 #pragma once
 
@@ -18,7 +19,10 @@ struct upkeep {
 
     uint64_t cluster_id, timeline;
     uint64_t cluster_time; /* the caller sets it from each response; 0: not known */
-    bool has_base;         /* the changes that are being archived can be restored */
+    /* Only with a good base can the changes that are being archived be restored. */
+    enum { BASE_NONE, BASE_UNVERIFIED, BASE_GOOD } base_state;
+    struct archive_file base; /* the newest one */
+    uint64_t stored_revision;
 
     enum { UPKEEP_IDLE, UPKEEP_TIDYING, UPKEEP_TAKING_BASE, UPKEEP_BASE_TAKEN } phase;
     pid_t child;
@@ -42,7 +46,10 @@ void upkeep_cancel(struct upkeep *upkeep);
 bool upkeep_wants_file(const struct upkeep *upkeep);
 /* The cluster has just confirmed the changes, and the last file ends at this position. */
 void upkeep_stored(struct upkeep *upkeep, struct archive_position position);
-/* Takes the result of a job that has ended. */
+/* Changes cannot be stored, because the disk is full. */
+void upkeep_make_room(struct upkeep *upkeep);
+/* Takes the result of a job that has ended, and notices if the base is gone. */
 void upkeep_collect(struct upkeep *upkeep);
-/* Starts combining and removing files if that is due, which needs no cluster. */
+/* Starts checking the base, and combining and removing files, if that is due, which needs no
+ * cluster. */
 void upkeep_tidy(struct upkeep *upkeep);
