@@ -1,5 +1,6 @@
 #include "archive/replay.h"
 
+#include <inttypes.h>
 #include <sys/param.h>
 
 #include "archive/merge.h"
@@ -73,6 +74,42 @@ static struct archive_position newest_of(const struct archive *archive) {
     return newest;
 }
 
+static uint64_t last_revision_of(const struct archive *archive, const struct archive_file *base) {
+    uint64_t last = 0;
+
+    for (const struct archive_file *file = archive->files; file < archive->files + archive->count;
+         file++)
+        if (file->cluster_id == base->cluster_id && file->timeline >= base->timeline)
+            last = MAX(last, file->through.revision);
+    return last;
+}
+
+/* The last timeline may be that of a node that has lost its data and created an empty cluster. */
+static void warn_of_other_timelines(const struct archive *archive, const struct archive_file *base,
+                                    const struct backup_context *context) {
+    size_t count;
+    _cleanup_free_ struct archive_span *spans = archive_spans(archive, &count);
+    const struct archive_span *other = NULL;
+
+    /* The last span of another cluster, or else of another timeline. */
+    for (size_t i = 0; i < count; i++)
+        if (spans[i].timeline < base->timeline &&
+            (!other || other->cluster_id == base->cluster_id ||
+             spans[i].cluster_id != base->cluster_id))
+            other = &spans[i];
+    if (!other)
+        return;
+    backup_warn(
+        context,
+        "The archive holds several %s. This is the end of the newest, with cluster ID %016" PRIx64
+        ". An earlier one, with cluster ID %016" PRIx64 ", ends at revision %" PRIu64
+        " (%s). To use another, name one of its times or revisions; \"raftkvctl check\" lists "
+        "them.",
+        other->cluster_id == base->cluster_id ? "timelines, with gaps between them" : "clusters",
+        base->cluster_id, other->cluster_id, other->last.revision,
+        moment_format((int64_t)other->last.time).text);
+}
+
 static int find_route(struct archive *archive, struct point point,
                       const struct backup_context *context, struct route *ret,
                       struct failure *failure) {
@@ -111,8 +148,11 @@ int archive_replay(const char *path, struct point point, int fd,
     }
     if (r != 0)
         return r;
-    if (point.revision == 0 && point.time == 0)
+    if (point.revision == 0 && point.time == 0) {
         position.time = route.position.time;
-    *ret = (struct archive_point){route.base.cluster_id, position, newest_of(&archive)};
+        warn_of_other_timelines(&archive, &route.base, context);
+    }
+    *ret = (struct archive_point){route.base.cluster_id, position, newest_of(&archive),
+                                  last_revision_of(&archive, &route.base)};
     return 0;
 }

@@ -170,9 +170,9 @@ static int refuse_restore(const struct tool_options *options, int r, const struc
 
 static void report_point(const struct archive_point *point) {
     printf("That is the state of %s.\n", moment_format((int64_t)point->position.time).text);
-    if (point->newest.revision > point->position.revision)
+    if (point->last_revision > point->position.revision)
         printf("The archive goes on to revision %" PRIu64 "; later changes were left out.\n",
-               point->newest.revision);
+               point->last_revision);
 }
 
 static void report_restored(const struct backup_source *source,

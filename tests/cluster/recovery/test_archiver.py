@@ -4,15 +4,19 @@ import os
 import resource
 import shutil
 import time
+from subprocess import PIPE, Popen
 
 import pytest
 
-from lib.archiver import Archiver, numbers_in
+from documents import blocks, section
+from lib.archiver import Archiver, end_of, numbers_in
 from lib.client import Refused
 from lib.cluster import RAFTKVCTL, RAFTKVD, run
+from lib.damage import flip
 from lib.scraping import ctl, metrics_of
 from lib.secured import ask
-from lib.waiting import wait_until
+from lib.small_disks import MIB, Disk, needs_mounts, own_mounts
+from lib.waiting import LIMIT, wait_until
 
 
 def over_tcp(*nodes):
@@ -133,6 +137,7 @@ def test_each_break_in_the_history_is_a_gap_with_a_new_base(make_cluster, make_n
         revisions = [cluster.put(node, b"key", b"%d" % i).revision for i in range(3)]
         assert ctl(node, "compact", str(revisions[-1])).returncode == 0
         assert_gap(1, "history has only the changes after")
+        assert "several timelines" in ctl(node, "import", archiver.place, "--dry-run").stderr
 
         # The revision of the archive's last put is that of the election after the rollback.
         node.pause()
@@ -155,6 +160,7 @@ def test_each_break_in_the_history_is_a_gap_with_a_new_base(make_cluster, make_n
         cluster.put(node, b"last", b"change")
         archiver.stop()
     assert_restores(archiver, make_node, node)
+    assert "several clusters" in ctl(node, "import", archiver.place, "--dry-run").stderr
 
 
 def test_old_files_are_removed_only_before_a_good_base(make_cluster, make_node, directory):
@@ -181,6 +187,121 @@ def test_old_files_are_removed_only_before_a_good_base(make_cluster, make_node, 
         cluster.put(node, b"key", b"3")
         archiver.stop()
     assert_restores(archiver, make_node, node)
+
+
+@pytest.mark.rotating
+def test_a_lost_base_is_replaced_and_no_progress_is_reported_meanwhile(make_cluster, make_node, directory):
+    cluster = make_cluster(1)
+    node = cluster.nodes[0]
+    with Archiver(directory, over_tcp(node)) as archiver:
+
+        def wait_for_two_more_files():
+            count = len(archiver.files("changes"))
+            wait_until("two more files are stored", lambda: len(archiver.files("changes")) >= count + 2)
+
+        def assert_replaced(harm, reason):
+            cluster.put(node, b"key", reason.encode())
+            with node.client() as first, node.client() as second:  # the node allows only two backups
+                for client in first, second:
+                    client.call("backup")
+                harm()
+                archiver.wait_until_it_says(reason)
+                reported = metrics_of(node)["archive_timestamp_seconds"]
+                wait_for_two_more_files()
+                assert metrics_of(node)["archive_timestamp_seconds"] == reported
+            wait_until("it reports again", lambda: metrics_of(node)["archive_timestamp_seconds"] > reported)
+
+        def restart_with_damage():
+            archiver.stop()
+            flip(archiver.files("base")[0], 60)
+            archiver.start()
+
+        archiver.start()
+        archiver.wait_until_it_says("Saved a base")
+        assert_replaced(archiver.files("base")[0].unlink, "needs a new base: The last base has been removed")
+        assert_replaced(restart_with_damage, "needs a new base")
+
+        moved = archiver.place.rename(directory / "moved")
+        archiver.place.mkdir()
+        assert archiver.process.wait(LIMIT) == 1 and "was removed or replaced" in archiver.said()
+        moved.rename(archiver.place)
+    assert_restores(archiver, make_node, node)
+
+
+def test_recent_changes_outlast_the_absence_of_their_base(make_cluster, directory):
+    cluster = make_cluster(1)
+    node = cluster.nodes[0]
+    with Archiver(directory, over_tcp(node)) as archiver:
+        archiver.start()
+        archiver.wait_until_it_says("Saved a base")
+        revision = cluster.put(node, b"key", b"old").revision
+        archiver.stop()
+        cluster.put(node, b"key", b"new")
+        [base], changes = archiver.files("base"), archiver.files("changes")
+        base.rename(directory / "base")
+        archiver.start("--base-interval=100ms")
+        wait_until("files have expired between two bases", lambda: archiver.said().count("Saved a base") > 2)
+        archiver.stop()
+        assert "have no base" in archiver.said() and all(file.exists() for file in changes)
+        (directory / "base").rename(base)
+        assert "-old" in ctl(node, "diff", "key", f"--source={archiver.place}", f"--from={revision}").stdout
+
+        base.unlink()
+        archiver.start("--retention=1ms")
+        wait_until("they expire", lambda: not any(file.exists() for file in changes))
+
+
+@pytest.mark.rotating
+def test_a_missing_file_of_changes_leads_to_a_new_base(make_cluster, directory):
+    cluster = make_cluster(1)
+    node = cluster.nodes[0]
+    with Archiver(directory, over_tcp(node), "--retention=10s") as archiver:
+        archiver.start()
+        archiver.wait_until_it_says("Saved a base")
+        revision = cluster.put(node, b"key", b"").revision
+        archiver.wait_until_it_has(revision)
+        next(file for file in archiver.files("changes") if end_of(file)[1] == revision).unlink()
+        archiver.wait_until_it_says(f"Saved a base at revision {revision}:")
+
+
+@pytest.mark.rotating
+@needs_mounts
+def test_files_expire_while_the_disk_is_full(make_cluster, directory):
+    cluster, disk = make_cluster(1), directory / "disk"
+    node = cluster.nodes[0]
+    disk.mkdir()
+    cluster.put(node, b"in each base", os.urandom(200_000))
+    holding = [*own_mounts(disk, MIB), "sh", "-c", "echo; exec cat"]
+    with Popen(holding, stdin=PIPE, stdout=PIPE) as holder, Archiver(directory, over_tcp(node)) as archiver:
+        holder.stdout.readline()
+        archiver.place = Disk(holder, disk).path / "archive"
+        archiver.start("--base-interval=100ms")
+        archiver.wait_until_it_says("No space left")
+        revision = cluster.put(node, b"too large for the rest", os.urandom(250_000)).revision
+        archiver.wait_until_it_says("add space or shorten the retention")
+        archiver.kill()
+        archiver.start("--retention=6s")  # which is longer than it took to fill the disk
+        archiver.wait_until_it_has(revision)
+
+
+@pytest.mark.rotating
+def test_the_recipe_for_a_compaction_leaves_no_gap(make_cluster, directory):
+    _, recipe = blocks(section("docs/guide/history.md", "## Erase a secret"), "sh")
+    cluster = make_cluster(1)
+    node = cluster.nodes[0]
+    variables = dict(PATH=f"{RAFTKVCTL.parent}:{os.defpath}", RAFTKV_ENDPOINTS=node.client_address)
+    with Archiver(directory, over_tcp(node)) as archiver:
+        archiver.start()
+        archiver.wait_until_it_says("Saved a base")
+        revision = cluster.put(node, b"secret", b"new").revision
+        # The recipe's pause is replaced by what it waits for.
+        before, after = recipe.split("sleep 5")
+        barrier = run("sh", "-ec", before + "echo $revision", variables=variables).stdout.strip()
+        archiver.wait_until_it_has(int(barrier))
+        run("sh", "-ec", after, variables=variables | {"revision": barrier}, check=True)
+        assert node.status().compacted_revision > revision
+        archiver.wait_until_it_has(cluster.put(node, b"later", b"").revision)
+    assert not archiver.files("gap")
 
 
 def test_invalid_positions_and_callers_are_refused(secured, directory):
