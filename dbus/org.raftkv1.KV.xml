@@ -560,7 +560,8 @@
             next_key (ay): the same for "keys_from"; revision (t): the revision of the data that was read
 
         Lists the leases known to the leader, sorted by ID. Each has the entries id, ttl_ms, remaining_ms (the time
-        until it expires) and key_count, all of type t. If a single lease was requested, keys (aay) holds a page of 1000
+        until it expires), key_count, granted (the revision of the grant) and owner (a number that stands for its user,
+        or 0), all of type t. If a single lease was requested, keys (aay) holds a page of 1000
         keys, except those that the caller may not read.
 
         Errors: org.raftkv1.Error.NotFound if the requested lease does not exist.

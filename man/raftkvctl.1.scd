@@ -301,9 +301,11 @@ unless it is a number.
 
 *revert* [_KEY_]
 	Restores, overwrites and deletes keys so that they are as at a point. These are new writes. It shows a summary and asks
-	first, and finally prints the command that undoes it. If the answer is no, the exit status is 1.
+	first, and finally prints the command that undoes it, together with all later writes to the selected keys. If the
+	answer is no, the exit status is 1.
 
-	A key is skipped and named if it is written after it was read for the summary, or if its old lease is gone. The exit status
+	A key is skipped and named if it is written after it was read for the summary, or if its old lease has ended or is another
+	user's. A lease of another cluster is used only if this cluster has inherited it in a restore or recovery. The exit status
 	is then 7. Up to 500 keys and about 4 MiB are written atomically. Beyond 32 MiB, the old values are held in *$TMPDIR* or
 	/var/tmp. A revert that stops early can be repeated. The timeout applies to each response.
 
@@ -840,9 +842,12 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	longer has the missing changes, or the cluster was restored, it records a gap and takes a new base. *--timeout*= applies
 	to each request. Files never change once they have their name, so they can be copied at any time.
 
+	It also takes a new base if the last one is removed, or is damaged at the start. If _DIRECTORY_ is removed or replaced, it
+	exits with status 1.
+
 	*--retention*=_TIME_
 		Keep the files that are needed to restore any point this far back (default: 7d). The oldest base that remains is
-		verified before anything is removed.
+		verified before anything is removed. Here and in *--base-interval*=, _TIME_ must have a unit.
 
 	*--base-interval*=_TIME_
 		Take a new base this often (default: 1d). A restore replays the changes since the last base before its point.
@@ -1013,6 +1018,8 @@ A _TIME_ has one of the forms of *journalctl --since* (see *systemd.time*(7)), a
 - "2026-03-01 14:30:05" in the local time zone; the seconds, the time or the date may be omitted
 - the same followed by UTC, an offset or a zone such as Europe/Rome
 - 2026-03-01T14:30:05+01:00, as in RFC 3339
+- "Mar 01 14:30:05", as the journal prints it, also with a weekday or a year; a month that is still to come is last year's
+- 20260301T133005Z, as in the names of an archive's files
 - @1772371805, in seconds since the epoch
 
 It stands for the revision that has all changes made before that second, by the leader's clock. raftkvctl prints this revision on

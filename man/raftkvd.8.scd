@@ -70,7 +70,8 @@ terminal and as a service.
 	leases their IDs, and users their passwords. What raftkv cannot represent of a user or role is left out with a warning.
 	The data is converted in *$TMPDIR* or /var/tmp, which needs room for it.
 
-	If _PATH_ is a directory written by *raftkvctl archive*, the state at its end is restored. It is built in *$TMPDIR* or
+	If _PATH_ is a directory written by *raftkvctl archive*, the state at its end is restored. That is the end of its
+	newest cluster, and a warning names an earlier one. The state is built in *$TMPDIR* or
 	/var/tmp, which needs room for the data and for twice the changes since the last base.
 
 *--until*=_POINT_

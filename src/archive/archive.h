@@ -57,6 +57,9 @@ struct archive_name {
 struct archive_name archive_name_of(const struct archive_file *file);
 bool archive_name_parse(const char *name, struct archive_file *ret);
 
+/* Whether input that starts with these bytes is a file of changes, or the record of a gap. */
+bool archive_file_matches(struct bytes head);
+
 struct archive {
     char *path;
     int fd;

@@ -14,6 +14,7 @@
 #include "base/crc32c.h"
 #include "format/backup.h"
 #include "format/shared_name.h"
+#include "format/stored_lease.h"
 
 #define MAGIC "RAFTKVAR"
 enum {
@@ -43,26 +44,15 @@ static struct header header_of(const struct archive_file *file) {
     return header;
 }
 
+bool archive_file_matches(struct bytes head) {
+    return head.size >= MAGIC_SIZE && memcmp(head.data, MAGIC, MAGIC_SIZE) == 0;
+}
+
 static struct archive_position trailer_of(struct archive_position through) {
     return (struct archive_position){htole64(through.revision), htole64(through.time)};
 }
 
 /* ---- changes ---- */
-
-bool lease_decode(struct bytes name, struct bytes data, Raftkv__V1__StoredLease *ret) {
-    static const struct unpack_limits limits = {.size = SHARED_DATA_MAX, .fields = 32, .depth = 1};
-    ARENA_ON_STACK(arena, 512);
-    ProtobufCMessage *message;
-    const char *reason;
-
-    if (name.size != ID_END ||
-        unpack_into((struct decode_memory){.arena = &arena}, &raftkv__v1__stored_lease__descriptor,
-                    data, &limits, &message, &reason) < 0 ||
-        message->n_unknown_fields > 0)
-        return false;
-    *ret = *(const Raftkv__V1__StoredLease *)message; /* all its fields are numbers */
-    return true;
-}
 
 static const char *record_fault(const Raftkv__V1__Change *change) {
     const size_t size = change->key.len;
@@ -233,7 +223,7 @@ int file_open(const struct archive *archive, struct archive_file *file, int *ret
         return file_damaged(file, failure, "it is not a regular file.");
     file->size = (uint64_t)found.st_size;
     *ret = fd;
-    fd = -1;
+    fd = -1; /* NOLINT(clang-analyzer-deadcode.DeadStores): the cleanup reads it */
     return 0;
 }
 

@@ -15,8 +15,6 @@ enum {
 
 /* Why a change cannot be in an archive, as the end of a sentence; NULL if it can. */
 const char *change_fault(const Raftkv__V1__Change *change);
-/* Decodes the shared record of a lease. False if it is invalid. */
-bool lease_decode(struct bytes name, struct bytes data, Raftkv__V1__StoredLease *ret);
 
 /* A file that is being written. */
 struct file_output {

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/varint.h"
 #include "format/backup_builder.h"
+#include "format/stored_lease.h"
 #include "proto/bytes.h"
 
 enum {
@@ -66,7 +67,7 @@ int merge_add_shared(void *data, const struct snapshot_shared *record, struct fa
     case SHARED_PUT:
         return 0;
     default:
-        if (merge->context->keys_only)
+        if (merge->context->keys_only && record->name.data[0] != SHARED_LEASE)
             return 0;
         return add_item(merge, merge->records, record->name, &exists, 1, record->data, failure);
     }
@@ -82,7 +83,7 @@ int merge_add_change(void *data, const Raftkv__V1__Change *change, struct failur
     case RAFTKV__V1__CHANGE_KIND__CHANGE_KIND_SET_RECORD:
         return merge_add_shared(merge, &(struct snapshot_shared){key, value}, failure);
     case RAFTKV__V1__CHANGE_KIND__CHANGE_KIND_REMOVE_RECORD:
-        return merge->context->keys_only ? 0 : sorter_add(merge->records, key, none, failure);
+        return sorter_add(merge->records, key, none, failure);
     case RAFTKV__V1__CHANGE_KIND__CHANGE_KIND_DELETE_RANGE:
         return add_item(merge, merge->ranges, key, numbers, 1, bytes_in(change->range_end),
                         failure);

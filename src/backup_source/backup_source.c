@@ -19,7 +19,7 @@ static int fail_errno(struct failure *failure) {
 
 /* A pipe may deliver less than a magic number at first. */
 bool backup_source_matches(struct bytes head) {
-    return bolt_matches(head) ||
+    return bolt_matches(head) || archive_file_matches(head) ||
            memcmp(head.data, BACKUP_MAGIC, MIN(head.size, (size_t)BACKUP_MAGIC_SIZE)) == 0;
 }
 
@@ -106,15 +106,17 @@ static int open_archive(struct backup_source *source, const char *path,
 
 static int prepare(struct backup_source *source, const struct backup_source_options *options,
                    struct failure *failure) {
-    int r;
+    int r = fill(source->keys.fd, &source->head, HEAD_SIZE, failure);
 
+    if (r != 0)
+        return r;
+    if (archive_file_matches(buffer_bytes(&source->head)))
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "This is only one file of an archive. Name its directory instead.");
     if (options->until.revision > 0 || options->until.time > 0)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "A backup holds only one point in time. A revision or a time needs the "
                            "directory of an archive.");
-    r = fill(source->keys.fd, &source->head, HEAD_SIZE, failure);
-    if (r != 0)
-        return r;
     if (bolt_matches(buffer_bytes(&source->head)))
         return open_etcd_file(source, options, failure);
     if (is_whole_file(source))

@@ -180,3 +180,7 @@ enum {
     PROTOCOL_MIN = PROTOCOL_V1,
     PROTOCOL_MAX = PROTOCOL_V6,
 };
+
+/* A restored or recovered cluster starts above this revision (offline/revision.h). Another cluster
+ * needs a year of 34,000 writes a second to reach it. */
+#define RESTORED_REVISION_MIN (1ULL << 40)

@@ -130,8 +130,6 @@ int backup_builder_add_key(struct backup_builder *builder, const struct snapshot
 
 int backup_builder_add_lease(struct backup_builder *builder, uint64_t id,
                              const Raftkv__V1__StoredLease *lease, struct failure *failure) {
-    if (builder->context->keys_only)
-        return 0;
     return add_message(builder->leases,
                        shared_name(SHARED_KEY, id, (struct bytes){0}, &builder->name), &lease->base,
                        failure);

@@ -7,7 +7,7 @@
 struct backup_context {
     const char *temporary; /* the directory for temporary files */
     struct bytes prefix;   /* only keys with this prefix are wanted */
-    bool keys_only;        /* leases, users and roles are not wanted */
+    bool keys_only;        /* users, roles and the leases' lists of keys are not wanted */
     /* Gets a sentence about data that is left out, exceeds a limit, or may be missing. */
     void (*warn)(void *data, const char *sentence);
     /* In bytes. total 0: unknown. */

@@ -2,11 +2,12 @@
 
 #include <stdbool.h>
 
+#include "base/limits.h"
+
 #define SECOND UINT64_C(1000000)
 #define CLOCK_START (1735689600 * SECOND) /* 2025-01-01 UTC */
 #define CLOCK_END (3976214400 * SECOND)   /* 2096-01-01 UTC: revisions stay below 2^51 */
 #define CLOCK_SKEW (60 * SECOND)          /* tolerated between two machines */
-#define GAP (UINT64_C(1) << 40)           /* a year of 34,000 writes a second */
 
 /* 0: the time is out of range. */
 static uint64_t revision_at(uint64_t time_us) {
@@ -39,9 +40,9 @@ struct revision_choice revision_choose(const struct revision_options *options, u
     };
     /* Even a wrong clock advances, which puts a second restore above the first. */
     bool age_known = at_backup > 0 && at_backup <= at_present;
-    uint64_t elapsed = age_known ? at_present - at_backup : options->now_us % GAP;
+    uint64_t elapsed = age_known ? at_present - at_backup : options->now_us % RESTORED_REVISION_MIN;
 
     if (choice.doubt != REVISION_NO_DOUBT)
-        choice.revision = higher(choice.revision, last + GAP + elapsed);
+        choice.revision = higher(choice.revision, last + RESTORED_REVISION_MIN + elapsed);
     return choice;
 }

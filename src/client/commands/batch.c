@@ -209,34 +209,43 @@ static int check_results(const struct batch *batch, const Response *response, si
 
 /* ---- writing ---- */
 
-int lease_exists(struct invocation *invocation, uint64_t lease, bool *ret) {
+int lease_look_up(struct invocation *invocation, uint64_t lease, struct lease_identity *ret) {
     Raftkv__V1__LeasesRequest body = RAFTKV__V1__LEASES_REQUEST__INIT;
     Request request = RAFTKV__V1__REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
     struct failure failure = {0};
-    int r;
+    int r, status;
 
     body.lease = lease;
     body.keys_from = bytes_of("\xff\xff"); /* its keys are not wanted */
     request.body_case = RAFTKV__V1__REQUEST__BODY_LEASES;
     request.leases = &body;
     r = invocation_try(invocation, &request, &response, &failure);
-    *ret = r != 0 || response_code(response) != ERROR_NOT_FOUND;
-    return *ret ? report_call(invocation, r, response, &failure) : 0;
+    *ret = (struct lease_identity){0};
+    if (r == 0 && response_code(response) == ERROR_NOT_FOUND)
+        return 0;
+    status = report_call(invocation, r, response, &failure);
+    if (status == 0 && response->leases->n_leases > 0) {
+        const Raftkv__V1__Lease *found = response->leases->leases[0];
+
+        *ret = (struct lease_identity){lease, found->granted, found->ttl_ms, found->owner};
+    }
+    return status;
 }
 
 static int drop_ended_leases(struct batch *batch, bool *ret_any) {
     for (struct batch_item *item = batch->items; item < batch->items + batch->count; item++) {
-        bool exists = true;
-        int status = item->lease > 0 && item->outcome == BATCH_WRITTEN
-                         ? lease_exists(batch->writes.invocation, item->lease, &exists)
-                         : 0;
+        struct lease_identity lease;
+        int status;
 
+        if (item->lease == 0 || item->outcome != BATCH_WRITTEN)
+            continue;
+        status = lease_look_up(batch->writes.invocation, item->lease, &lease);
         if (status != 0)
             return status;
-        if (!exists)
+        if (lease.id == 0)
             item->outcome = BATCH_LEASE_GONE;
-        *ret_any |= !exists;
+        *ret_any |= lease.id == 0;
     }
     return 0;
 }
@@ -274,10 +283,23 @@ static const char *history_obstacle(enum error_code code) {
     case ERROR_UNSUPPORTED:
         return "A member runs an older version";
     case ERROR_UNAVAILABLE:
-        return "A member is unavailable";
+        return "A member runs an older version or is unavailable";
     default:
         return NULL;
     }
+}
+
+/* The error of a transaction that is known to have had no effect. `r` is that of writes_try(). */
+static enum error_code refusal_of(const struct invocation *invocation, int r,
+                                  const Response *response) {
+    /* The library does not send an option to a node that would ignore it. */
+    if (r != 0)
+        return r == ERROR_UNSUPPORTED ? ERROR_UNSUPPORTED : ERROR_OK;
+    /* Over D-Bus, such a node takes it for a mistake. */
+    if (invocation->arguments->bus && response_code(response) == ERROR_INVALID_ARGUMENT &&
+        strstr(response->error->message, "absent_since"))
+        return ERROR_UNSUPPORTED;
+    return response_code(response);
 }
 
 static int try_write(struct batch *batch, bool *ret_again) {
@@ -294,7 +316,7 @@ static int try_write(struct batch *batch, bool *ret_again) {
     r = writes_try(&batch->writes, finish(message, batch->conditional), &response, &failure);
     batch->outcome_unknown =
         r != 0 ? failure.outcome_unknown : response->error && response->error->outcome_unknown;
-    refusal = r == 0 && !batch->outcome_unknown ? response_code(response) : ERROR_OK;
+    refusal = batch->outcome_unknown ? ERROR_OK : refusal_of(invocation, r, response);
     if (needs_history && history_obstacle(refusal)) {
         fprintf(invocation->errors,
                 "raftkvctl: warning: %s, so keys that were created and deleted again after the "

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "client/commands/writes.h"
+#include "client/compare/key_stream.h"
 
 enum { BATCH_ITEMS_MAX = 500 };
 
@@ -64,5 +65,5 @@ int batch_write(struct batch *batch);
 /* Writes nothing. */
 int batch_compare(struct batch *batch);
 
-/* Whether a lease exists and is visible to the user. */
-int lease_exists(struct invocation *invocation, uint64_t lease, bool *ret);
+/* The result has the ID 0 if the lease does not exist, or is not visible to the user. */
+int lease_look_up(struct invocation *invocation, uint64_t lease, struct lease_identity *ret);

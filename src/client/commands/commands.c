@@ -134,7 +134,7 @@ const struct command commands[] = {
      "--exclude, so that they are as at --to, which is a revision or a time. With --source, the "
      "old keys come from a backup or an archive. Shows a summary and asks before it writes, and "
      "prints how to undo the result.\n\n"
-     "Keys that are written after the summary, and keys whose lease is gone, are skipped and "
+     "Keys that are written after the summary, and keys whose lease has ended, are skipped and "
      "named; the exit status is then 7. Up to 500 keys and about 4 MiB are written atomically. An "
      "interrupted revert can be repeated.",
      OPTIONS(OPTION_PREFIX, OPTION_MATCH, OPTION_EXCLUDE, OPTION_TO_POINT, OPTION_SOURCE,

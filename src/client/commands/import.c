@@ -189,7 +189,9 @@ static int import_keys(struct import *import, struct backup_keys *keys, struct f
     if (r != ERROR_NOT_FOUND)
         return r;
     if (visible == 0 && keys->context->prefix.size > 0)
-        report_warning(errors, "The backup has no keys with this prefix.");
+        report_warning(errors, import->archived_revision > 0
+                                   ? "The archive has no keys with this prefix at that point."
+                                   : "The backup has no keys with this prefix.");
     else if (visible < import->skip)
         report_warning(errors, "--skip exceeds the number of keys in the input.");
     return 0;

@@ -4,26 +4,34 @@
 #include <stdarg.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-/* The signal handler cannot format text. It prints one buffer while updates go to the other. */
-static char texts[2][256];
-static _Atomic int current;
+#include "base/check.h"
+
+/* The signal handler cannot format text, so it gets a finished one. */
+static char *_Atomic report;
 static const char *command_name;
 static bool on_terminal;
 
 void interruption_set(const char *format, ...) {
+    char *old = report, *text;
     va_list list;
+    int size;
 
     va_start(list, format);
-    vsnprintf(texts[!current], sizeof *texts, format, list);
+    size = vasprintf(&text, format, list);
     va_end(list);
-    current = !current;
+    check(size >= 0);
+    report = text;
+    free(old);
 }
 
 const char *interruption_text(void) {
-    return texts[current];
+    const char *text = report;
+
+    return text ?: "";
 }
 
 static void print(const char *text) {

@@ -1,7 +1,7 @@
 /* Tells the user how far a command with many writes got when an error or a signal stops it. */
 #pragma once
 
-/* Replaces the report, which is a line for standard error of at most 255 bytes. */
+/* Replaces the report, which consists of whole lines for standard error. */
 void interruption_set(const char *format, ...) __attribute__((format(printf, 1, 2)));
 const char *interruption_text(void);
 

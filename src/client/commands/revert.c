@@ -9,6 +9,7 @@
 #include "client/commands/interruption.h"
 #include "client/commands/revert_plan.h"
 #include "client/compare/selection.h"
+#include "client/output/text.h"
 
 struct revert {
     struct invocation *invocation;
@@ -49,7 +50,8 @@ static int show_plan(struct revert *revert) {
 
 static bool is_confirmed(const struct revert_plan *plan) {
     FILE *errors = plan->invocation->errors;
-    struct output_changes examples = {.output = &(struct output){.file = errors}};
+    struct output_changes examples = {.output = &(struct output){.file = errors},
+                                      .foreign = plan->foreign};
     _cleanup_free_ char *counts = action_counts_describe(&plan->counts);
     char answer[16] = "";
 
@@ -70,22 +72,35 @@ static bool is_confirmed(const struct revert_plan *plan) {
 
 /* ---- writing ---- */
 
-/* A relative time or the end of an archive would be another revision later, so the advice has the
+/* A relative time or the end of an archive would be another revision later, so the command has the
  * number. */
-static void note_progress(const struct revert *revert, bool may_have_written) {
-    uint64_t undo = revert->result.undo_revision;
-    char option[48] = "";
+static char *describe_command(const struct revert *revert) {
+    const struct arguments *arguments = revert->invocation->arguments;
+    const char *path = arguments->source;
+    _cleanup_free_ char *source =
+        path ? text_shell_word((const uint8_t *)path, strlen(path)) : NULL;
+    char to[48] = "";
 
-    if (undo == 0 && !may_have_written) {
+    if (revert->plan.has_points)
+        snprintf(to, sizeof to, " --to=%" PRIu64, revert->plan.to_revision);
+    return xasprintf("raftkvctl revert%s%s%s%s %s", source ? " --source=" : "", source ?: "", to,
+                     arguments->only_deleted ? " --only-deleted" : "", revert->result.selection);
+}
+
+static void note_progress(const struct revert *revert, bool may_have_written) {
+    uint64_t revision = revert->result.undo_revision;
+    _cleanup_free_ char *finish = NULL, *undo = NULL;
+
+    if (revision == 0 && !may_have_written) {
         interruption_set("raftkvctl: No key was written.\n");
         return;
     }
-    if (revert->plan.has_points)
-        snprintf(option, sizeof option, " with --to=%" PRIu64, revert->plan.to_revision);
-    interruption_set(
-        "raftkvctl: At least %" PRIu64 " of %" PRIu64 " keys are done. To finish, "
-        "repeat the command%s. To undo it, revert the same keys to revision %" PRIu64 ".\n",
-        revert->steps_done, revert->plan.steps, option, undo ?: revert->plan.preview_revision);
+    finish = describe_command(revert);
+    undo =
+        revert_undo_describe(revert->result.selection, revision ?: revert->plan.preview_revision);
+    interruption_set("raftkvctl: At least %" PRIu64 " of %" PRIu64
+                     " keys are done.\nTo finish: %s\n%s",
+                     revert->steps_done, revert->plan.steps, finish, undo);
 }
 
 static void finish_step(struct revert *revert, enum key_action action, struct bytes key) {
@@ -160,9 +175,9 @@ static int write_plan(struct revert *revert) {
 static int carry_out(struct revert *revert) {
     struct revert_result *result = &revert->result;
     _cleanup_free_ char *selection = selection_words(revert->invocation->arguments);
-    _cleanup_free_ char *undo_command = NULL;
     int status;
 
+    result->selection = selection;
     revert->batch = batch_new(revert->invocation, true);
     revert->batch->absent_since = revert->plan.preview_revision;
     note_progress(revert, false);
@@ -170,9 +185,6 @@ static int carry_out(struct revert *revert) {
     status = write_plan(revert);
     revert->batch = batch_free(revert->batch);
 
-    undo_command =
-        xasprintf("raftkvctl revert --to=%" PRIu64 " %s", result->undo_revision, selection);
-    result->undo_command = undo_command;
     result->to_revision = revert->plan.to_revision;
     result->preview_revision = revert->plan.preview_revision;
     result->finished = status == 0;
@@ -197,6 +209,7 @@ int run_revert(struct invocation *invocation, const struct arguments *arguments)
         return EXIT_STATUS_USAGE;
     }
     status = revert_plan_make(&revert.plan, invocation);
+    revert.changes.foreign = revert.plan.foreign;
     if (status == 0 && arguments->dry_run) {
         status = show_plan(&revert);
     } else if (status == 0 &&

@@ -1,5 +1,8 @@
 #include "client/commands/revert_plan.h"
 
+#include <sys/param.h>
+
+#include "base/limits.h"
 #include "base/temporary.h"
 #include "client/compare/comparison.h"
 
@@ -12,10 +15,10 @@ enum { KNOWN_LEASES = 1021 };
 
 struct planner {
     struct revert_plan *plan;
-    bool foreign; /* the old keys are another cluster's, whose lease IDs mean nothing here */
+    const struct key_stream *before;
     struct {
         uint64_t id;
-        bool exists;
+        struct lease_identity found;
     } leases[KNOWN_LEASES];
     struct buffer record;
 };
@@ -25,7 +28,7 @@ static int report_store(const struct revert_plan *plan, const struct failure *fa
     return EXIT_STATUS_LOCAL;
 }
 
-static int find_out_if_foreign(struct planner *planner, const struct key_stream *before) {
+static int find_out_if_foreign(struct revert_plan *plan, const struct key_stream *before) {
     Raftkv__V1__MembersRequest body = RAFTKV__V1__MEMBERS_REQUEST__INIT;
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
     _cleanup_(response_free) Raftkv__V1__Response *response = NULL;
@@ -37,26 +40,46 @@ static int find_out_if_foreign(struct planner *planner, const struct key_stream 
     body.stale = true;
     request.body_case = RAFTKV__V1__REQUEST__BODY_MEMBERS;
     request.members = &body;
-    r = invocation_try(planner->plan->invocation, &request, &response, &failure);
-    status = report_call(planner->plan->invocation, r, response, &failure);
+    r = invocation_try(plan->invocation, &request, &response, &failure);
+    status = report_call(plan->invocation, r, response, &failure);
     if (status == 0)
-        planner->foreign =
+        plan->foreign =
             response->members->cluster_id != before->source.keys.summary.header.cluster_id;
     return status;
 }
 
-static int check_lease(struct planner *planner, uint64_t lease, bool *ret_usable) {
+/* Whether a lease of the cluster is the one that the old key had, and not only has its ID. */
+static bool is_same_lease(const struct planner *planner, const Raftkv__V1__KeyValue *old,
+                          const struct lease_identity *lease) {
+    const struct revert_plan *plan = planner->plan;
+    const struct lease_identity *original = key_stream_find_lease(planner->before, lease->id);
+
+    if (lease->granted == 0) /* the leader runs an older version */
+        return !plan->foreign;
+    if (!planner->before->path) /* a chosen ID can be granted again */
+        return lease->granted == lease->id || lease->granted <= old->modify_revision;
+    /* All new clusters count from 1, so their leases can agree by chance. A restored cluster has
+     * inherited its leases, or granted them at revisions that no other cluster uses. */
+    if (plan->foreign && MAX(plan->preview_revision, lease->granted) < RESTORED_REVISION_MIN)
+        return false;
+    return original && original->granted == lease->granted && original->ttl_ms == lease->ttl_ms &&
+           original->owner == lease->owner;
+}
+
+/* `old` may be NULL. */
+static int check_lease(struct planner *planner, const Raftkv__V1__KeyValue *old, bool *ret_usable) {
+    const uint64_t lease = old ? old->lease : 0;
     __auto_type known = &planner->leases[lease % KNOWN_LEASES];
     int status = 0;
 
-    if (lease == 0 || planner->foreign) {
-        *ret_usable = lease == 0;
+    if (lease == 0) {
+        *ret_usable = true;
         return 0;
     }
     if (known->id != lease)
-        status = lease_exists(planner->plan->invocation, lease, &known->exists);
+        status = lease_look_up(planner->plan->invocation, lease, &known->found);
     known->id = lease;
-    *ret_usable = known->exists;
+    *ret_usable = known->found.id > 0 && is_same_lease(planner, old, &known->found);
     return status;
 }
 
@@ -104,7 +127,7 @@ static int add_step(struct planner *planner, const Raftkv__V1__KeyValue *old,
         step.item.value = (struct bytes){old->value.data, old->value.len};
         step.item.lease = old->lease;
     }
-    status = check_lease(planner, step.item.lease, &usable);
+    status = check_lease(planner, old, &usable);
     if (status != 0)
         return status;
     step.action = usable ? revert_action_of(&step.item) : ACTION_SKIP_LEASE;
@@ -113,7 +136,7 @@ static int add_step(struct planner *planner, const Raftkv__V1__KeyValue *old,
 
 int revert_plan_make(struct revert_plan *plan, struct invocation *invocation) {
     _cleanup_(comparison_close) struct comparison comparison = {0};
-    struct planner planner = {.plan = plan};
+    struct planner planner = {.plan = plan, .before = &comparison.before};
     int status = comparison_open(&comparison, invocation, invocation->arguments->to_point,
                                  (struct point){0});
 
@@ -126,7 +149,7 @@ int revert_plan_make(struct revert_plan *plan, struct invocation *invocation) {
         .store = sorter_new(temporary_directory(), SORTER_MEMORY_DEFAULT),
     };
     if (status == 0)
-        status = find_out_if_foreign(&planner, &comparison.before);
+        status = find_out_if_foreign(plan, &comparison.before);
     while (status == 0 && !comparison_ended(&comparison)) {
         status = add_step(&planner, comparison.old_item, comparison.new_item);
         if (status == 0)

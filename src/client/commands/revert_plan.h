@@ -21,6 +21,7 @@ struct revert_plan {
     struct invocation *invocation;
     uint64_t to_revision;
     bool has_points; /* the old keys are from the history or an archive, and not from a backup */
+    bool foreign;    /* they are another cluster's */
     uint64_t preview_revision; /* at which the current keys were read */
     struct action_counts counts;
     uint64_t steps;

@@ -1,5 +1,7 @@
 #include "client/compare/comparison.h"
 
+#include "client/compare/selection.h"
+
 typedef Raftkv__V1__KeyValue KeyValue;
 
 static int compare_fields(ProtobufCBinaryData a, ProtobufCBinaryData b) {
@@ -47,7 +49,11 @@ int comparison_open(struct comparison *comparison, struct invocation *invocation
         status = key_stream_open_source(&comparison->after, invocation, source, to);
     else
         status = key_stream_open_cluster(&comparison->after, invocation, to);
-    return status != 0 ? status : comparison_next(comparison);
+    if (status != 0)
+        return status;
+    if (!comparison->before.item && !comparison->after.item)
+        report_warning(invocation->errors, selection_explain_empty(invocation->arguments));
+    return comparison_next(comparison);
 }
 
 void comparison_close(struct comparison *comparison) {

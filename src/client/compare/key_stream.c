@@ -5,6 +5,8 @@
 #include "base/limits.h"
 #include "client/core/point.h"
 #include "client/compare/selection.h"
+#include "format/shared_name.h"
+#include "format/stored_lease.h"
 #include "proto/bytes.h"
 
 typedef Raftkv__V1__Response Response;
@@ -164,6 +166,49 @@ static void show_progress(void *data, const char *phase, uint64_t done, uint64_t
         progress_count(phase, done, total, "bytes");
 }
 
+static int take_lease(void *data, const struct snapshot_shared *record, struct failure *failure) {
+    struct key_stream *stream = data;
+    struct lease_identity lease;
+    Raftkv__V1__StoredLease stored;
+
+    (void)failure;
+    if (record->name.data[0] != SHARED_LEASE || !lease_decode(record->name, record->data, &stored))
+        return 0;
+    lease.id = shared_lease_of(record->name);
+    lease.granted = stored.granted ?: lease.id;
+    lease.ttl_ms = stored.ttl_ms;
+    lease.owner = stored.user;
+    buffer_append(&stream->leases, &lease, sizeof lease);
+    return 0;
+}
+
+static int compare_leases(const void *first, const void *second) {
+    const struct lease_identity *a = first, *b = second;
+
+    return (a->id > b->id) - (a->id < b->id);
+}
+
+static int read_leases_and_verify(struct key_stream *stream, struct failure *failure) {
+    const size_t size = sizeof(struct lease_identity);
+    int r;
+
+    stream->source.keys.shared = take_lease;
+    stream->source.keys.data = stream;
+    r = backup_keys_verify(&stream->source.keys, failure);
+    if (stream->leases.size > 0)
+        qsort(stream->leases.data, stream->leases.size / size, size, compare_leases);
+    return r;
+}
+
+const struct lease_identity *key_stream_find_lease(const struct key_stream *stream, uint64_t id) {
+    const struct lease_identity wanted = {.id = id};
+
+    if (stream->leases.size == 0)
+        return NULL;
+    return bsearch(&wanted, stream->leases.data, stream->leases.size / sizeof wanted, sizeof wanted,
+                   compare_leases);
+}
+
 int key_stream_open_source(struct key_stream *stream, struct invocation *invocation,
                            const char *path, struct point point) {
     const struct backup_source_options options = {
@@ -181,7 +226,7 @@ int key_stream_open_source(struct key_stream *stream, struct invocation *invocat
         .invocation = invocation, .path = path, .record = RAFTKV__V1__KEY_VALUE__INIT};
     r = backup_source_open(&stream->source, path, &options, &failure);
     if (r == 0)
-        r = backup_keys_verify(&stream->source.keys, &failure);
+        r = read_leases_and_verify(stream, &failure);
     if (r != 0)
         return report_source(stream, r, &failure);
     if (stream->source.kind == BACKUP_SOURCE_ARCHIVE)
@@ -206,5 +251,6 @@ int key_stream_advance(struct key_stream *stream) {
 
 void key_stream_close(struct key_stream *stream) {
     backup_source_close(&stream->source);
+    buffer_deinit(&stream->leases);
     response_free(&stream->page);
 }

@@ -7,6 +7,11 @@
 #include "backup_source/backup_source.h"
 #include "client/core/invocation.h"
 
+/* What tells a lease from another one with the same ID. The fields are those of raftkv.v1.Lease. */
+struct lease_identity {
+    uint64_t id, granted, ttl_ms, owner;
+};
+
 /* Must not be moved once it is open. Zeroed, it is closed. */
 struct key_stream {
     struct invocation *invocation;
@@ -16,6 +21,7 @@ struct key_stream {
     const char *path; /* of the source; NULL for the cluster */
     struct backup_source source;
     Raftkv__V1__KeyValue record;
+    struct buffer leases; /* struct lease_identity, by ID */
 
     bool is_latest;
     uint64_t page_revision;
@@ -32,4 +38,6 @@ int key_stream_open_cluster(struct key_stream *stream, struct invocation *invoca
 int key_stream_open_source(struct key_stream *stream, struct invocation *invocation,
                            const char *path, struct point point);
 int key_stream_advance(struct key_stream *stream);
+/* The lease of a backup or an archive, or NULL. */
+const struct lease_identity *key_stream_find_lease(const struct key_stream *stream, uint64_t id);
 void key_stream_close(struct key_stream *stream);

@@ -61,6 +61,16 @@ bool selection_contains(const struct arguments *arguments, struct bytes key) {
            !matches_any(&arguments->exclude, text);
 }
 
+const char *selection_explain_empty(const struct arguments *arguments) {
+    if (selection_key(arguments))
+        return "The key exists at neither point. To select all keys that start with it, use "
+               "--prefix=.";
+    if (arguments->prefix && strpbrk(arguments->prefix, "*?["))
+        return "No key is selected at either point. For a pattern, use --match= instead of "
+               "--prefix=.";
+    return "No key is selected at either point.";
+}
+
 static void add_word(struct buffer *words, const char *option, const char *value) {
     _cleanup_free_ char *quoted = text_shell_word((const uint8_t *)value, strlen(value));
 

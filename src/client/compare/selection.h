@@ -12,5 +12,7 @@ const char *selection_key(const struct arguments *arguments);
 struct bytes selection_prefix(const struct arguments *arguments);
 /* For a key that has this prefix. */
 bool selection_contains(const struct arguments *arguments, struct bytes key);
+/* Says that no key is selected, with the likely cause. */
+const char *selection_explain_empty(const struct arguments *arguments);
 /* The selection as words for a shell, which must come last in a command. Malloc'd. */
 char *selection_words(const struct arguments *arguments);

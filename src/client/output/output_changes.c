@@ -80,7 +80,7 @@ static const struct {
     [ACTION_OVERWRITE] = {.name = "overwrite"},
     [ACTION_DELETE] = {.name = "delete"},
     [ACTION_KEEP] = {.name = "keep"},
-    [ACTION_SKIP_LEASE] = {"skip", "lease", "its lease is gone"},
+    [ACTION_SKIP_LEASE] = {"skip", "lease", "its lease has ended or is another user's"},
     [ACTION_SKIP_CHANGED] = {"skip", "changed", "it was written after the preview"},
 };
 
@@ -97,7 +97,10 @@ void output_action(struct output_changes *changes, enum key_action action, struc
         _cleanup_free_ char *name = text_escape(key.data, key.size);
 
         fprintf(changes->output->file, "%-9s  %s", actions[action].name, name);
-        if (actions[action].explanation)
+        if (action == ACTION_SKIP_LEASE && changes->foreign)
+            fputs("  (its lease is from another cluster and cannot be used here)",
+                  changes->output->file);
+        else if (actions[action].explanation)
             fprintf(changes->output->file, "  (%s)", actions[action].explanation);
         fputc('\n', changes->output->file);
         return;
@@ -149,6 +152,13 @@ void output_dry_run_end(struct output_changes *changes, const struct action_coun
     fputs(" }\n", output->file);
 }
 
+char *revert_undo_describe(const char *selection, uint64_t revision) {
+    return xasprintf(
+        "To undo this: raftkvctl revert --to=%" PRIu64 " %s\n"
+        "That also takes back all other writes to the selected keys after revision %" PRIu64 ".\n",
+        revision, selection, revision);
+}
+
 void output_revert_end(struct output_changes *changes, const struct revert_result *result) {
     const uint64_t *done = result->done.of;
     uint64_t reverted = done[ACTION_RESTORE] + done[ACTION_OVERWRITE] + done[ACTION_DELETE];
@@ -172,6 +182,9 @@ void output_revert_end(struct output_changes *changes, const struct revert_resul
     if (skipped > 0)
         fprintf(file, ", skipped %" PRIu64, skipped);
     fputc('\n', file);
-    if (result->undo_revision > 0)
-        fprintf(file, "To undo this: %s\n", result->undo_command);
+    if (result->undo_revision > 0) {
+        _cleanup_free_ char *undo = revert_undo_describe(result->selection, result->undo_revision);
+
+        fputs(undo, file);
+    }
 }

@@ -17,6 +17,7 @@
 struct output_changes {
     const struct output *output;
     bool dry_run; /* for revert and import */
+    bool foreign; /* the old keys of a revert are another cluster's */
     struct json_array array;
 };
 
@@ -48,8 +49,10 @@ void output_dry_run_end(struct output_changes *changes, const struct action_coun
 struct revert_result {
     struct action_counts done;
     uint64_t to_revision, preview_revision, undo_revision;
-    const char *undo_command; /* if there is an undo_revision */
+    const char *selection; /* the keys, as words for a shell */
     bool finished;
 };
 
+/* The lines that say how to undo a revert of the selected keys. Returns a malloc'd string. */
+char *revert_undo_describe(const char *selection, uint64_t revision);
 void output_revert_end(struct output_changes *changes, const struct revert_result *result);

@@ -317,6 +317,8 @@ static void answer_leases(struct call *call, const struct leases_read *read) {
         leases[i].ttl_ms = read->leases[i].ttl_ms;
         leases[i].remaining_ms = lease ? lease_remaining(call->service, lease) : 0;
         leases[i].key_count = read->leases[i].keys;
+        leases[i].granted = read->leases[i].granted;
+        leases[i].owner = read->leases[i].user;
         pointers[i] = &leases[i];
     }
     for (size_t i = 0; i < key_count; i++)

@@ -10,12 +10,12 @@ import pytest
 from documents import blocks, commands, form, section
 from lib.archiver import Archiver
 from lib.cluster import RAFTKVCTL, run
-from lib.documented import Operator
+from lib.documented import Operator, raftkvd
 from lib.scraping import ctl
 from lib.waiting import wait_until
 
 GUIDE = "docs/guide/archive.md"
-DIFFERS = 6
+DIFFERS, INCOMPLETE = 6, 7
 
 
 def values(node):
@@ -65,6 +65,7 @@ def test_diff_revert_and_import_read_a_point_that_the_history_has_lost(make_clus
     assert ctl(node, "import", archiver.place, f"--until={first}").returncode == 0
     assert values(node) == {b"app/a": b"1", b"app/in the base": b"0"}
     assert f"was at revision {last}." in ctl(node, "import", archiver.place, "--prefix=app/").stderr
+    assert "The archive has no keys" in ctl(node, "import", archiver.place, "--prefix=none/").stderr
     expected = {b"app/a": b"1", b"app/in the base": b"0", b"app/new": b"3"}
     assert values(node) == expected
 
@@ -74,10 +75,69 @@ def test_diff_revert_and_import_read_a_point_that_the_history_has_lost(make_clus
         (["import", archiver.files("base")[0], f"--until={first}"], "needs the directory of an archive"),
         (["import", directory / "export", f"--until={first}"], "requires the directory of an archive"),
         (["import", cluster.directory], "archive"),
+        (["import", archiver.files("changes")[0]], "Name its directory"),
+        (["check", archiver.files("changes")[0]], "Name its directory"),
+        (["archive", archiver.place, "--retention=7"], "with a unit"),
+        (["archive", archiver.place, "--base-interval=0s"], "with a unit"),
+        (["archive", node.data], "is the data directory of a node"),
     ):
         result = ctl(node, *words)
         assert result.returncode != 0 and reason in result.stderr, words
     assert values(node) == expected
+
+
+def test_an_archive_of_several_clusters_keeps_them_and_their_leases_apart(make_cluster, directory):
+    node = make_cluster(1).nodes[0]
+
+    def fill():
+        with node.client() as client:
+            leases = [client.call("grant_lease", ttl_ms=600_000, lease=id).lease for id in (7, 8)]
+            leases.append(client.call("grant_lease", ttl_ms=600_000).lease)
+            for number, lease in enumerate(leases):
+                client.put(b"m/%d" % number, b"", lease=lease)
+        return leases
+
+    def archive_until_now():
+        archiver.start()
+        archiver.wait_until_it_says("Saved a base")
+
+    def revert(*point):
+        assert ctl(node, "delete", "--prefix=m/").returncode == 0
+        return ctl(node, "revert", "--prefix=m/", f"--source={archiver.place}", "--yes", *point)
+
+    with Archiver(directory, f"--endpoints={node.client_address}") as archiver:
+        archive_until_now()
+        leases = fill()
+        with node.client() as client:
+            point = [client.put(b"other", b"").revision for _ in range(20)][-1]
+        archiver.stop()
+        old_id = node.status().cluster_id
+
+        # It has lost its data, and grants leases that agree in everything.
+        node.stop()
+        node.wipe()
+        node.start()
+        archive_until_now()
+        fill()
+        archiver.stop()
+    result = revert(f"--to={point}")
+    assert result.returncode == INCOMPLETE and result.stdout.count("from another cluster") == 3
+    new_id = node.status().cluster_id
+
+    node.stop()
+    node.wipe()
+    said = raftkvd(node, f"--restore={archiver.place}")
+    assert f"several clusters. This is the end of the newest, with cluster ID {new_id:016x}" in said
+    assert f"{old_id:016x}, ends at revision {point} " in said and "left out" not in said
+    node.wipe()
+    said = raftkvd(node, f"--restore={archiver.place}", f"--until={point - 1}")
+    assert "several" not in said and f"goes on to revision {point};" in said
+    node.start()
+    with node.client() as client:
+        client.call("revoke_lease", lease=8)
+        client.call("grant_lease", ttl_ms=600_000, lease=8)
+        assert revert(f"--to={point}").returncode == INCOMPLETE
+        assert [item.lease for item in client.list_all(b"m/")] == [7, leases[2]]
 
 
 @pytest.mark.rotating

@@ -194,7 +194,8 @@ def test_a_revert_is_one_transaction_and_can_be_undone(ctl, client):
         assert question.result(1) == ("", "raftkvctl: No key was written.\n")
     assert stored(client) == new
 
-    done, undo = ctl(*words, "--yes").stdout.splitlines()
+    done, undo, caution = ctl(*words, "--yes").stdout.splitlines()
+    assert "all other writes to the selected keys" in caution
     assert done == "reverted 500 keys" and stored(client) == {**old, b"other": b"new"}
     assert len({item.modify_revision for item in client.list_all(b"r/")}) == 1
     assert ctl(*words, "--yes").stdout == "reverted 0 keys\n"
@@ -214,7 +215,7 @@ def test_later_writes_and_ended_leases_are_skipped_and_named(ctl, client):
     client.call("revoke_lease", lease=leases[b"s/ended"])
 
     with ctl.asking("--prefix=s/", f"--to={point}") as question:
-        assert "skip       s/ended  (its lease is gone)" in question.summary
+        assert "skip       s/ended  (its lease has ended or is another user's)" in question.summary
         later = dict.fromkeys([b"s/changed", b"s/created", b"s/extra"], b"later")
         put_all(client, {**later, b"s/brief": b""})
         client.delete(b"s/brief")
@@ -226,6 +227,26 @@ def test_later_writes_and_ended_leases_are_skipped_and_named(ctl, client):
     assert re.findall(r"s/(\w+)  \(it was written", output) == ["brief", "changed", "created", "extra"]
     assert stored(client) == {**later, b"s/lives": b"old", b"s/plain": b"old"}
     assert client.call("get", key=b"s/lives").item.lease == leases[b"s/lives"]
+
+
+def test_a_key_does_not_return_to_a_new_lease_with_the_same_id(ctl, client):
+    lease = client.call("grant_lease", ttl_ms=600_000, lease=1 << 50).lease
+    point = client.put(b"again", b"", lease=lease).revision
+    client.delete(b"again")
+    ctl("revert", "again", f"--to={point}", "--yes")
+    client.call("revoke_lease", lease=lease)
+    client.call("grant_lease", ttl_ms=600_000, lease=lease)
+    assert "has ended" in ctl("revert", "again", f"--to={point}", "--yes", status=INCOMPLETE).stdout
+    client.call("revoke_lease", lease=lease)
+
+
+def test_a_selection_without_keys_is_pointed_out(cluster, client):
+    ctl, point = over_tcp(cluster.leader()), client.put(b"m/a", b"").revision
+    for words, advice in ("m/", "use --prefix="), ("--prefix=m/*", "use --match="), ("--match=[", "No key"):
+        assert advice in ctl("revert", words, f"--to={point}", "--yes").stderr
+        assert advice in ctl("diff", words, f"--from={point}").stderr
+    assert not ctl("revert", "--prefix=m/", f"--to={point}", "--yes").stderr
+    client.delete(b"m/a")
 
 
 def test_the_largest_keys_and_values_come_back(cluster, client):
@@ -298,8 +319,10 @@ def test_a_large_revert_outlasts_interruptions_compactions_and_leaders(make_clus
             question.process.stdout.read(1)
             question.process.send_signal(signal.SIGTERM)
             _, errors = question.result(-signal.SIGTERM)
-        assert f"repeat the command with --to={point}." in errors and len(stored(client)) == 500
-        ctl("revert", "--match=*", "--yes", "--to=" + re.search(r"to revision (\d+)", errors)[1])
+        errors = errors.replace("$'", "'")  # shlex lacks this kind of quotes
+        assert f"To finish: raftkvctl revert --to={point} --match='*'\n" in errors
+        assert len(stored(client)) == 500
+        ctl(*shlex.split(re.search(r"To undo this: raftkvctl (.*)", errors)[1]), "--yes")
         assert not stored(client)
 
         with ctl.asking("--match=*", f"--to={point}") as question:

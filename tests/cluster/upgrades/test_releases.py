@@ -7,6 +7,7 @@ import subprocess
 import pytest
 from google.protobuf.descriptor_pb2 import FileDescriptorSet
 
+from lib.archiver import Archiver
 from lib.client import Refused
 from lib.cluster import BUILD, RAFTKVCTL, RAFTKVD, run
 from lib.protocol import raftkv
@@ -248,6 +249,26 @@ def test_times_are_recorded_only_after_the_last_upgrade_which_makes_it_final(rel
     first.stop()
     first.program = daemon_of(LATEST)
     assert "has format 6" in first.fails_to_start()[1]
+
+
+def test_a_revert_works_and_an_archiver_waits_during_an_upgrade(released_cluster, directory):
+    cluster = released_cluster(LATEST, 2)
+    old, new = cluster.nodes
+    point = cluster.put(cluster.leader(), b"key", b"value").revision
+    restart_as(new, RAFTKVD)
+    with Archiver(directory, f"--endpoints={old.client_address}") as archiver:
+        archiver.start()
+        archiver.wait_until_it_says("Cannot archive changes")
+        for leader in old, new:
+            make_leader(cluster, leader)
+            for node in old, new:
+                bus = [f"--bus={node.bus.address}", f"--node={node.name}"]
+                for where in [f"--endpoints={node.client_address}"], bus:
+                    assert ctl(node, "delete", "key").returncode == 0
+                    result = run(RAFTKVCTL, *where, "revert", "key", f"--to={point}", "--yes")
+                    assert result.returncode == 0 and "runs an older version" in result.stderr, result
+        restart_as(old, RAFTKVD)
+        archiver.wait_until_it_says("Saved a base")
 
 
 def test_a_migrated_node_sends_its_history_with_its_state(released_cluster):
