@@ -228,12 +228,14 @@ int lease_look_up(struct invocation *invocation, uint64_t lease, struct lease_id
     if (status == 0 && response->leases->n_leases > 0) {
         const Raftkv__V1__Lease *found = response->leases->leases[0];
 
-        *ret = (struct lease_identity){lease, found->granted, found->ttl_ms, found->owner};
+        *ret = (struct lease_identity){lease, found->granted, found->ttl_ms, found->owner,
+                                       found->of_other_user};
     }
     return status;
 }
 
-static int drop_ended_leases(struct batch *batch, bool *ret_any) {
+/* Only after a refusal, because a node with etcd's access rules lets users share leases. */
+static int drop_unusable_leases(struct batch *batch, bool *ret_any) {
     for (struct batch_item *item = batch->items; item < batch->items + batch->count; item++) {
         struct lease_identity lease;
         int status;
@@ -243,9 +245,10 @@ static int drop_ended_leases(struct batch *batch, bool *ret_any) {
         status = lease_look_up(batch->writes.invocation, item->lease, &lease);
         if (status != 0)
             return status;
-        if (lease.id == 0)
+        if (lease.id == 0 || lease.of_other_user) {
             item->outcome = BATCH_LEASE_GONE;
-        *ret_any |= lease.id == 0;
+            *ret_any = true;
+        }
     }
     return 0;
 }
@@ -326,7 +329,7 @@ static int try_write(struct batch *batch, bool *ret_again) {
         *ret_again = true;
     }
     if (refusal == ERROR_NOT_FOUND)
-        status = drop_ended_leases(batch, ret_again);
+        status = drop_unusable_leases(batch, ret_again);
     if (status != 0 || *ret_again)
         return status;
     status = report_call(invocation, r, response, &failure);

@@ -168,7 +168,7 @@ static void show_progress(void *data, const char *phase, uint64_t done, uint64_t
 
 static int take_lease(void *data, const struct snapshot_shared *record, struct failure *failure) {
     struct key_stream *stream = data;
-    struct lease_identity lease;
+    struct lease_identity lease = {0};
     Raftkv__V1__StoredLease stored;
 
     (void)failure;

@@ -10,6 +10,7 @@
 /* What tells a lease from another one with the same ID. The fields are those of raftkv.v1.Lease. */
 struct lease_identity {
     uint64_t id, granted, ttl_ms, owner;
+    bool of_other_user;
 };
 
 /* Must not be moved once it is open. Zeroed, it is closed. */

@@ -305,6 +305,7 @@ static void answer_leases(struct call *call, const struct leases_read *read) {
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
     Raftkv__V1__LeasesResponse answer = RAFTKV__V1__LEASES_RESPONSE__INIT;
     size_t key_count = read->keys.items ? read->keys.count : 0;
+    uint64_t user = rights_lease_owner(call->service->access, &call->asker);
 
     leases = xmalloc(read->count * sizeof *leases);
     pointers = xmalloc(read->count * sizeof *pointers);
@@ -319,6 +320,7 @@ static void answer_leases(struct call *call, const struct leases_read *read) {
         leases[i].key_count = read->leases[i].keys;
         leases[i].granted = read->leases[i].granted;
         leases[i].owner = read->leases[i].user;
+        leases[i].of_other_user = user != 0 && read->leases[i].user != user;
         pointers[i] = &leases[i];
     }
     for (size_t i = 0; i < key_count; i++)

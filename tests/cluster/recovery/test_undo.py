@@ -340,9 +340,12 @@ def test_a_user_reverts_what_their_role_allows(make_cluster, tmp_path):
     cluster = make_cluster(1)
     root, tcp = over_bus(cluster.leader()), over_tcp(cluster.leader())
     with cluster.leader().client() as client:
+        visible = grant(client)  # to the user, through a key that stays
         client.put(b"app/leased", b"", lease=grant(client))
+        client.put(b"app/shared", b"", lease=visible)
         point = put_all(client, {b"app/a": b"1", b"config/a": b"1"})
         delete_prefix(client, b"")
+        client.put(b"config/holder", b"", lease=visible)
     root("user", "set", "shop", "app")
     root("user", "set", "admin", "admin", "--account=4711")
     (tmp_path / "token").write_text(root("user", "token", "shop").stdout)
@@ -353,7 +356,8 @@ def test_a_user_reverts_what_their_role_allows(make_cluster, tmp_path):
     shop("diff", "--match=*", f"--from={point}", status=24)
     assert "No key was written" in shop("revert", "config/a", f"--to={point}", "--yes", status=24).stderr
     result = shop.json("revert", "--match=app/*", f"--to={point}", "--yes", status=INCOMPLETE)
-    assert result["restored"] == 1 and [key["key"] for key in result["skipped"]] == ["app/leased"]
+    assert result["restored"] == 1
+    assert [key["key"] for key in result["skipped"]] == ["app/leased", "app/shared"]
 
 
 class Model:
