@@ -82,11 +82,12 @@ def announce(what: str) -> None:
 
 
 def run_meson(run: Run, directory: Path, suite: str, without: str = "", **environment: str) -> None:
-    """Runs the tests of a meson suite. Those that are also in the suite "rotating" take turns."""
+    """Runs the tests of a meson suite. Those that are also in the suite "rotating" take turns, except in
+    the suite "plain"."""
     suites = {test["name"]: test["suite"] for test in unrun.introspect(directory, "tests")}
     names = [name for name in suites if f"raftkv:{suite}" in suites[name]]
     names = [name for name in names if f"raftkv:{without}" not in suites[name]]
-    rotating = [name for name in names if "raftkv:rotating" in suites[name]]
+    rotating = [name for name in names if "raftkv:rotating" in suites[name] and suite != "plain"]
     names = take_turns(f"tests of {suite}", rotating) + [name for name in names if name not in rotating]
     # The time limits in meson.build are those of a machine that has nothing else to do.
     command = ["meson", "test", "-C", str(directory), "--no-rebuild", "--print-errorlogs"]

@@ -35,6 +35,7 @@ def compact_everything(client):
 @pytest.mark.parametrize(
     ("method", "fields", "member"), [("Range", {}, "kvs"), ("DeleteRange", dict(prev_kv=True), "prev_kvs")]
 )
+@pytest.mark.rotating
 def test_a_compaction_spares_a_response_that_is_being_sent(node, connect, method, fields, member):
     client = connect(node)
     keys = fill(client, b"big/", 600, VALUE)
@@ -132,6 +133,7 @@ def test_compacted_history_is_released_when_half_of_the_free_space_is_gone(make_
 
 
 @pytest.mark.parametrize("method", ["Range", "DeleteRange", "Txn"])
+@pytest.mark.rotating
 def test_a_stopping_node_completes_a_response(make_cluster, connect, method):
     node = make_cluster(3, ["StopTimeoutSec=10min", *PATIENT]).leader()
     keys = fill(connect(node), b"big/", 200, VALUE)

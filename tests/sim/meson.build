@@ -420,7 +420,7 @@ if cmocka.found()
       dependencies: [cmocka, libdb, threads],
       include_directories: includes,
     ),
-    suite: 'sim',
+    suite: ['sim', 'rotating'],
     timeout: 300,
   )
 endif

@@ -1,8 +1,10 @@
 #!/bin/sh
-# Runs each case of a list: options, a tab, what they had found.
+# Runs each case of a list: options, a tab, what they had found. If RAFTKV_ROTATION is a number, it selects a quarter.
 set -eu
 simulator=$1
 list=$2
+rotation=${RAFTKV_ROTATION:-all}
+line=0
 count=0
 failed=0
 tab=$(printf '\t')
@@ -10,6 +12,10 @@ while IFS=$tab read -r options what; do
     case $options in
     '#'*) continue ;;
     esac
+    line=$((line + 1))
+    if [ "$rotation" != all ] && [ $(((line + rotation) % 4)) -ne 0 ]; then
+        continue
+    fi
     count=$((count + 1))
     # The options are several words.
     # shellcheck disable=SC2086

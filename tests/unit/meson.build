@@ -171,10 +171,13 @@ unit_tests = [
 
 # When all suites run, only the suite 'plain' is repeated without sanitizers, which hide what malloc() has allocated.
 measure_memory = ['client-door', 'snapshot_stage']
+# These take turns under sanitizers, and run without them for every commit.
+slow = ['bus-unread', 'node-space', 'state_model']
 
 foreach row : unit_tests
   foreach name : row['names']
     program = 'test_' + name.underscorify()
+    suite = name in measure_memory ? ['unit', 'plain'] : row.get('suite', 'unit')
     test(
       name,
       executable(
@@ -188,7 +191,7 @@ foreach row : unit_tests
         link_whole: row.get('whole', []),
         link_with: row['link'],
       ),
-      suite: name in measure_memory ? ['unit', 'plain'] : row.get('suite', 'unit'),
+      suite: name in slow ? ['unit', 'plain', 'rotating'] : suite,
       timeout: row.get('timeout', 120),
     )
   endforeach

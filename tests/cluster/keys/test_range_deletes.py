@@ -87,6 +87,7 @@ def test_others_write_while_a_hundred_thousand_keys_are_deleted(cluster: Cluster
     assert len(seconds) > 10
 
 
+@pytest.mark.rotating
 def test_a_new_leader_goes_on_with_a_delete(make_cluster: Callable[..., Cluster]) -> None:
     cluster, count = make_cluster(settings=PATIENT), 50000
     leader, follower = cluster.leader(), cluster.followers()[0]

@@ -131,6 +131,7 @@ def test_entries_of_earlier_runs_count_for_the_next_compaction(make_cluster):
     wait_until("the log is compacted", lambda: node.status().snapshot_index >= 500)
 
 
+@pytest.mark.rotating
 def test_a_follower_that_was_away_gets_the_state_while_writes_go_on(make_cluster):
     cluster = make_cluster(settings=SMALL)
     away, other = cluster.followers()

@@ -75,6 +75,7 @@ def test_a_leader_with_a_full_disk_hands_over_and_writes_go_on(small_disks):
     assert len(full.contents(b"large/")) == 40
 
 
+@pytest.mark.rotating
 def test_writes_that_grow_are_refused_while_a_majority_is_full(small_disks):
     cluster, disks = small_disks
     with cluster.leader().client() as client:

@@ -170,6 +170,7 @@ def prepare(make_cluster, released, tmp_path):
 # ---- the states of the cluster ----
 
 
+@pytest.mark.rotating
 def test_a_healthy_cluster(prepare):
     _, comparison = prepare()
     comparison.check("healthy")

@@ -21,7 +21,7 @@ enum {
     /* One in so many calls fails; with sanitizers a process takes ten times as long. All of them
      * do with RAFTKV_ROTATION=all. */
     STEP = 4,
-    SANITIZED_STEP = 13,
+    SANITIZED_STEP = 23,
     /* How a process of a run ends by itself. */
     FINISHED = 0,
     STOPPED = 40,
