@@ -55,7 +55,7 @@ a snapshot with *etcdctl snapshot save*, and stop all members. On each machine, 
 
 Once the node is a member, *--initial-cluster*, its state and its token may be out of date or left out. Unlike etcd, the
 node still reads *--initial-advertise-peer-urls*: a new value moves the member to that address. Without the flag, it keeps
-the address of its last start.
+the address of its last successful start, or that of its restore.
 
 ## The service
 

@@ -21,6 +21,7 @@
 #include "daemon/ports/refresh.h"
 #include "daemon/ports/renewal.h"
 #include "daemon/systemd/notify.h"
+#include "store/fs/last_address.h"
 #include "store/fs/owner.h"
 #include "daemon/host/process.h"
 #include "daemon/reload.h"
@@ -448,6 +449,19 @@ static void say_ready(const struct options *options, struct service *service) {
     journal(LOG_NOTICE, "%s", outside.message);
 }
 
+/* Only once the node listens, so that a failed start with a wrong address changes nothing. */
+static void record_address(const struct options *options) {
+    int r = options->etcd_rules
+                ? last_address_write(options->data_directory, options->advertise_peers)
+                : 0;
+
+    if (r < 0)
+        journal(LOG_WARNING,
+                "Cannot record the peer address in %s: %s. Keep --initial-advertise-peer-urls for "
+                "the next start.",
+                options->data_directory, strerror(-r));
+}
+
 /* Recovery comes first, then the look-up of the names to listen at, with the usual effect of
  * signals: both may take long, and may be ended at any time; only a reload is nothing then. The
  * ports open when the node can answer. */
@@ -472,6 +486,7 @@ static void start(struct daemon *daemon) {
         return;
     }
     check(uv_signal_start(&daemon->hang_up, told_to_reload, SIGHUP) == 0);
+    record_address(options);
     refresh_start(&daemon->refresh, &daemon->host.host);
     ports_warn_of_listeners(&daemon->ports);
     say_ready(options, node_service(daemon->node));

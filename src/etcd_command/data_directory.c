@@ -4,13 +4,10 @@
 #include <libgen.h>
 #include <sys/stat.h>
 
-#include "base/address.h"
 #include "store/fs/files.h"
 #include "store/fs/initial_state.h"
+#include "store/fs/last_address.h"
 #include "store/fs/sync.h"
-
-/* A restart may leave out --initial-advertise-peer-urls, and that must not move the member. */
-#define ADDRESS_FILE "peer-address"
 
 static int find_wal(void *data, const char *name) {
     const char *suffix = strrchr(name, '.');
@@ -76,17 +73,18 @@ int data_directory_check(const struct settings *settings, struct failure *failur
     return check_level(settings, top, failure);
 }
 
-static void read_address(const char *top, char ret[static ADDRESS_MAX + 1]) {
-    _cleanup_free_ char *text = NULL;
+static void find_restored_address(const struct initial_state *initial, const char *name,
+                                  char ret[static ADDRESS_MAX + 1]) {
+    const struct initial_member *own = NULL;
+    struct initial_cluster list;
 
-    if (store_read_file(top, ADDRESS_FILE, &text) < 0 ||
-        store_text_get(text, "address", ret, ADDRESS_MAX + 1) < 0 || !address_valid(ret))
-        ret[0] = 0;
+    if (initial_cluster_parse(initial->members, &list) == 0)
+        own = initial_cluster_find(&list, name);
+    strcpy(ret, own ? own->address : "");
 }
 
 /* What is wrong with a file that cannot be read is reported by raftkvd. */
 bool data_directory_read(const struct settings *settings, struct stored_member *ret) {
-    _cleanup_free_ char *top = translate_data_dir(settings);
     _cleanup_free_ char *directory = translate_data_directory(settings), *identity = NULL;
     struct initial_state initial;
     uint64_t cluster_id = 0;
@@ -94,10 +92,11 @@ bool data_directory_read(const struct settings *settings, struct stored_member *
     if (store_read_file(directory, DIRECTORY_IDENTITY, &identity) == 0)
         (void)store_text_get_cluster_id(identity, &cluster_id);
     ret->is_restored = cluster_id == 0 && initial_state_read(directory, &initial) == 0;
-    if (cluster_id == 0 && !ret->is_restored)
-        return false;
-    read_address(top, ret->peer_address);
-    return true;
+    if (ret->is_restored)
+        find_restored_address(&initial, settings_text(settings, "name"), ret->peer_address);
+    else
+        last_address_read(directory, ret->peer_address);
+    return cluster_id != 0 || ret->is_restored;
 }
 
 /* Each new directory is synced in its parent: the data would be lost with it. */
@@ -117,22 +116,14 @@ static int make_directories(const char *path) {
     return r < 0 ? r : store_sync_directory(parent);
 }
 
+static int fail_to_create(const char *path, int error, struct failure *failure) {
+    return failure_set(failure, ERROR_INVALID_ARGUMENT, "Cannot create %s: %s.", path,
+                       strerror(-error));
+}
+
 int data_directory_create(const struct translation *translation, struct failure *failure) {
     const char *directory = translation->values[KEY_DATA_DIRECTORY];
-    const char *address = translation->values[KEY_ADVERTISE_PEERS];
-    _cleanup_free_ char *copy = xstrdup(directory), *text = xasprintf("address=%s\n", address);
-    const char *top = dirname(copy);
-    char recorded[ADDRESS_MAX + 1];
     int r = make_directories(directory);
 
-    if (r < 0)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT, "Cannot create %s: %s.", directory,
-                           strerror(-r));
-    read_address(top, recorded);
-    if (strcmp(recorded, address) != 0)
-        r = store_replace_file(top, ADDRESS_FILE, text);
-    if (r < 0)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT, "Cannot write %s/" ADDRESS_FILE ": %s.",
-                           top, strerror(-r));
-    return 0;
+    return r < 0 ? fail_to_create(directory, r, failure) : 0;
 }

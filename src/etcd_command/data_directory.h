@@ -1,4 +1,4 @@
-/* The directory of --data-dir. It holds the node's data directory, and the file `peer-address`. */
+/* The directory of --data-dir. It holds the node's data directory. */
 #pragma once
 
 #include "etcd_command/translation.h"
@@ -8,5 +8,5 @@
 int data_directory_check(const struct settings *settings, struct failure *failure);
 /* Returns whether the node already belongs to a cluster or was restored, and fills *ret if so. */
 bool data_directory_read(const struct settings *settings, struct stored_member *ret);
-/* Creates DataDirectory= and its parents unless they exist, and records the peer address. */
+/* Creates DataDirectory= and its parents unless they exist. */
 int data_directory_create(const struct translation *translation, struct failure *failure);

@@ -12,7 +12,7 @@ struct translation {
 
 /* What the data directory of a cluster's member says. */
 struct stored_member {
-    char peer_address[ADDRESS_MAX + 1]; /* of the last start; may be empty */
+    char peer_address[ADDRESS_MAX + 1]; /* of the last start, or the restore; may be empty */
     bool is_restored; /* it has yet to found its cluster, with the members of the restore */
 };
 

@@ -10,6 +10,7 @@ lib_store = static_library(
     'fs/gather.c',
     'fs/hooks.c',
     'fs/initial_state.c',
+    'fs/last_address.c',
     'fs/owner.c',
     'fs/space.c',
     'fs/sync.c',

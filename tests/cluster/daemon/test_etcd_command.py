@@ -175,13 +175,24 @@ def test_the_data_directory_of_a_node_does_not_get_a_second_cluster(empty):
     assert not (member.data / "raftkv/raftkv").exists()
 
 
-def test_a_link_in_the_data_directory_is_not_written_through(empty):
+def test_only_a_successful_start_changes_the_remembered_address(empty):
     member, other = add(empty), empty.directory / "other"
+    moved = f"http://localhost:{member.peer_port}"
+    member.start()
+    empty.leader()
+    second_start = [*member.command(), f"--initial-advertise-peer-urls={moved}"]
+    assert "in use by another process" in run(*second_start).stderr
+    member.stop()
+    with socket.create_server(("127.0.0.1", member.peer_port)):
+        assert "Cannot listen" in run(*second_start).stderr
+    member.settings["initial-advertise-peer-urls"] = None
+    assert f"AdvertisePeers={member.peer_address}\n" in run(*member.command(), "--print-config").stdout
+
     other.write_text("unchanged")
-    member.data.mkdir()
-    (member.data / "peer-address.new").symlink_to(other)
-    assert "Cannot write" in member.fails_to_start()[1]
-    assert other.read_text() == "unchanged"
+    (member.data / "raftkv/peer-address.new").symlink_to(other)
+    member.settings["initial-advertise-peer-urls"] = moved
+    member.start()
+    assert "Cannot record the peer address" in member.said() and other.read_text() == "unchanged"
 
 
 def test_wrong_settings_are_refused_and_the_version_is_that_of_the_api(empty):
