@@ -48,8 +48,11 @@ that. A directory that directly holds a node's data is refused. A process that r
 data, who must then be able to read the keys for TLS.
 
 If the directory holds etcd's _member/snap_ or _member/wal_, *raftkv-etcd* changes nothing and exits. To move the data, save
-a snapshot with *etcdctl snapshot save*, and stop all members. On each machine, move _member_ out of the directory, and run
+a snapshot with *etcdctl snapshot save*, and stop all members. On each machine, rename _member_ to _member.old_, and run
 *raftkv-etcd snapshot restore* with the member's *--name*, *--data-dir* and *--initial-\** flags.
+
+A node without data does not create a cluster while a subdirectory holds data of etcd, or one such as _raftkv.old_ holds that of a
+node. Restore first, or move that subdirectory elsewhere.
 
 ## Restarts
 
@@ -98,7 +101,8 @@ out with a warning. New revisions are far higher than the old ones. The conversi
 *$TMPDIR* or else next to the data directory.
 
 The options *--name*, *--data-dir*, *--initial-cluster*, *--initial-cluster-token* and *--initial-advertise-peer-urls* are as
-for a node. The directory may hold other files, but no data of etcd or raftkv.
+for a node. The directory may hold other files, but no data of etcd or raftkv. A restore that fails or is interrupted leaves the
+file _restore-unfinished_ in it, and the node does not start until a restore has succeeded.
 
 *--skip-hash-check*
 	Do not require or check the SHA-256 of etcd's file. _member/snap/db_ has none, and may lack the last writes. The
@@ -366,7 +370,7 @@ These are accepted only with their default.
 
 # EXIT STATUS
 
-2 for an invalid command line, 78 for invalid or refused settings and for a data directory of etcd, and otherwise that
+2 for an invalid command line, 78 for invalid or refused settings and for a refused data directory, and otherwise that
 of *raftkvd*(8). The snapshot commands exit with 1 if they fail.
 
 # SEE ALSO

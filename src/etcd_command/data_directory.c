@@ -1,13 +1,20 @@
 #include "etcd_command/data_directory.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <libgen.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
+#include "base/cleanup.h"
+#include "store/fs/directory.h"
 #include "store/fs/files.h"
 #include "store/fs/initial_state.h"
 #include "store/fs/last_address.h"
 #include "store/fs/sync.h"
+
+/* It is empty, so that it fits on a full disk. */
+#define RESTORE_MARKER "restore-unfinished"
 
 static int find_wal(void *data, const char *name) {
     const char *suffix = strrchr(name, '.');
@@ -24,12 +31,17 @@ static bool is_directory_of_node(const char *path) {
            initial_state_read(path, &initial) == 0;
 }
 
-/* A --data-dir that is one level too deep would get an empty cluster next to the data. */
-static int check_level(const struct settings *settings, const char *top, struct failure *failure) {
-    _cleanup_free_ char *database = xasprintf("%s/snap/db", top);
+/* Whether it is a directory `member` of etcd, under any name. */
+static bool has_database(const char *path) {
+    _cleanup_free_ char *database = xasprintf("%s/snap/db", path);
     struct stat status;
 
-    if (stat(database, &status) == 0 && S_ISREG(status.st_mode))
+    return stat(database, &status) == 0 && S_ISREG(status.st_mode);
+}
+
+/* A --data-dir that is one level too deep would get an empty cluster next to the data. */
+static int check_level(const struct settings *settings, const char *top, struct failure *failure) {
+    if (has_database(top))
         return settings_refuse(settings, "data-dir", failure,
                                "%.200s holds data of etcd; nothing was changed. Move it into "
                                "another directory with `raftkv-etcd snapshot restore`. See "
@@ -58,9 +70,9 @@ int data_directory_check(const struct settings *settings, struct failure *failur
             return failure_set(failure, ERROR_INVALID_ARGUMENT, "Cannot access %s: %s.", path,
                                strerror(errno));
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "%.150s/member holds data of etcd; nothing was changed. To move it to "
+                           "%.140s/member holds data of etcd; nothing was changed. To move it to "
                            "raftkv, run `etcdctl snapshot save FILE` while etcd runs, stop all "
-                           "members, move each `member` directory away, and on each machine run "
+                           "members, rename each `member` to `member.old`, and on each machine run "
                            "`raftkv-etcd snapshot restore FILE` with its --name, --data-dir and "
                            "--initial-* flags. See raftkv-etcd(8).",
                            top);
@@ -126,4 +138,67 @@ int data_directory_create(const struct translation *translation, struct failure 
     int r = make_directories(directory);
 
     return r < 0 ? fail_to_create(directory, r, failure) : 0;
+}
+
+/* ---- restores that have failed or were forgotten ---- */
+
+int data_directory_mark_restore(const struct settings *settings, struct failure *failure) {
+    _cleanup_free_ char *top = translate_data_dir(settings);
+    _cleanup_free_ char *marker = xasprintf("%s/" RESTORE_MARKER, top);
+    _cleanup_close_ int fd = -1;
+    int r = make_directories(top);
+
+    if (r < 0)
+        return fail_to_create(top, r, failure);
+    fd = open(marker, O_RDONLY | O_CREAT | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0644);
+    r = fd < 0 ? -errno : store_sync_directory(top);
+    return r < 0 ? fail_to_create(marker, r, failure) : 0;
+}
+
+/* A marker that stays has no effect while the directory holds data. */
+void data_directory_unmark_restore(const struct settings *settings) {
+    _cleanup_free_ char *top = translate_data_dir(settings);
+
+    if (store_remove_file(top, RESTORE_MARKER) == 0)
+        (void)store_sync_directory(top);
+}
+
+struct search {
+    const char *top;
+    struct failure *failure;
+};
+
+static int refuse_old_data(void *data, const char *name) {
+    const struct search *search = data;
+    _cleanup_free_ char *path = xasprintf("%s/%s", search->top, name);
+    _cleanup_free_ char *member = xasprintf("%s/member", path);
+    bool is_of_node = strncmp(name, "raftkv", strlen("raftkv")) == 0 &&
+                      strcmp(name, "raftkv") != 0 && is_directory_of_node(path);
+
+    if (!is_of_node && !has_database(path) && !has_database(member))
+        return 0;
+    return failure_set(search->failure, ERROR_INVALID_ARGUMENT,
+                       "%.200s holds earlier data, and nothing was restored, so this start would "
+                       "create an empty cluster. Run `raftkv-etcd snapshot restore` first. To "
+                       "start without that data, move it out of --data-dir.",
+                       path);
+}
+
+int data_directory_check_start(const struct settings *settings, bool may_create_cluster,
+                               struct failure *failure) {
+    _cleanup_free_ char *top = translate_data_dir(settings);
+    _cleanup_free_ char *directory = translate_data_directory(settings);
+    int r;
+
+    if (!store_is_missing(top, RESTORE_MARKER) && access(top, X_OK) == 0 &&
+        directory_check_restorable(directory, failure) == 0)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "A restore into %.200s has not finished. Run `raftkv-etcd snapshot "
+                           "restore` again. To start without that data, remove `" RESTORE_MARKER
+                           "` and `raftkv` from that directory.",
+                           top);
+    if (!may_create_cluster)
+        return 0;
+    r = store_each_entry(top, refuse_old_data, &(struct search){top, failure});
+    return r > 0 ? r : 0; /* a directory that cannot be used is reported later */
 }

@@ -10,3 +10,11 @@ int data_directory_check(const struct settings *settings, struct failure *failur
 bool data_directory_read(const struct settings *settings, struct stored_member *ret);
 /* Creates DataDirectory= and its parents unless they exist. */
 int data_directory_create(const struct translation *translation, struct failure *failure);
+
+/* Durably records that a restore has begun, until it is unmarked. */
+int data_directory_mark_restore(const struct settings *settings, struct failure *failure);
+void data_directory_unmark_restore(const struct settings *settings);
+/* Refuses to start after a restore that has not finished, and to create an empty cluster next to
+ * data that was renamed for a restore. */
+int data_directory_check_start(const struct settings *settings, bool may_create_cluster,
+                               struct failure *failure);

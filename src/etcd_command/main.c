@@ -62,12 +62,15 @@ static int use_settings(struct settings *settings, enum action action) {
     struct stored_member stored;
     struct failure failure;
     int r = sources_complete(settings, environ, &failure);
+    bool has_data = r == 0 && data_directory_read(settings, &stored);
 
     if (r == 0 && action == ACTION_RUN)
         r = data_directory_check(settings, &failure);
     if (r == 0)
-        r = translate(settings, data_directory_read(settings, &stored) ? &stored : NULL,
-                      &translation, &failure);
+        r = translate(settings, has_data ? &stored : NULL, &translation, &failure);
+    if (r == 0 && action == ACTION_RUN)
+        r = data_directory_check_start(
+            settings, !has_data && translation.values[KEY_INITIAL_CLUSTER], &failure);
     if (r == 0)
         r = launch_prepare(&launch, &translation, &failure);
     if (r != 0)

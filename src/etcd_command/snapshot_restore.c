@@ -75,17 +75,25 @@ int snapshot_restore(const struct restore_request *request, const struct backup_
         .etcd_digest = request->skip_hash_check ? DIGEST_IGNORED : DIGEST_REQUIRED,
     };
     struct settings *settings = request->settings;
-    int r = data_directory_check(settings, failure)
-                ?: translate_member(settings, NULL, &translation, failure);
+    _cleanup_free_ char *directory = translate_data_directory(settings);
+    int r =
+        data_directory_check(settings, failure) ?: directory_check_restorable(directory, failure);
 
+    /* Whatever fails from here on, the node must not start empty. */
     if (r == 0)
-        r = directory_check_restorable(translation.values[KEY_DATA_DIRECTORY], failure);
+        r = data_directory_mark_restore(settings, failure);
+    if (r == 0)
+        r = translate_member(settings, NULL, &translation, failure);
     if (r != 0)
         return r;
     for (size_t i = 0; i < settings->notes_count; i++)
         backup_warn(context, "%s", settings->notes[i].text);
-    temporary = choose_temporary_directory(translation.values[KEY_DATA_DIRECTORY]);
+    temporary = choose_temporary_directory(directory);
     options.context.temporary = temporary;
     r = backup_source_open(&source, request->file, &options, failure);
-    return r ?: write_directory(source.keys.fd, &translation, request->bump, context, failure);
+    if (r == 0)
+        r = write_directory(source.keys.fd, &translation, request->bump, context, failure);
+    if (r == 0)
+        data_directory_unmark_restore(settings);
+    return r;
 }

@@ -119,6 +119,17 @@ def test_a_member_with_an_https_peer_url_can_be_restored(old, directory):
     assert "Restored" in restore(members[0], old.file, members)
 
 
+@pytest.mark.parametrize("file", ["identity.new", "initial/cluster.new"])
+def test_a_restore_that_was_killed_prevents_the_start_until_it_is_repeated(old, members, file):
+    member = members[0]
+    kill = ["strace", "-f", "-P", member.data / "raftkv" / file, "-e", "inject=/^rename:signal=KILL"]
+    assert run(*kill, RAFTKV_ETCD, "snapshot", "restore", old.file, "--data-dir", member.data).returncode != 0
+    assert (member.data / "raftkv/lock").exists()
+    status, said = member.fails_to_start()
+    assert status == 78 and "Run `raftkv-etcd snapshot restore` again" in said
+    assert "Restored" in restore(member, old.file, [member])
+
+
 def test_mistakes_are_refused(old, members, directory):
     first, second, third = members
     damaged = directory / "damaged.db"
@@ -129,11 +140,14 @@ def test_mistakes_are_refused(old, members, directory):
     assert "not listed" in restore(first, old.file, [second, third], status=1)
     assert "must be simple" in snapshot("status", old.file, "-w", "protobuf", status=2)
     assert "etcdctl snapshot save" in snapshot("save", damaged, status=2)
-    assert not first.data.exists()
+    assert [path.name for path in first.data.iterdir()] == ["restore-unfinished"]
+    status, said = first.fails_to_start()
+    assert status == 78 and "Run `raftkv-etcd snapshot restore` again" in said
     of_etcd = old.database.parents[2]
     assert "holds data of etcd" in snapshot("restore", old.file, "--data-dir", of_etcd, status=1)
 
     restore(first, damaged, members, "--skip-hash-check")
+    assert [path.name for path in first.data.iterdir()] == ["raftkv"]
     restore(second, old.database, members, "--skip-hash-check")
     first.settings["name"] = "other"
     assert "was restored for the members etcd-1=" in run(*first.command()).stderr

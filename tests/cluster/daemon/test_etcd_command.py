@@ -150,6 +150,19 @@ def test_the_process_is_the_node_for_signals_notifications_and_the_log(empty):
     assert not re.search(" (info|notice|error): ", log.read_text())
 
 
+@pytest.mark.parametrize("old", ["member.old", "backup/member"])
+def test_no_empty_cluster_is_created_next_to_renamed_data(empty, old):
+    member = add(empty)
+    (member.data / old / "snap").mkdir(parents=True)
+    (member.data / old / "snap/db").touch()
+    status, said = member.fails_to_start()
+    assert status == 78 and "would create an empty cluster" in said
+    assert not (member.data / "raftkv").exists()
+    member.settings["initial-cluster"] = f"other=http://127.0.0.1:{free_port()}"
+    member.settings["initial-cluster-state"] = "existing"
+    member.start()
+
+
 @pytest.mark.parametrize(
     "file", ["data/member/snap/db", "data/member/wal/0-0.wal", "data/snap/db", "wal/0-0.wal"]
 )
@@ -173,6 +186,10 @@ def test_the_data_directory_of_a_node_does_not_get_a_second_cluster(empty):
     status, said = member.fails_to_start()
     assert status == 78 and "is the data directory of a raftkv node" in said
     assert not (member.data / "raftkv/raftkv").exists()
+
+    member.settings["data-dir"] = member.data
+    (member.data / "raftkv").rename(member.data / "raftkv.old")
+    assert "would create an empty cluster" in member.fails_to_start()[1]
 
 
 def test_only_a_successful_start_changes_the_remembered_address(empty):
