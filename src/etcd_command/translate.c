@@ -12,7 +12,7 @@ int translate(struct settings *settings, const struct stored_member *stored,
     translation_set(translation, KEY_TLS_ETCD_RULES, "yes");
     if (r == 0)
         r = translate_member(settings, stored, translation, failure);
-    if (r == 0 && !stored)
+    if (r == 0 && (!stored || stored->is_restored))
         r = translate_check_listened(settings, translation, failure);
     if (r == 0)
         r = translate_ports(settings, translation, failure);

@@ -324,8 +324,10 @@ static void an_empty_node_founds_or_joins(void **state) {
 
 static void a_member_starts_with_stale_initial_settings(void **state) {
     static const struct stored_member stored = {.peer_address = "old:2"};
+    static const struct stored_member restored = {.is_restored = true};
 
     (void)state;
+    fails(RUN("--initial-advertise-peer-urls=https://h:2", .stored = &restored), "same scheme");
     gives(RUN(NODE_A "--initial-cluster=a=https://10.0.0.9:2,b=http://b:2", .stored = &stored),
           "AdvertisePeers=10.0.0.1:2\n", "\nJoin=b:2\n", "!InitialCluster=");
     gives(RUN(NODE_A "--initial-cluster=rubbish", .stored = &stored), "cluster has no effect");
