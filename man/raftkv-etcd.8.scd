@@ -41,6 +41,9 @@ A URL is _http://HOST:PORT_ or _https://HOST:PORT_; Unix sockets are not support
 and one peer URL, and all peer URLs of a cluster have the same scheme. A name has the form of a host name, with up to 63
 characters.
 
+Members on different hosts may advertise the same client URL. _AdvertiseClients_=, which must be unique, then has the host of the
+peer URL.
+
 ## The data directory
 
 The default of *--data-dir* is _NAME.etcd_. The node's data is in its subdirectory _raftkv_, and other files may lie next to

@@ -202,20 +202,46 @@ static void set_listened(struct translation *translation, int key, const struct 
         translation->values[key] = urls_format(urls);
 }
 
+/*
+ * etcd's members may share a client URL, such as localhost or that of a load balancer. In raftkv's
+ * own protocol each needs a different address. So unless `advertised` is known to be this node's
+ * alone, that protocol gets an address on the host of the peer URL.
+ */
+static void set_native_address(const char *advertised, const struct urls *listened,
+                               struct translation *translation) {
+    const char *peer = translation->values[KEY_ADVERTISE_PEERS];
+    const char *own = urls_choose(listened)->address;
+    bool is_one_machine = address_is_loopback(peer);
+    _cleanup_free_ char *address = NULL;
+
+    if (urls_find(listened, advertised) && (is_one_machine || !address_is_loopback(advertised)))
+        return;
+    if (is_one_machine && !address_is_wildcard(own))
+        address = xstrdup(own);
+    else
+        address = xasprintf("%.*s%s", (int)(strrchr(peer, ':') - peer), peer,
+                            strrchr(is_one_machine ? own : advertised, ':'));
+    if (strcmp(address, advertised) != 0 && strcmp(address, peer) != 0 && address_valid(address))
+        translation_set(translation, KEY_ADVERTISE_CLIENTS, address);
+}
+
 /* Without a value, raftkvd derives one from the addresses that it listens on. */
-static int translate_advertised(struct settings *settings, struct translation *translation,
-                                struct failure *failure) {
+static int translate_advertised(struct settings *settings, const struct urls *listened,
+                                struct translation *translation, struct failure *failure) {
     const char *name = "advertise-client-urls";
     struct urls urls = {0};
     int r = urls_add(&urls, settings, name, failure);
     const struct url *url = urls_choose(&urls);
 
-    if (r != 0 || !url)
+    if (r != 0)
         return r;
-    if (address_is_wildcard(url->address)) {
+    if (url && address_is_wildcard(url->address)) {
         settings_ignore(settings, name, "clients cannot connect to a wildcard address");
-        return 0;
+        url = NULL;
     }
+    set_native_address((url ?: urls_choose(listened))->address, listened, translation);
+    if (!url)
+        return 0;
     translation->values[KEY_ADVERTISE_ETCD] = xasprintf("%s%s", url_scheme(url), url->address);
     if (urls.count > 1)
         settings_remark(settings, name, "a member has one client URL; %s is used.", url->address);
@@ -234,7 +260,7 @@ int translate_ports(struct settings *settings, struct translation *translation,
     if (r == 0)
         r = urls_add(&metrics, settings, "listen-metrics-urls", failure);
     if (r == 0)
-        r = translate_advertised(settings, translation, failure);
+        r = translate_advertised(settings, &clients, translation, failure);
     if (r == 0)
         r = translate_side(settings, &client_side, &clients,
                            urls_count_https(&clients) + urls_count_https(&metrics) > 0, translation,

@@ -27,7 +27,7 @@ int url_parse(const struct settings *settings, const char *name, const char *tex
     return 0;
 }
 
-static const struct url *find(const struct urls *urls, const char *address) {
+const struct url *urls_find(const struct urls *urls, const char *address) {
     for (size_t i = 0; i < urls->count; i++)
         if (strcmp(urls->items[i].address, address) == 0)
             return &urls->items[i];
@@ -45,7 +45,7 @@ int urls_add(struct urls *urls, const struct settings *settings, const char *nam
 
         if (r != 0)
             return r;
-        same = find(urls, url.address);
+        same = urls_find(urls, url.address);
         if (same && same->is_https != url.is_https)
             return settings_refuse(settings, name, failure,
                                    "%s has both http and https; use two ports.", url.address);

@@ -26,3 +26,5 @@ char *urls_format(const struct urls *urls);
 const char *url_scheme(const struct url *url);
 /* The first URL that other machines can connect to, or else the first. NULL if there is none. */
 const struct url *urls_choose(const struct urls *urls);
+/* NULL if no URL has this HOST:PORT. */
+const struct url *urls_find(const struct urls *urls, const char *address);

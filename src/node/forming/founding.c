@@ -95,7 +95,8 @@ static bool report_obstacle(struct founder *founder) {
     if (node)
         report(founder, LOG_ERR,
                "No cluster can be formed with %s, whose client address is %s: %s. Check "
-               "ListenClients= and AdvertiseClients= on all nodes.",
+               "ListenClients= and AdvertiseClients= on all nodes, or raftkv-etcd's "
+               "--advertise-client-urls.",
                node->name, node->client_address, reason);
     return node;
 }

@@ -58,6 +58,7 @@ def test_flags_variables_and_a_file_form_one_cluster_that_outlives_its_initial_s
     first, second, third = members = [add(empty, kind, name) for name, kind in kinds.items()]
     for member in members:
         member.settings |= {"initial-cluster": initial_cluster(members), "max-wals": 5}
+        member.settings["advertise-client-urls"] = "http://shared.example:2379"
     second.program = empty.directory / "etcd"
     second.program.symlink_to(RAFTKV_ETCD)
     (second.data / "lost+found").mkdir(parents=True)

@@ -322,6 +322,17 @@ static void an_empty_node_founds_or_joins(void **state) {
     fails(FLAGS("--name=a/b"), "--name: \"a/b\" is invalid");
 }
 
+static void members_may_share_a_client_url(void **state) {
+    (void)state;
+    gives(FLAGS(NODE_A), "AdvertiseClients=10.0.0.1:2379\n");
+    gives(FLAGS(NODE_A "--advertise-client-urls=http://localhost:2379"),
+          "AdvertiseClients=10.0.0.1:2379\n", "AdvertiseEtcd=http://localhost:2379\n");
+    gives(FLAGS(NODE_A "--advertise-client-urls=http://all:1 --listen-client-urls=http://[::]:3"),
+          "AdvertiseClients=10.0.0.1:1\n", "AdvertiseEtcd=http://all:1\n");
+    gives(FLAGS(NODE_A "--advertise-client-urls=http://h:1 --listen-client-urls=http://h:1"),
+          "!AdvertiseClients");
+}
+
 static void a_member_starts_with_stale_initial_settings(void **state) {
     static const struct stored_member stored = {.peer_address = "old:2"};
     static const struct stored_member restored = {.is_restored = true};
@@ -365,6 +376,7 @@ int main(void) {
         cmocka_unit_test(the_schemes_decide_about_tls),
         cmocka_unit_test(a_value_cannot_add_a_key),
         cmocka_unit_test(an_empty_node_founds_or_joins),
+        cmocka_unit_test(members_may_share_a_client_url),
         cmocka_unit_test(a_member_starts_with_stale_initial_settings),
         cmocka_unit_test(limits_are_converted_and_kept_in_range),
     };
