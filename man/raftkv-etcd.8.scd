@@ -73,7 +73,7 @@ leader.
 
 *--print-config*
 	Print the equivalent *raftkv.conf*(5) and exit. The messages about the settings are comments in it. *raftkvd --config*
-	takes the file unchanged, also with *--verify* and *--salvage*.
+	takes the file unchanged, also with *--verify* and *--salvage*. Add *--bus=none* to run the same node.
 
 *--version*
 	Show the version of etcd's API that raftkv reports, and raftkv's own.

@@ -35,7 +35,8 @@ static int print_config(const struct settings *settings, const struct translatio
 
     for (size_t i = 0; i < settings->notes_count; i++)
         printf("# %s\n", settings->notes[i].text);
-    printf("%s%s", settings->notes_count > 0 ? "\n" : "", text);
+    printf("# raftkv-etcd runs raftkvd with --bus=none. Over D-Bus, root may do everything.\n\n%s",
+           text);
     return finish_output();
 }
 

@@ -122,6 +122,7 @@ def test_the_printed_configuration_runs_the_same_node(empty):
     member.settings["max-wals"] = 5
     printed = run(*member.command(), "--print-config")
     assert printed.returncode == 0 and printed.stdout.startswith("# --max-wals has no effect"), printed
+    assert "--bus=none" in printed.stdout
     assert not member.data.exists()
     member.start()
     empty.put(member, b"key", b"value")
