@@ -137,10 +137,42 @@ static void pass_on(struct http_client *client, struct bytes input) {
     http_close_now(client);
 }
 
+static void on_input(struct connection *connection, const uint8_t *data, size_t size);
+
+static void on_origin_checked(void *data, bool passed) {
+    struct http_client *client = data;
+    _cleanup_(buffer_deinit) struct buffer input = client->first_input;
+
+    client->origin = NULL;
+    client->first_input = BUFFER_NULL;
+    if (!passed) {
+        http_log_closed(client, "its certificate is not valid for that address");
+        http_close_now(client);
+        return;
+    }
+    on_input(&client->connection, input.data, input.size);
+    connection_resume(&client->connection);
+}
+
+/* Returns whether the input has to wait for a lookup. The limit for idle connections ends that. */
+static bool waits_for_origin(struct http_client *client, struct bytes input) {
+    if (client->origin_checked || !client->connection.network->rules.checks_origin)
+        return false;
+    client->origin_checked = true;
+    client->origin = origin_check_start(&client->connection, on_origin_checked, client);
+    if (!client->origin)
+        return false;
+    buffer_append(&client->first_input, input.data, input.size);
+    connection_pause(&client->connection);
+    return true;
+}
+
 static void on_input(struct connection *connection, const uint8_t *data, size_t size) {
     struct http_client *client = client_of(connection);
     struct bytes input = {data, size};
 
+    if (!client->protocol && waits_for_origin(client, input))
+        return;
     if (!client->protocol && client->preface_matched == 0 && data[0] == 0 &&
         client->server->successor) {
         pass_on(client, input);

@@ -15,6 +15,8 @@ void http_log_closed(struct http_client *client, const char *reason) {
 
 static void end(struct http_client *client) {
     list_remove(&client->link);
+    client->origin = origin_check_cancel(client->origin);
+    buffer_deinit(&client->first_input);
     if (client->protocol)
         client->protocol->stop(client);
     client->protocol = NULL;

@@ -7,6 +7,7 @@
 #include "http/limits.h"
 #include "http/recycler.h"
 #include "http/server.h"
+#include "net/origin.h"
 
 struct http_page;
 struct http_header;
@@ -43,6 +44,9 @@ struct http_client {
     const struct http_protocol *protocol; /* NULL until the first bytes tell, and after the end */
     void *state;                          /* of the protocol */
     size_t preface_matched;
+    struct origin_check *origin; /* while the first input waits for it */
+    struct buffer first_input;
+    bool origin_checked;
     struct list streams;
     struct list waiting;    /* streams that are owed a ready() event */
     size_t complete_unsent; /* bytes queued in streams that have ended */

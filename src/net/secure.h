@@ -57,7 +57,7 @@ struct secure_rules {
     enum tls_demand demand;                 /* what clients must present */
     const struct tls_credentials *outgoing; /* NULL: it dials with `credentials` */
     bool ignores_names;                     /* a common name identifies no node or user */
-    bool checks_origin;                     /* of links; see origin.h */
+    bool checks_origin;                     /* of links and HTTP; see origin.h */
 };
 
 /* Sets up an accepted connection. */

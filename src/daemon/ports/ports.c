@@ -79,6 +79,15 @@ static enum status_rule status_rule_of(const struct options *options) {
     return options->etcd_status_requires_user ? STATUS_NEEDS_USER : STATUS_IS_OPEN;
 }
 
+/* etcd checks where a client comes from on this port, but not on the client port. */
+static struct secure_rules metrics_rules(const struct certificates *certificates,
+                                         const struct options *options) {
+    struct secure_rules rules = certificates_etcd_rules(certificates, options);
+
+    rules.checks_origin = options->etcd_rules;
+    return rules;
+}
+
 int ports_open(struct ports *ports, struct node *node, unsigned max_connections,
                struct failure *failure) {
     const struct options *options = ports->options;
@@ -115,6 +124,7 @@ int ports_open(struct ports *ports, struct node *node, unsigned max_connections,
         .max_connections = max_connections,
         .rules = certificates_etcd_rules(ports->certificates, options),
     };
+    const struct secure_rules metrics = metrics_rules(ports->certificates, options);
     int r = links_open(&ports->links, &links, failure);
 
     ports->service = ports->metrics.service = node_service(node);
@@ -131,7 +141,7 @@ int ports_open(struct ports *ports, struct node *node, unsigned max_connections,
         etcd_set_peer_tls(ports->etcd.etcd, links.rules.credentials != NULL);
         metrics_port_add_pages(&ports->metrics, ports->etcd.http);
     }
-    return metrics_port_open(&ports->metrics, ports->loop, options->listen_metrics, &etcd.rules,
+    return metrics_port_open(&ports->metrics, ports->loop, options->listen_metrics, &metrics,
                              failure);
 }
 
@@ -187,13 +197,14 @@ void ports_set_rules(struct ports *ports, const struct certificates *certificate
     const struct secure_rules clients = certificates_client_rules(certificates, ports->options);
     const struct secure_rules peers = certificates_peer_rules(certificates, ports->options);
     const struct secure_rules etcd = certificates_etcd_rules(certificates, ports->options);
+    const struct secure_rules metrics = metrics_rules(certificates, ports->options);
 
     client_door_set_rules(ports->clients, &clients);
     links_set_rules(ports->links, &peers);
     if (ports->etcd.http)
         port_set_rules(http_server_port(ports->etcd.http), &etcd);
     if (ports->metrics.http)
-        port_set_rules(http_server_port(ports->metrics.http), &etcd);
+        port_set_rules(http_server_port(ports->metrics.http), &metrics);
 }
 
 void ports_reload(struct ports *ports, const struct certificates *newer) {

@@ -220,6 +220,20 @@ def test_each_address_has_its_own_scheme(site):
     assert welcomes(node, None)
 
 
+def test_a_client_of_the_metrics_port_must_come_from_a_host_in_its_certificate(site):
+    def caller(hosts):
+        return client_context(site.client_ca.sign(site.directory / "c", "c", "clientAuth", hosts=hosts))
+
+    metrics = free_port()
+    node = site.start("[Node]", f"ListenMetrics=https://127.0.0.1:{metrics}")
+    for _ in range(2):
+        assert serves_http(metrics, caller("IP:127.0.0.1")) and serves_http(metrics, caller("DNS:localhost"))
+        assert not serves_http(metrics, caller("IP:127.0.0.2"))
+        assert serves_http(node.client_port, caller("IP:127.0.0.2"))
+        reload(node)
+    says(node, "its certificate is not valid for that address")
+
+
 def test_a_scheme_that_cannot_be_honoured_prevents_the_start(site):
     node = site.make("EtcdCertificate=", "EtcdKey=")
     assert "ListenEtcd= has an https:// address" in node.fails_to_start()[1]
