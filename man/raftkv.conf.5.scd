@@ -141,7 +141,8 @@ Changes require a restart, unless the description of the key mentions a reload (
 *EtcdTokenLifetimeSec*=
 	How long the etcd port accepts a token after the login that returned it. Clients then log in again; streams that are
 	already open continue. The members' clocks must differ by much less than this. 0 sets no limit. Use the same value on all
-	members. Takes a time span from 0s to 365d. Default: _0_.
+	members. While a member runs 0.2.0 or earlier, this has an effect only with _EtcdAccessRules_=yes.
+	Takes a time span from 0s to 365d. Default: _0_.
 	Changes take effect on reload.
 
 *EtcdStatusRequiresUser*=

@@ -100,6 +100,13 @@ static bool has_older_member(const struct service *service) {
     return false;
 }
 
+/* An unbound ticket cannot expire. Under etcd's rules, the lifetime matters more than tickets that
+ * work on every member. */
+static bool uses_unbound_tickets(const struct service *service) {
+    return !(service->etcd_access_rules && service->auth->ticket_lifetime_ms > 0) &&
+           has_older_member(service);
+}
+
 static char *append_hex(char *text, const void *data, size_t size) {
     for (size_t i = 0; i < size; i++)
         text += snprintf(text, 3, "%02x", ((const uint8_t *)data)[i]);
@@ -113,7 +120,7 @@ void ticket_issue(const struct service *service, const char *user,
     struct ticket_secret proof;
     uint64_t issued;
 
-    if (has_older_member(service)) {
+    if (uses_unbound_tickets(service)) {
         append_hex(digits, secret->bytes, sizeof secret->bytes);
         return;
     }
@@ -137,7 +144,7 @@ static bool has_expired(const struct service *service, uint64_t issued) {
     if (lifetime == 0)
         return false;
     if (issued == 0)
-        return !has_older_member(service);
+        return !uses_unbound_tickets(service);
     now = service->host->wall_clock(service->host);
     return MAX(now, issued) - MIN(now, issued) >= lifetime;
 }

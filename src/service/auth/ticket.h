@@ -12,8 +12,8 @@
  * cluster. A new password has a new salt, which invalidates the ticket.
  *
  * Members before protocol 6 know only unbound tickets, USER:SECRET, which are issued while there is
- * such a member. A password from before protocol 5 has no stored SHA-256; its secret is derived
- * from its hash.
+ * such a member, unless etcd's access rules apply with a lifetime. A password from before protocol
+ * 5 has no stored SHA-256; its secret is derived from its hash.
  */
 #pragma once
 
