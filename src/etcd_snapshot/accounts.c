@@ -167,7 +167,18 @@ static void add_user_role(const struct accounts *accounts, struct user *user, st
         return;
     }
     user->list[user->message.n_roles++] = user->roles[i].text;
-    user->is_root |= schema_is_named(role, ROOT);
+}
+
+/* The role root comes first, so that the limit never takes it. */
+static void add_user_roles(const struct accounts *accounts, struct user *user,
+                           const Etcd__StoredUser *stored) {
+    for (size_t i = 0; i < stored->n_roles; i++)
+        user->is_root |= schema_is_named(bytes_in(stored->roles[i]), ROOT);
+    if (user->is_root)
+        add_user_role(accounts, user, text_bytes(ROOT));
+    for (size_t i = 0; i < stored->n_roles; i++)
+        if (!schema_is_named(bytes_in(stored->roles[i]), ROOT))
+            add_user_role(accounts, user, bytes_in(stored->roles[i]));
 }
 
 static bool take_password(const struct accounts *accounts, struct user *user,
@@ -192,6 +203,7 @@ static int convert_user(void *data, const struct bolt_item *item, struct failure
     Raftkv__V1__StoredUser record = RAFTKV__V1__STORED_USER__INIT;
     struct user user = {0};
     struct accounts *accounts = data;
+    bool has_password;
     int r =
         schema_decode(&etcd__stored_user__descriptor, item->value, item->offset, &stored, failure);
 
@@ -200,16 +212,20 @@ static int convert_user(void *data, const struct bolt_item *item, struct failure
     raftkv__v1__user__init(&user.message);
     user.message.name = user.name.text;
     user.message.roles = user.list;
-    for (size_t i = 0; i < stored->n_roles; i++)
-        add_user_role(accounts, &user, bytes_in(stored->roles[i]));
+    add_user_roles(accounts, &user, stored);
     record.id = FIRST_USER_ID + accounts->contents->users;
     record.user = &user.message;
-    if (take_password(accounts, &user, stored)) {
+    has_password = take_password(accounts, &user, stored);
+    /* In etcd, a certificate is enough for an administrator. raftkv refuses each change of users
+     * and roles after which no administrator has a password. */
+    if (user.is_root && !has_password)
+        bcrypt_store_locked(&user.password);
+    if (user.is_root || has_password) {
         record.password = &user.password.message;
         record.password_revision = PASSWORD_REVISION;
     }
     accounts->needs_root_role |= user.is_root;
-    accounts->has_administrator |= user.is_root && record.password;
+    accounts->has_administrator |= user.is_root && has_password;
     return add_message(accounts, SHARED_USER, user.name.text, &record.base, failure);
 }
 
@@ -245,7 +261,8 @@ int etcd_accounts_convert(const struct etcd_file *file, uint64_t revision,
     if (r == 0 && contents->roles + contents->users > 0)
         r = add_number(&accounts, SHARED_ACCESS, revision, failure);
     if (r == 0 && contents->auth_enabled && !accounts.has_administrator)
-        backup_warn(context, "Authentication is on, but no administrator has a password. Log in "
-                             "with a certificate, or as root over D-Bus, and set one.");
+        backup_warn(context, "Authentication is on, but no administrator has a password. To "
+                             "administer the cluster, you need a client certificate in the name "
+                             "of one (with raftkv-etcd, also --client-cert-auth).");
     return r;
 }

@@ -60,6 +60,16 @@ void bcrypt_store(const struct bcrypt_hash *hash, struct bcrypt_record *ret) {
     ret->message.ticket_hash = bytes_field(ret->ticket_hash, HALF);
 }
 
+/* No input is known whose SHA-512 starts with these zeros, or whose SHA-256 is all zeros. */
+void bcrypt_store_locked(struct bcrypt_record *ret) {
+    struct bcrypt_hash hash = {.cost = BCRYPT_COST_MIN};
+
+    memset(hash.salt, '.', sizeof hash.salt);
+    bcrypt_store(&hash, ret);
+    memset(ret->hash, 0, sizeof ret->hash);
+    memset(ret->ticket_hash, 0, sizeof ret->ticket_hash);
+}
+
 bool bcrypt_load(const Raftkv__V1__PasswordHash *stored, struct bcrypt_hash *ret) {
     if (!is_valid_cost(stored->bcrypt_cost) || stored->salt.len != BCRYPT_SALT_SIZE ||
         stored->hash.len != HALF || !is_in_alphabet(stored->salt.data, BCRYPT_SALT_SIZE))

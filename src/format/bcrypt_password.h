@@ -33,6 +33,8 @@ struct bcrypt_record {
 /* False if the text is malformed, or its cost is out of range. */
 bool bcrypt_parse(struct bytes text, struct bcrypt_hash *ret);
 void bcrypt_store(const struct bcrypt_hash *hash, struct bcrypt_record *ret);
+/* Stores a password that no login and no ticket matches. */
+void bcrypt_store_locked(struct bcrypt_record *ret);
 
 /* Takes the cost and the salt from a stored password. False if it is not a valid one of this
  * kind. */

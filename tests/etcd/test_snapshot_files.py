@@ -119,6 +119,28 @@ def test_users_keep_their_passwords_and_rights(old, make_node, connect, director
     log_in("shop", fast_password(2)).call("Put", key=b"a/1")
 
 
+def test_an_administrator_with_many_roles_and_no_password_stays_one(make_node, connect, directory):
+    file, node = directory / "certified.db", make_node()
+    with RealEtcd(directory, *FAST) as server:
+        client = Grpc(server.etcd_address)
+        client.call("UserAdd", name="root", options={"no_password": True})
+        for role in (*(f"a{number}" for number in range(33)), "root"):
+            client.call("RoleAdd", name=role)
+            client.call("UserGrantRole", user="root", role=role)
+        client.close()
+        etcdctl(server, "snapshot", "save", file)
+    assert raftkvd(node, f"--restore={file}").count("root loses the role") == 2
+    node.start()
+    client = connect(node)
+    assert "root" in client.call("UserGet", name="root").roles
+    client.call("AuthEnable")
+    for password in ("", "x", "." * 31):
+        _, text = error_of(client.call, "Authenticate", name="root", password=password)
+        assert "authentication failed" in text
+    for token in ("root:" + "0" * 64, "root:" + "0" * 79 + "1"):
+        assert "invalid auth token" in error_of(items, connect(node, token=token))[1]
+
+
 def test_the_database_of_a_stopped_member_is_read_with_a_warning(old):
     assert old.while_running.returncode != 0 and "etcd is running" in old.while_running.stderr
     member, snapshot = (run(RAFTKVCTL, "-ojson", "check", file) for file in (old.database, old.closed))
