@@ -104,6 +104,29 @@ static int open_archive(struct backup_source *source, const char *path,
     return archive_replay(path, options->until, output, &source->context, &source->point, failure);
 }
 
+static int refuse_unknown(struct bytes head, struct failure *failure) {
+    const char *reason = "found other data";
+
+    if (head.size == 0)
+        reason = "the file is empty";
+    else if (head.size >= 2 && memcmp(head.data, "\x1f\x8b", 2) == 0)
+        reason = "the file is compressed with gzip; decompress it first";
+    return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                       "Expected a raftkv backup or a snapshot of etcd at byte 0, but %s.", reason);
+}
+
+static int refuse_etcd_directory(int fd, const char *path, struct failure *failure) {
+    static const char *const files[] = {"member/snap/db", "snap/db"};
+
+    for (size_t i = 0; i < sizeof files / sizeof *files; i++)
+        if (faccessat(fd, files[i], F_OK, 0) == 0)
+            return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                               "This is a data directory of etcd. Use a snapshot, or the file "
+                               "%.300s/%s of a stopped member.",
+                               path, files[i]);
+    return 0;
+}
+
 static int prepare(struct backup_source *source, const struct backup_source_options *options,
                    struct failure *failure) {
     int r = fill(source->keys.fd, &source->head, HEAD_SIZE, failure);
@@ -117,11 +140,13 @@ static int prepare(struct backup_source *source, const struct backup_source_opti
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "A backup holds only one point in time. A revision or a time needs the "
                            "directory of an archive.");
+    if (source->head.size == 0 || !backup_source_matches(buffer_bytes(&source->head)))
+        return refuse_unknown(buffer_bytes(&source->head), failure);
     if (bolt_matches(buffer_bytes(&source->head)))
         return open_etcd_file(source, options, failure);
     if (is_whole_file(source))
         return 0;
-    if (!options->only_verify && source->head.size > 0)
+    if (!options->only_verify)
         return copy_to_temporary_file(source, failure);
     source->keys.head = buffer_bytes(&source->head);
     return 0;
@@ -152,7 +177,8 @@ int backup_source_open(struct backup_source *source, const char *path,
             return fail_errno(failure);
         replace_file(source, fd);
         if (fstat(fd, &found) == 0 && S_ISDIR(found.st_mode))
-            return open_archive(source, path, options, failure);
+            return refuse_etcd_directory(fd, path, failure)
+                       ?: open_archive(source, path, options, failure);
     }
     return prepare(source, options, failure);
 }

@@ -1,5 +1,6 @@
 """raftkv-etcd snapshot status and restore, with files of the real etcd."""
 
+import gzip
 import json
 import os
 from types import SimpleNamespace
@@ -138,6 +139,10 @@ def test_mistakes_are_refused(old, members, directory):
     assert "SHA-256" in restore(first, damaged, members, status=1)
     assert "--skip-hash-check" in restore(first, old.database, members, "--skip-hash-check=false", status=1)
     assert "not listed" in restore(first, old.file, [second, third], status=1)
+    for content, words in ((b"", "is empty"), (gzip.compress(b"x"), "gzip"), (b"log", "snapshot of etcd")):
+        (directory / "other").write_bytes(content)
+        assert words in snapshot("status", directory / "other", status=1)
+    assert f"the file {old.database} of" in snapshot("status", old.database.parents[2], status=1)
     assert "must be simple" in snapshot("status", old.file, "-w", "protobuf", status=2)
     assert "etcdctl snapshot save" in snapshot("save", damaged, status=2)
     assert [path.name for path in first.data.iterdir()] == ["restore-unfinished"]
