@@ -190,3 +190,10 @@ void backup_source_close(struct backup_source *source) {
         close(source->keys.fd);
     source->owns_fd = false;
 }
+
+void backup_source_warn_if_stale(const struct backup_source *source,
+                                 const struct backup_header *header) {
+    if (header->stale)
+        backup_warn(&source->context,
+                    "No leader confirmed this backup, so it may lack acknowledged writes.");
+}

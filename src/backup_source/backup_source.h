@@ -53,3 +53,7 @@ int backup_source_open(struct backup_source *source, const char *path,
 int backup_source_open_fd(struct backup_source *source, int fd, struct bytes head,
                           const struct backup_source_options *options, struct failure *failure);
 void backup_source_close(struct backup_source *source);
+
+/* Warns if the header, which was read from the source, says that it may be out of date. */
+void backup_source_warn_if_stale(const struct backup_source *source,
+                                 const struct backup_header *header);

@@ -44,8 +44,9 @@ static void report(const struct restored *restored, const struct translation *tr
                     "with those of another restore. See --bump-revision.");
 }
 
-static int write_directory(int backup, const struct translation *translation, uint64_t bump,
-                           const struct backup_context *context, struct failure *failure) {
+static int write_directory(const struct backup_source *source,
+                           const struct translation *translation, uint64_t bump,
+                           struct failure *failure) {
     const char *directory = translation->values[KEY_DATA_DIRECTORY];
     const struct founders founders = {
         .name = translation->values[KEY_NAME],
@@ -57,10 +58,12 @@ static int write_directory(int backup, const struct translation *translation, ui
     int r = data_directory_create(translation, failure) ?: owner_become(directory, failure);
 
     if (r == 0)
-        r = offline_restore_founder(backup, directory, &founders, now_us(), &restored, failure);
+        r = offline_restore_founder(source->keys.fd, directory, &founders, now_us(), &restored,
+                                    failure);
     if (r != 0)
         return r;
-    report(&restored, translation, context);
+    report(&restored, translation, &source->context);
+    backup_source_warn_if_stale(source, &restored.backup.header);
     backup_summary_deinit(&restored.backup);
     return 0;
 }
@@ -92,7 +95,7 @@ int snapshot_restore(const struct restore_request *request, const struct backup_
     options.context.temporary = temporary;
     r = backup_source_open(&source, request->file, &options, failure);
     if (r == 0)
-        r = write_directory(source.keys.fd, &translation, request->bump, context, failure);
+        r = write_directory(&source, &translation, request->bump, failure);
     if (r == 0)
         data_directory_unmark_restore(settings);
     return r;

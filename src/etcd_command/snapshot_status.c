@@ -124,7 +124,9 @@ int snapshot_status(const char *file, enum status_format format,
         r = etcd_file_status(&source.etcd, &source.context, &status, failure);
     else if (r == 0)
         r = read_backup(&source.keys, &status, failure);
-    if (r == 0)
-        print_status(&status, source.etcd.version, format);
-    return r;
+    if (r != 0)
+        return r;
+    backup_source_warn_if_stale(&source, &source.keys.summary.header);
+    print_status(&status, source.etcd.version, format);
+    return 0;
 }

@@ -208,6 +208,7 @@ static int restore(const struct tool_options *options, const struct backup_sourc
     if (r != 0)
         return refuse_restore(options, r, &failure);
     report_restored(source, &restored.backup);
+    backup_source_warn_if_stale(source, &restored.backup.header);
     backup_summary_deinit(&restored.backup);
     report_start(&restored.start, options);
     say_what_next(options, &identity);

@@ -9,7 +9,8 @@ import pytest
 
 from admin_client import ETCDCTL, etcdctl
 from etcd_client import Grpc, fill
-from lib.cluster import run
+from lib.cluster import RAFTKVCTL, run
+from lib.documented import raftkvd
 from lib.etcd_command import RAFTKV_ETCD, Member, initial_cluster
 from lib.real_etcd import RealEtcd
 from lib.waiting import wait_until
@@ -98,7 +99,7 @@ def test_members_form_one_cluster_only_with_the_same_data(old, members, connect)
     assert [item.key for item in items(connect(odd))[-2:]] == [b"late", b"new"]
 
 
-def test_one_member_takes_any_name_and_its_own_snapshot(old, members, connect, directory):
+def test_one_member_takes_any_name_and_its_own_snapshot(old, members, connect, directory, make_node):
     member, successor, _ = members
     connection = ["--endpoints=https://127.0.0.1:1", "--cacert", "ca.crt", "--insecure-transport=false"]
     run(RAFTKV_ETCD, *connection, "--data-dir", member.data, "snapshot", "restore", old.file, check=True)
@@ -108,6 +109,13 @@ def test_one_member_takes_any_name_and_its_own_snapshot(old, members, connect, d
     etcdctl(member, "snapshot", "save", saved)
     status = json.loads(snapshot("status", saved, "--write-out=json"))
     assert status["totalKey"] == len(old.items) and status["totalSize"] > 30000
+
+    assert run(RAFTKV_ETCD, "snapshot", "status", saved).stderr == ""
+    stale = directory / "stale.db"
+    run(RAFTKVCTL, f"--endpoints={member.client_address}", "backup", "--stale", stale, check=True)
+    for words in (["status"], ["restore", "--data-dir", directory / "stale"]):
+        assert "may lack acknowledged writes" in run(RAFTKV_ETCD, "snapshot", *words, stale).stderr
+    assert "may lack acknowledged writes" in raftkvd(make_node(), f"--restore={stale}")
 
     restore(successor, saved, [successor], f"--bump-revision={2**51}", "--mark-compacted=true")
     successor.start()
