@@ -2,7 +2,6 @@
 #include <endian.h>
 #include <errno.h>
 #include <inttypes.h>
-#include <openssl/evp.h>
 #include <openssl/sha.h>
 #include <sys/file.h>
 #include <sys/param.h>
@@ -10,12 +9,9 @@
 
 #include "base/check.h"
 #include "etcd_snapshot/schema.h"
+#include "format/digest.h"
 
 enum { SECTOR_SIZE = 512, READ_SIZE = 1024 * 1024 };
-
-static void digest_freep(EVP_MD_CTX **digest) {
-    EVP_MD_CTX_free(*digest);
-}
 
 static int check_digest(int fd, uint64_t size, const struct backup_context *context,
                         struct failure *failure) {

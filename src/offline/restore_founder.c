@@ -1,17 +1,13 @@
 /* From a backup to the initial state of one founder of a new cluster. */
 #include <endian.h>
-#include <openssl/evp.h>
 #include <openssl/sha.h>
 #include <stdio.h>
 
 #include "base/check.h"
 #include "format/backup_read.h"
+#include "format/digest.h"
 #include "offline/sole_voter.h"
 #include "store/fs/initial_state.h"
-
-static void digest_freep(EVP_MD_CTX **digest) {
-    EVP_MD_CTX_free(*digest);
-}
 
 static int hash_chunk(void *digest, const uint8_t *chunk, size_t size, struct failure *failure) {
     (void)failure;
