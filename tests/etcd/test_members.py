@@ -110,6 +110,14 @@ def test_a_cluster_grows_from_one_member_and_shrinks_again(make_cluster, connect
         9, "etcdserver: re-configuration failed due to not enough started members")
 
 
+def test_a_node_outside_a_cluster_has_no_member_list_and_no_snapshot(make_node, connect, directory):
+    node = make_node()
+    node.start()
+    outside = "This node has not formed or joined a cluster yet."
+    assert error_of(connect(node).call, "MemberList") == (14, outside)
+    assert outside in etcdctl(node, "snapshot", "save", directory / "snapshot", succeeds=False)
+
+
 def test_unstarted_voters_do_not_cost_the_quorum(make_cluster, connect):
     cluster = make_cluster(1, PATIENT)
     node, newcomer = cluster.leader(), cluster.make_node()

@@ -50,6 +50,10 @@ Etcd__Member **etcd_list_members(struct etcd_call *call,
 void etcd_reply_members(struct etcd_call *call, const Raftkv__V1__Response *response) {
     Etcd__MemberListResponse reply = ETCD__MEMBER_LIST_RESPONSE__INIT;
 
+    if (response->members->n_members == 0) {
+        etcd_fail(call, RPC_UNAVAILABLE, ETCD_NO_CLUSTER);
+        return;
+    }
     reply.header = etcd_header(call, 0);
     reply.n_members = response->members->n_members;
     reply.members = etcd_list_members(call, response->members);

@@ -94,8 +94,10 @@ static int encode_header(struct download *download, ProtobufCBinaryData encoded,
 static bool has_failed(struct etcd_call *call, const Raftkv__V1__Response *response) {
     const struct service *service = call->etcd->service;
 
-    if (etcd_error_is(response, ERROR_UNAVAILABLE) &&
-        (service_why_corrupt(service) || service_position(service).avoids_own_state))
+    if (response->error && service_position(service).cluster_id == 0)
+        etcd_fail(call, RPC_FAILED_PRECONDITION, ETCD_NO_CLUSTER);
+    else if (etcd_error_is(response, ERROR_UNAVAILABLE) &&
+             (service_why_corrupt(service) || service_position(service).avoids_own_state))
         etcd_fail(call, RPC_FAILED_PRECONDITION, response->error->message);
     else if (response->error)
         etcd_fail_native(call, response->error);

@@ -10,6 +10,7 @@
 #define ETCD_LEASE_PROVIDED "etcdserver: lease is provided"
 #define ETCD_TOO_MANY_OPERATIONS "etcdserver: too many operations in txn request"
 #define ETCD_TOO_LARGE "etcdserver: request is too large"
+#define ETCD_NO_CLUSTER "This node has not formed or joined a cluster yet."
 #define ETCD_COMPACTED "etcdserver: mvcc: required revision has been compacted"
 #define ETCD_LEASE_NOT_FOUND "etcdserver: requested lease not found"
 #define ETCD_PERMISSION_DENIED "etcdserver: permission denied"
