@@ -153,8 +153,8 @@ Changes require a restart, unless the description of the key mentions a reload (
 	If _yes_, etcd's rules apply while access control is on. A user may renew, revoke and attach keys to any lease if the user
 	may write all of its keys. Status needs an administrator, and MemberList and Alarm need a user; with _ClientsOnEtcdPort_=,
 	so do the corresponding commands of *raftkvctl*. Each use of a token restarts its _EtcdTokenLifetimeSec_= on that member.
-	A certificate names no user in JSON requests. Even without access control, only the leader accepts MoveLeader.
-	Use the same value on all members. Default: _no_.
+	A certificate names no user in JSON requests. Even without access control, only the leader accepts MoveLeader, and a
+	watch from a negative revision is canceled. Use the same value on all members. Default: _no_.
 
 *EtcdMaxRequestBytes*=
 	The maximum size of a write through the etcd v3 API. Other requests may be 512K larger. One value has at most 4M.

@@ -71,6 +71,13 @@ def test_only_the_leader_accepts_move_leader(follower, connect):
     assert error_of(client.call, "MoveLeader", targetID=follower.status().id) == (9, "etcdserver: not leader")
 
 
+def test_a_watch_from_a_negative_revision_is_canceled(follower, connect):
+    stream = connect(follower).stream("Watch", dict(create_request=dict(key=b"k", start_revision=-1)))
+    response = stream.receive()
+    assert response.created and response.canceled and response.watch_id == -1
+    assert response.cancel_reason == "etcdserver: mvcc: required revision has been compacted"
+
+
 def test_progress_is_reported_even_if_the_revision_stays(follower, connect):
     stream = connect(follower).stream("Watch", dict(create_request=dict(key=b"idle", progress_notify=True)))
     assert stream.receive().created

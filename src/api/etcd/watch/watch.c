@@ -108,6 +108,8 @@ static ProtobufCBinaryData key_of(const Etcd__WatchCreateRequest *request) {
 
 static const char *validate(const struct etcd_stream *stream,
                             const Etcd__WatchCreateRequest *request) {
+    if (request->start_revision < 0 && stream->call->etcd->settings.access_rules)
+        return ETCD_COMPACTED;
     if (etcd_ends_before(key_of(request), request->range_end, key_of(request)))
         return "mvcc: watcher range is empty";
     if (request->watch_id != 0 && find_watch(stream, request->watch_id))
