@@ -181,9 +181,11 @@ static void stop_if_removed(struct daemon *daemon) {
         return;
     member_event(&event, node_member(daemon->node), NULL);
     journal_with(LOG_NOTICE, event.fields,
-                 "%s was removed from the cluster and exits with status %d. To add it again, start "
-                 "it and run raftkvctl add-voter.",
-                 daemon->options->name, EXIT_STATUS_REMOVED);
+                 "%s was removed from the cluster and exits with status %d. To add it again, %s.",
+                 daemon->options->name, EXIT_STATUS_REMOVED,
+                 daemon->options->etcd_rules
+                     ? "run etcdctl member add, and start it with an empty data directory"
+                     : "start it and run raftkvctl add-voter");
     if (daemon->certificates.signer)
         journal(LOG_WARNING,
                 "This machine still has the key of the cluster's CA. Unless the node will be added "

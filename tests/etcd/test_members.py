@@ -99,6 +99,7 @@ def test_a_cluster_grows_from_one_member_and_shrinks_again(make_cluster, connect
     second.wipe()
     second.start()
     wait_until("it is refused", lambda: "remove the member and add it again" in second.said())
+    assert "A further node needs another name" in second.said()
     assert error_of(client.call, "MemberAdd", peerURLs=[url_of(second)]) == URL_EXISTS
     second.stop()
     client.call("MemberRemove", ID=learner)

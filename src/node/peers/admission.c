@@ -28,8 +28,9 @@ static int check_against_configuration(const struct node *node, const struct ide
     if (!server && named && !server_is_vacant(named) &&
         (from->cluster_id == 0 || view.serving || DEFECT(REPLACED_MEMBER_LOCKED_OUT)))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "The name %s belongs to member %016llx, not to %016llx. If its data "
-                           "directory is new, remove the member and add it again.",
+                           "The name %s belongs to member %016llx, not to %016llx. A further "
+                           "node needs another name. Only if that member has lost its data, "
+                           "remove the member and add it again.",
                            from->name, (unsigned long long)named->id,
                            (unsigned long long)from->member_id);
     return 0;

@@ -244,6 +244,27 @@ static void add_unless_adding(struct service *service, struct join *join, enum j
         add(service, join, policy);
 }
 
+/* A reservation is matched by the spelling of its address, which is easy to get wrong. */
+static void refuse_unexpected(const struct service *service, const struct identity *newcomer,
+                              struct announce_reply *ret) {
+    const struct configuration *configuration = member_configuration(service->member);
+    const struct server *reserved = NULL;
+
+    for (size_t i = 0; i < configuration->count; i++)
+        if (configuration->servers[i].reserved_role != MEMBER_NONE)
+            reserved = &configuration->servers[i];
+    if (reserved)
+        announce_reply_set(ret, ERROR_PERMISSION_DENIED,
+                           "No member was added with the peer address of %s, %s. One was added "
+                           "with %s; the spelling must be the same.",
+                           newcomer->name, newcomer->peer_address, reserved->peer_address);
+    else
+        announce_reply_set(ret, ERROR_PERMISSION_DENIED,
+                           "The leader, %s, does not accept join requests (AllowJoin=no); an "
+                           "administrator can add %s, whose peer address is %s.",
+                           service->identity->name, newcomer->name, newcomer->peer_address);
+}
+
 void service_join(struct service *service, const struct identity *newcomer, enum join_policy policy,
                   struct announce_reply *ret) {
     const struct server *vacancy = vacancy_of(service, newcomer->name, newcomer->peer_address);
@@ -256,10 +277,7 @@ void service_join(struct service *service, const struct identity *newcomer, enum
     if (check_newcomer(service, newcomer, &ret->said) != 0)
         return;
     if (policy == JOIN_NO) {
-        announce_reply_set(ret, ERROR_PERMISSION_DENIED,
-                           "The leader, %s, does not accept join requests (AllowJoin=no); an "
-                           "administrator can add %s, whose peer address is %s.",
-                           service->identity->name, newcomer->name, newcomer->peer_address);
+        refuse_unexpected(service, newcomer, ret);
         return;
     }
     is_new = !find(service, newcomer->member_id);

@@ -110,11 +110,20 @@ def test_an_added_member_joins_with_the_state_existing_and_generated_certificate
         member.tls = unverified
     first.start()
     empty.put(first, b"key", b"value")
-    post(first, "cluster/member/add", **secure, peerURLs=[second.peer_url])
+    added = post(first, "cluster/member/add", **secure, peerURLs=[second.peer_url])["member"]
     second.settings |= {"initial-cluster": initial_cluster(members), "initial-cluster-state": "existing"}
+    second.settings["initial-advertise-peer-urls"] = f"https://127.0.0.2:{second.peer_port}"
+    second.start()
+    wait_until("it is refused", lambda: f"One was added with {second.peer_address}" in second.said())
+    second.stop()
+    second.settings["initial-advertise-peer-urls"] = second.peer_url
     second.start()
     wait_until("it has joined", lambda: peer_urls(first, **secure).get("b") == [second.peer_url])
     empty.put(second, b"key", b"later")
+    wait_until("it votes", lambda: empty.member_roles().get("b") == "voter")
+    post(first, "cluster/member/remove", **secure, ID=added["ID"])
+    second.wait_until_it_has_left()
+    assert "run etcdctl member add" in second.said()
 
 
 def test_the_printed_configuration_runs_the_same_node(empty):
