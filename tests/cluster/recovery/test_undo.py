@@ -407,6 +407,8 @@ def test_a_revert_among_concurrent_writers_agrees_with_a_model(cluster, client, 
     def change_many(share):
         for first in range(0, len(keys), 128):
             values = {key: b"%d" % draw.randrange(5) for key in keys[first:][:128] if draw.random() < share}
+            if not values:
+                continue
             revision = put_all(client, values)
             for key, value in values.items():
                 model.changes[key].append((revision, value))
