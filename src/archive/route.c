@@ -239,12 +239,10 @@ static struct neighbours neighbours_of(const struct archive_span *spans, size_t 
     for (size_t i = 0; i < count; i++) {
         const struct archive_span *span = &spans[i];
 
-        if (is_latest(point)) {
-            found.before = span;
-        } else if (!includes(point, span->first)) {
+        if (!is_latest(point) && !includes(point, span->first)) {
             if (!found.after || distance(point, span->first) < distance(point, found.after->first))
                 found.after = span;
-        } else if (!found.before ||
+        } else if (is_latest(point) || !found.before ||
                    distance(point, span->last) <= distance(point, found.before->last)) {
             found.before = span;
         }

@@ -36,6 +36,7 @@ static const struct conflict {
 };
 
 /* Options that a command, or one of its actions, does not use. */
+/* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): a row reads in this order */
 static const struct unused {
     const char *command;
     const char *action; /* NULL: any */

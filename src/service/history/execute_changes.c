@@ -100,12 +100,13 @@ static uint64_t complete_before(const struct call *call) {
 }
 
 static void answer_page(struct call *call, struct kv_change_page *page, bool is_leader) {
+    const Raftkv__V1__ChangePosition *after = call->request->changes->after;
     Raftkv__V1__ChangesResponse body = RAFTKV__V1__CHANGES_RESPONSE__INIT;
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
 
     page->through.cluster_id = call->service->identity->cluster_id;
-    if (page->through.partial_revision > 0)
-        page->through.time = call->request->changes->after->time;
+    if (after && page->through.partial_revision > 0)
+        page->through.time = after->time;
     else if (is_leader && !page->more)
         page->through.time = MAX(page->through.time, complete_before(call));
     body.changes = bytes_field(page->changes.data, page->changes.size);

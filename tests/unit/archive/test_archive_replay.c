@@ -90,7 +90,7 @@ static void write_revision(struct fixture *f, struct archive_position at, uint64
     const uint8_t end = (uint8_t)(first + 1 + rand_r(seed) % KEYS);
     _cleanup_free_ char *value = xasprintf("%" PRIu64, at.revision);
 
-    for (uint8_t key = 'a'; key < 'a' + KEYS; key++) {
+    for (uint8_t key = 'a'; key != 'a' + KEYS; key++) {
         if (rand_r(seed) % 12 != 0)
             continue;
         add(f, change_of(KIND(PUT), at, (struct bytes){&key, 1}, TEXT(value)));
