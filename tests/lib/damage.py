@@ -10,12 +10,13 @@ _BLOCKS = [number.to_bytes(8, "little") for number in (0x5555555555555555, 0x555
 FRAGILE, _DAMAGED = (b"".join(_BLOCKS[(i.bit_count() + flip) % 2] for i in range(16)) for flip in (0, 1))
 
 
-def damage_unnoticed(node):
-    """Changes FRAGILE wherever the files of the stopped node hold it. No checksum detects that."""
-    files = [file for file in node.data.rglob("*") if file.is_file() and FRAGILE in file.read_bytes()]
+def damage_unnoticed(node, prefix=b""):
+    """Changes FRAGILE wherever it follows `prefix` in the stopped node's files. No checksum detects that."""
+    intact = prefix + FRAGILE
+    files = [file for file in node.data.rglob("*") if file.is_file() and intact in file.read_bytes()]
     assert files
     for file in files:
-        file.write_bytes(file.read_bytes().replace(FRAGILE, _DAMAGED))
+        file.write_bytes(file.read_bytes().replace(intact, prefix + _DAMAGED))
 
 
 def flip(file, offset):
@@ -29,6 +30,10 @@ def flip(file, offset):
 
 def largest(node, suffix):
     return max(node.data.glob(f"state/*/*{suffix}"), key=lambda file: file.stat().st_size)
+
+
+def lose_keys(node):
+    largest(node, ".keys").unlink()
 
 
 def wait_until_flushed(node):

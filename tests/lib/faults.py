@@ -1,10 +1,15 @@
 """Running members whose disk fails or hangs (programs/failing_disk.c), or whose data differs."""
 
+import os
+from contextlib import contextmanager
+
 import pytest
 
 from lib.cluster import RAFTKVCTL, run
-from lib.damage import damage_unnoticed
+from lib.damage import damage_unnoticed, wait_until_flushed
 from lib.processes import AS_UNITS
+from lib.proxy import Proxy
+from lib.small_disks import MIB
 from lib.waiting import BUILD, LIMIT, SANITIZED, wait_until
 
 FAILING_DISK = BUILD / "tests/lib/programs/failing-disk.so"
@@ -36,6 +41,30 @@ def damage(cluster, node):
     make_leader(cluster, node)
     cluster.change("verify")
     wait_until("it has the alarm", lambda: alarms(node) == ["data-differs"])
+
+
+@contextmanager
+def damaged_member_behind_proxy(cluster, harm):
+    """Yields a new non-voter that needs at least 16 MiB for its repair, and the stalled proxy before it."""
+    node = cluster.make_node()
+    with Proxy(node.peer_port) as proxy:
+        node.settings = (f"AdvertisePeers={proxy.address}", *node.settings)
+        node.write_configuration()
+        node.start()
+        cluster.change("add_nonvoter", name=node.name, peer_address=proxy.address)
+        try:
+            for number in range(16):
+                cluster.put(cluster.leader(), b"repaired/%d" % number, os.urandom(MIB))
+            wait_until("it has the data", lambda: len(node.contents(b"repaired/")) == 16)
+            wait_until_flushed(node)
+            node.stop()
+            harm(node)
+            proxy.allow(0)
+            node.start()
+            yield node, proxy
+        finally:
+            node.kill()
+            cluster.change("remove_server", name=node.name)
 
 
 def make_leader(cluster, node):

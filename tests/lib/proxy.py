@@ -1,5 +1,6 @@
 """A TCP proxy on loopback in front of a node's port, whose connections a test can cut, or make silent."""
 
+import math
 import socket
 import threading
 
@@ -10,6 +11,7 @@ class Proxy:
         self.diallers = diallers or {}  # an event as `passes` for each name that a connection may begin with
         self.passes = threading.Event()  # cleared: nothing comes through any more, and nothing is closed
         self.passes.set()
+        self.allowance = math.inf  # bytes after which `passes` is cleared
         self.connections = 0  # accepted so far
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.address = "127.0.0.1:%d" % self.listener.getsockname()[1]
@@ -36,6 +38,18 @@ class Proxy:
             except OSError:
                 pass  # the other side was faster
 
+    def allow(self, allowance=math.inf):
+        """Passes that many more bytes, and then stalls."""
+        with self.lock:
+            self.allowance = allowance
+            self.passes.set()
+
+    def _count(self, data):
+        with self.lock:
+            self.allowance -= len(data)
+            if self.allowance < 0:
+                self.passes.clear()
+
     def _accept(self):
         while True:
             try:
@@ -59,6 +73,7 @@ class Proxy:
             while data := source.recv(1 << 16):
                 if len(events) == 1:
                     events += [event for name, event in self.diallers.items() if name.encode() in data]
+                self._count(data)
                 for event in events:
                     event.wait()
                 sink.sendall(data)

@@ -8,10 +8,11 @@ import shutil
 import pytest
 
 from lib.client import Refused
-from lib.damage import FRAGILE, PAGE, damage_unnoticed, flip, largest, wait_until_flushed
+from lib.damage import FRAGILE, PAGE, damage_unnoticed, flip, largest, lose_keys, wait_until_flushed
 from lib.documented import raftkvd
+from lib.faults import damaged_member_behind_proxy
 from lib.releases import FROM_0_3, build_release
-from lib.scraping import ctl, numbers
+from lib.scraping import ctl, metrics_of, numbers
 from lib.secured import says
 from lib.small_disks import MIB, needs_mounts, own_disk
 from lib.waiting import PATIENT, wait_until
@@ -66,10 +67,6 @@ def stop_a_follower(cluster):
 def files_of(directory):
     found = [*directory.glob("log/log.*"), *directory.glob("state/*/*")]
     return {file.relative_to(directory): file.read_bytes() for file in found}
-
-
-def lose_keys(node):
-    largest(node, ".keys").unlink()
 
 
 def lose_log(node):
@@ -157,6 +154,40 @@ def test_data_that_differs_is_replaced_by_that_of_the_majority(make_cluster):
     wait_until_repaired(node)
     assert node.contents()[b"key"][0] == FRAGILE and node.status().id == before
     assert ctl(cluster.leader(), "verify").returncode == 0
+
+
+def test_nothing_is_replaced_if_all_members_differ(make_cluster):
+    cluster = make_cluster()
+    for node in cluster.nodes:
+        cluster.put(node, node.name.encode(), node.name.encode() + FRAGILE)
+    for node in fill(cluster).nodes:
+        node.stop()
+        damage_unnoticed(node, node.name.encode())
+    cluster.start_all()
+    cluster.wait_until_all_have_met()
+    cluster.wait_until_all_are_equal()
+    before = [(node.status().id, node.contents(b"node")) for node in cluster.nodes]
+    assert ctl(cluster.leader(), "verify").returncode == 6
+    for node in cluster.nodes:
+        wait_until_blocked(node, "only 0 of 3 voters")
+    cluster.assert_serves()
+    assert [(node.status().id, node.contents(b"node")) for node in cluster.nodes] == before
+    assert not any((node.data / "damaged").exists() for node in cluster.nodes)
+
+
+@pytest.mark.parametrize("harm, lost", [(lose_keys, "state"), (lose_log, "log")])
+def test_the_progress_is_shown(make_cluster, harm, lost):
+    def percent():
+        return int(metrics_of(node)[f'repair_progress_percent{{lost="{lost}"}}'])
+
+    with damaged_member_behind_proxy(make_cluster(1, PATIENT), harm) as (node, proxy):
+        assert percent() == 0
+        proxy.allow(10 * MIB)
+        wait_until("a part has arrived", lambda: not proxy.passes.is_set() and 0 < percent() < 99)
+        wait_until("status agrees", lambda: f"Received {percent()}%" in ctl(node, "status").stdout)
+        proxy.allow()
+        wait_until_repaired(node)
+        assert percent() == 100
 
 
 @needs_mounts
