@@ -14,6 +14,7 @@ import { h, update } from "./ui/dom.js";
 import { href } from "./ui/format.js";
 import { followTheme } from "./ui/theme.js";
 import { ACCESS_HINT, alert, button, emptyState, prefixForm, spinner } from "./ui/widgets.js";
+import { alarms, isInRepair } from "./views/alarms.js";
 import * as clients from "./views/clients.js";
 import * as invitations from "./views/invitations.js";
 import * as key from "./views/key.js";
@@ -84,6 +85,10 @@ function content() {
         return emptyState("danger", "Cannot reach the system bus", contextPoller.error.message);
     if (!status)
         return context.running ? noNode() : spinner();
+    if (isInRepair(status) && status.Role === "none") {
+        return [alarms(status),
+            emptyState("node", `${status.Name} is in repair`, "Use another member to see the cluster.")];
+    }
     if (!status.ClusterID) {
         return emptyState("node", `${status.Name} has not joined a cluster`,
             ["Add it from a member of the cluster, with the peer address ", h("code", status.PeerAddress), "."]);

@@ -13,7 +13,9 @@ from cockpit_page import Page, chromium
 from lib import load
 from lib.certificates import client_context
 from lib.cluster import make_directory
-from lib.faults import FAILING_DISK
+from lib.damage import lose_keys
+from lib.faults import FAILING_DISK, damaged_member_behind_proxy
+from lib.small_disks import MIB
 from lib.waiting import SANITIZED
 
 pytestmark = pytest.mark.skipif(not cockpit_server.can_run(), reason="needs root and a network namespace")
@@ -362,6 +364,26 @@ def test_an_alarm_names_its_member(page, cluster):
     page.screenshot("alarm")
     node.kill()
     cluster.change("remove_server", name=node.name)
+
+
+def test_a_repair_is_shown_with_its_cause_and_progress(page, cluster):
+    def shows_alarm(kind, text):
+        pattern = rf"Alarm on {node.name}: {kind}\s+.*{text}"
+        page.wait(f"it shows {pattern}", lambda: re.search(pattern, page.text()))
+        page.screenshot(kind)
+
+    with damaged_member_behind_proxy(cluster, lose_keys) as (node, proxy):
+        page.go("overview", node=node.name)
+        shows_alarm("repair-blocked", r"\.keys.*Waiting for a leader")
+        page.shows(f"{node.name} is in repair")
+        proxy.allow(10 * MIB)
+        shows_alarm("repairing", r"\.keys.*Received [1-9]\d?%")
+        assert "No leader" not in page.text()
+        proxy.allow()
+        shows_alarm("repaired", r"\.keys")
+        page.go("overview", node=cluster.leader().name)
+        shows_alarm("repaired", "Check its disk")
+        page.shows("Healthy")
 
 
 @pytest.mark.skipif(SANITIZED, reason="no library can be preloaded")

@@ -3,23 +3,10 @@
 import { h } from "../ui/dom.js";
 import { NONE, capitalize, count, hexId, size } from "../ui/format.js";
 import { plot } from "../ui/plot.js";
-import { alert, badge, button, card, details, table } from "../ui/widgets.js";
+import { badge, button, card, details, table } from "../ui/widgets.js";
+import { alarms } from "./alarms.js";
 import { addMember, progress, promoteMember, removeMember, transferLeadership } from "./membership.js";
 
-const ADVICE = {
-    "certificate-ends": "A TLS certificate has expired or expires soon. Renew it.",
-    "data-differs": "This member's data differs from that of the others. Run raftkvctl verify.",
-    "disk-slow": "The disk is slow or hangs. Check the storage, and the kernel log.",
-    "file-damaged": "A file in the data directory is damaged or missing. Unless the member repairs itself, replace it.",
-    "no-space": "The disk is full. Free some space, or delete keys.",
-    "no-space-for-snapshot": "The disk has no room to receive a snapshot. Free some space.",
-    overloaded: "Clients ask for more large reads than this member can serve. Run raftkvctl clients.",
-    "repair-blocked": "This member is damaged, and its repair cannot go on. Its journal says why.",
-    repaired: "This member has repaired itself. Check its disk, its memory and the kernel log.",
-    repairing: "This member is getting its data from the others. No action is needed.",
-};
-
-const ALARM_KINDS = { repaired: "warning", repairing: "warning" };
 const HEALTH_KINDS = { healthy: "success", degraded: "warning", unavailable: "danger" };
 
 export const tab = "overview";
@@ -34,14 +21,6 @@ export async function load({ node }) {
     const [members, health, operations] = await Promise.all([node.members(), node.health(), node.runningOperations()]);
 
     return { index, members, health, operations };
-}
-
-// Other members report only their most severe alarm.
-function alarms(status, members) {
-    return members.filter(member => member.alarm).map(({ name, alarm }) =>
-        (name === status.Name && status.Alarms || [[alarm]]).map(([kind, message]) =>
-            alert(ALARM_KINDS[kind] || "danger", `Alarm on ${name}: ${kind}`,
-                message && h("p", message), h("p", ADVICE[kind]))));
 }
 
 function verdict(health) {

@@ -1,0 +1,37 @@
+// The members' alarms, each with advice.
+
+import { h } from "../ui/dom.js";
+import { alert } from "../ui/widgets.js";
+
+const ADVICE = {
+    "certificate-ends": "A TLS certificate has expired or expires soon. Renew it.",
+    "data-differs": "This member's data differs from that of the others. Run raftkvctl verify.",
+    "disk-slow": "The disk is slow or hangs. Check the storage, and the kernel log.",
+    "file-damaged": "A file in the data directory is damaged or missing. Unless the member repairs itself, replace it.",
+    "no-space": "The disk is full. Free some space, or delete keys.",
+    "no-space-for-snapshot": "The disk has no room to receive a snapshot. Free some space.",
+    overloaded: "Clients ask for more large reads than this member can serve. Run raftkvctl clients.",
+    "repair-blocked": "This member is damaged, and its repair cannot go on. Run raftkvctl status.",
+    repaired: "This member has repaired itself. Check its disk, its memory and the kernel log.",
+    repairing: "This member is getting its data from the others. No action is needed.",
+};
+
+const ALARM_KINDS = { repaired: "warning", repairing: "warning" };
+
+function alarmOn(name, kind, message) {
+    return alert(ALARM_KINDS[kind] || "danger", `Alarm on ${name}: ${kind}`,
+        message && h("p", message), h("p", ADVICE[kind]));
+}
+
+export function isInRepair(status) {
+    return (status.Alarms || []).some(([kind]) => kind === "repairing" || kind === "repair-blocked");
+}
+
+// Other members and older nodes report only their most severe alarm. A node in repair may know no members.
+export function alarms(status, members = []) {
+    return [
+        (status.Alarms || []).map(([kind, message]) => alarmOn(status.Name, kind, message)),
+        members.filter(({ name, alarm }) => alarm && !(name === status.Name && status.Alarms))
+            .map(({ name, alarm }) => alarmOn(name, alarm)),
+    ];
+}
