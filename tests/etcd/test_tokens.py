@@ -6,12 +6,11 @@ from admin_client import fast_password
 from etcd_client import EtcdError, error_of
 from lib.cluster import RAFTKVCTL, RAFTKVD, run
 from lib.documented import raftkvd
-from lib.releases import build_release
+from lib.releases import RELEASE_0_2, build_release
 from lib.waiting import PATIENT, wait_until
 
 PASSWORD = fast_password(1)
 INVALID_TOKEN = (16, "etcdserver: invalid auth token")
-RELEASE_0_2 = "25ad945d"
 
 
 def add_root(client):

@@ -25,6 +25,10 @@ EXIT_STATUS_REMOVED = 3
 # What a sanitizer, a failed check() and glibc say before they end a process.
 COMPLAINTS = ("Sanitizer", "runtime error:", "Broken invariant", "corrupted", "double free")
 
+# Turns the leak check off. Berkeley DB never frees the memory of an environment that has panicked.
+WITHOUT_LEAKS = {"ASAN_OPTIONS": "exitcode=99:detect_leaks=0"}
+
+
 def environment(**additions):
     """For the programs under test: without what would lead them to the machine's services."""
     kept = {k: v for k, v in os.environ.items() if not k.startswith(("RAFTKV", "DBUS_", "NOTIFY"))}

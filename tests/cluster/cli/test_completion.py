@@ -11,7 +11,7 @@ import threading
 import pytest
 
 from documents import REPOSITORY
-from lib.cluster import RAFTKVCTL, environment, run
+from lib.cluster import RAFTKVCTL, WITHOUT_LEAKS, environment, run
 from lib.etcd_command import RAFTKV_ETCD
 from lib.waiting import LIMIT, wait_until
 
@@ -72,7 +72,7 @@ class Zsh(Completer):
         dump, folder = self.directory / "dump", COMPLETIONS[words[0]]
         script.write_text(ZSH.format(completions=folder, dump=dump, line=shlex.quote(line), answer=answer))
         # The leak check stops its process, and waits forever if a SIGCONT from the shell cancels that.
-        variables = {**self.variables, "ASAN_OPTIONS": "exitcode=99:detect_leaks=0"}
+        variables = {**self.variables, **WITHOUT_LEAKS}
         ours, theirs = pty.openpty()
         with subprocess.Popen(
             ["zsh", "-f", "-i"], stdin=theirs, stdout=theirs, stderr=theirs, env=variables, start_new_session=True

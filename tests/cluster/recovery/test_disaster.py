@@ -11,7 +11,7 @@ import pytest
 
 from lib.backup_file import make_backup
 from lib.client import Refused
-from lib.cluster import RAFTKVCTL, RAFTKVD, environment, run
+from lib.cluster import RAFTKVCTL, RAFTKVD, WITHOUT_LEAKS, environment, run
 from lib.damage import flip
 from lib.documented import Operator, raftkvd
 from lib.waiting import LIMIT, PATIENT, wait_until
@@ -464,10 +464,6 @@ def test_restored_and_recovered_files_belong_to_the_user_of_the_service(make_nod
 
 
 # Verification
-
-
-# Berkeley DB never frees the memory of an environment that has panicked.
-WITHOUT_LEAKS = {"ASAN_OPTIONS": "exitcode=99:detect_leaks=0"}
 
 
 def test_a_node_ends_when_it_reads_a_damaged_page(make_cluster):

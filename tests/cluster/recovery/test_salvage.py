@@ -8,15 +8,13 @@ import struct
 import pytest
 
 from lib.client import Refused
-from lib.cluster import RAFTKVCTL, RAFTKVD, run
+from lib.cluster import RAFTKVCTL, RAFTKVD, WITHOUT_LEAKS, run
 from lib.damage import PAGE, flip, largest, wait_until_flushed
 from lib.documented import Operator, raftkvd
 from lib.releases import LAST_0_1, OLDEST, build_release
 from lib.waiting import wait_until
 
 LOG = "log/log.0000000001"
-# Berkeley DB never frees the memory of an environment that has panicked.
-WITHOUT_LEAKS = {"ASAN_OPTIONS": "exitcode=99:detect_leaks=0"}
 
 
 def put_keys(node, count, size=100, **options):
