@@ -15,6 +15,8 @@ struct service_position service_position(const struct service *service) {
         .readable = view.readable,
         .avoids_own_state = service_avoids_own_state(&view),
         .refuses_watches = service_refuses_watches(&view),
+        .is_repairing = (view.impairments & IMPAIRMENT_REPAIRING) &&
+                        !(view.impairments & IMPAIRMENT_NO_SPACE) && !view.stalled,
     };
 }
 

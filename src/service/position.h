@@ -12,6 +12,7 @@ struct service_position {
     bool readable;         /* the node has caught up with what it showed before its restart */
     bool avoids_own_state; /* its disk hangs or its data differs */
     bool refuses_watches;  /* for that reason, or because it lags */
+    bool is_repairing;     /* it receives its data again, and its disk works */
 };
 
 struct service_position service_position(const struct service *service);

@@ -4,8 +4,12 @@ from pathlib import Path
 
 import pytest
 
+from admin_client import ETCDCTL
 from etcd_client import Json, fill, prefix, state_bytes
-from lib.waiting import PATIENT, SANITIZED, wait_until
+from lib.damage import lose_log
+from lib.faults import damaged_member_behind_proxy
+from lib.terminal import Terminal
+from lib.waiting import LIMIT, PATIENT, SANITIZED, wait_until
 
 MIB = 1024 * 1024
 
@@ -197,3 +201,20 @@ def test_a_quiet_watch_resumes_at_the_revision_at_which_it_was_created(make_clus
     stream = watch(etcd, prefix(b"quiet/") | dict(start_revision=put, prev_kv=True))
     etcd.call("Put", key=b"quiet/a", value=b"new")
     assert [event.kv.value for _ in range(2) for event in stream.receive().events] == [b"b", b"new"]
+
+
+def test_a_watch_with_one_endpoint_outlasts_a_slow_repair(make_cluster):
+    def has_the_event():
+        assert command.process.poll() is None, command.read()
+        proxy.allow(MIB // 16)
+        return "arrived" in command.read()
+
+    cluster = make_cluster(1, ["[Raft]", "ElectionTimeoutSec=20s"])
+    with damaged_member_behind_proxy(cluster, lose_log) as (node, proxy):
+        start = cluster.put(cluster.leader(), b"key", b"arrived").revision
+        proxy.allow(3 * MIB)
+        wait_until("it has the leader that etcdctl requires", lambda: node.status().leader)
+        words = f"--endpoints={node.etcd_address}", f"--dial-timeout={LIMIT}s", "watch", f"--rev={start}"
+        with Terminal(ETCDCTL, *words, "key") as command:
+            wait_until("the watch has the event", has_the_event, interval=0.1)
+        assert "behind the leader" in node.said()

@@ -1,5 +1,7 @@
 """Damage to a node's files."""
 
+import shutil
+
 from lib.waiting import wait_until
 
 PAGE = 8192
@@ -34,6 +36,10 @@ def largest(node, suffix):
 
 def lose_keys(node):
     largest(node, ".keys").unlink()
+
+
+def lose_log(node):
+    shutil.rmtree(node.data / "log")
 
 
 def wait_until_flushed(node):

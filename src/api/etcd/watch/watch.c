@@ -182,6 +182,13 @@ static void start_watch(struct etcd_watch *watch, const Etcd__WatchCreateRequest
                                         etcd_watch_takes, watch);
 }
 
+/* A repair ends by itself, so clients wait for it as they do for a restart. */
+static bool may_refuse_forever(const struct etcd *etcd) {
+    struct service_position position = service_position(etcd->service);
+
+    return position.refuses_watches && !position.is_repairing;
+}
+
 /* One watch that a connection has been refused again and again. */
 struct retries {
     uint32_t checksum;    /* of its key and start revision */
@@ -224,7 +231,7 @@ static void create_watch(struct etcd_stream *stream, const Etcd__WatchCreateRequ
     start_watch(watch, request);
     if (!watch->error) {
         etcd_watch_announce(watch);
-    } else if (service_position(stream->call->etcd->service).refuses_watches &&
+    } else if (may_refuse_forever(stream->call->etcd) &&
                has_no_other_endpoint(stream->call, request)) {
         send_canceled(stream, watch, watch->error->message);
         free_watch(watch);
