@@ -45,6 +45,14 @@ static unsigned percent_received(const struct node *node) {
     return total == 0 ? 0 : (unsigned)MIN(100.0 * (double)done / (double)total, 99);
 }
 
+static char *describe_progress(const struct node *node, const char *cause) {
+    struct member_view view;
+
+    member_get_view(node->member, &view);
+    return xasprintf("%s. Received %u%% of the data%s", cause, percent_received(node),
+                     view.leader != 0 ? " from the leader." : ". Waiting for a leader.");
+}
+
 static enum alarm describe_wait(struct node *node, char **ret) {
     struct repair *repair = node->repair;
     struct repair_request *request = &node->identity.repair;
@@ -76,8 +84,7 @@ static enum alarm describe(struct node *node, char **ret) {
         return ALARM_REPAIR_BLOCKED;
     }
     if (repair_is_unfinished(repair)) {
-        *ret = xasprintf("%s. Received %u%% of the data from the leader.", cause,
-                         percent_received(node));
+        *ret = describe_progress(node, cause);
         return ALARM_REPAIRING;
     }
     if (repair_count(node) == 0)

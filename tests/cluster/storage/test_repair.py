@@ -8,7 +8,7 @@ import shutil
 import pytest
 
 from lib.client import Refused
-from lib.damage import FRAGILE, PAGE, damage_unnoticed, flip, largest, lose_keys, wait_until_flushed
+from lib.damage import FRAGILE, PAGE, damage_unnoticed, flip, largest, lose_keys, lose_log, wait_until_flushed
 from lib.documented import raftkvd
 from lib.faults import damaged_member_behind_proxy
 from lib.releases import FROM_0_3, build_release
@@ -67,10 +67,6 @@ def stop_a_follower(cluster):
 def files_of(directory):
     found = [*directory.glob("log/log.*"), *directory.glob("state/*/*")]
     return {file.relative_to(directory): file.read_bytes() for file in found}
-
-
-def lose_log(node):
-    shutil.rmtree(node.data / "log")
 
 
 def damage_log(node):
@@ -180,11 +176,12 @@ def test_the_progress_is_shown(make_cluster, harm, lost):
     def percent():
         return int(metrics_of(node)[f'repair_progress_percent{{lost="{lost}"}}'])
 
-    with damaged_member_behind_proxy(make_cluster(1, PATIENT), harm) as (node, proxy):
+    with damaged_member_behind_proxy(make_cluster(1), harm) as (node, proxy):
         assert percent() == 0
         proxy.allow(10 * MIB)
         wait_until("a part has arrived", lambda: not proxy.passes.is_set() and 0 < percent() < 99)
         wait_until("status agrees", lambda: f"Received {percent()}%" in ctl(node, "status").stdout)
+        wait_until("it misses the leader", lambda: "Waiting for a leader" in alarms(node)["repairing"])
         proxy.allow()
         wait_until_repaired(node)
         assert percent() == 100
