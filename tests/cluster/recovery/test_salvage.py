@@ -9,7 +9,7 @@ import pytest
 
 from lib.client import Refused
 from lib.cluster import RAFTKVCTL, RAFTKVD, WITHOUT_LEAKS, run
-from lib.damage import PAGE, flip, largest, wait_until_flushed
+from lib.damage import PAGE, flip, largest, lose_log, wait_until_flushed
 from lib.documented import Operator, raftkvd
 from lib.releases import LAST_0_1, OLDEST, build_release
 from lib.waiting import wait_until
@@ -28,10 +28,6 @@ def put_keys(node, count, size=100, **options):
 def fingerprint(node):
     paths = [node.data, *node.data.rglob("*")]
     return {path: (path.stat().st_mtime_ns, path.stat().st_size) for path in paths}
-
-
-def remove_log(node):
-    shutil.rmtree(node.data / "log")
 
 
 def salvage(node, **keywords):
@@ -115,7 +111,7 @@ def test_lost_keys_are_named_and_their_lease_still_ends(node, suffix, size):
     put_keys(node, 1000, size, lease=lease)
     before = node.contents()
     node.stop()
-    remove_log(node)
+    lose_log(node)
     flip(largest(node, suffix), 2 * PAGE + 100)
     report = salvage(node)
     assert len(assert_names_the_loss(report, before, node.contents())) < 150
@@ -132,7 +128,7 @@ def test_an_older_value_does_not_pass_for_the_current_one(node):
         client.delete(b"key/0200")
     before = node.contents()
     node.stop()
-    remove_log(node)
+    lose_log(node)
     max(node.data.glob("state/*/*.keys")).unlink()
     report = salvage(node)
     assert assert_names_the_loss(report, before, node.contents()) == [b"key/0010"]
@@ -170,7 +166,7 @@ def test_older_roles_are_kept_only_if_the_log_shows_no_change(node, changed):
 def test_lost_roles_do_not_open_the_cluster(node):
     enable_roles(node)
     node.stop()
-    remove_log(node)
+    lose_log(node)
     for file in node.data.glob("state/*/*.keys"):
         flip(file, PAGE + 100)
     report = salvage(node)
@@ -186,7 +182,7 @@ def test_a_key_whose_lease_is_lost_gets_a_short_one(node):
         lease = client.call("grant_lease", ttl_ms=3_600_000).lease
     put_keys(node, 1000, lease=lease)
     node.stop()
-    remove_log(node)
+    lose_log(node)
     for file in node.data.glob("state/*/*.keys"):
         if (at := file.read_bytes().rfind(b"L" + lease.to_bytes(8, "big"))) > 0:
             flip(file, at)
@@ -230,7 +226,7 @@ def test_the_directory_of_an_earlier_release_loses_only_damaged_keys(make_node, 
     before = node.contents()
     node.stop()
     node.program = RAFTKVD
-    remove_log(node)
+    lose_log(node)
     original = shutil.copytree(node.data, directory / "original")
     file = next(node.data.glob("state/*/keys"))
     keys_on = pages_of(file, LEAF)
@@ -263,7 +259,7 @@ def test_what_cannot_be_salvaged_leaves_no_file(node):
     node.stop()
     assert "outside the data directory" in raftkvd(node, f"--salvage={node.data}/log/backup", status=1)
     assert "File exists" in raftkvd(node, f"--salvage={node.configuration}", status=1)
-    remove_log(node)
+    lose_log(node)
     shutil.rmtree(node.data / "state")
     assert "neither a readable state nor a log" in raftkvd(node, f"--salvage={backup}", status=1)
     assert not backup.exists()
