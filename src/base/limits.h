@@ -176,9 +176,10 @@ enum {
                         response limits, access edits, tickets, member records, hashes */
     PROTOCOL_V6 = 6, /* release 0.3.0: the time of revisions, summaries of compacted deletes,
                         tickets bound to the cluster, reports of slow disks and damage */
-    PROTOCOL_V7 = 7, /* release 0.4.0: see docs/reference/compatibility.md */
+    PROTOCOL_V7 = 7, /* release 0.4.0: repairs, steps of the leader's clock */
+    PROTOCOL_V8 = 8, /* release 0.5.0: see docs/reference/compatibility.md */
     PROTOCOL_MIN = PROTOCOL_V1,
-    PROTOCOL_MAX = PROTOCOL_V7,
+    PROTOCOL_MAX = PROTOCOL_V8,
 };
 
 /* A restored or recovered cluster starts above this revision (offline/revision.h). Another cluster
