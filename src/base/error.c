@@ -2,6 +2,7 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/check.h"
 
@@ -46,6 +47,7 @@ int failure_set(struct failure *f, enum error_code code, const char *format, ...
     f->reason = 0;
     f->outcome_unknown = false;
     f->damage = DAMAGE_NONE;
+    f->advice_at = 0;
     va_start(arguments, format);
     vsnprintf(f->message, sizeof f->message, format, arguments);
     va_end(arguments);
@@ -56,4 +58,19 @@ int failure_damage(struct failure *f, enum damage damage, int code) {
     if (f)
         f->damage = damage;
     return code;
+}
+
+int failure_set_damage(struct failure *f, enum error_code code, enum damage damage,
+                       const char *advice, const char *format, ...) {
+    char cause[sizeof f->message];
+    va_list arguments;
+
+    if (!f)
+        return code;
+    va_start(arguments, format);
+    vsnprintf(cause, sizeof cause, format, arguments);
+    va_end(arguments);
+    failure_set(f, code, "%s. %s", cause, advice);
+    f->advice_at = (unsigned)strlen(cause);
+    return failure_damage(f, damage, code);
 }

@@ -58,6 +58,7 @@ struct failure {
     unsigned reason;      /* a raftkv.v1.ErrorReason, or 0 */
     bool outcome_unknown; /* the write may or may not take effect */
     enum damage damage;   /* why a data directory cannot be opened */
+    unsigned advice_at;   /* where the advice follows the cause in the message; 0: it has none */
     char message[512];    /* one sentence: what was wrong, where, and what is allowed */
 };
 
@@ -67,3 +68,7 @@ int failure_set(struct failure *f, enum error_code code, const char *format, ...
 /* Adds the damage to *f (which may be NULL), after failure_set() has returned code. Returns code.
  */
 int failure_damage(struct failure *f, enum damage damage, int code);
+/* Both at once. The message is the cause, which has no full stop, followed by the advice. */
+int failure_set_damage(struct failure *f, enum error_code code, enum damage damage,
+                       const char *advice, const char *format, ...)
+    __attribute__((format(printf, 5, 6)));

@@ -150,9 +150,9 @@ static int name_failure(int result, const struct node *node, struct failure *fai
     if (result < 0 && node->state)
         state_last_message(node->state, message, sizeof message);
     if (message[0])
-        return failure_damage(failure,
-                              state_take_damaged_file(node->state) ? DAMAGE_STATE : DAMAGE_NONE,
-                              failure_set(failure, ERROR_INTERNAL, "%s. " DAMAGE_ADVICE, message));
+        return failure_set_damage(failure, ERROR_INTERNAL,
+                                  state_take_damaged_file(node->state) ? DAMAGE_STATE : DAMAGE_NONE,
+                                  DAMAGE_ADVICE, "%s", message);
     if (result < 0)
         return failure_set(failure, ERROR_INTERNAL, "%s can't be opened: %s.",
                            node->directory.path ? node->directory.path : "The data directory",

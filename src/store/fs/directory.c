@@ -163,10 +163,10 @@ int directory_read_identity(struct directory *directory, const char *name,
     if (r == 0)
         r = parse_identity(text, directory);
     if (r < 0)
-        return failure_damage(failure, DAMAGE_MEMBER,
-                              failure_set(failure, ERROR_INVALID_ARGUMENT,
-                                          "%s/" DIRECTORY_IDENTITY " is damaged. " DAMAGE_ADVICE,
-                                          directory->path));
+        return failure_set_damage(
+            failure, ERROR_INVALID_ARGUMENT, DAMAGE_MEMBER, DAMAGE_ADVICE,
+            "%s/" DIRECTORY_IDENTITY " is damaged",
+            directory->path);
     if (name && strcmp(directory->name, name) != 0)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "%s is the data directory of node %s, not of %s.", directory->path,
@@ -306,12 +306,11 @@ int directory_check_parts(const struct directory *directory, struct failure *fai
         if (r < 0 && r != -ENOENT)
             return directory_refused(failure, paths[i], "can't be read", r);
         if (r < 0 || !S_ISDIR(st.st_mode))
-            return failure_damage(
-                failure, i == 0 ? DAMAGE_MEMBER : DAMAGE_STATE,
-                failure_set(failure, ERROR_INVALID_ARGUMENT,
-                            "%s is missing or not a directory, though the data directory has "
-                            "an identity. " DAMAGE_ADVICE,
-                            paths[i]));
+            return failure_set_damage(
+                failure, ERROR_INVALID_ARGUMENT, i == 0 ? DAMAGE_MEMBER : DAMAGE_STATE, DAMAGE_ADVICE,
+                "%s is missing or not a directory, though the data directory has "
+                "an identity",
+                paths[i]);
     }
     return 0;
 }

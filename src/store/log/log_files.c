@@ -46,11 +46,10 @@ int log_damaged(struct failure *failure, const char *directory, uint32_t file, c
     vsnprintf(what, sizeof what, format, arguments);
     va_end(arguments);
     if (file == 0)
-        failure_set(failure, ERROR_INTERNAL, "%s: %s. " DAMAGE_ADVICE, directory, what);
-    else
-        failure_set(failure, ERROR_INTERNAL, "%s/log.%010" PRIu32 ": %s. " DAMAGE_ADVICE, directory,
-                    file, what);
-    return failure_damage(failure, DAMAGE_MEMBER, ERROR_INTERNAL);
+        return failure_set_damage(failure, ERROR_INTERNAL, DAMAGE_MEMBER, DAMAGE_ADVICE, "%s: %s",
+                                  directory, what);
+    return failure_set_damage(failure, ERROR_INTERNAL, DAMAGE_MEMBER, DAMAGE_ADVICE,
+                              "%s/log.%010" PRIu32 ": %s", directory, file, what);
 }
 
 char *log_file_path(const char *directory, uint32_t file) {

@@ -22,10 +22,8 @@
 enum { FORMAT_OF_BTREES = 1, FORMAT_OF_FILES = 5, FORMAT_OF_TIMES = 6 };
 
 static int damaged(struct failure *failure, const char *directory, const char *reason) {
-    return failure_damage(failure, DAMAGE_STATE,
-                          failure_set(failure, ERROR_INTERNAL,
-                                      "%s/" CURRENT " is damaged: %s. " DAMAGE_ADVICE, directory,
-                                      reason));
+    return failure_set_damage(failure, ERROR_INTERNAL, DAMAGE_STATE, DAMAGE_ADVICE,
+                              "%s/" CURRENT " is damaged: %s", directory, reason);
 }
 
 /* The name of a state's directory: "state-" and a number from 1. */

@@ -24,18 +24,15 @@ static int read_layout(struct state *state, struct layout **ret, struct failure 
     int r = store_sync_directory(state->path);
 
     if (r < 0)
-        return failure_damage(
-            failure, store_damage_of(r, DAMAGE_STATE),
-            failure_set(failure, ERROR_INTERNAL,
-                        "%s (named in %s/current) can't be used: %s. " DAMAGE_ADVICE, state->path,
-                        state->directory, strerror(-r)));
+        return failure_set_damage(failure, ERROR_INTERNAL, store_damage_of(r, DAMAGE_STATE),
+                                  DAMAGE_ADVICE, "%s (named in %s/current) can't be used: %s",
+                                  state->path, state->directory, strerror(-r));
     r = manifest_read(state->path, ret);
     if (r < 0)
-        return failure_damage(
-            failure, store_damage_of(r, DAMAGE_STATE),
-            failure_set(failure, ERROR_INTERNAL, "%s/" MANIFEST_NAME " %s: %s. " DAMAGE_ADVICE,
-                        state->path, r == -EBADMSG ? "is damaged" : "cannot be read",
-                        r == -EBADMSG ? "its contents are invalid" : strerror(-r)));
+        return failure_set_damage(failure, ERROR_INTERNAL, store_damage_of(r, DAMAGE_STATE),
+                                  DAMAGE_ADVICE, "%s/" MANIFEST_NAME " %s: %s", state->path,
+                                  r == -EBADMSG ? "is damaged" : "cannot be read",
+                                  r == -EBADMSG ? "its contents are invalid" : strerror(-r));
     return 0;
 }
 
@@ -47,12 +44,11 @@ static int check_files(struct state *state, const struct layout *layout, struct 
         const struct file *file = files.items[i].file;
 
         if (pages_check_size(state->reader.pages, file) < 0 && file->kind != FILE_HISTORY)
-            return failure_damage(failure, file->damaged ? DAMAGE_STATE : DAMAGE_NONE,
-                                  failure_set(failure, ERROR_INTERNAL, "%s. %s",
-                                              state->error.message,
-                                              strstr(state->error.message, strerror(EACCES))
-                                                  ? "Check its owner and mode."
-                                                  : DAMAGE_ADVICE));
+            return failure_set_damage(
+                failure, ERROR_INTERNAL, file->damaged ? DAMAGE_STATE : DAMAGE_NONE,
+                strstr(state->error.message, strerror(EACCES)) ? "Check its owner and mode."
+                                                               : DAMAGE_ADVICE,
+                "%s", state->error.message);
     }
     r = state_remove_unlisted(state->path, &files);
     if (r < 0)
@@ -122,12 +118,9 @@ static int create_first(const char *directory, struct failure *failure) {
     int r = state_begin_first(directory, FIRST_DIRECTORY);
 
     if (r == -EEXIST)
-        return failure_damage(
-            failure, DAMAGE_STATE,
-            failure_set(
-                failure, ERROR_INTERNAL,
-                "%s/current is missing, but the directory contains state data. " DAMAGE_ADVICE,
-                directory));
+        return failure_set_damage(failure, ERROR_INTERNAL, DAMAGE_STATE, DAMAGE_ADVICE,
+                                  "%s/current is missing, but the directory contains state data",
+                                  directory);
     if (r == 0) {
         struct layout *layout = layout_new();
 
