@@ -50,7 +50,8 @@ bool node_is_second_cluster(const struct node *node) {
 }
 
 bool node_must_reopen(const struct node *node) {
-    return node->forming->restored.must_reopen || node->repair->must_reopen;
+    return node->forming->restored.must_reopen ||
+           node->repair->awaits == REPAIR_AWAITS_REOPENING;
 }
 
 /* The newest configuration says whom to have links with, and where this node should be. */

@@ -27,14 +27,14 @@ void node_fatal(struct node *node, const char *what, int error) {
 
 /* The next incarnation might fail on the same page before it could ask for a repair. */
 static void want_repair(const struct node *node, const char *cause) {
-    struct repair_record wanted = {
+    struct wanted_repair wanted = {
         .request = {.damage = DAMAGE_STATE, .cluster_id = node->identity.cluster_id}};
 
     if (node->repair_policy == REPAIR_NO || !node_can_spare(node, node->identity.member_id) ||
-        repair_record_read(node->directory.path, REPAIR_WANTED_FILE).request.damage != DAMAGE_NONE)
+        wanted_repair_read(node->directory.path).request.damage != DAMAGE_NONE)
         return;
     repair_set_text(wanted.request.cause, cause);
-    (void)repair_record_write(node->directory.path, REPAIR_WANTED_FILE, &wanted);
+    (void)wanted_repair_write(node->directory.path, &wanted);
 }
 
 void node_state_fatal(struct node *node, const char *what, int error) {

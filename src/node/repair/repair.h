@@ -11,43 +11,86 @@
 struct node_options;
 struct statistics;
 
+enum {
+    REPAIR_LOOK_MS = 100,
+    REPAIR_RETRY_MS = 500,
+    REPAIR_ANSWER_MS = 2000,
+    /* Without a grant, a member that could still run does so again: a majority may need it. */
+    REPAIR_STAND_IN_MS = 15 * 1000,
+};
+
+/* phase.c has the table of transitions. */
+enum repair_phase {
+    REPAIR_HEALTHY,
+    REPAIR_ASKING,        /* the member still runs, and asks for permission to stop */
+    REPAIR_CLOSING,       /* it records that it wants a repair */
+    REPAIR_STANDING_IN,   /* an empty node runs in its place, and asks for the grant */
+    REPAIR_SETTING_ASIDE, /* the stand-in moves the damaged files */
+    REPAIR_RECEIVING,     /* the member or its successor catches up */
+    REPAIR_FINISHING,     /* it records the end */
+    REPAIR_PHASE_COUNT,
+};
+
+/* A repair does one thing at a time. */
+enum repair_wait {
+    REPAIR_AWAITS_NOTHING,
+    REPAIR_AWAITS_ANSWER,    /* to its request */
+    REPAIR_AWAITS_ALARM_END, /* of data-differs */
+    REPAIR_AWAITS_DISK,
+    REPAIR_AWAITS_REOPENING, /* the phase is that of the node that will be opened */
+};
+
 /* The request for a repair is in the node's identity. */
 struct repair {
     struct node *node;
     char *path; /* of the member's data directory */
-    struct repair_record last;
-    bool must_reopen;
-    bool has_alarm; /* one of those of a repair */
+    enum repair_phase phase;
+    enum repair_wait awaits;
+    struct wanted_repair wanted;
+    struct last_repair last;
     uint64_t look_at;
+    bool has_alarm;     /* one of those of a repair */
+    bool has_made_room; /* or has tried to, since the node was opened */
+    uint64_t cleared;   /* the revision that has ended the alarm data-differs; 0: none yet */
 
     /* Of a stand-in: an empty node that runs while the member's directory is closed. */
     struct directory damaged; /* holds the lock */
     char *stand_in_path;
-    struct repair_record wanted;
 
-    /* Asking the leader */
-    bool asking;
+    /* asking.c */
     uint64_t found_at;
     unsigned turn;                /* selects the next caller */
     char leader[ADDRESS_MAX + 1]; /* if not empty, the next address instead */
     bool redirected;              /* the last request went there */
     struct failure answer, logged;
     uint64_t answered_at; /* by a leader */
-    uint64_t cleared;     /* the revision that has ended the alarm data-differs; 0: none yet */
+    enum damage granted;  /* what the leader's last answer allows the stand-in to set aside */
 
-    /* One write at a time */
-    int (*write)(struct repair *repair); /* NULL: none is in flight */
-    struct job job;
-    struct repair_record next;
-    int result;
-    bool lacks_space; /* as the write began */
-    bool has_freed;   /* it has deleted damaged files */
-    bool discarded;   /* that was tried since the node was opened */
+    /* writes.c */
+    struct repair_write {
+        int (*run)(struct repair *repair);
+        enum repair_phase during, then;
+        bool reopens;
+        struct last_repair last; /* as it is after the write */
+
+        struct job job;
+        enum repair_phase before; /* to which a full disk leads back */
+        int result;
+        bool lacks_space; /* as the write began */
+        bool has_freed;   /* it has deleted damaged files */
+    } write;
 };
 
-static inline bool repair_is_unfinished(const struct repair *repair) {
-    return repair->last.request.damage != DAMAGE_NONE && !repair->last.final;
-}
+/* phase.c */
+/* The phase in which a directory with these two files is opened. */
+enum repair_phase repair_phase_at_start(const struct wanted_repair *wanted,
+                                        const struct last_repair *last);
+/* The only function that changes the phase after the start. */
+void repair_enter(struct repair *repair, enum repair_phase phase);
+/* Whether the damaged files are still in place. */
+bool repair_is_pending(const struct repair *repair);
+/* Whether they have been set aside, and the member is catching up. */
+bool repair_is_receiving(const struct repair *repair);
 
 /* start.c, in the order of a start */
 /* These two prepare a stand-in, or return NULL: before the directory is opened, and after that has
@@ -67,10 +110,21 @@ void repair_start(struct node *node);
 void repair_free(struct repair *repair);
 
 /* steps.c */
-/* Begins to ask for a repair. */
-void repair_request(struct node *node, const struct repair_request *request);
 void repair_tick(struct node *node);
 uint64_t repair_deadline(const struct node *node);
+
+/* asking.c */
+/* Makes this the node's request. */
+void repair_request(struct node *node, const struct repair_request *request);
+/* Sends the request once. The leader's consent starts the next phase. */
+void repair_ask(struct node *node);
+
+/* writes.c. Each function starts one write. The damage and the id are as the leader sees them. */
+void repair_close_member(struct node *node, enum damage damage, uint64_t member_id);
+void repair_resume_member(struct node *node);
+void repair_move_files(struct node *node, uint64_t member_id);
+void repair_finish(struct node *node, const struct server_repairs *counted);
+void repair_make_room(struct node *node);
 
 /* report.c */
 /* The repairs in a row, as of now. */

@@ -13,7 +13,7 @@
 enum { BLOCKED_AFTER_MS = 5000 }; /* longer than an election takes */
 
 uint32_t repair_count(const struct node *node) {
-    const struct repair_record *last = &node->repair->last;
+    const struct last_repair *last = &node->repair->last;
 
     return repairs_recent(last->request.count, last->time, node->host->wall_clock(node->host));
 }
@@ -77,13 +77,13 @@ static enum alarm describe(struct node *node, char **ret) {
     const struct repair *repair = node->repair;
     const char *cause = repair->last.request.cause;
 
-    if (node->identity.repair.damage != DAMAGE_NONE)
+    if (repair_is_pending(repair))
         return describe_wait(node, ret);
-    if (repair_is_unfinished(repair) && node->storage->space.alarm) {
+    if (repair_is_receiving(repair) && node->storage->space.alarm) {
         *ret = xasprintf("%s. Waiting for disk space in %s.", cause, repair->path);
         return ALARM_REPAIR_BLOCKED;
     }
-    if (repair_is_unfinished(repair)) {
+    if (repair_is_receiving(repair)) {
         *ret = describe_progress(node, cause);
         return ALARM_REPAIRING;
     }
@@ -104,15 +104,14 @@ void repair_report(struct node *node) {
         service_set_alarm(node->service, alarms[i], alarms[i] == raised ? message : NULL);
     /* A member that is damaged again gives up its turn, or two could wait for each other. */
     member_set_impairment(node->member, IMPAIRMENT_REPAIRING,
-                          request->stands_in || (request->damage == DAMAGE_NONE &&
-                                                 repair_is_unfinished(node->repair)));
+                          request->stands_in || repair_is_receiving(node->repair));
 }
 
 void repair_add_statistics(const struct node *node, struct statistics *statistics) {
     enum damage damage = node->identity.repair.damage;
     unsigned percent = 0;
 
-    if (damage == DAMAGE_NONE && repair_is_unfinished(node->repair)) {
+    if (repair_is_receiving(node->repair)) {
         damage = node->repair->last.request.damage;
         percent = percent_received(node);
     }

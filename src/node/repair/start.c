@@ -5,6 +5,7 @@
 #include "node/node.h"
 #include "node/peers/peers.h"
 #include "node/repair/repair.h"
+#include "store/fs/files.h"
 
 enum { STAND_IN_LOG_FILE_SIZE = 16 * 1024 }; /* it stays empty */
 
@@ -13,7 +14,7 @@ struct repair *repair_new(const struct node_options *options) {
 
     repair->path = xstrdup(options->data_directory);
     repair->damaged = DIRECTORY_NULL;
-    repair->last = repair_record_read(repair->path, REPAIR_LAST_FILE);
+    repair->last = last_repair_read(repair->path);
     return repair;
 }
 
@@ -28,10 +29,10 @@ void repair_free(struct repair *repair) {
 
 /* A stand-in gets a new directory, and so a new id, at each start. */
 static struct repair *prepare_stand_in(const struct node_options *options,
-                                       struct repair_record wanted, bool has_others) {
+                                       struct wanted_repair wanted, bool has_others) {
     struct repair *repair = repair_new(options);
 
-    has_others |= repair_is_unfinished(repair) ||
+    has_others |= last_repair_is_unfinished(&repair->last) ||
                   incarnations_name_others(repair->path, options->repair == REPAIR_EMPTY);
     if (!has_others ||
         !repair_examine(&repair->damaged, repair->path, options->adapts_name ? NULL : options->name,
@@ -47,53 +48,61 @@ static struct repair *prepare_stand_in(const struct node_options *options,
 }
 
 struct repair *repair_if_wanted(const struct node_options *options) {
-    struct repair_record wanted;
+    struct wanted_repair wanted;
 
     if (options->repair == REPAIR_NO)
         return NULL;
-    wanted = repair_record_read(options->data_directory, REPAIR_WANTED_FILE);
+    wanted = wanted_repair_read(options->data_directory);
     if (wanted.request.damage != DAMAGE_NONE)
         return prepare_stand_in(options, wanted, true);
     if (!repair_lacks_log(options->data_directory) || DEFECT(VOTE_AFTER_LOST_LOG) ||
         DEFECT(REPAIR_DROPS_LOG))
         return NULL;
-    wanted = (struct repair_record){.request = {DAMAGE_MEMBER, .cause = "log/floor is missing"},
-                                    .final = true};
+    wanted = (struct wanted_repair){.request = {DAMAGE_MEMBER, .cause = "log/floor is missing"},
+                                    .unusable = true};
     return prepare_stand_in(options, wanted, false);
+}
+
+/* Like a scrub, this names the file relative to the directory. */
+static void take_cause(char ret[static REPAIR_TEXT_SIZE], const char *path,
+                       const struct failure *failure) {
+    _cleanup_free_ char *cause = xstrdup(failure->message);
+    size_t length = strlen(path);
+
+    if (failure->advice_at != 0)
+        cause[failure->advice_at] = '\0';
+    if (store_is_missing(path, "identity"))
+        repair_set_text(ret, "identity is missing");
+    else if (strncmp(cause, path, length) == 0 && cause[length] == '/')
+        repair_set_text(ret, cause + length + 1);
+    else
+        repair_set_text(ret, cause);
 }
 
 struct repair *repair_if_damaged(const struct node_options *options,
                                  const struct failure *failure) {
-    struct repair_record wanted = {.request.damage = failure->damage, .final = true};
-    const char *message = failure->message;
-    size_t length = strlen(options->data_directory);
-    char *advice;
+    struct wanted_repair wanted = {.request.damage = failure->damage, .unusable = true};
 
     if (options->repair == REPAIR_NO || failure->damage == DAMAGE_NONE)
         return NULL;
-    /* Like a scrub, name the file relative to the directory. */
-    if (strncmp(message, options->data_directory, length) == 0)
-        message = message[length] == '/' ? message + length + 1 : "identity is missing";
-    repair_set_text(wanted.request.cause, message);
-    advice = strstr(wanted.request.cause, ". ");
-    if (advice)
-        *advice = '\0';
+    take_cause(wanted.request.cause, options->data_directory, failure);
     return prepare_stand_in(options, wanted, false);
 }
 
 void repair_attach(struct node *node, struct repair *repair, struct node_options *options) {
     node->repair = repair;
     repair->node = node;
+    repair->phase = repair_phase_at_start(&repair->wanted, &repair->last);
     node->identity.repair = repair->wanted.request;
-    if (repair->stand_in_path) {
+    if (repair->phase == REPAIR_STANDING_IN) {
         options->data_directory = repair->stand_in_path;
         options->log_file_size = STAND_IN_LOG_FILE_SIZE;
         if (repair->damaged.name[0])
             options->name = repair->damaged.name;
     }
     /* It has a place in a cluster. If an administrator removes it meanwhile, it stays removed. */
-    if (repair->stand_in_path ||
-        (repair_is_unfinished(repair) && repair->last.request.damage == DAMAGE_MEMBER)) {
+    if (repair_is_pending(repair) ||
+        (repair_is_receiving(repair) && repair->last.request.damage == DAMAGE_MEMBER)) {
         options->bootstrap = false;
         options->join = options->initial_cluster = NULL;
     }
@@ -112,7 +121,7 @@ bool repair_lacks_state(const struct node *node) {
     uint64_t index, term;
 
     state_applied(node->state, &index, &term);
-    return index == 0 && !repair->stand_in_path && repair_is_unfinished(repair) &&
+    return index == 0 && repair->phase == REPAIR_RECEIVING &&
            repair->last.request.damage == DAMAGE_STATE;
 }
 
@@ -120,11 +129,11 @@ void repair_start(struct node *node) {
     struct repair *repair = node->repair;
 
     member_set_impairment(node->member, IMPAIRMENT_NO_STATE, repair_lacks_state(node));
-    if (repair->stand_in_path) {
+    if (repair->phase == REPAIR_STANDING_IN) {
         repair_request(node, &repair->wanted.request);
     } else {
         /* These may be left from before a recovery or Repair=no. */
-        (void)repair_record_remove(repair->path, REPAIR_WANTED_FILE);
+        (void)wanted_repair_remove(repair->path);
         (void)repair_discard(repair->path, REPAIR_STAND_IN_DIRECTORY);
     }
     repair_report(node);

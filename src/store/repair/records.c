@@ -1,6 +1,7 @@
 /* Reads and writes the files `repair` and `repair.wanted`. */
 #include <inttypes.h>
 
+#include "base/check.h"
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/store_text.h"
@@ -8,41 +9,66 @@
 #include "store/fs/sync.h"
 #include "store/repair/repair.h"
 
-struct repair_record repair_record_read(const char *directory, const char *name) {
-    _cleanup_free_ char *text = NULL;
-    struct repair_record record = {0};
-    struct repair_request *request = &record.request;
+/* Both files have the keys `final` and `time`, each with its own meaning. */
+static bool parse(const char *text, struct repair_request *request, bool *flag, uint64_t *time) {
     uint64_t damage, count, final;
 
-    if (store_read_file(directory, name, &text) < 0 ||
-        store_text_get_number(text, "damage", &damage) < 0 || damage > DAMAGE_MEMBER ||
+    if (store_text_get_number(text, "damage", &damage) < 0 || damage > DAMAGE_MEMBER ||
         store_text_get_number(text, "cluster", &request->cluster_id) < 0 ||
         store_text_get_number(text, "member", &request->member_id) < 0 ||
         store_text_get_number(text, "count", &count) < 0 ||
         store_text_get_number(text, "final", &final) < 0 ||
-        store_text_get_number(text, "time", &record.time) < 0 ||
+        store_text_get_number(text, "time", time) < 0 ||
         store_text_get(text, "cause", request->cause, sizeof request->cause) < 0)
-        return (struct repair_record){0};
+        return false;
     request->damage = (enum damage)damage;
     request->count = (uint32_t)count;
-    record.final = final != 0;
-    return record;
+    *flag = final != 0;
+    return true;
 }
 
-int repair_record_write(const char *directory, const char *name,
-                        const struct repair_record *record) {
-    const struct repair_request *request = &record->request;
-    _cleanup_free_ char *text =
-        xasprintf("damage=%d\ncluster=%" PRIu64 "\nmember=%" PRIu64 "\ncount=%" PRIu32
-                  "\nfinal=%d\ntime=%" PRIu64 "\ncause=%s\n",
-                  (int)request->damage, request->cluster_id, request->member_id, request->count,
-                  record->final, record->time, request->cause);
-
-    return store_replace_file(directory, name, text);
+static char *format(const struct repair_request *request, bool flag, uint64_t time) {
+    check(request->damage != DAMAGE_NONE);
+    return xasprintf("damage=%d\ncluster=%" PRIu64 "\nmember=%" PRIu64 "\ncount=%" PRIu32
+                     "\nfinal=%d\ntime=%" PRIu64 "\ncause=%s\n",
+                     (int)request->damage, request->cluster_id, request->member_id, request->count,
+                     flag, time, request->cause);
 }
 
-int repair_record_remove(const char *directory, const char *name) {
-    if (store_is_missing(directory, name))
+struct wanted_repair wanted_repair_read(const char *directory) {
+    _cleanup_free_ char *text = NULL;
+    struct wanted_repair wanted = {0};
+
+    if (store_read_file(directory, REPAIR_WANTED_FILE, &text) < 0 ||
+        !parse(text, &wanted.request, &wanted.unusable, &wanted.granted_at))
+        return (struct wanted_repair){0};
+    return wanted;
+}
+
+int wanted_repair_write(const char *directory, const struct wanted_repair *wanted) {
+    _cleanup_free_ char *text = format(&wanted->request, wanted->unusable, wanted->granted_at);
+
+    return store_replace_file(directory, REPAIR_WANTED_FILE, text);
+}
+
+int wanted_repair_remove(const char *directory) {
+    if (store_is_missing(directory, REPAIR_WANTED_FILE))
         return 0;
-    return store_remove_file(directory, name) ?: store_sync_directory(directory);
+    return store_remove_file(directory, REPAIR_WANTED_FILE) ?: store_sync_directory(directory);
+}
+
+struct last_repair last_repair_read(const char *directory) {
+    _cleanup_free_ char *text = NULL;
+    struct last_repair last = {0};
+
+    if (store_read_file(directory, REPAIR_LAST_FILE, &text) < 0 ||
+        !parse(text, &last.request, &last.finished, &last.time))
+        return (struct last_repair){0};
+    return last;
+}
+
+int last_repair_write(const char *directory, const struct last_repair *last) {
+    _cleanup_free_ char *text = format(&last->request, last->finished, last->time);
+
+    return store_replace_file(directory, REPAIR_LAST_FILE, text);
 }

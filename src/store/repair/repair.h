@@ -16,12 +16,23 @@
 /* The last repair that has begun. */
 #define REPAIR_LAST_FILE "repair"
 
-/* The content of either file. */
-struct repair_record {
-    struct repair_request request; /* only its damage, ids, count and cause */
-    bool final;    /* wanted: the files must not be used again; last: the repair has finished */
-    uint64_t time; /* when the repair began or finished, in ms since 1970; 0: not yet */
+/* Both files store only the damage, the ids, the count and the cause of a request. Their times are
+ * in ms since 1970. */
+struct wanted_repair {
+    struct repair_request request;
+    bool unusable;       /* the damaged files must not be used again */
+    uint64_t granted_at; /* 0: no file has been moved yet */
 };
+
+struct last_repair {
+    struct repair_request request;
+    bool finished;
+    uint64_t time; /* when it began or finished */
+};
+
+static inline bool last_repair_is_unfinished(const struct last_repair *last) {
+    return last->request.damage != DAMAGE_NONE && !last->finished;
+}
 
 /* `log` and `state` may be mount points. */
 static inline bool repair_ignores(const char *name) {
@@ -29,10 +40,11 @@ static inline bool repair_ignores(const char *name) {
 }
 
 /* records.c. A file that cannot be read gives a record of zeros. */
-struct repair_record repair_record_read(const char *directory, const char *name);
-int repair_record_write(const char *directory, const char *name,
-                        const struct repair_record *record);
-int repair_record_remove(const char *directory, const char *name);
+struct wanted_repair wanted_repair_read(const char *directory);
+int wanted_repair_write(const char *directory, const struct wanted_repair *wanted);
+int wanted_repair_remove(const char *directory);
+struct last_repair last_repair_read(const char *directory);
+int last_repair_write(const char *directory, const struct last_repair *last);
 
 /* examine.c. Neither function changes any data. */
 /* Whether the directory belongs to a member, and yet a start would create a new log. */
@@ -52,6 +64,6 @@ bool repair_examine(struct directory *ret, const char *path, const char *name,
  * failure or a crash, the directory wants a repair again.
  */
 int repair_set_aside(const struct directory *directory, const char *name,
-                     const struct repair_record *record);
+                     const struct last_repair *record);
 /* Removes a subdirectory, if it exists. */
 int repair_discard(const char *directory, const char *name);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "base/check.h"
 #include "base/cleanup.h"
 #include "base/defect.h"
 #include "base/memory.h"
@@ -70,24 +71,29 @@ static int replace_member(struct move *move, const char *name, uint64_t id) {
 }
 
 /* An earlier set goes, unless its repair is the one that continues. */
-static int begin(const char *path, const struct repair_record *record) {
-    const struct repair_record last = repair_record_read(path, REPAIR_LAST_FILE);
-    const struct repair_record wanted = {
-        .request = record->request, .final = true, .time = record->time};
-    bool continues = (last.request.damage != DAMAGE_NONE && !last.final) ||
-                     repair_record_read(path, REPAIR_WANTED_FILE).time != 0;
+static int begin(const char *path, const struct last_repair *record) {
+    const struct last_repair last = last_repair_read(path);
+    const struct wanted_repair wanted = {
+        .request = record->request, .unusable = true, .granted_at = record->time};
+    bool continues = last_repair_is_unfinished(&last) || wanted_repair_read(path).granted_at != 0;
     int r = continues ? 0 : repair_discard(path, REPAIR_DAMAGED_DIRECTORY);
 
-    return r ?: repair_record_write(path, REPAIR_WANTED_FILE, &wanted);
+    return r ?: wanted_repair_write(path, &wanted);
 }
 
 int repair_set_aside(const struct directory *directory, const char *name,
-                     const struct repair_record *record) {
+                     const struct last_repair *record) {
     const char *path = directory->path;
     _cleanup_free_ char *damaged = xasprintf("%s/" REPAIR_DAMAGED_DIRECTORY, path);
     struct move move = {path, damaged};
-    int r = begin(path, record) ?: directory_make(damaged);
+    int r;
 
+    check(last_repair_is_unfinished(record));
+    /* A member never continues under its old id without its log. */
+    check(record->request.damage == DAMAGE_STATE ||
+          (is_successor(record->request.member_id) &&
+           record->request.member_id != directory->member_id));
+    r = begin(path, record) ?: directory_make(damaged);
     if (r == 0 && DEFECT(REPAIR_DROPS_LOG))
         r = move_content(&move, "log");
     if (r == 0)
@@ -95,6 +101,6 @@ int repair_set_aside(const struct directory *directory, const char *name,
                 ? move_state(&move)
                 : replace_member(&move, name, record->request.member_id);
     if (r == 0)
-        r = repair_record_write(path, REPAIR_LAST_FILE, record);
-    return r ?: repair_record_remove(path, REPAIR_WANTED_FILE);
+        r = last_repair_write(path, record);
+    return r ?: wanted_repair_remove(path);
 }

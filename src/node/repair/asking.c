@@ -1,0 +1,114 @@
+/* Asks the leader for a repair: a member for permission to stop, and its stand-in for the grant. */
+#include <string.h>
+
+#include "base/message_ids.h"
+#include "node/peers/peers.h"
+#include "node/repair/repair.h"
+
+enum { ANSWER_VALID_MS = 5000 };
+
+/* Updates the parts of the request that change while the node waits. */
+static void refresh_request(struct node *node) {
+    const struct wanted_repair *wanted = &node->repair->wanted;
+    struct repair_request *request = &node->identity.repair;
+
+    request->by_name = node->repair_policy == REPAIR_EMPTY;
+    request->clock = node->host->wall_clock(node->host);
+    /* An attempt that a crash has interrupted may have been counted already. */
+    request->count = wanted->granted_at != 0 ? wanted->request.count - 1 : repair_count(node);
+}
+
+void repair_request(struct node *node, const struct repair_request *request) {
+    node->identity.repair = *request;
+    refresh_request(node);
+    node->repair->found_at = node_now(node);
+    node->repair->logged = (struct failure){0};
+    failure_set(&node->repair->answer, ERROR_NO_LEADER, "Asking the leader.");
+    repair_log(node, LOG_WARNING, MESSAGE_REPAIR_NEEDED, "This member needs a repair: %s.",
+               request->cause);
+}
+
+/* One member that is down or cut off says little while a leader answers. */
+static void note_no_leader(struct node *node) {
+    struct repair *repair = node->repair;
+    uint64_t older_at = node->peers->callers.older_at;
+
+    if (repair->answered_at != 0 && node_now(node) < repair->answered_at + ANSWER_VALID_MS)
+        return;
+    if (repair_replies_find_older(node) ||
+        (older_at != 0 && node_now(node) < older_at + REPAIR_STAND_IN_MS))
+        failure_set(&repair->answer, ERROR_UNSUPPORTED, REPAIR_NEEDS_UPGRADE);
+    else
+        failure_set(
+            &repair->answer, ERROR_NO_LEADER,
+            "Waiting for a leader that lists this member. Start the other members. If this one was "
+            "removed, add it again with an empty data directory. "
+            "If a majority is lost, stop all members, and use raftkvd --recover or --salvage.");
+}
+
+static void take_consent(struct node *node, const struct announce_reply *reply) {
+    if (node->repair->phase != REPAIR_STANDING_IN) {
+        repair_close_member(node, reply->repair, reply->repair_id);
+        return;
+    }
+    node->repair->granted = reply->repair;
+    repair_move_files(node, reply->repair_id);
+}
+
+static void answered(void *data, const struct announce_reply *reply,
+                     const struct failure *failure) {
+    struct node *node = data;
+    struct repair *repair = node->repair;
+
+    repair->awaits = REPAIR_AWAITS_NOTHING;
+    repair->look_at = node_now(node) + REPAIR_RETRY_MS;
+    if (failure || reply->said.code == ERROR_NO_LEADER) {
+        note_no_leader(node);
+    } else if (reply->said.code == ERROR_NOT_LEADER) {
+        if (repair->redirected || !reply->leader_address[0])
+            return;
+        strcpy(repair->leader, reply->leader_address);
+        repair->look_at = node_now(node);
+    } else {
+        repair->answer = reply->said;
+        repair->answered_at = node_now(node);
+        if (reply->said.code == ERROR_OK)
+            repair->look_at = node_now(node) + REPAIR_LOOK_MS;
+        if (reply->repair >= node->identity.repair.damage && !node->stopping)
+            take_consent(node, reply);
+    }
+}
+
+/* A member asks its leader. An empty node knows only its callers, and asks each in turn. */
+static const char *next_address(struct node *node) {
+    const struct callers *callers = &node->peers->callers;
+    const struct known_member *leader;
+    struct member_view view;
+
+    if (node->identity.cluster_id == 0)
+        return callers->count > 0 ? callers->addresses[node->repair->turn++ % callers->count] : "";
+    member_get_view(node->member, &view);
+    leader = known_find(node, view.leader);
+    return leader && leader->protocol >= PROTOCOL_V7 ? leader->peer_address : "";
+}
+
+void repair_ask(struct node *node) {
+    struct repair *repair = node->repair;
+    struct announce_reply reply = {.said.code = ERROR_NO_LEADER};
+    char address[ADDRESS_MAX + 1];
+
+    check(repair_is_pending(repair) && repair->awaits == REPAIR_AWAITS_NOTHING);
+    refresh_request(node);
+    repair->redirected = repair->leader[0] != '\0';
+    strcpy(address, repair->redirected ? repair->leader : next_address(node));
+    repair->leader[0] = '\0';
+    if (address[0]) {
+        repair->awaits = REPAIR_AWAITS_ANSWER;
+        node->host->announce(node->host, address, REPAIR_ANSWER_MS, answered, node);
+    } else if (member_is_leader(node->member) &&
+               repair_replies_answer(node, &node->identity, &reply)) {
+        answered(node, &reply, NULL); /* the reason why it has to wait */
+    } else {
+        note_no_leader(node);
+    }
+}
