@@ -22,6 +22,7 @@ lib_base = static_library(
     'complaints.c',
     'connector.c',
     'crc32c.c',
+    'data_files.c',
     'environment.c',
     'error.c',
     'escape.c',

@@ -4,6 +4,7 @@ import atexit
 import collections
 import os
 import random
+import re
 import shutil
 import socket
 import subprocess
@@ -44,6 +45,15 @@ def environment(**additions):
 def assert_no_complaint(text):
     for complaint in COMPLAINTS:
         assert complaint not in text, text
+
+
+DATA_FILES = re.findall(r'^    {"(.+?)"', (Path(__file__).parents[2] / "src/base/data_files.c").read_text(), re.M)
+
+
+def assert_only_known_files(data):
+    """Every file that a node creates needs a row in the table of the data directory's files."""
+    if os.path.exists(data / "identity"):
+        assert {name.removesuffix(".new") for name in os.listdir(data)} <= {*DATA_FILES, "lost+found"}
 
 
 def run(*command, timeout=LIMIT, **options):
@@ -432,6 +442,7 @@ class Cluster:
                 node.wait_for_clean_exit()
             for node in nodes:
                 assert_no_complaint(node.said())
+                assert_only_known_files(node.data)
         finally:
             for node in [n for n in nodes if n.is_running()]:
                 node.kill()

@@ -6,6 +6,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "base/data_files.h"
 #include "base/store_text.h"
 #include "client/setup/units.h"
 #include "config/parser.h"
@@ -71,9 +72,17 @@ int lock_data(struct task *task, const char *directory, bool waits, int *lock) {
     return 0;
 }
 
+/* A store may be a mount point, which stays. It may also be a link, but the node's user controls
+ * that, so root must not delete what it points to. */
 static int remove_entry(const char *path, const struct stat *status, int type, struct FTW *place) {
-    (void)status, (void)type, (void)place;
-    return remove(path) < 0 && errno != ENOENT ? -1 : 0;
+    _cleanup_free_ char *target = type == FTW_SL ? realpath(path, NULL) : NULL;
+
+    (void)status;
+    if (target)
+        warning("%s was a link. The data in %s is still there; delete it yourself.", path, target);
+    if (remove(path) == 0 || errno == ENOENT)
+        return 0;
+    return errno == EBUSY && type == FTW_DP && place->level == 0 ? 0 : -1;
 }
 
 static int remove_tree(struct task *task, const char *directory, const char *name,
@@ -85,19 +94,20 @@ static int remove_tree(struct task *task, const char *directory, const char *nam
     return 0;
 }
 
+static int remove_own_file(struct task *task, const char *directory, const struct data_file *file) {
+    return remove_tree(task, directory, file->name, DATA_FILE_TEMPORARY)
+               ?: remove_tree(task, directory, file->name, "");
+}
+
 /* Other files stay, because the directory may be the top of a disk. The identity goes last, because
  * it shows whose the rest is. */
 static int remove_own_files(struct task *task, const char *directory) {
-    static const char *const names[] = {
-        "addresses", "ballast", CONFIG_SOURCE_RECORD, "founding", "initial",
-        "lock",      "log",     "peer-address",       "runs",     "scrub",
-        "state",     "tls.crt", DIRECTORY_IDENTITY};
+    const struct data_file *identity = data_files;
     int r = 0;
 
-    for (size_t i = 0; r == 0 && i < sizeof names / sizeof *names; i++)
-        r = remove_tree(task, directory, names[i], ".new")
-                ?: remove_tree(task, directory, names[i], "");
-    return r;
+    for (const struct data_file *file = identity + 1; r == 0 && file->name; file++)
+        r = remove_own_file(task, directory, file);
+    return r ?: remove_own_file(task, directory, identity);
 }
 
 /* With another DataDirectory=, the default one records that the node needs its file. */
@@ -112,12 +122,22 @@ static void remove_source_record(const char *name) {
 int remove_data(struct task *task, const char *directory) {
     _cleanup_free_ char *identity = xasprintf("%s/" DIRECTORY_IDENTITY, directory), *text = NULL;
     char owner[MEMBER_NAME_MAX + 1];
+    struct data_survey survey;
     int r = task_read(task, identity, &text);
 
     remove_source_record(task->name);
-    if (r != 0 || !text)
+    if (r != 0)
         return r;
-    if (store_text_get(text, "name", owner, sizeof owner) < 0 || strcmp(owner, task->name) != 0)
+    /* A damaged member may have values but no identity. */
+    r = data_files_survey(directory, &survey);
+    if (r < 0) {
+        errno = -r;
+        return task_fail_errno(task, directory);
+    }
+    if (!survey.has_data || !survey.is_of_node)
+        return 0;
+    if (text &&
+        (store_text_get(text, "name", owner, sizeof owner) < 0 || strcmp(owner, task->name) != 0))
         return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
                            "%s is damaged or belongs to another node. Move that directory away.",
                            identity);

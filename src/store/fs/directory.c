@@ -1,6 +1,5 @@
 #include "store/fs/directory_internal.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -12,9 +11,9 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/data_files.h"
 #include "base/memory.h"
 #include "store/fs/ballast.h"
-#include "store/fs/initial_state.h"
 #include "store/fs/sync.h"
 
 /* As `identity` says it: indexes are enum directory_work. */
@@ -25,53 +24,21 @@ int directory_refused(struct failure *failure, const char *path, const char *wha
                        strerror(-error));
 }
 
-/* Whether a directory has entries other than those that a start may leave before its end. */
-static int holds_data(const char *path, bool top, bool *ret) {
-    static const char *const harmless[] = {"lock", "identity.new", "log", "state", "lost+found",
-                                           "tls.crt", "configured", INITIAL_STATE_DIRECTORY};
-    _cleanup_closedir_ DIR *directory = opendir(path);
-    struct dirent *entry;
-    bool data = false;
-
-    if (!directory && errno == ENOENT) {
-        *ret = false;
-        return 0;
-    }
-    if (!directory)
-        return -errno;
-    while (errno = 0, !data && (entry = readdir(directory))) {
-        bool known = strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0;
-
-        for (size_t i = 0; top && i < sizeof harmless / sizeof *harmless; i++)
-            known = known || strcmp(entry->d_name, harmless[i]) == 0;
-        data = !known;
-    }
-    if (errno != 0)
-        return -errno;
-    *ret = data;
-    return 0;
-}
-
 /* Without an identity there must be nothing else either. */
 static int check_empty(const struct directory *directory, struct failure *failure) {
-    const char *const paths[] = {directory->path, directory->log_path, directory->state_path};
+    struct data_survey survey;
+    int r = data_files_survey(directory->path, &survey);
 
-    for (size_t i = 0; i < 3; i++) {
-        bool data;
-        int r = holds_data(paths[i], i == 0, &data);
-
-        if (r < 0)
-            return directory_refused(failure, directory->path, "can't be read", r);
-        if (data)
-            return failure_damage(
-                failure, DAMAGE_MEMBER,
-                failure_set(failure, ERROR_INVALID_ARGUMENT,
-                            "%s is not empty and has no file `identity`, so it is not a valid "
-                            "raftkvd data directory. If it was one, save its data with `raftkvd "
-                            "--salvage=FILE NAME`.",
-                            directory->path));
-    }
-    return 0;
+    if (r < 0)
+        return directory_refused(failure, directory->path, "can't be read", r);
+    if (!survey.has_data)
+        return 0;
+    return failure_damage(
+        failure, DAMAGE_MEMBER,
+        failure_set(failure, ERROR_INVALID_ARGUMENT,
+                    "%s is not empty and has no file `identity`, so it is not a valid raftkvd data "
+                    "directory. %s",
+                    directory->path, survey.is_of_node ? DAMAGE_ADVICE : "Check DataDirectory=."));
 }
 
 /* Which work was interrupted: an identity that says nothing of it knows of none. */

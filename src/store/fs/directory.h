@@ -1,7 +1,7 @@
 /*
  * directory: whose data directory this is. The file `identity` says member id, name, cluster id,
- * incarnation and format version; `lock` is held (flock) as long as the node runs. Layout:
- * identity, lock, ballast, log/, state/.
+ * incarnation and format version; `lock` is held (flock) as long as the node runs.
+ * base/data_files.h lists all files.
  */
 #pragma once
 

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/data_files.h"
 #include "base/memory.h"
 
 static bool keeps_root; /* as the saved user ID */
@@ -43,14 +44,13 @@ static int become_owner(const char *path, struct failure *failure) {
     return 0;
 }
 
-/* Others may lie beside them, such as lost+found where a disk begins. */
-static bool is_ours(const FTSENT *entry) {
-    static const char *const names[] = {"identity", "initial", "lock", "log", "state"};
+/* Other files may lie beside a node's, such as lost+found where a disk begins. */
+static bool must_be_usable(const FTSENT *entry) {
+    const struct data_file *file = data_file_find(entry->fts_name);
 
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
-        if (strcmp(entry->fts_name, names[i]) == 0)
-            return true;
-    return entry->fts_level != 1;
+    if (entry->fts_level == 1)
+        return file && (file->flags & DATA_FILE_MUST_BE_WRITABLE);
+    return entry->fts_level == 0 || !data_file_is_ignored(entry->fts_name);
 }
 
 static void close_tree(FTS **tree) {
@@ -75,7 +75,7 @@ static int check_files(const char *path, struct failure *failure) {
         fts_open((char *const[]){copy, NULL}, FTS_COMFOLLOW | FTS_PHYSICAL | FTS_NOCHDIR, NULL);
 
     for (FTSENT *entry; tree && (entry = fts_read(tree));) {
-        if (!is_ours(entry))
+        if (!must_be_usable(entry))
             fts_set(tree, entry, FTS_SKIP);
         else if (!is_usable(entry))
             return failure_set(failure, ERROR_INTERNAL,

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/data_files.h"
 #include "base/memory.h"
 #include "store/fs/directory_internal.h"
 #include "store/fs/files.h"
@@ -24,7 +25,7 @@ static int is_inaccessible(void *parent, const char *name) {
     _cleanup_free_ char *path = xasprintf("%s/%s", (const char *)parent, name);
     struct stat status;
 
-    if (repair_ignores(name))
+    if (data_file_is_ignored(name))
         return 0;
     if (access(path, R_OK | W_OK) < 0)
         return errno != ENOENT || lstat(path, &status) == 0;
@@ -34,13 +35,9 @@ static int is_inaccessible(void *parent, const char *name) {
 
 /* Protects a directory of another program, to which DataDirectory= points by mistake. */
 static bool was_used_by_a_node(const char *path) {
-    static const char *const names[] = {"identity",         "runs",  "log/floor", "state/current",
-                                        REPAIR_WANTED_FILE, "scrub", "ballast"};
+    struct data_survey survey;
 
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
-        if (!store_is_missing(path, names[i]))
-            return true;
-    return false;
+    return data_files_survey(path, &survey) == 0 && survey.is_of_node;
 }
 
 static bool examine_identity(struct directory *directory, const char *name,

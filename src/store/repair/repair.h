@@ -34,11 +34,6 @@ static inline bool last_repair_is_unfinished(const struct last_repair *last) {
     return last->request.damage != DAMAGE_NONE && !last->finished;
 }
 
-/* `log` and `state` may be mount points. */
-static inline bool repair_ignores(const char *name) {
-    return strcmp(name, "lost+found") == 0;
-}
-
 /* records.c. A file that cannot be read gives a record of zeros. */
 struct wanted_repair wanted_repair_read(const char *directory);
 int wanted_repair_write(const char *directory, const struct wanted_repair *wanted);

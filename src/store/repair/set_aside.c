@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/data_files.h"
 #include "base/defect.h"
 #include "base/memory.h"
 #include "store/fs/directory_internal.h"
@@ -28,7 +29,7 @@ static int move_entry(void *data, const char *name) {
     _cleanup_free_ char *from = xasprintf("%s/%s", move->from, name);
     _cleanup_free_ char *to = xasprintf("%s/%s", move->to, name);
 
-    if (repair_ignores(name))
+    if (data_file_is_ignored(name))
         return 0;
     if (!store_is_missing(move->to, name))
         return store_remove_tree(from);
@@ -55,19 +56,23 @@ static int move_content(struct move *parent, const char *name) {
     return r ?: store_each_entry(from, move_entry, &move) ?: sync_both(&move);
 }
 
-static int move_state(struct move *move) {
-    return move_entry(move, "scrub") ?: move_entry(move, "scrub.suspect") ?: move_content(move, "state");
+static int move_lost_files(struct move *move, enum damage damage) {
+    int r = 0;
+
+    for (const struct data_file *file = data_files; r == 0 && file->name; file++)
+        if (file->lost_with != DAMAGE_NONE && file->lost_with <= damage)
+            r = file->head ? move_content(move, file->name) : move_entry(move, file->name);
+    return r;
 }
 
 /* Like any new member, the successor adopts the cluster id with its first entries. */
 static int replace_member(struct move *move, const char *name, uint64_t id) {
     _cleanup_(directory_deinit) struct directory successor = directory_at(move->from);
-    int r = move_entry(move, "identity") ?: move_entry(move, "founding") ?: move_content(move, "log");
 
     successor.member_id = id;
     successor.incarnation = 1;
     snprintf(successor.name, sizeof successor.name, "%s", name);
-    return r ?: move_state(move) ?: directory_write_identity(&successor);
+    return move_lost_files(move, DAMAGE_MEMBER) ?: directory_write_identity(&successor);
 }
 
 /* An earlier set goes, unless its repair is the one that continues. */
@@ -98,7 +103,7 @@ int repair_set_aside(const struct directory *directory, const char *name,
         r = move_content(&move, "log");
     if (r == 0)
         r = record->request.damage == DAMAGE_STATE
-                ? move_state(&move)
+                ? move_lost_files(&move, DAMAGE_STATE)
                 : replace_member(&move, name, record->request.member_id);
     if (r == 0)
         r = last_repair_write(path, record);
