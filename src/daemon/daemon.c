@@ -22,6 +22,7 @@
 #include "daemon/ports/refresh.h"
 #include "daemon/ports/renewal.h"
 #include "daemon/systemd/notify.h"
+#include "store/fs/guard.h"
 #include "store/fs/last_address.h"
 #include "store/fs/owner.h"
 #include "daemon/host/process.h"
@@ -148,6 +149,7 @@ static void close_rest(struct daemon *daemon) {
     daemon->phase = PHASE_CLOSED;
     daemon->node = node_close(daemon->node);
     host_uv_close(&daemon->host);
+    guard_end();
     notify_close(&daemon->notify);
     renewal_close(&daemon->renewal);
     refresh_close(&daemon->refresh);
@@ -444,6 +446,7 @@ static int open_node(struct daemon *daemon) {
 
     notify_starting("reading the log and the state");
     start_timeout_begin(&timeout, START_LOOK_MS);
+    guard_watch(options.data_directory, false, fatal); /* opening may replace the stores */
     r = source_record_check(daemon->options, file, &options.may_not_move, &failure);
     if (r == 0)
         r = node_open(&daemon->node, &daemon->host.host, &options, &failure);
@@ -456,6 +459,7 @@ static int open_node(struct daemon *daemon) {
         daemon->status = EXIT_STATUS_WRONG_DIRECTORY;
     if (r != 0)
         return refuse(r, &failure);
+    guard_watch(options.data_directory, true, fatal);
     host_uv_set_node(&daemon->host, daemon->node);
     service_set_observer(node_service(daemon->node), status_changed, daemon);
     service_set_verify_interval(node_service(daemon->node), daemon->options->verify_interval);

@@ -8,6 +8,7 @@ lib_store = static_library(
     'fs/fetch.c',
     'fs/files.c',
     'fs/gather.c',
+    'fs/guard.c',
     'fs/hooks.c',
     'fs/initial_state.c',
     'fs/last_address.c',

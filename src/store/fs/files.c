@@ -6,6 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/without_const.h"
+#include "store/fs/guard.h"
 
 enum { WALK_DESCRIPTORS = 8 };
 
@@ -28,10 +29,15 @@ bool store_is_missing(const char *directory, const char *name) {
     return access(path, F_OK) < 0 && errno == ENOENT;
 }
 
+int store_unlink(const char *path) {
+    guard_check();
+    return unlink(path) < 0 && errno != ENOENT ? -errno : 0;
+}
+
 int store_remove_file(const char *directory, const char *name) {
     _cleanup_free_ char *path = xasprintf("%s/%s", directory, name);
 
-    return unlink(path) < 0 && errno != ENOENT ? -errno : 0;
+    return store_unlink(path);
 }
 
 static int remove_file(void *directory, const char *name) {
@@ -51,6 +57,7 @@ static int remove_one(const char *path, const struct stat *status, int type, str
     (void)status;
     (void)type;
     (void)ftw;
+    guard_check();
     return remove(path) < 0 && errno != ENOENT ? -1 : 0;
 }
 

@@ -6,7 +6,8 @@
 /* Calls `visit` with each name in the directory, until it returns nonzero, and returns that. */
 int store_each_entry(const char *path, int (*visit)(void *data, const char *name), void *data);
 bool store_is_missing(const char *directory, const char *name);
-/* A missing file is no error. */
+/* For both, a missing file is no error. */
+int store_unlink(const char *path);
 int store_remove_file(const char *directory, const char *name);
 /* Removes a directory that contains only files. */
 int store_remove_directory(const char *path);

@@ -11,6 +11,7 @@
 #include "base/crc32c.h"
 #include "base/file.h"
 #include "store/fs/ballast.h"
+#include "store/fs/guard.h"
 #include "store/fs/space.h"
 
 static void print_and_exit(const char *reason) {
@@ -37,6 +38,7 @@ static void sync_or_die(int (*sync_function)(int fd), int fd) {
 }
 
 int store_open(const char *path, int flags, mode_t mode) {
+    guard_check();
     for (;;) {
         int fd = open(path, flags | O_CLOEXEC, mode), error = errno;
 
@@ -190,8 +192,10 @@ int store_replace_file(const char *directory, const char *name, const char *text
     _cleanup_free_ char *new_path = xasprintf("%s/%s.new", directory, name);
     _cleanup_free_ char *whole =
         xasprintf("%schecksum=%08" PRIx32 "\n", text, crc32c(0, text, strlen(text)));
-    int r = write_and_sync(new_path, whole);
+    int r;
 
+    guard_check();
+    r = write_and_sync(new_path, whole);
     if (r < 0) {
         unlink(new_path);
         return r;

@@ -13,6 +13,8 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "store/fs/directory.h"
+#include "store/fs/files.h"
+#include "store/fs/guard.h"
 #include "store/fs/sync.h"
 
 /* How the library begins each file: the header of a record (offset of the previous one, length,
@@ -123,8 +125,10 @@ static bool all_zero(const uint8_t *data, size_t size) {
 
 static int open_file(const char *directory, uint32_t file, int flags) {
     _cleanup_free_ char *path = log_file_path(directory, file);
-    int fd = open(path, flags | O_CLOEXEC, 0600);
+    int fd;
 
+    guard_check();
+    fd = open(path, flags | O_CLOEXEC, 0600);
     return fd < 0 ? -errno : fd;
 }
 
@@ -240,8 +244,7 @@ int log_files_remove(const char *directory, uint32_t first) {
     for (uint32_t file = count.first; r == 0 && count.count > 0 && file < first; file++) {
         _cleanup_free_ char *path = log_file_path(directory, file);
 
-        if (unlink(path) < 0 && errno != ENOENT)
-            r = -errno;
+        r = store_unlink(path);
     }
     return r;
 }

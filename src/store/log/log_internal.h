@@ -122,3 +122,7 @@ struct log_files;
  */
 int log_scan_all(struct log_store *log, const struct log_files *files, struct log_scan *scan,
                  struct failure *failure);
+
+/* For files that another member has written. Those of this member's predecessor or successor are
+ * damage: a repair has run while a disk was not mounted. Any others must be left alone. */
+enum damage log_damage_of_owner(const struct log_store *log, uint64_t owner);

@@ -68,10 +68,12 @@ static int judge_floor(struct log_store *log, struct opening *opening, int r,
     if (r < 0)
         return unreadable(log, "floor", r, failure);
     if (opening->floor.member_id != log->member_id)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "%s: this log belongs to member %016" PRIx64
-                           ", but the data directory belongs to member %016" PRIx64 ".",
-                           log->directory, opening->floor.member_id, log->member_id);
+        return failure_damage(
+            failure, log_damage_of_owner(log, opening->floor.member_id),
+            failure_set(failure, ERROR_INVALID_ARGUMENT,
+                        "%s: this log belongs to member %016" PRIx64
+                        ", but the data directory belongs to member %016" PRIx64 ".",
+                        log->directory, opening->floor.member_id, log->member_id));
     if (opening->floor.file > files->last)
         return log_damaged(failure, log->directory, opening->floor.file, "is missing");
     if (opening->floor.file > files->begun)

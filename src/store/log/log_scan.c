@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/cluster/repair.h"
 #include "base/limits.h"
 #include "base/without_const.h"
 #include "store/log/log_files.h"
@@ -126,6 +127,12 @@ static int scan_content(struct log_content *content, struct log_scan *scan,
     return r == 0 && reader.size > 0 ? -EBADMSG : r;
 }
 
+enum damage log_damage_of_owner(const struct log_store *log, uint64_t owner) {
+    return is_successor_of(owner, log->member_id) || is_successor_of(log->member_id, owner)
+               ? DAMAGE_MEMBER
+               : DAMAGE_NONE;
+}
+
 /* Takes in one record that the library found whole. */
 static int scan_record(struct log_store *log, struct log_scan *scan, const DBT *data,
                        struct position position, struct failure *failure) {
@@ -141,10 +148,12 @@ static int scan_record(struct log_store *log, struct log_scan *scan, const DBT *
                            "the record at offset %" PRIu32 " is damaged or out of place",
                            position.offset);
     if (record.member_id != log->member_id)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "%s/log.%010" PRIu32 ": written by member %016" PRIx64
-                           ", but this is the directory of member %016" PRIx64 ".",
-                           log->directory, position.file, record.member_id, log->member_id);
+        return failure_damage(failure, log_damage_of_owner(log, record.member_id),
+                              failure_set(failure, ERROR_INVALID_ARGUMENT,
+                                          "%s/log.%010" PRIu32 ": written by member %016" PRIx64
+                                          ", but this is the directory of member %016" PRIx64 ".",
+                                          log->directory, position.file, record.member_id,
+                                          log->member_id));
     if (scan->any && record.sequence != scan->sequence + 1)
         return log_damaged(failure, log->directory, position.file,
                            "the record at offset %" PRIu32 " has number %" PRIu64

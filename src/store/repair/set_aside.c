@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "store/fs/directory_internal.h"
 #include "store/fs/files.h"
+#include "store/fs/guard.h"
 #include "store/fs/sync.h"
 #include "store/repair/repair.h"
 
@@ -33,6 +34,7 @@ static int move_entry(void *data, const char *name) {
         return 0;
     if (!store_is_missing(move->to, name))
         return store_remove_tree(from);
+    guard_check();
     if (rename(from, to) == 0 || errno == ENOENT)
         return 0;
     return errno == EXDEV ? store_remove_tree(from) : -errno;

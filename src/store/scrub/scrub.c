@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/journal.h"
 #include "store/fs/files.h"
+#include "store/fs/guard.h"
 #include "store/fs/sync.h"
 #include "store/scrub/scrub_record.h"
 
@@ -117,6 +118,7 @@ static void look(struct scrub *scrub) {
     _cleanup_(buffer_deinit) struct buffer names = BUFFER_NULL;
     uint64_t stamp = inventory_stamp(&scrub->inventory);
 
+    guard_check(); /* an idle node opens no file */
     if (stamp != 0 && stamp == scrub->stamp)
         return;
     scrub->stamp = stamp;

@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/defect.h"
 #include "base/without_const.h"
+#include "store/fs/files.h"
 #include "store/fs/gather.h"
 #include "store/fs/hooks.h"
 #include "store/fs/space.h"
@@ -356,5 +357,5 @@ void pages_discard(struct pages *pages) {
     path = file_path(pages->output.file, pages->directory);
     close_output(&pages->output);
     pages_close_all(pages);
-    (void)unlink(path);
+    (void)store_unlink(path);
 }

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "store/fs/files.h"
 #include "store/lsm/file/page_format.h"
 #include "store/lsm/value_file.h"
 
@@ -28,7 +29,7 @@ void step_unlink(const char *directory, struct file_list *files) {
     for (size_t i = 0; i < files->count; i++) {
         _cleanup_free_ char *path = file_path(files->items[i].file, directory);
 
-        (void)unlink(path);
+        (void)store_unlink(path);
     }
     file_list_deinit(files);
 }

@@ -1,0 +1,20 @@
+/*
+ * guard: keeps a node out of a data directory that has taken the place of its own.
+ *
+ * The store names files by their paths. If a node has started without its disk, and the disk is
+ * mounted later, those paths lead to other data, which the node would overwrite. So the process
+ * ends instead, and the next one opens what is there. A directory that was only deleted does not
+ * end it, because the node may hold the last copy of the data.
+ *
+ * The guard belongs to the process. Call guard_watch() and guard_end() only while no lane runs.
+ */
+#pragma once
+
+#include <stdbool.h>
+
+/* Remembers which directory is at the path, and with `with_stores` which are its log and its state.
+ * One that is already remembered stays so. `replaced` must not return. */
+void guard_watch(const char *path, bool with_stores, void (*replaced)(const char *reason));
+void guard_end(void);
+/* On any thread, before a file is opened, replaced or removed. Preserves errno. */
+void guard_check(void);
