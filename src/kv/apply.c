@@ -1,6 +1,8 @@
 /* Applying committed entries to the state. */
 #include "kv/kv.h"
 
+#include <errno.h>
+
 #include "base/check.h"
 #include "base/limits.h"
 #include "base/memory.h"
@@ -200,6 +202,9 @@ static int apply_command(struct writer *writer, const struct log_entry *entry,
     const Raftkv__V1__Command *command = command_decode(&arena, entry->data, entry->size);
     int r;
 
+    if (command ? command->protocol > PROTOCOL_MAX
+                : command_is_newer(&arena, entry->data, entry->size))
+        return -EPROTONOSUPPORT;
     if (!command) {
         result->code = ERROR_INTERNAL;
         return 0;

@@ -1,6 +1,7 @@
 /* Commands as they stand in the raft log: proto/command.proto. */
 #include "kv/command.h"
 
+#include "base/limits.h"
 #include "base/memory.h"
 #include "base/varint.h"
 #include "kv/mvcc/history.h"
@@ -11,18 +12,28 @@
 #include "proto/wire.h"
 
 /* Transactions nest, so the depth needs a limit. The size of an entry bounds the rest. */
-const Raftkv__V1__Command *command_decode(struct arena *arena, const uint8_t *data, size_t size) {
+static const Raftkv__V1__Command *decode_with_any_body(struct arena *arena, const uint8_t *data, size_t size) {
     const struct unpack_limits limits = {SIZE_MAX, SIZE_MAX, SIZE_MAX, unpack_peer_limits.depth};
     const struct decode_memory memory = {arena, .borrows = true};
-    const Raftkv__V1__Command *command;
     ProtobufCMessage *message;
     const char *reason;
 
     if (unpack_into(memory, &raftkv__v1__command__descriptor, (struct bytes){data, size}, &limits,
                     &message, &reason) < 0)
         return NULL;
-    command = (const Raftkv__V1__Command *)message;
-    return command->body_case != RAFTKV__V1__COMMAND__BODY__NOT_SET ? command : NULL;
+    return (const Raftkv__V1__Command *)message;
+}
+
+const Raftkv__V1__Command *command_decode(struct arena *arena, const uint8_t *data, size_t size) {
+    const Raftkv__V1__Command *command = decode_with_any_body(arena, data, size);
+
+    return command && command->body_case != RAFTKV__V1__COMMAND__BODY__NOT_SET ? command : NULL;
+}
+
+bool command_is_newer(struct arena *arena, const uint8_t *data, size_t size) {
+    const Raftkv__V1__Command *command = decode_with_any_body(arena, data, size);
+
+    return command && command->protocol > PROTOCOL_MAX;
 }
 
 static bool enter_first_field(struct bytes *message) {

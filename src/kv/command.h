@@ -11,6 +11,8 @@
  * of this version: every member sees that alike.
  */
 const Raftkv__V1__Command *command_decode(struct arena *arena, const uint8_t *data, size_t size);
+/* Whether the bytes are a command of a newer release, which the other members have applied. */
+bool command_is_newer(struct arena *arena, const uint8_t *data, size_t size);
 
 /* Finds the key of a plain put without decoding the command. It is only a hint: the bytes may
  * still be invalid. */

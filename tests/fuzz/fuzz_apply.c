@@ -89,7 +89,8 @@ static struct kv_result model_command(const uint8_t *data, size_t size, uint64_t
 static bool has_other_model(const uint8_t *data, size_t size) {
     Raftkv__V1__Command *command = raftkv__v1__command__unpack(NULL, size, data);
     bool result = command && (command->body_case > RAFTKV__V1__COMMAND__BODY_DELETE ||
-                              command->session != 0 || command->access != 0);
+                              command->session != 0 || command->access != 0 ||
+                              command->protocol > PROTOCOL_MAX);
 
     if (command)
         raftkv__v1__command__free_unpacked(command, NULL);

@@ -277,10 +277,14 @@ static int read_header(struct input *input) {
         return r;
     if (memcmp(header.magic, MAGIC, MAGIC_SIZE) != 0)
         return file_damaged(input->file, input->failure, "it does not start with " MAGIC ".");
-    if (header.format != expected.format)
-        return file_damaged(input->file, input->failure,
-                            "its format is %" PRIu32 ", but this raftkv reads only format %d.",
-                            le32toh(header.format), ARCHIVE_FORMAT);
+    if (le32toh(header.format) > ARCHIVE_FORMAT) {
+        input->file->health = ARCHIVE_DAMAGED; /* so that another way to the point is tried */
+        return failure_set(input->failure, ERROR_INVALID_ARGUMENT,
+                           "The file %s has format %" PRIu32 ", which needs a newer version of "
+                           "raftkv; this one reads only format %d.",
+                           archive_name_of(input->file).text, le32toh(header.format),
+                           ARCHIVE_FORMAT);
+    }
     if (memcmp(&header, &expected, sizeof header) != 0)
         return file_damaged(input->file, input->failure, "its header does not match its name.");
     return 0;

@@ -186,6 +186,10 @@ static void apply_done(struct job *job) {
     struct storage *storage = container_of(job, struct storage, apply_job);
     struct node *node = storage->node;
 
+    if (storage->apply_result == -EPROTONOSUPPORT) {
+        node->host->fatal(node->host, "An entry of the log cannot be applied. " NEWER_ADVICE);
+        return;
+    }
     if (storage->apply_result != 0) {
         node_state_fatal(node, "The state can't be written",
                          storage->apply_result < 0 ? storage->apply_result : -EIO);

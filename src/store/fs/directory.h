@@ -18,6 +18,9 @@
     "away; start this one; run `raftkvctl member add NAME ADDRESS`. If no other member has the " \
     "data, save it with `raftkvd --salvage=FILE NAME`."
 
+/* How a message about the data of a newer release ends. */
+#define NEWER_ADVICE "It was written by a newer version of raftkvd. Install that version again."
+
 /* What a tool was doing with the directory when it was interrupted. */
 enum directory_work { DIRECTORY_FINISHED, DIRECTORY_RESTORING, DIRECTORY_RECOVERING };
 

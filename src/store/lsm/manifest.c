@@ -9,6 +9,7 @@
 
 #include "base/cleanup.h"
 #include "base/crc32c.h"
+#include "base/limits.h"
 #include "store/fs/space.h"
 #include "store/fs/sync.h"
 
@@ -352,6 +353,7 @@ int manifest_read(const char *directory, struct layout **ret) {
     struct layout *layout;
     struct stat status;
     ssize_t size;
+    bool is_valid, is_newer;
 
     if (fd < 0 || fstat(fd, &status) < 0)
         return -errno;
@@ -365,9 +367,11 @@ int manifest_read(const char *directory, struct layout **ret) {
         memcmp(data, &(uint32_t){checksum_of(data, (size_t)size)}, CHECKSUM_SIZE) != 0)
         return -EBADMSG;
     layout = layout_new();
-    if (!decode((struct bytes){data + CHECKSUM_SIZE, (size_t)size - CHECKSUM_SIZE}, layout)) {
+    is_valid = decode((struct bytes){data + CHECKSUM_SIZE, (size_t)size - CHECKSUM_SIZE}, layout);
+    is_newer = layout->header.protocol > PROTOCOL_MAX; /* whatever follows the header */
+    if (!is_valid || is_newer) {
         layout_unref(layout);
-        return -EBADMSG;
+        return is_newer ? -EPROTONOSUPPORT : -EBADMSG;
     }
     *ret = layout;
     return 0;

@@ -67,9 +67,10 @@ static bool examine_identity(struct directory *directory, const char *name,
 static bool examine_state(const struct directory *directory) {
     _cleanup_free_ char *name = NULL;
     struct failure failure = {0};
+    int r = state_read_current(directory->state_path, &name, &failure)
+                ?: state_check_release(directory->state_path, name, &failure);
 
-    return state_read_current(directory->state_path, &name, &failure) <= 0 ||
-           failure.damage != DAMAGE_NONE;
+    return r <= 0 || failure.damage != DAMAGE_NONE;
 }
 
 static bool examine_log(const struct directory *directory, struct repair_request *request) {

@@ -11,6 +11,7 @@
 #include "base/journal.h"
 #include "store/fs/files.h"
 #include "store/fs/sync.h"
+#include "store/lsm/manifest.h"
 
 #define CURRENT "current"
 #define CURRENT_PREFIX "state-"
@@ -61,12 +62,28 @@ int state_read_current(const char *directory, char **ret_name, struct failure *f
     if (format != FORMAT_OF_FILES && format != FORMAT_OF_TIMES)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "%s/" CURRENT " says that the state has format %" PRIu64
-                           ", but this raftkvd reads formats %d and %d only. " DAMAGE_ADVICE,
-                           directory, format, FORMAT_OF_FILES, FORMAT_OF_TIMES);
+                           ", but this raftkvd reads formats %d and %d only. %s",
+                           directory, format, FORMAT_OF_FILES, FORMAT_OF_TIMES,
+                           format > FORMAT_OF_TIMES ? NEWER_ADVICE : DAMAGE_ADVICE);
     if (store_text_get(text, "directory", name, sizeof name) < 0 || !is_name(name))
         return damaged(failure, directory, "it does not name the state's directory");
     *ret_name = xstrdup(name);
     return 0;
+}
+
+int state_check_release(const char *directory, const char *name, struct failure *failure) {
+    _cleanup_free_ char *path = xasprintf("%s/%s", directory, name);
+    struct layout *layout = NULL;
+    int r = manifest_read(path, &layout);
+
+    layout_unref(layout);
+    return r == -EPROTONOSUPPORT ? state_refuse_newer(path, failure) : 0;
+}
+
+int state_refuse_newer(const char *path, struct failure *failure) {
+    return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                       "The state in %s needs a protocol above %d. " NEWER_ADVICE, path,
+                       PROTOCOL_MAX);
 }
 
 int state_format_of(uint64_t protocol) {

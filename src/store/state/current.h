@@ -8,6 +8,10 @@
 
 /* The caller frees the name. -ENOENT: there is no `current`. Other errors as for state_open(). */
 int state_read_current(const char *directory, char **ret_name, struct failure *failure);
+/* ERROR_INVALID_ARGUMENT if the state of that name has data of a newer release. Ignores damage. */
+int state_check_release(const char *directory, const char *name, struct failure *failure);
+/* Returns that error for the state at the path. */
+int state_refuse_newer(const char *path, struct failure *failure);
 /* `protocol` is the state's, and determines its format. */
 int state_write_current(const char *directory, const char *name, uint64_t protocol);
 int state_format_of(uint64_t protocol);

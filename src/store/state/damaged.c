@@ -47,7 +47,8 @@ static int try_directory(void *data, const char *name) {
 
 static int find_manifest(struct search *search, struct failure *failure) {
     _cleanup_free_ char *name = NULL;
-    int r = state_read_current(search->directory, &name, failure);
+    int r = state_read_current(search->directory, &name, failure)
+                ?: state_check_release(search->directory, name, failure);
 
     if (r == ERROR_UNSUPPORTED || r == ERROR_INVALID_ARGUMENT)
         return r;

@@ -28,6 +28,8 @@ static int read_layout(struct state *state, struct layout **ret, struct failure 
                                   DAMAGE_ADVICE, "%s (named in %s/current) can't be used: %s",
                                   state->path, state->directory, strerror(-r));
     r = manifest_read(state->path, ret);
+    if (r == -EPROTONOSUPPORT)
+        return state_refuse_newer(state->path, failure);
     if (r < 0)
         return failure_set_damage(failure, ERROR_INTERNAL, store_damage_of(r, DAMAGE_STATE),
                                   DAMAGE_ADVICE, "%s/" MANIFEST_NAME " %s: %s", state->path,

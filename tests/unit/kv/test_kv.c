@@ -1,6 +1,7 @@
 #include "tests/support/store/latest.h"
 #include "tests/support/store/kv_fixture.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -166,6 +167,16 @@ static void barriers_do_nothing_and_changes_are_the_configuration(void **data) {
     state_configuration(fixture->state, &index, &configuration, &size);
     assert_int_equal(index, 4);
     assert_memory_equal(configuration, "second one", 10);
+}
+
+static void a_command_of_a_newer_release_is_not_skipped(void **data) {
+    static const char text[] = "\x9a\x06\x00\x98\x01\x63"; /* body 99, and protocol 99 */
+    struct kv_fixture *fixture = *data;
+    struct log_entry entry = raw_entry(ENTRY_COMMAND, text, sizeof text - 1);
+    struct kv_result result;
+
+    assert_int_equal(kv_apply(fixture->state, 1, &entry, 1, &result), -EPROTONOSUPPORT);
+    free_entry(&entry);
 }
 
 static void bytes_that_are_no_command_are_skipped(void **data) {
@@ -515,6 +526,7 @@ int main(void) {
         TEST(a_batch_sees_its_own_writes),
         TEST(keys_and_values_of_any_bytes_and_size_come_back),
         TEST(barriers_do_nothing_and_changes_are_the_configuration),
+        TEST(a_command_of_a_newer_release_is_not_skipped),
         TEST(bytes_that_are_no_command_are_skipped),
         TEST(a_command_that_repeats_its_fields_is_bounded),
         TEST(how_entries_are_batched_does_not_matter),
