@@ -40,8 +40,8 @@ bool data_file_is_ignored(const char *name);
 
 /* What a directory holds. Temporary files do not count. */
 struct data_survey {
-    bool has_data;    /* anything that a node without an identity does not have */
-    bool is_of_node;  /* it has a distinctive file, or none of another program */
+    bool has_data;   /* anything that a node without an identity does not have */
+    bool is_of_node; /* it has a distinctive file, or none of another program */
 };
 
 /* A missing directory is empty. Returns a negative errno if it cannot be read. */

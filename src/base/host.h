@@ -130,6 +130,9 @@ struct host {
     uint64_t (*microseconds)(struct host *host);
     /* Milliseconds since the epoch. It may be wrong, and may jump in either direction. */
     uint64_t (*wall_clock)(struct host *host);
+    /* Milliseconds that now() has gained on the hardware's clock, because NTP corrects both the
+     * monotonic and the wall clock by changing their rate. Only differences have a meaning. */
+    int64_t (*clock_gain)(struct host *host);
     /* 64 random bits. */
     uint64_t (*random)(struct host *host);
     /* Runs a job on a lane. */

@@ -7,6 +7,7 @@
 
 #include "admin.h"
 #include "oracle.h"
+#include "proto/requests.h"
 #include "requests.h"
 #include "scenario.h"
 
@@ -15,7 +16,7 @@ enum {
     KEYS = 8,
     VALUE_SIZE = 24,
     STEPS = 40,
-    WRITES_MAX = 3 * STEPS,
+    WRITES_MAX = 6 * STEPS,
     ATTEMPTS = 30,
     TOLERANCE_SEC = 2,
 };
@@ -163,10 +164,55 @@ static void form_cluster(void) {
     put();
 }
 
+/* As NTP does: both clocks run a tenth faster or slower until the wall clock is right. */
+static void slew(struct machine *machine, bool writes) {
+    const int gain = machine->host.wall_clock_error < 0 ? 100 : -100;
+
+    machine_drift(machine, (unsigned)(1000 + gain));
+    while (machine->host.wall_clock_error != 0) {
+        const uint64_t end = world_now() + SECOND;
+
+        if (writes && chance_one_in(5))
+            put();
+        scenario_pass(end > world_now() ? end - world_now() : 0);
+        machine->host.wall_clock_error += gain;
+        machine->host.clock_gain += gain;
+    }
+    machine_drift(machine, 1000);
+}
+
+static void make_leader(struct machine *machine) {
+    Raftkv__V1__TransferLeadershipRequest body;
+
+    raftkv__v1__transfer_leadership_request__init(&body);
+    body.name = machine->name;
+    for (unsigned attempt = 0; oracle_leader() != machine; attempt++) {
+        must(attempt < ATTEMPTS, "the leadership is not transferred");
+        (void)succeeds(REQUEST_OF(TRANSFER_LEADERSHIP, transfer_leadership, &body));
+        settle();
+    }
+}
+
+/* Every leader's clock is right here, so no time may be lost. */
+static void lead_after_slewing(void) {
+    struct machine *follower = &machines[2];
+    uint64_t time;
+
+    make_leader(&machines[1]);
+    follower->host.wall_clock_error = chance_one_in(3) ? 12 * 1000 : -5 * 1000;
+    put();
+    slew(follower, chance_one_in(2));
+    time = real_time();
+    make_leader(follower);
+    put();
+    must(check_time(time), "a time is refused since a follower with a corrected clock leads");
+}
+
 void scenario_run(void) {
     uint64_t start;
 
     form_cluster();
+    lead_after_slewing();
     start = real_time();
     for (unsigned step = 0; step < STEPS; step++) {
         disturb();

@@ -76,6 +76,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_TIME_RUNS_BACKWARDS] = "time-runs-backwards",
     [DEFECT_TIME_BEFORE_HISTORY] = "time-before-history",
     [DEFECT_CLOCK_AHEAD_UNNOTICED] = "clock-ahead-unnoticed",
+    [DEFECT_CLOCK_GAIN_IGNORED] = "clock-gain-ignored",
     [DEFECT_GAP_HIDES_DELETES] = "gap-hides-deletes",
     [DEFECT_RANGE_REMOVED_LATE] = "range-removed-late",
     [DEFECT_PROGRESS_WHILE_BEHIND] = "progress-while-behind",

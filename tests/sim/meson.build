@@ -435,6 +435,8 @@ test_clocks = executable(
 test('clocks', test_clocks, args: ['1', '10'], suite: 'sim', timeout: 300)
 # A leader does not report a step forward. Symptom: a time has a write that was made later.
 test('finds-clock-ahead-unnoticed', test_clocks, args: ['1', '30', 'clock-ahead-unnoticed'], suite: ['sim', 'without-sanitizers'], timeout: 300)
+# A follower ignores that NTP corrects its clock. Symptom: as the leader, it refuses times that were right.
+test('finds-clock-gain-ignored', test_clocks, args: ['1', '30', 'clock-gain-ignored'], suite: ['sim', 'without-sanitizers'], timeout: 300)
 
 test_retention = executable(
   'test_retention',

@@ -14,6 +14,10 @@ static uint64_t host_microseconds(struct host *host) {
     return host_now(host) * 1000;
 }
 
+static int64_t host_clock_gain(struct host *host) {
+    return fake_host_of(host)->clock_gain;
+}
+
 static uint64_t host_wall_clock(struct host *host) {
     const struct fake_host *fake = fake_host_of(host);
 
@@ -84,6 +88,7 @@ void fake_host_init(struct fake_host *fake, const uint64_t *clock, uint64_t *ran
         .now = host_now,
         .microseconds = host_microseconds,
         .wall_clock = host_wall_clock,
+        .clock_gain = host_clock_gain,
         .random = host_random,
         .submit = fake_host_submit,
         .job_age = host_job_age,

@@ -28,6 +28,7 @@ struct fake_host {
     const uint64_t *clock;    /* ms; the owner's, which several hosts may share */
     uint64_t clock_ahead;     /* ms; added to the monotonic time of this host */
     int64_t wall_clock_error; /* ms */
+    int64_t clock_gain;       /* ms */
     uint64_t wake_time;       /* of the last wake_at(); UINT64_MAX: none */
     uint64_t *random;         /* the generator's state; the owner's, like the clock */
     unsigned allowed_lanes;

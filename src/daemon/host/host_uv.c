@@ -26,6 +26,11 @@ static uint64_t host_wall_clock(struct host *host) {
     return clock_ms(CLOCK_REALTIME);
 }
 
+static int64_t host_clock_gain(struct host *host) {
+    (void)host;
+    return (int64_t)clock_ms(CLOCK_MONOTONIC) - (int64_t)clock_ms(CLOCK_MONOTONIC_RAW);
+}
+
 static uint64_t host_random(struct host *host) {
     uint64_t bits;
     ssize_t n;
@@ -170,6 +175,7 @@ void host_uv_init(struct host_uv *host, uv_loop_t *loop, void (*fatal)(const cha
                 .now = host_now,
                 .microseconds = host_microseconds,
                 .wall_clock = host_wall_clock,
+                .clock_gain = host_clock_gain,
                 .random = host_random,
                 .submit = host_submit,
                 .job_age = host_job_age,

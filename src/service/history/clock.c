@@ -15,6 +15,8 @@ enum {
     TOLERANCE_MS = 2000,   /* a smaller step only makes the time stand still, or skip */
     APPLY_DELAY_MS = 8000, /* from the stamp to the apply, on a member that is up to date */
     READING_MS = 100,
+    DRIFT_DIVISOR = 10000, /* the clocks of two machines drift apart by up to 100 ppm */
+    FADING_MS = 250,       /* per second of writes; NTP changes a clock's rate by less than this */
 };
 
 /* Keeps the arithmetic in range for any time in a command. */
@@ -36,12 +38,51 @@ static int64_t own_offset(struct host *host, uint64_t *ret_time) {
     return (int64_t)wall - (int64_t)before;
 }
 
-static bool is_step(const struct cluster_clock *clock, int64_t offset) {
-    if (clock->time == 0)
+static void note_measured(struct cluster_clock *clock, struct host *host) {
+    clock->measured_at = (int64_t)host->now(host);
+    clock->gain = host->clock_gain(host);
+}
+
+static void widen(struct cluster_clock *clock, int64_t below, int64_t above) {
+    clock->offset -= below;
+    if (clock->slack > 0)
+        clock->slack += below + above;
+}
+
+/* The offset to another machine's clock changes while nothing is written: both clocks drift, and
+ * NTP may be correcting this one. */
+static struct cluster_clock aged(const struct service *service) {
+    struct cluster_clock clock = *service->clock;
+    int64_t drift, gain;
+
+    if (clock.is_own || DEFECT(CLOCK_GAIN_IGNORED))
+        return clock;
+    note_measured(&clock, service->host);
+    drift = (clock.measured_at - service->clock->measured_at) / DRIFT_DIVISOR;
+    gain = clock.gain - service->clock->gain;
+    widen(&clock, drift + MAX(gain, 0), drift + MAX(-gain, 0));
+    return clock;
+}
+
+static bool is_step(const struct service *service, int64_t offset) {
+    const struct cluster_clock clock = aged(service);
+
+    if (clock.time == 0)
         return false;
-    return offset < clock->offset - TOLERANCE_MS ||
-           (clock->slack > 0 && offset > clock->offset + clock->slack + TOLERANCE_MS &&
+    return offset < clock.offset - TOLERANCE_MS ||
+           (clock.slack > 0 && offset > clock.offset + clock.slack + TOLERANCE_MS &&
             !DEFECT(CLOCK_AHEAD_UNNOTICED));
+}
+
+/* The true offset is at least that of any entry. Earlier entries count less with each one that is
+ * applied as it is written, because NTP may be correcting the leader's clock too. One entry alone
+ * changes little: this process may have been stopped before it applied it. */
+static void take_offset(struct cluster_clock *clock, int64_t offset, bool is_live) {
+    const int64_t fading = is_live ? FADING_MS : 0, most = clock->offset + clock->slack - fading;
+
+    clock->offset = MAX(clock->offset - fading, offset);
+    if (clock->slack > 0 || is_live)
+        clock->slack = MAX(most - clock->offset, APPLY_DELAY_MS);
 }
 
 /* ---- for the node ---- */
@@ -49,6 +90,7 @@ static bool is_step(const struct cluster_clock *clock, int64_t offset) {
 void cluster_clock_start(struct service *service, uint64_t time, uint64_t step) {
     *service->clock = (struct cluster_clock){
         .time = time, .step = step, .offset = offset_of(service->host, time)};
+    note_measured(service->clock, service->host);
 }
 
 void cluster_clock_follow(struct service *service) {
@@ -67,13 +109,18 @@ void cluster_clock_applied(struct service *service, uint64_t revision,
     struct cluster_clock *clock = service->clock;
     int64_t offset = offset_of(service->host, result->time);
 
+    *clock = aged(service);
     if (result->clock_step || result->time < clock->time || clock->time == 0) {
         clock->offset = offset;
         clock->slack = 0;
     }
-    clock->offset = MAX(clock->offset, offset);
-    if (clock->slack == 0 && clock->live_after > 0 && revision > clock->live_after)
-        clock->slack = APPLY_DELAY_MS;
+    /* A new leader may still apply the entries of an earlier one, whose clock was ahead. */
+    if (clock->slack == 0 || offset > clock->offset + READING_MS ||
+        !member_is_leader(service->member))
+        clock->is_own = false;
+    if (!clock->is_own)
+        take_offset(clock, offset, clock->live_after > 0 && revision > clock->live_after);
+    note_measured(clock, service->host);
     clock->time = result->time;
     if (result->clock_step)
         clock->step = revision;
@@ -93,7 +140,7 @@ void cluster_clock_stamp(struct service *service, uint8_t **data, size_t *size) 
     struct cluster_clock *clock = service->clock;
     uint64_t time;
     const int64_t offset = own_offset(service->host, &time);
-    const bool differs = time > 0 && is_step(clock, offset);
+    const bool differs = time > 0 && is_step(service, offset);
     const bool steps = differs && service_members_speak(service, PROTOCOL_V7);
     struct member_view view;
     bool is_repeated;
@@ -103,6 +150,7 @@ void cluster_clock_stamp(struct service *service, uint8_t **data, size_t *size) 
     if (!differs) {
         clock->offset = offset;
         clock->slack = 1;
+        clock->is_own = true;
     }
     if ((is_repeated && !steps) || !service_members_speak(service, PROTOCOL_V6))
         return;
@@ -127,8 +175,7 @@ uint64_t cluster_clock_now(struct service *service) {
 bool cluster_clock_continues(struct service *service, uint64_t step) {
     uint64_t time;
 
-    return step >= service->clock->step &&
-           !is_step(service->clock, own_offset(service->host, &time));
+    return step >= service->clock->step && !is_step(service, own_offset(service->host, &time));
 }
 
 void cluster_clock_record(struct call *call) {

@@ -18,6 +18,8 @@ struct cluster_clock {
     /* From host time to the recorded times, in ms. An entry is applied after it got its time, so
      * this errs low: by at most `slack`, or by an unknown amount if that is 0. */
     int64_t offset, slack;
+    bool is_own;               /* they are from this node's wall clock, as the leader */
+    int64_t measured_at, gain; /* the host's time and clock_gain() for which they hold */
     /* The entries after this one are applied as they are written, not in catching up. 0: none. */
     uint64_t live_after;
     uint64_t stamped_term, stamped_time; /* of the last command that was given a time */
