@@ -14,6 +14,7 @@ REPOSITORY = Path(__file__).resolve().parents[2]
 RELEASES = {"ab75a3c": 1, "b138947": 3, "25ad945d": 5, "09b409b0": 6, "d694d49f": 7}
 OLDEST, LAST_0_1, RELEASE_0_2, *FROM_0_3 = RELEASES
 LATEST = FROM_0_3[-1]
+WITH_REPAIRS = FROM_0_3[1:]
 EXIT_STATUS_NO_HISTORY = 77
 
 
