@@ -223,7 +223,7 @@ static Raftkv__V1__Health *read_health(sd_bus_message *reply) {
     return health;
 }
 
-static int call_once(struct transport *base, Raftkv__V1__Request *request,
+static int send_once(struct transport *base, Raftkv__V1__Request *request,
                     Raftkv__V1__Response **ret, struct failure *failure) {
     struct bus_transport *t = container_of(base, struct bus_transport, base);
     _cleanup_(sd_bus_message_unrefp) sd_bus_message *m = NULL, *reply = NULL, *health = NULL;
@@ -252,7 +252,7 @@ static int call_once(struct transport *base, Raftkv__V1__Request *request,
     if (r < 0 && !t->without_options && bus_needs_no_options(request) &&
         sd_bus_error_has_name(&error, SD_BUS_ERROR_UNKNOWN_METHOD)) {
         t->without_options = true;
-        return call_once(base, request, ret, failure);
+        return send_once(base, request, ret, failure);
     }
     if (r < 0)
         return interpret_error(t, &error, r, request, ret, failure);
@@ -343,7 +343,7 @@ static int bus_call(struct transport *base, Raftkv__V1__Request *request,
 
     for (;;) {
         uint64_t sent_at = transport_now();
-        int r = call_once(base, request, ret, failure);
+        int r = send_once(base, request, ret, failure);
 
         if (r == ERROR_TIMEOUT && had_no_leader && request_may_repeat(request))
             return failure_set(failure, ERROR_NO_LEADER, "%s found no leader in time.",

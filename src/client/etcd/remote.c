@@ -53,7 +53,7 @@ static int classify(struct remote *remote, int status) {
     return fail(remote, ERROR_INTERNAL, "");
 }
 
-static int call_once(struct remote *remote, const char *path, const ProtobufCMessage *request,
+static int send_once(struct remote *remote, const char *path, const ProtobufCMessage *request,
                      const ProtobufCMessageDescriptor *type, void *ret) {
     struct bytes response = {0};
     int status = channel_call(remote->channel, path, remote->token, request, &response);
@@ -76,7 +76,7 @@ static int log_in(struct remote *remote) {
     etcd__authenticate_request__init(&request);
     request.name = without_const(remote->user);
     request.password = without_const(remote->password);
-    r = call_once(remote, AUTHENTICATE, &request.base, &etcd__authenticate_response__descriptor,
+    r = send_once(remote, AUTHENTICATE, &request.base, &etcd__authenticate_response__descriptor,
                   &response);
     if (r != 0 && error_has(remote, AUTH_IS_OFF)) {
         remote->user = NULL;
@@ -95,7 +95,7 @@ int remote_call(struct remote *remote, const char *path, const ProtobufCMessage 
         int r = remote->user && !remote->token ? log_in(remote) : 0;
 
         if (r == 0)
-            r = call_once(remote, path, request, type, ret);
+            r = send_once(remote, path, request, type, ret);
         if (r == ERROR_UNAUTHENTICATED && remote->token)
             remote->token = password_free(remote->token);
         else if (r != ERROR_UNAVAILABLE || !remote->reached)
