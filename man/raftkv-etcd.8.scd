@@ -16,7 +16,7 @@ raftkv-etcd - run a raftkv node with the settings of etcd
 
 # DESCRIPTION
 
-*raftkv-etcd* translates the settings of etcd 3.5 and 3.6 into a *raftkv.conf*(5), and replaces itself with *raftkvd*(8).
+*raftkv-etcd* translates the settings of etcd 3.5 to 3.7 into a *raftkv.conf*(5), and replaces itself with *raftkvd*(8).
 It also works through a link or a copy named _etcd_. It uses the *raftkvd* in its own directory, or else the installed one.
 
 The node opens only the ports that the settings name, and does not use D-Bus. *raftkvctl*(1) connects to its client port,
@@ -98,9 +98,10 @@ _/var/lib/raftkv-etcd_. The package does not enable it.
 
 # SNAPSHOTS
 
-These commands replace those of *etcdutl* and *etcdctl*. _FILE_ is a snapshot of etcd 3.4 to 3.6, the file _member/snap/db_ of a
+These commands replace those of *etcdutl* and *etcdctl*. _FILE_ is a snapshot of etcd 3.4 to 3.7, the file _member/snap/db_ of a
 stopped member, or a raftkv backup, which is what *etcdctl snapshot save* gets from raftkv. Options may precede *snapshot*.
-Those with which *etcdctl* connects to a server are accepted, and have no effect.
+Those with which *etcdctl* connects to a server are accepted, and have no effect. So is *--timeout*: a file on which etcd runs is
+refused at once.
 
 *snapshot status* verifies the file's checksum, and prints its hash, revision, number of keys and size. For a file of etcd,
 these are what the *etcdutl* of its version prints.

@@ -164,8 +164,8 @@ Changes require a restart, unless the description of the key mentions a reload (
 
 *EtcdAccessRules*=
 	If _yes_, etcd's rules apply while access control is on. A user may renew, revoke and attach keys to any lease if the user
-	may write all of its keys. Status needs an administrator, and MemberList and Alarm need a user; with _ClientsOnEtcdPort_=,
-	so do the corresponding commands of *raftkvctl*. Users may read their own record and roles.
+	may write all of its keys. Status, MemberList and Alarm need a user; with _ClientsOnEtcdPort_=,
+	so do the corresponding commands of *raftkvctl*. Users may read their own record and roles. AuthStatus needs no user.
 	A certificate names no user in JSON requests. Even without access control, only the leader accepts MoveLeader, and a
 	watch from a negative revision is canceled. Use the same value on all members. Default: _no_.
 

@@ -67,7 +67,7 @@ terminal and as a service.
 	the only member of a new cluster. The whole file is verified before anything is written. Progress is shown on a
 	terminal.
 
-	_PATH_ may also be a snapshot of etcd 3.4 to 3.6, or _member/snap/db_ of a stopped member. Keys keep their revisions,
+	_PATH_ may also be a snapshot of etcd 3.4 to 3.7, or _member/snap/db_ of a stopped member. Keys keep their revisions,
 	leases their IDs, and users their passwords. What raftkv cannot represent of a user or role is left out with a warning.
 	The data is converted in *$TMPDIR* or /var/tmp, which needs room for it.
 

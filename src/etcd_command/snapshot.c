@@ -72,6 +72,7 @@ static const struct command_option options[] = {
     UNUSED("insecure-discovery", NULL),
     UNUSED("insecure-skip-tls-verify", NULL),
     UNUSED("insecure-transport", NULL),
+    UNUSED("timeout", "TIME"), /* etcdutl waits that long for the lock of a file */
     UNUSED("debug", NULL),
     UNUSED("hex", NULL),
 };

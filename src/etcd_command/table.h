@@ -1,4 +1,4 @@
-/* The settings of etcd 3.5 and 3.6, and what becomes of each. */
+/* The settings of etcd 3.5 to 3.7, and what becomes of each. */
 #pragma once
 
 #include <stdbool.h>

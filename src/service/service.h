@@ -51,8 +51,8 @@ struct asker_ticket {
     uint64_t cluster_id; /* of this node */
 };
 
-/* Who may ask about the cluster. With the last, lists such as that of the members need a user. */
-enum status_rule { STATUS_IS_OPEN, STATUS_NEEDS_USER, STATUS_NEEDS_ADMINISTRATOR };
+/* Who may ask for the status, and for lists such as that of the members. */
+enum status_rule { STATUS_IS_OPEN, STATUS_NEEDS_USER };
 
 /* Who asks, as a door has found out. All zero: nobody that is known. */
 struct asker {

@@ -102,6 +102,8 @@ def test_a_member_can_be_added_with_several_urls_of_any_scheme(follower, connect
     client = connect(follower)
     added = client.call("MemberAdd", peerURLs=["https://127.0.0.1:2", "https://127.0.0.1:1"], isLearner=True)
     assert added.member.peerURLs == ["http://127.0.0.1:1"]
+    updated = client.call("MemberUpdate", ID=added.member.ID, peerURLs=["https://127.0.0.1:3"]).members
+    assert [member.peerURLs for member in updated if member.isLearner] == [["http://127.0.0.1:3"]]
     client.call("MemberRemove", ID=added.member.ID)
 
 
@@ -148,14 +150,26 @@ def test_a_lease_is_for_all_who_may_write_its_keys(follower, tokens, connect):
     assert owner.call("Range", **prefix(b"a/")).count == 0
 
 
-def test_the_status_is_restricted_in_both_protocols(follower, tokens, connect, directory):
+def test_anybody_may_ask_whether_authentication_is_on(follower, tokens, connect, transport):
+    for token, refusal in ("", NO_USER), (tokens("owner"), DENIED):
+        client = connect(follower, transport, token=token)
+        assert client.call("AuthStatus").enabled
+        assert error_of(client.call, "UserList") == refusal
+
+
+def test_a_watch_without_an_end_needs_more_than_its_first_key(follower, tokens, connect):
+    request = dict(create_request=dict(key=b"a/1", range_end=b"\0"))
+    response = connect(follower, token=tokens("owner")).stream("Watch", request).receive()
+    assert response.canceled and "permission denied" in response.cancel_reason
+
+
+def test_the_status_needs_any_user_in_both_protocols(follower, tokens, connect, directory):
     user = connect(follower, token=tokens("owner"))
     root = connect(follower, Json, authorization=tokens("root"))
     for method in ("Status", "MemberList", "Alarm"):
         assert error_of(connect(follower).call, method) == NO_USER
         root.call(method)
-    assert error_of(user.call, "Status") == DENIED
-    user.call("MemberList"), user.call("Alarm")
+        user.call(method)
 
     with follower.client() as native:
         for kind in ("status", "members", "pending", "operations"):
@@ -167,8 +181,7 @@ def test_the_status_is_restricted_in_both_protocols(follower, tokens, connect, d
         login = (f"--user={name}", f"--password-file={directory / 'password'}")
         return run(RAFTKVCTL, f"--endpoints={follower.client_address}", *login, *words)
 
-    assert "not an administrator" in ctl("owner", "status").stderr
-    assert ctl("owner", "members").returncode == ctl("root", "status").returncode == 0
+    assert ctl("owner", "members").returncode == ctl("owner", "status").returncode == 0
     # An option makes the library ask for the node's version.
     assert ctl("owner", "put", "a/new", "value", "--if-absent").returncode == 0
 

@@ -79,10 +79,10 @@ static int add_key(void *data, const Etcd__KeyValue *item, struct failure *failu
 
 /* A later format may restrict access in ways that would be lost here. */
 static int check_version(const struct etcd_file *file, struct failure *failure) {
-    if (strverscmp(file->version, "3.7") < 0)
+    if (strverscmp(file->version, "3.8") < 0)
         return 0;
     return failure_set(failure, ERROR_UNSUPPORTED,
-                       "The file has etcd's storage version %s, but only those up to 3.6 can be "
+                       "The file has etcd's storage version %s, but only those up to 3.7 can be "
                        "read. Copy the running etcd with \"raftkvctl backup-etcd\".",
                        file->version);
 }

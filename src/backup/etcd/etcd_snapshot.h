@@ -1,5 +1,5 @@
 /*
- * backup/etcd: reads a snapshot of etcd 3.4 to 3.6, or the file member/snap/db of a stopped
+ * backup/etcd: reads a snapshot of etcd 3.4 to 3.7, or the file member/snap/db of a stopped
  * member, in bounded memory, and converts it into a backup. It never changes the file, and never
  * prints. May use base, proto, backup/format and libcrypto.
  *

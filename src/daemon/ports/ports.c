@@ -74,9 +74,8 @@ unsigned ports_raise_descriptor_limit(const struct options *options) {
 static enum status_rule status_rule_of(const struct options *options) {
     if (!options->clients_on_etcd_port)
         return STATUS_IS_OPEN;
-    if (options->etcd_access_rules)
-        return STATUS_NEEDS_ADMINISTRATOR;
-    return options->etcd_status_requires_user ? STATUS_NEEDS_USER : STATUS_IS_OPEN;
+    return options->etcd_access_rules || options->etcd_status_requires_user ? STATUS_NEEDS_USER
+                                                                            : STATUS_IS_OPEN;
 }
 
 /* etcd checks where a client comes from on this port, but not on the client port. */

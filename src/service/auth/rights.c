@@ -191,15 +191,13 @@ static int refuse_unknown(const struct asker *asker, struct failure *failure) {
 }
 
 /* For a request that otherwise needs nothing. Statistics stay open, as /metrics is. */
-static enum request_needs needs_on_port(enum status_rule rule, const Raftkv__V1__Request *request) {
+static enum request_needs needs_on_port(const Raftkv__V1__Request *request) {
     switch (request->body_case) {
     case RAFTKV__V1__REQUEST__BODY_AUTHENTICATE:
     case RAFTKV__V1__REQUEST__BODY_WHO_AM_I:
     case RAFTKV__V1__REQUEST__BODY_STATS:
     case RAFTKV__V1__REQUEST__BODY_METRICS:
         return NEEDS_NOTHING;
-    case RAFTKV__V1__REQUEST__BODY_STATUS:
-        return rule == STATUS_NEEDS_USER ? NEEDS_USER : NEEDS_ADMINISTRATOR;
     default:
         return NEEDS_USER;
     }
@@ -215,7 +213,7 @@ int rights_check(const struct kv_access *access, const struct asker *asker,
         return 0;
     needs = handler_needs(handler, request);
     if (needs == NEEDS_NOTHING && asker->status_rule != STATUS_IS_OPEN)
-        needs = needs_on_port(asker->status_rule, request);
+        needs = needs_on_port(request);
     if (needs == NEEDS_NOTHING)
         return 0;
     user = rights_find_user(access, asker);

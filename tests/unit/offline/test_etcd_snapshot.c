@@ -98,12 +98,12 @@ static void assert_next(struct reading *reading, const char *key, uint64_t modif
     assert_int_equal(item->record.value_size, size);
 }
 
-static void the_latest_versions_are_read_from_a_file_of_3_6(void **state) {
+static void the_latest_versions_are_read_from_a_file_of_3_7(void **state) {
     _cleanup_(reading_deinit) struct reading reading;
     const struct backup_summary *summary = &reading.source.keys.summary;
 
     (void)state;
-    assert_int_equal(read_sample(&reading, (struct etcd_sample){.storage_version = "3.6.0"}), 0);
+    assert_int_equal(read_sample(&reading, (struct etcd_sample){.storage_version = "3.7.0"}), 0);
     assert_int_equal(summary->header.snapshot.index, SAMPLE_REVISION);
     assert_int_equal(summary->header.snapshot.term, 4);
     assert_int_equal(summary->records, 4);
@@ -234,7 +234,7 @@ static void the_other_meta_page_is_used_with_a_warning(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_latest_versions_are_read_from_a_file_of_3_6),
+        cmocka_unit_test(the_latest_versions_are_read_from_a_file_of_3_7),
         cmocka_unit_test(a_bumped_revision_counts_and_a_corrupt_member_is_reported),
         cmocka_unit_test(a_later_storage_version_is_refused),
         cmocka_unit_test(the_status_of_3_6_counts_existing_keys),

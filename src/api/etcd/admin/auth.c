@@ -81,7 +81,11 @@ static void reply_status(struct etcd_call *call, const Raftkv__V1__Response *res
     etcd_reply(call, &reply.base);
 }
 
+/* Under etcd's rules, a client may ask whether it has to log in. The node then reads the users and
+ * roles with its own rights, and the reply reveals none of them. */
 static void handle_status(struct etcd_call *call) {
+    if (call->etcd->settings.access_rules)
+        call->asker.machine = true;
     etcd_read_access(call, reply_status);
 }
 

@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "api/etcd/admin/admin.h"
-#include "service/auth/callers.h"
 #include "base/without_const.h"
 #include "proto/bytes.h"
 #include "proto/health.h"
@@ -65,10 +64,7 @@ static void reply_status(struct etcd_call *call, const Raftkv__V1__Response *res
 static void read_status(struct etcd_call *call) {
     Raftkv__V1__StatusRequest status = RAFTKV__V1__STATUS_REQUEST__INIT;
 
-    if (call->etcd->settings.access_rules && !callers_administer(call->etcd->service, &call->asker))
-        etcd_fail(call, RPC_PERMISSION_DENIED, ETCD_PERMISSION_DENIED);
-    else
-        etcd_submit(call, REQUEST_OF(STATUS, status, &status), reply_status);
+    etcd_submit(call, REQUEST_OF(STATUS, status, &status), reply_status);
 }
 
 static void handle_status(struct etcd_call *call) {
