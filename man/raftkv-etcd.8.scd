@@ -45,6 +45,15 @@ the same scheme. A name that is not a host name of up to 63 characters is replac
 Members on different hosts may advertise the same client URL. _AdvertiseClients_=, which must be unique, then has the host of the
 peer URL.
 
+## IPv6
+
+A listen URL with the host _[::]_ accepts IPv4 and IPv6. In etcd, _0.0.0.0_ does the same. Here it accepts IPv6 only if the port is
+advertised at IPv6 addresses alone, so that a node that works over IPv4 is never exposed past a firewall that covers only IPv4.
+
+The node decides this at each start. It resolves the advertised host names, and uses the addresses of the machine for a name that
+does not resolve yet. The peer port follows the advertised peer URL. The client port follows *--advertise-client-urls*, or the peer
+port if that flag names no host. The metrics port follows the client port. On a network with both protocols, use _[::]_.
+
 ## The data directory
 
 The default of *--data-dir* is _NAME.etcd_. The node's data is in its subdirectory _raftkv_, and other files may lie next to

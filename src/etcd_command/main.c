@@ -15,6 +15,7 @@
 #include "etcd_command/sources.h"
 #include "etcd_command/substitute.h"
 #include "etcd_command/table.h"
+#include "etcd_command/wildcards.h"
 
 /* ---- --help and --version ---- */
 
@@ -130,6 +131,8 @@ static int use_settings(struct settings *settings, enum action action) {
         r = data_directory_check(settings, &failure);
     if (r == 0)
         r = translate(settings, has_data ? &stored : NULL, &translation, &failure);
+    if (r == 0)
+        wildcards_extend(settings, &translation);
     if (r == 0 && action == ACTION_RUN)
         r = data_directory_check_start(
             settings, !has_data && translation.values[KEY_INITIAL_CLUSTER], &failure);

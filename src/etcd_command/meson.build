@@ -13,6 +13,7 @@ lib_etcd_settings = static_library(
     'translation.c',
     'urls.c',
     'values.c',
+    'wildcards.c',
     'yaml_settings.c',
   ],
   link_with: [lib_config, lib_base],
