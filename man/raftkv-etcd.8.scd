@@ -14,6 +14,8 @@ raftkv-etcd - run a raftkv node with the settings of etcd
 
 *raftkv-etcd snapshot restore* _FILE_ [_OPTION_...]
 
+*raftkv-etcd snapshot export* _BACKUP_ _FILE_ [*--root-password-file*=_PATH_]
+
 # DESCRIPTION
 
 *raftkv-etcd* translates the settings of etcd 3.5 to 3.7 into a *raftkv.conf*(5), and replaces itself with *raftkvd*(8).
@@ -107,7 +109,8 @@ _/var/lib/raftkv-etcd_. The package does not enable it.
 
 # SNAPSHOTS
 
-These commands replace those of *etcdutl* and *etcdctl*. _FILE_ is a snapshot of etcd 3.4 to 3.7, the file _member/snap/db_ of a
+*snapshot status* and *snapshot restore* replace the commands of
+*etcdutl* and *etcdctl*. _FILE_ is a snapshot of etcd 3.4 to 3.7, the file _member/snap/db_ of a
 stopped member, or a raftkv backup, which is what *etcdctl snapshot save* gets from raftkv. Options may precede *snapshot*.
 Those with which *etcdctl* connects to a server are accepted, and have no effect. So is *--timeout*: a file on which etcd runs is
 refused at once.
@@ -146,6 +149,23 @@ file _restore-unfinished_ in it, and the node does not start until a restore has
 
 *--mark-compacted*, *--initial-memory-map-size*, *--wal-dir*
 	No effect. A restored cluster has no history, and its log is in the data directory.
+
+## Going back to etcd
+
+*snapshot export* converts _BACKUP_ into a snapshot that *etcdutl snapshot restore* accepts. _BACKUP_ is a raftkv backup, "-" for
+standard input, or the directory of an archive, whose latest state is used. Keys keep their revisions and versions, leases their IDs
+and TTLs, and users their roles. Authentication stays on or off. Earlier revisions count as compacted.
+
+Passwords cannot be converted. Warnings name the users who need a new one, and whatever else etcd cannot hold or needs a setting
+for. Every administrator gets the role _root_.
+
+_FILE_ is created with mode 0600, or replaced, only when the snapshot is complete. A damaged backup is refused. The conversion needs
+temporary room for the data, in *$TMPDIR* or else next to _FILE_. It shows its progress if standard error is a terminal.
+
+*--root-password-file*=_PATH_
+	Read a new password of up to 72 bytes for etcd's user _root_ from the first line of this file; "-" is standard input. That user
+	is created if necessary, and is an administrator. If authentication is on and this option is missing, the command prompts for the
+	password, and fails without a terminal.
 
 # HONOURED SETTINGS
 

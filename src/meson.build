@@ -19,6 +19,7 @@ node_dependencies = [libraft, libdb, libprotobuf_c, threads]
 
 # Tools for the directory of a stopped node.
 subdir('offline')
+subdir('offline/export')
 subdir('daemon/tools')
 
 subdir('tls/certificates')
@@ -32,6 +33,6 @@ subdir('api/rpc')
 subdir('api/etcd')
 subdir('api/dbus')
 subdir('daemon')
-subdir('etcd_command')
 subdir('library')
 subdir('client')
+subdir('etcd_command')

@@ -54,7 +54,8 @@ static void print_settings(enum treatment treatment, const char *heading) {
 static void print_etcd_help(void) {
     puts("Usage: raftkv-etcd [FLAG...]\n"
          "       raftkv-etcd --config-file=FILE\n"
-         "       raftkv-etcd snapshot status|restore FILE [OPTION...]\n\n"
+         "       raftkv-etcd snapshot status|restore FILE [OPTION...]\n"
+         "       raftkv-etcd snapshot export BACKUP FILE [OPTION...]\n\n"
          "Runs a raftkv node with the settings of etcd 3.5 to 3.7. Each setting can also be a\n"
          "variable: --data-dir is ETCD_DATA_DIR.\n\n"
          "Options:\n"

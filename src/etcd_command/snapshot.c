@@ -25,6 +25,8 @@ enum {
     CONTINUE_REVISIONS,
     MARK_COMPACTED,
     MEMORY_MAP_SIZE,
+    /* export */
+    ROOT_PASSWORD_FILE,
     /* etcdctl's options for a connection, which these commands do not use there either */
     FIRST_UNUSED,
 };
@@ -54,6 +56,8 @@ static const struct command_option options[] = {
     [MARK_COMPACTED] =
         OPTION("mark-compacted", NULL, "No effect: earlier revisions are always compacted"),
     [MEMORY_MAP_SIZE] = OPTION("initial-memory-map-size", "BYTES", "No effect"),
+    [ROOT_PASSWORD_FILE] =
+        OPTION("root-password-file", "FILE", "For export: the new password of etcd's user root"),
     [FIRST_UNUSED] = UNUSED("endpoints", "URLS"),
     UNUSED("cacert", "FILE"),
     UNUSED("cert", "FILE"),
@@ -77,16 +81,18 @@ static const struct command_option options[] = {
     UNUSED("hex", NULL),
 };
 
-enum { OPTIONS_COUNT = sizeof options / sizeof *options, WORDS_MAX = 3 };
+enum { OPTIONS_COUNT = sizeof options / sizeof *options, WORDS_MAX = 4 };
+
+#define TOO_MANY_WORDS "snapshot takes a subcommand and one file, or two for export."
 
 struct snapshot_line {
     struct command_line line;
-    const char *words[WORDS_MAX]; /* "snapshot", the subcommand, the file */
+    const char *words[WORDS_MAX]; /* "snapshot", the subcommand, the files */
     const char *values[OPTIONS_COUNT];
 };
 
 bool snapshot_is_requested(int argc, char **argv) {
-    static const char *const subcommands[] = {"status", "restore", "save"};
+    static const char *const subcommands[] = {"status", "restore", "export", "save"};
 
     for (int i = 1; i + 1 < argc; i++)
         for (size_t k = 0; k < sizeof subcommands / sizeof *subcommands; k++)
@@ -97,9 +103,11 @@ bool snapshot_is_requested(int argc, char **argv) {
 
 static int print_help(void) {
     puts("Usage: raftkv-etcd snapshot status FILE [--write-out=FORMAT]\n"
-         "       raftkv-etcd snapshot restore FILE [OPTION...]\n\n"
+         "       raftkv-etcd snapshot restore FILE [OPTION...]\n"
+         "       raftkv-etcd snapshot export BACKUP FILE [--root-password-file=FILE]\n\n"
          "FILE is a snapshot of etcd or raftkv, or member/snap/db of a stopped etcd.\n"
-         "Restore the same file on each member, with the same --initial-cluster.\n");
+         "Restore the same file on each member, with the same --initial-cluster.\n"
+         "export converts a backup of raftkv into a snapshot that etcd can restore.\n");
     for (size_t i = 0; i < FIRST_UNUSED; i++)
         command_line_print_option(stdout, &options[i]);
     puts("\netcdctl's options for a connection are accepted, and have no effect.");
@@ -160,7 +168,7 @@ static int parse(struct snapshot_line *parsed, int argc, char **argv) {
         if (r != COMMAND_LINE_ARGUMENT)
             parsed->values[r] = value;
         else if (count == WORDS_MAX)
-            return wrong("snapshot takes a subcommand and one file.");
+            return wrong(TOO_MANY_WORDS);
         else
             parsed->words[count++] = value;
     }
@@ -236,6 +244,8 @@ static int run_restore(const struct snapshot_line *parsed) {
     struct failure failure = {0};
     int r = 0;
 
+    if (parsed->line.given[ROOT_PASSWORD_FILE])
+        return wrong("--root-password-file is an option of snapshot export.");
     if (!parse_bump(parsed->values[BUMP_REVISION], &request.bump))
         return wrong("--bump-revision must be a number up to 2^52.");
     for (size_t i = NAME; r == 0 && i <= WAL_DIR; i++) {
@@ -250,6 +260,24 @@ static int run_restore(const struct snapshot_line *parsed) {
     return finish(r, request.file, &failure);
 }
 
+static int run_export(const struct snapshot_line *parsed) {
+    const struct export_request request = {.backup = parsed->words[2],
+                                           .file = parsed->words[3],
+                                           .password_file = parsed->values[ROOT_PASSWORD_FILE]};
+    struct failure failure = {0};
+
+    for (size_t i = 0; i < OPTIONS_COUNT; i++)
+        if (parsed->line.given[i] && i != ROOT_PASSWORD_FILE)
+            return wrong("The only option of snapshot export is --root-password-file.");
+    if (!request.file)
+        return wrong("Expected snapshot export BACKUP FILE.");
+    if (strcmp(request.file, "-") == 0)
+        return wrong("The snapshot cannot be written to standard output. Name a file.");
+    if (strcmp(request.backup, "-") == 0 && strcmp(request.password_file ?: "", "-") == 0)
+        return wrong("Standard input cannot have both the backup and the password.");
+    return finish(snapshot_export(&request, &context, &failure), request.backup, &failure);
+}
+
 int snapshot_command(int argc, char **argv) {
     struct snapshot_line parsed = {0};
     int status = parse(&parsed, argc, argv);
@@ -262,10 +290,14 @@ int snapshot_command(int argc, char **argv) {
     if (strcmp(subcommand, "save") == 0)
         return wrong("To take a snapshot, use etcdctl snapshot save or raftkvctl backup.");
     if (!parsed.words[2] || strcmp(parsed.words[0], "snapshot") != 0)
-        return wrong("Expected snapshot status FILE, or snapshot restore FILE.");
+        return wrong("Expected snapshot status FILE, restore FILE, or export BACKUP FILE.");
+    if (strcmp(subcommand, "export") == 0)
+        return run_export(&parsed);
+    if (parsed.words[3])
+        return wrong(TOO_MANY_WORDS);
     if (strcmp(subcommand, "status") == 0)
         return run_status(&parsed);
     if (strcmp(subcommand, "restore") == 0)
         return run_restore(&parsed);
-    return wrong("The subcommands of snapshot are status and restore.");
+    return wrong("The subcommands of snapshot are status, restore and export.");
 }

@@ -1,4 +1,4 @@
-/* raftkv-etcd snapshot status|restore, with the options of etcdutl and etcdctl. */
+/* raftkv-etcd snapshot status and restore, with the options of etcdutl and etcdctl, and export. */
 #pragma once
 
 #include <stdbool.h>
@@ -30,3 +30,12 @@ struct restore_request {
 /* snapshot_restore.c */
 int snapshot_restore(const struct restore_request *request, const struct backup_context *context,
                      struct failure *failure);
+
+struct export_request {
+    const char *backup, *file;
+    const char *password_file; /* NULL: prompt if a password is needed */
+};
+
+/* snapshot_export.c. A negative result is an error of the backup's file. */
+int snapshot_export(const struct export_request *request, const struct backup_context *context,
+                    struct failure *failure);

@@ -44,3 +44,12 @@ lib_kv = static_library(
   dependencies: [dep_proto, libdb],
   include_directories: includes,
 )
+
+# Apart from the rest, which needs none of etcd's messages.
+lib_etcd_role = static_library(
+  'etcd-role',
+  'access/etcd_role.c',
+  link_with: lib_kv,
+  dependencies: dep_etcd_proto,
+  include_directories: includes,
+)

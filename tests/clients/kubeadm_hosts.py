@@ -2,14 +2,13 @@
 
 import json
 import shutil
-from pathlib import Path
 
 import yaml
 
 from control_plane import PATHS
 from lib.cluster import RAFTKVCTL, assert_no_complaint
 from lib.etcd_command import RAFTKV_ETCD
-from lib.real_etcd import PROGRAM as REAL_ETCD
+from lib.real_etcd import ETCDUTL, PROGRAM as REAL_ETCD
 from lib.waiting import LIMIT, wait_until
 
 VERSION = {"apiVersion": "kubeadm.k8s.io/v1beta4"}
@@ -23,13 +22,6 @@ ETCDCTL = (
     f"--dial-timeout={LIMIT}s", f"--command-timeout={LIMIT}s",
 )  # fmt: skip
 
-# Debian 12 has no etcdutl. Its etcdctl restores in the same way, but cannot raise the revision.
-OLD_ETCDUTL = """#!/bin/bash
-for word; do [[ $word = --bump-revision=[1-9]* || $word = --mark-compacted ]] || words+=("$word"); done
-exec etcdctl "${words[@]}"
-"""
-ETCDUTL = Path(REAL_ETCD).with_name("etcdutl")
-
 
 def install_programs(directory):
     """Fills bin with the hosts' programs, and image with those of raftkv's image."""
@@ -38,11 +30,7 @@ def install_programs(directory):
         (directory / folder).mkdir()
         for name, target in links.items():
             (directory / folder / name).symlink_to(target)
-    if ETCDUTL.exists():
-        (directory / "bin/etcdutl").symlink_to(ETCDUTL)
-    else:
-        (directory / "bin/etcdutl").write_text(OLD_ETCDUTL)
-        (directory / "bin/etcdutl").chmod(0o755)
+    (directory / "bin/etcdutl").symlink_to(ETCDUTL)
 
 
 class Host:

@@ -11,7 +11,7 @@ import yaml
 import kubernetes_programs
 from control_plane import PATHS
 from documents import blocks, section
-from kubeadm_hosts import CONFIGURATION, ETCDCTL, ETCDUTL, Host, install_programs
+from kubeadm_hosts import CONFIGURATION, ETCDCTL, Host, install_programs
 from lib.machines import Network
 from lib.waiting import LIMIT, wait_until
 
@@ -22,7 +22,6 @@ pytestmark = [
 
 GUIDE = "docs/guide/kubernetes.md"
 MOVE = section(GUIDE, "## Move a kubeadm cluster")
-[MIRROR] = blocks(section("docs/guide/move-from-etcd.md", "### Mirror the keys"), "sh")
 SHELL_SETTINGS = blocks(MOVE, "sh")[0]
 MEMBERS = re.search("^members=(.*)", SHELL_SETTINGS, re.MULTILINE)[1]
 FIRST_PHASES = ("certs all", "kubeconfig all", "etcd local", "control-plane apiserver")
@@ -37,18 +36,14 @@ def hosts(programs):
 
 
 def shell(host, script):
-    clean_up = "trap 'jobs -pr | xargs -r kill || :' EXIT\n"
-    command = ["bash", "-e", "-o", "pipefail", "-c", clean_up + SHELL_SETTINGS + script]
+    command = ["bash", "-e", "-o", "pipefail", "-c", SHELL_SETTINGS + script]
     return host.run(*command, ETCDCTL_DIAL_TIMEOUT=f"{LIMIT}s")
 
 
 def follow(hosts, text):
     """Runs the numbered steps of a section, and copies the files that it names."""
     for step in text.split("\n### ")[1:]:
-        script, *rest = blocks(step, "sh")
-        if "#mirror-the-keys" in step:
-            script += MIRROR
-        script += "".join(rest)
+        script = "".join(blocks(step, "sh"))
         for host in hosts if "On every host" in step else hosts[:1]:
             shell(host, script)
         for names in re.findall(r"^Copy (.*) to the same directory", step, re.MULTILINE):
@@ -166,11 +161,7 @@ def test_a_kubeadm_cluster_moves_to_raftkv_and_back(hosts):
     follow(hosts, section(GUIDE, "## Go back to etcd"))
     assert "go_goroutines" in hosts[2].run("curl", "-sS", "http://127.0.0.1:2381/metrics")
     assert "imageTag" not in kubeadm_config(first)["etcd"]["local"]
-    after = objects(first)
-    for item in [*before.values(), *after.values()]:
-        del item["metadata"]["resourceVersion"]
-    assert before.items() <= after.items()
+    assert before.items() <= objects(first).items()  # with their resource versions
     set_stage(first, "back")
-    if ETCDUTL.exists():
-        version = first.kubectl("get", "configmap/back", "-ojsonpath={.metadata.resourceVersion}")
-        assert int(version) > int((first.lib / "etcd-move/revision").read_text())
+    version = first.kubectl("get", "configmap/back", "-ojsonpath={.metadata.resourceVersion}")
+    assert int(version) > max(int(item["metadata"]["resourceVersion"]) for item in before.values())

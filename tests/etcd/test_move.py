@@ -5,7 +5,6 @@ import json
 import os
 import random
 import select
-import shutil
 import signal
 import socket
 import subprocess
@@ -19,7 +18,7 @@ from documents import blocks, commands, form, section
 from etcd_client import error_of
 from lib.cluster import RAFTKVCTL, RAFTKVD, environment, free_port, run
 from lib.documented import raftkvd
-from lib.real_etcd import PROGRAM, RealEtcd
+from lib.real_etcd import RealEtcd
 from lib.waiting import LIMIT, wait_until
 
 GUIDE = "docs/guide/move-from-etcd.md"
@@ -139,31 +138,6 @@ def test_the_guide_moves_keys_revisions_and_leases(old, connect, make_node, dire
         assert "compacted" in error_of(after.call, "Range", revision=revision, **ALL)[1]
         watch = after.stream("Watch", {"create_request": {"start_revision": revision, **ALL}})
         assert watch.receive().created and watch.receive().compact_revision > revision
-
-
-@pytest.mark.parametrize("steps", [1, 2], ids=["mirror", "raised revision"])
-def test_the_guide_leads_back(steps, old, connect, make_node, directory, file):
-    if steps == 2 and not (old.version >= (3, 5, 16) and Path(PROGRAM).with_name("etcdutl").exists()):
-        pytest.skip("needs etcd 3.5.16 with etcdutl: set RAFTKV_ETCD")
-    assert save(old.url, file)[0]["keys"] == 0
-    node = restore(make_node(), file)
-    ours = connect(node)
-    values = {b"\1\xff": b"\0", b"/registry/a": b"x" * MIB, b"empty": b""}
-    for key, value in values.items():
-        ours.call("Put", key=key, value=value)
-    last = ours.call("Put", key=b"lock", lease=ours.call("LeaseGrant", TTL=900).ID).header.revision
-    script = f"from=http://{node.etcd_address} to=http://{old.etcd_address}\n"
-    script += "".join(blocks(section(GUIDE, "## Go back"), "sh")[:steps])
-    script = script.replace("etcdutl", str(Path(PROGRAM).with_name("etcdutl")))
-    assert "The copy is complete." in shell(script, directory)
-    assert {item.key: item.value for item in items(connect(old))} == values
-    if steps == 2:
-        shutil.move(directory / "restored.etcd", file.parent / "etcd")
-        with RealEtcd(file.parent, *FAST) as raised:
-            theirs = connect(raised)
-            assert {item.key: item.value for item in items(theirs)} == values
-            assert theirs.call("Put", key=b"k").header.revision > last
-            assert "compacted" in error_of(theirs.call, "Range", revision=last, **ALL)[1]
 
 
 def test_writes_and_ended_leases_are_reported(old, connect, make_node, file):

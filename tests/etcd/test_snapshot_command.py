@@ -2,22 +2,20 @@
 
 import gzip
 import json
-import os
 import shutil
 from types import SimpleNamespace
 
 import pytest
 
-from admin_client import ETCDCTL, etcdctl
+from admin_client import etcdctl
 from documents import blocks, commands, section
 from etcd_client import Grpc, fill
 from lib.cluster import RAFTKVCTL, run
 from lib.documented import raftkvd
 from lib.etcd_command import RAFTKV_ETCD, Member, initial_cluster
-from lib.real_etcd import RealEtcd
+from lib.real_etcd import ETCDUTL, RealEtcd
 from lib.waiting import wait_until
 
-ETCDUTL = os.environ.get("RAFTKV_ETCDUTL", ETCDCTL)  # etcdctl 3.4 has these commands too
 FAST = {"heartbeat-interval": 20, "election-timeout": 200}
 
 

@@ -3,12 +3,15 @@
 import os
 import re
 import subprocess
+from pathlib import Path
 
 from lib.cluster import free_port
 from lib.processes import start_process
 from lib.waiting import LIMIT, wait_until
 
 PROGRAM = os.environ.get("RAFTKV_ETCD", "/usr/bin/etcd")
+# etcd 3.4 has no etcdutl; its etcdctl has the same commands.
+ETCDUTL = Path(PROGRAM).with_name("etcdutl" if Path(PROGRAM).with_name("etcdutl").exists() else "etcdctl")
 
 
 class RealEtcd:

@@ -7,17 +7,17 @@
 #include <sys/param.h>
 #include <sys/stat.h>
 
+#include "backup/etcd/bolt_write.h"
 #include "backup/etcd/schema.h"
 #include "backup/format/digest.h"
 #include "base/check.h"
 
 enum { SECTOR_SIZE = 512, READ_SIZE = 1024 * 1024 };
 
-static int check_digest(int fd, uint64_t size, const struct backup_context *context,
-                        struct failure *failure) {
+static int compute_digest(int fd, uint64_t size, const struct backup_context *context,
+                          uint8_t ret[static SHA256_DIGEST_LENGTH], struct failure *failure) {
     _cleanup_(digest_freep) EVP_MD_CTX *digest = EVP_MD_CTX_new();
     _cleanup_(buffer_deinit) struct buffer data = BUFFER_NULL;
-    uint8_t found[SHA256_DIGEST_LENGTH];
     int r = 0;
 
     check(digest && EVP_DigestInit(digest, EVP_sha256()) == 1);
@@ -26,7 +26,24 @@ static int check_digest(int fd, uint64_t size, const struct backup_context *cont
         r = bolt_read(fd, at, MIN(size - at, READ_SIZE), &data, failure);
         check(EVP_DigestUpdate(digest, data.data, data.size) == 1);
     }
-    check(EVP_DigestFinal(digest, found, NULL) == 1);
+    check(EVP_DigestFinal(digest, ret, NULL) == 1);
+    return r;
+}
+
+int etcd_file_append_digest(int fd, uint64_t size, const struct backup_context *context,
+                            struct failure *failure) {
+    uint8_t digest[SHA256_DIGEST_LENGTH];
+
+    return compute_digest(fd, size, context, digest, failure)
+               ?: bolt_write(fd, size, (struct bytes){digest, sizeof digest}, failure);
+}
+
+static int check_digest(int fd, uint64_t size, const struct backup_context *context,
+                        struct failure *failure) {
+    _cleanup_(buffer_deinit) struct buffer data = BUFFER_NULL;
+    uint8_t found[SHA256_DIGEST_LENGTH];
+    int r = compute_digest(fd, size, context, found, failure);
+
     if (r == 0)
         r = bolt_read(fd, size, sizeof found, &data, failure);
     if (r == 0 && memcmp(found, data.data, sizeof found) != 0)

@@ -1,4 +1,4 @@
-/* What etcd keeps in its buckets, for the files of this folder. */
+/* What etcd keeps in its buckets, for the files of this folder and for offline/export. */
 #pragma once
 
 #include "backup/etcd/etcd_snapshot.h"
@@ -6,16 +6,25 @@
 #include "proto/etcd/messages.h"
 #include "storage.pb-c.h"
 
+enum { SCHEMA_REVISION_SIZE = 8 + 1 + 8 };
+
 bool schema_is_named(struct bytes key, const char *name);
 /* A revision is stored as its number (8 bytes, big-endian), "_", and the place of the change within
  * it (8). A "t" follows in the key of a delete. */
 int schema_read_revision(struct bytes stored, uint64_t offset, uint64_t *ret, bool *ret_deletes,
                          struct failure *failure);
+/* The result points into `memory`. */
+struct bytes schema_write_revision(uint64_t revision, uint64_t place,
+                                   uint8_t memory[static SCHEMA_REVISION_SIZE]);
 /* `ret` points to a pointer to that type of message. Free it with schema_free(). */
 int schema_decode(const ProtobufCMessageDescriptor *type, struct bytes data, uint64_t offset,
                   void *ret, struct failure *failure);
 /* For _cleanup_(). */
 void schema_free(void *pointer);
+
+/* file.c: turns a database of this size into a snapshot. */
+int etcd_file_append_digest(int fd, uint64_t size, const struct backup_context *context,
+                            struct failure *failure);
 
 /* keys.c: the bucket "key" has every change since the last compaction, by revision. */
 struct etcd_keys {

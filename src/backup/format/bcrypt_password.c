@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <openssl/sha.h>
 #include <stdio.h>
+#include <sys/random.h>
 
 #include "proto/bytes.h"
 
@@ -95,4 +96,23 @@ bool bcrypt_derive(const struct bcrypt_hash *setting, const char *password,
         expand(text + TEXT_SIZE - BCRYPT_DIGEST_SIZE, ret);
     explicit_bzero(memory, sizeof *memory);
     return made;
+}
+
+int bcrypt_generate(const char *password, char **ret, struct failure *failure) {
+    enum { ETCD_COST = 10 };
+    _cleanup_free_ struct crypt_data *memory = xcalloc(1, sizeof *memory);
+    const char *text = NULL;
+    char salt[16];
+
+    if (strlen(password) > SIGNIFICANT_SIZE)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The password is too long; etcd's limit is %d bytes.", SIGNIFICANT_SIZE);
+    if (getentropy(salt, sizeof salt) == 0 &&
+        crypt_gensalt_rn("$2b$", ETCD_COST, salt, sizeof salt, memory->setting,
+                         sizeof memory->setting))
+        text = crypt_rn(password, memory->setting, memory, sizeof *memory);
+    if (text)
+        *ret = xstrdup(text);
+    explicit_bzero(memory, sizeof *memory);
+    return text ? 0 : failure_set(failure, ERROR_INTERNAL, "libcrypt cannot compute bcrypt.");
 }

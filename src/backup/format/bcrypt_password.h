@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "base/error.h"
 #include "base/memory.h"
 #include "proto/unpack.h"
 
@@ -42,3 +43,7 @@ bool bcrypt_load(const Raftkv__V1__PasswordHash *stored, struct bcrypt_hash *ret
 /* Hashes a password with that cost and salt. False if libcrypt cannot. */
 bool bcrypt_derive(const struct bcrypt_hash *setting, const char *password,
                    uint8_t ret[static BCRYPT_DERIVED_SIZE]);
+
+/* Hashes a new password as etcd would, with a random salt. The text is malloc'd.
+ * ERROR_INVALID_ARGUMENT: the password is too long. */
+int bcrypt_generate(const char *password, char **ret, struct failure *failure);

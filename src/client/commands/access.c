@@ -184,7 +184,8 @@ static int send_password(struct invocation *invocation, char *password, bool is_
 
 static int set_password(struct invocation *invocation) {
     struct failure failure;
-    char *password = password_read_new(invocation->arguments->file, name_of(invocation), &failure);
+    char *password =
+        password_read_new(invocation->arguments->file, name_of(invocation), "--file", &failure);
 
     if (!password)
         return fail_local(invocation, "%s", failure.message);

@@ -188,15 +188,16 @@ static char *read_from_terminal(const char *prompt, const char *option, struct f
     return is_valid(line.text, "terminal", failure) ? xstrdup(line.text) : NULL;
 }
 
-static char *read_once(const char *path, const char *user, bool is_new, struct failure *failure) {
+static char *read_once(const char *path, const char *user, const char *option, bool is_new,
+                       struct failure *failure) {
     _cleanup_free_ char *prompt = xasprintf("Password of %s: ", user);
 
     return path ? read_from_file(path, is_new, failure)
-                : read_from_terminal(prompt, is_new ? "--file" : "--password-file", failure);
+                : read_from_terminal(prompt, option, failure);
 }
 
 char *password_read(const char *path, const char *user, struct failure *failure) {
-    return read_once(path, user, false, failure);
+    return read_once(path, user, "--password-file", false, failure);
 }
 
 char *password_read_again(const char *path) {
@@ -207,12 +208,13 @@ char *password_read_again(const char *path) {
     return read_from_file(path, false, NULL);
 }
 
-char *password_read_new(const char *path, const char *user, struct failure *failure) {
-    char *password = read_once(path, user, true, failure), *again;
+char *password_read_new(const char *path, const char *user, const char *option,
+                        struct failure *failure) {
+    char *password = read_once(path, user, option, true, failure), *again;
 
     if (!password || path)
         return password;
-    again = read_from_terminal("The same again: ", "--file", failure);
+    again = read_from_terminal("The same again: ", option, failure);
     if (again && strcmp(password, again) != 0) {
         failure_set(failure, ERROR_INVALID_ARGUMENT,
                     "the passwords do not match; nothing was changed.");

@@ -13,8 +13,10 @@
 char *password_read(const char *path, const char *user, struct failure *failure);
 /* Reads a regular file once more, silently. NULL for any other source, and after an error. */
 char *password_read_again(const char *path);
-/* For setting a password: prompts twice, and is stricter about the contents of a file. */
-char *password_read_new(const char *path, const char *user, struct failure *failure);
+/* For setting a password: prompts twice, and is stricter about the contents of a file. `option` is
+ * the one that gives `path`, for messages. */
+char *password_read_new(const char *path, const char *user, const char *option,
+                        struct failure *failure);
 
 /* A random password, in the form of base/token.h. */
 char *password_generate(void);

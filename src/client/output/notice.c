@@ -9,6 +9,8 @@
 
 #include "base/memory.h"
 
+const char *notice_program = "raftkvctl";
+
 /* See $JOURNAL_STREAM in systemd.exec(5). */
 static bool logs_to_journal(void) {
     const char *stream = getenv("JOURNAL_STREAM");

@@ -6,8 +6,11 @@
 
 #include "base/message_ids.h"
 
+/* The name with which messages begin. */
+extern const char *notice_program;
+
 /* Print one line on standard error. The format is a string literal. */
-#define notice(format, ...) fprintf(stderr, "raftkvctl: " format "\n", ##__VA_ARGS__)
+#define notice(format, ...) fprintf(stderr, "%s: " format "\n", notice_program, ##__VA_ARGS__)
 #define warning(...) notice("warning: " __VA_ARGS__)
 
 /* For services. Sends the message to the journal if standard error goes there, and prints it

@@ -15,11 +15,12 @@ _raftkv_etcd() {
     else
         help=$("${COMP_WORDS[0]}" --help 2> /dev/null)
     fi
+    [ "${COMP_WORDS[2]}" != export ] || [ "$COMP_CWORD" -le 2 ] || flag='export' # all its arguments are files
     case $COMP_CWORD:$flag:$current in
     *:*:-*) words=$(sed -n 's/^  \(--[a-z0-9-]*=\?\).*/\1/p' <<< "$help") ;;
     1:*) words=snapshot ;;
-    2:snapshot:*) words='status restore' ;;
-    *:--*-file:* | *:--*-dir:* | *:status:* | *:restore:*)
+    2:snapshot:*) words='status restore export' ;;
+    *:--*-file:* | *:--*-dir:* | *:status:* | *:restore:* | *:export:*)
         compopt -o filenames
         mapfile -t COMPREPLY < <(compgen -f -- "$current")
         return

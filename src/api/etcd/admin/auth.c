@@ -1,6 +1,6 @@
 /* Logging in, and reading users and roles. */
 #include "api/etcd/admin/admin.h"
-#include "api/etcd/admin/permission.h"
+#include "kv/access/etcd_role.h"
 
 static void reply_authenticate(struct etcd_call *call, const Raftkv__V1__Response *response) {
     enum error_code code = response->error ? (enum error_code)response->error->code : ERROR_OK;
@@ -201,7 +201,8 @@ static void reply_role_get(struct etcd_call *call, const Raftkv__V1__Response *r
         if (strcmp(response->access->roles[i]->name, request->role) != 0)
             continue;
         reply.header = etcd_header(call, 0);
-        permissions_to_etcd(call, response->access->roles[i], &reply);
+        reply.perm =
+            kv_role_to_etcd(response->access->roles[i], rpc_arena(call->rpc), &reply.n_perm);
         etcd_reply(call, &reply.base);
         return;
     }

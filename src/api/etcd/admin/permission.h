@@ -1,4 +1,4 @@
-/* Converts between etcd's permissions and raftkv's. Both cover exactly the same keys. */
+/* Converts etcd's permissions into raftkv's. kv/access/etcd_role.h has the other direction. */
 #pragma once
 
 #include "api/etcd/core/call.h"
@@ -6,6 +6,3 @@
 /* The result lasts as long as the call and the argument. NULL: the permission is invalid. */
 Raftkv__V1__Permission *permission_from_etcd(struct etcd_call *call,
                                              const Etcd__Permission *permission);
-/* Fills in the permissions of the reply, sorted by key. */
-void permissions_to_etcd(struct etcd_call *call, const Raftkv__V1__AccessRole *role,
-                         Etcd__AuthRoleGetResponse *reply);
