@@ -11,20 +11,19 @@
 struct reach {
     struct loop loop;
     struct dial dial;
-    struct endpoint endpoint;
+    const char *address;
     struct failure *failure;
     int fd; /* -1: it can't be reached */
     bool done;
 };
 
-static void on_dialled(struct dial *dial, const struct endpoint *endpoint, int fd,
-                       const char *reason) {
+static void on_dialled(struct dial *dial, int fd, const char *reason) {
     struct reach *reach = container_of(dial, struct reach, dial);
 
     reach->fd = fd;
     reach->done = true;
     if (fd < 0)
-        failure_set(reach->failure, ERROR_UNAVAILABLE, "%s: %s.", endpoint->address, reason);
+        failure_set(reach->failure, ERROR_UNAVAILABLE, "%s: %s.", reach->address, reason);
 }
 
 static void on_woken(struct loop *loop) {
@@ -44,12 +43,11 @@ int endpoint_reach(const char *endpoint, struct sockaddr_storage *ret, socklen_t
         return failure_set(failure, ERROR_UNAVAILABLE, "%s: %s.", endpoint, strerror(-r));
     reach.loop.woken = on_woken;
     reach.loop.turned = on_turned;
-    reach.endpoint.address = xstrdup(endpoint);
-    dial_init(&reach.dial, &reach.loop, on_dialled);
-    dial_endpoint(&reach.dial, &reach.endpoint);
+    reach.address = endpoint;
+    dial_start(&reach.dial, &reach.loop, reach.address, on_dialled);
     while (!reach.done)
         check(loop_turn(&reach.loop, -1) == 0);
-    endpoint_deinit(&reach.endpoint);
+    dial_deinit(&reach.dial);
     loop_deinit(&reach.loop);
     if (reach.fd < 0)
         return failure->code;

@@ -69,12 +69,21 @@ If memory runs out, the library calls *abort*(3).
 
 # ENDPOINTS
 
-A client learns the members of its cluster while it is in use. When none of its endpoints can be reached, it connects to those, after
-checking that they are still in the same cluster. *raftkv_client_set_follow_members*() turns this off.
+While a majority of the cluster serves and the client can reach it, the client keeps its sessions, locks and watches, and its requests
+work again within 3 s of a failure. That assumes the default election timeout, and a TTL of at least 10 s.
 
-For a program that must also start after the original machines are gone, pass NULL as the endpoints. If 127.0.0.1:4711 cannot be
-reached, the client then reads them from the _client.conf_ that *raftkvctl join* has written next to its _ca.crt_, and which is kept
-current; see *raftkv-client.conf*(5).
+A client has one list of endpoints: those that it was given, and the members of their cluster, which it learns while it is in use.
+*raftkv_client_set_follow_members*() turns the learning off. It dials them in order, starting the next attempt when one fails or after
+at most 0.25 s, and uses the node that answers first. A node of another cluster is used only if its address was given and all others
+have failed, as after a restore. If all attempts fail, the most specific error is reported, such as a TLS error rather than a refused
+connection.
+
+If a request is unanswered for 0.5 s, or a watch is silent for 1.5 s, the node has 1 s to confirm its leader. Otherwise the client
+moves to a node that can. A write without a session cannot move with it, and fails soon afterwards with Timeout and _outcome_unknown_.
+
+For a program that must also start after the original machines are gone, pass NULL as the endpoints. The list then has 127.0.0.1:4711,
+followed by the addresses that *raftkvctl*(1) keeps current in _client.conf_ or _members_, next to the client's _ca.crt_; see
+*raftkv-client.conf*(5).
 
 # TLS AND AUTHENTICATION
 
@@ -193,7 +202,8 @@ _RAFTKV_ENDPOINTS_
 
 _RAFTKV_TLS_
 	The directory that contains _ca.crt_, _tls.crt_ and _tls.key_, if the program specifies no files; _no_ turns TLS off.
-	Default: the first of _~/.config/raftkv_ and _/etc/raftkv/client_ that contains _ca.crt_.
+	Default: the first of _$CREDENTIALS\_DIRECTORY_, _~/.config/raftkv_ and _/etc/raftkv/client_ that contains _ca.crt_. Without
+	_$HOME_, the account's home directory is used, and comes last.
 
 _RAFTKV_CACERT_, _RAFTKV_CERT_, _RAFTKV_KEY_FILE_
 	Unless _RAFTKV_TLS_ is set: the files to use instead of that default, as for *--cacert*= in *raftkvctl*(1). _RAFTKV_KEY_ is

@@ -10,13 +10,18 @@ _/etc/raftkv/client.conf_
 
 _$XDG\_CONFIG\_HOME/raftkv/client.conf_, by default _~/.config/raftkv/client.conf_
 
+_$CREDENTIALS\_DIRECTORY/client.conf_, if that directory has a _ca.crt_
+
 # DESCRIPTION
 
-These files tell *raftkvctl*(1) where to connect, and as whom. Both are optional. For each key, the user's file overrides
-the machine's, an environment variable overrides both, and an option overrides the variable. An empty value cancels an
+These files tell *raftkvctl*(1) where to connect, and as whom. All are optional. For each key, a later file of this list overrides
+an earlier one, an environment variable overrides the files, and an option overrides the variable. An empty value cancels an
 earlier one.
 
-*--config*=_FILE_ or _$RAFTKV\_CONFIG_ names one file to read instead of these two, and _none_ reads no file. The files
+Without _$HOME_, as in a system service, _~_ is the account's home directory from *passwd*(5). The machine's file then overrides the
+user's, and the home directory is not searched if _/etc/raftkv/client/ca.crt_ exists.
+
+*--config*=_FILE_ or _$RAFTKV\_CONFIG_ names one file to read instead of these, and _none_ reads no file. The files
 are not read with *--bus*=, or by *check* and *backup-etcd*. *raftkv-bench*(1) does not read them, and
 *libraftkv*(3) reads only the endpoints that *raftkvctl join* has written.
 
@@ -32,12 +37,13 @@ to a node named _client_, and *raftkvctl* does not read it as its own.
 	The nodes to connect to, in order: _HOST:PORT_, separated by spaces or commas. Overridden by _$RAFTKV\_ENDPOINTS_
 	and *--endpoints*=. Default: the node of this machine, as described in *raftkvctl*(1).
 
-	If none of them can be reached any more, a running command, such as *watch*, continues with other members of their cluster.
-	Endpoints from the variable or the option are the only ones used.
+	If they fail, a running command continues with other members of their cluster. With endpoints from the variable or the option,
+	only commands that hold a lock or watch keys do that.
 
 	In a file from *raftkvctl join*, this line follows the members. It is rewritten by _raftkv-renew@.service_ within seconds, and
-	after each successful command of the file's owner. That needs one of its endpoints to be the address of a member. To keep
-	your own list, remove the first line of the file.
+	after each successful command of the file's owner, if one of its endpoints is the address of a member. New members are
+	appended, and former ones, as recorded in the comment "# Members:", are removed. Addresses that you have added, such as a tunnel
+	or a load balancer, keep their place. To stop these updates, remove the first line of the file.
 
 *User*=
 	Log in as this user, with a password. A certificate needs no login. Overridden by _$RAFTKV\_USER_, even if that is
@@ -52,8 +58,9 @@ to a node named _client_, and *raftkvctl* does not read it as its own.
 *TLS*=
 	The absolute path of the directory with _ca.crt_, and optionally _tls.crt_, _tls.key_ and _ca.crl_; or _no_ to disable
 	TLS. Overridden by _$RAFTKV\_TLS_. The value in the machine's file does not apply to a user who has
-	_~/.config/raftkv/ca.crt_, or to *raftkvctl certificate*. Default: the first of _~/.config/raftkv_ and
-	_/etc/raftkv/client_ that has a _ca.crt_.
+	_~/.config/raftkv/ca.crt_, or to *raftkvctl certificate*. Default: the first of _$CREDENTIALS\_DIRECTORY_,
+	_~/.config/raftkv_ and _/etc/raftkv/client_ that has a _ca.crt_. A _ca.crt_ among the credentials also overrides a directory
+	that one of the default files names.
 
 # EXAMPLE
 

@@ -14,9 +14,9 @@ raftkvctl - read, write and administer a raftkv cluster
 necessary. See *raftkv*(7) for an overview.
 
 The endpoints come from *--endpoints*=, _$RAFTKV\_ENDPOINTS_ or *raftkv-client.conf*(5); otherwise see *THE LOCAL NODE*.
-Given several endpoints, *raftkvctl* tries the next one if a node does not accept the
-connection within 2 s, or reports that it did not execute the request. *get*, *list*, *status*, *members*, *verify-leader* and *health*
-also move on if a node does not respond within 2 s.
+Given several endpoints, *raftkvctl* starts with the first, also dials the next if there is no answer within 0.25 s, and uses the
+node that answers first. It moves on if a node reports that it did not execute the request. *get*, *list*, *status*, *members*,
+*verify-leader* and *health* also move on if a node stops responding; see ENDPOINTS in *libraftkv*(3).
 
 *put*, *delete*, *txn*, *import* and *revert* are retried in the same way. They take effect only once, because each write belongs to a session
 that lets the cluster detect duplicates. Opening the session costs one extra write per invocation, so use *txn* or *import* for many
@@ -37,6 +37,10 @@ do next. Scripts should rely on the exit status, not on messages.
 
 If no endpoint is set, *raftkvctl* connects to 127.0.0.1:4711. If nothing listens there and _/etc/raftkv_ configures exactly one
 node, it connects to that node's address instead. It never chooses among several nodes, except for the one at 127.0.0.1:4711.
+
+Commands for keys, leases and locks continue with other members if the local node fails. With a certificate from *init* or *join*, they
+also start while it is down: _raftkv-renew@.service_ and each successful command save the members' addresses in the file _members_
+next to the certificate. Other commands, such as *status*, ask only the local node.
 
 A command does not change its cluster because a node is down. So it stays with 127.0.0.1:4711 if a member without a configuration
 file has data in _/var/lib/raftkv_, or if your earlier commands found something else there, such as a tunnel. The file
@@ -1117,8 +1121,9 @@ _RAFTKV_CONFIG_
 	The default for *--config*=.
 
 _RAFTKV_TLS_
-	The directory that contains your key, your certificate and the trusted CAs. By default, _~/.config/raftkv_ is tried, then
-	_/etc/raftkv/client_. TLS is used if these files exist. The value _no_ disables TLS.
+	The directory that contains your key, your certificate and the trusted CAs. The default is the first of
+	_$CREDENTIALS\_DIRECTORY_, _~/.config/raftkv_ and _/etc/raftkv/client_ that has a _ca.crt_. _$HOME_ need not be set; see
+	*raftkv-client.conf*(5). TLS is used if these files exist. The value _no_ disables TLS.
 
 # EXIT STATUS
 

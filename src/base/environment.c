@@ -1,5 +1,6 @@
 #include "base/environment.h"
 
+#include <pwd.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -9,6 +10,19 @@ const char *environment_value(const char *name) {
     const char *value = getenv(name);
 
     return value && *value ? value : NULL;
+}
+
+char *home_directory(void) {
+    enum { ENTRY_SIZE_MAX = 16 * 1024 };
+    const char *home = environment_value("HOME");
+    struct passwd entry, *found = NULL;
+    char strings[ENTRY_SIZE_MAX];
+
+    if (home)
+        return xstrdup(home);
+    if (getpwuid_r(geteuid(), &entry, strings, sizeof strings, &found) != 0 || !found)
+        return NULL;
+    return found->pw_dir[0] == '/' ? xstrdup(found->pw_dir) : NULL;
 }
 
 char *absolute_path(const char *path) {

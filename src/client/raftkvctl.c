@@ -66,6 +66,9 @@ static int configure(struct invocation *invocation, struct settings *settings,
     status = settings_load(invocation, settings, false);
     if (status != 0)
         return status;
+    /* A command that keeps running must outlast the nodes that it was given. */
+    arguments->login.follows_members =
+        lock_needs_tcp(arguments) || strcmp(command->name, "watch") == 0;
     return settings_apply(invocation, settings, arguments, lock_needs_tcp(arguments));
 }
 
@@ -103,12 +106,12 @@ static const char *probe_leader(void *transport) {
     return r == ERROR_NO_LEADER ? "waiting for a leader" : NULL;
 }
 
-static void update_endpoints(const char *path, struct transport *transport) {
+static void update_endpoints(const struct arguments *arguments, struct transport *transport) {
     struct failure ignored; /* the command has succeeded, and the file may be read-only */
 
     transport->progress = NULL;
     transport_set_deadline(transport, transport_now() + MEMBERS_TIMEOUT_MS);
-    endpoints_file_update(path, transport, true, &ignored);
+    endpoints_file_update(arguments, transport, true, &ignored);
 }
 
 static int run(struct invocation *invocation, struct arguments *arguments) {
@@ -130,8 +133,8 @@ static int run(struct invocation *invocation, struct arguments *arguments) {
         status = arguments->command->run(invocation, arguments);
     progress_end();
     transport_free(probe);
-    if (status == 0 && arguments->endpoints_file)
-        update_endpoints(arguments->endpoints_file, invocation->transport);
+    if (status == 0 && (arguments->endpoints_file || arguments->members_file))
+        update_endpoints(arguments, invocation->transport);
     transport_free(invocation->transport);
     if (status == 0 && asks_a_node(arguments->command))
         renewal_run_if_due(arguments);

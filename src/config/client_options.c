@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/address.h"
+#include "base/environment.h"
 #include "base/error.h"
 #include "base/memory.h"
 #include "base/token.h"
@@ -128,22 +129,32 @@ static void read_optional_file(struct loading *loading, const char *file) {
 }
 
 char *client_options_file_of_user(void) {
-    const char *base = getenv("XDG_CONFIG_HOME"), *home = getenv("HOME");
+    const char *base = getenv("XDG_CONFIG_HOME");
+    _cleanup_free_ char *home = tls_home();
 
     if (base && is_absolute(base))
         return xasprintf("%s/raftkv/" CONFIG_CLIENT_FILE, base);
-    return home && *home ? xasprintf("%s/.config/raftkv/" CONFIG_CLIENT_FILE, home) : NULL;
+    return home ? xasprintf("%s/.config/raftkv/" CONFIG_CLIENT_FILE, home) : NULL;
 }
 
+/* A later file overrides an earlier one. For a service, the machine's overrides the account's. */
 static void read_default_files(struct loading *loading) {
+    const char *credentials = tls_directory_of_unit();
+    bool is_service = !environment_value("HOME") && !environment_value("XDG_CONFIG_HOME");
     _cleanup_free_ char *own = client_options_file_of_user();
+    _cleanup_free_ char *of_unit =
+        credentials ? xasprintf("%s/" CONFIG_CLIENT_FILE, credentials) : NULL;
 
+    if (own && is_service)
+        read_optional_file(loading, own);
     loading->in_machine_file = true;
     if (!local_node_is_named_client())
         read_optional_file(loading, CONFIG_DIRECTORY "/" CONFIG_CLIENT_FILE);
     loading->in_machine_file = false;
-    if (own)
+    if (own && !is_service)
         read_optional_file(loading, own);
+    if (of_unit)
+        read_optional_file(loading, of_unit);
 }
 
 static void loading_deinit(struct loading *loading) {

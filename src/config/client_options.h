@@ -16,7 +16,7 @@ struct client_options {
 };
 
 /*
- * Reads `file`, or with NULL those of the machine and of the user that exist, each with its
+ * Reads `file`, or with NULL those of the machine, the user and the unit that exist, each with its
  * drop-ins. Returns 0, or ERROR_INVALID_ARGUMENT after reporting all errors.
  */
 int client_options_load(struct client_options *ret, const char *file, option_report report,

@@ -46,6 +46,10 @@ static bool is_partly_written(const struct raftkv_pending *call) {
            connection->written > 0;
 }
 
+bool call_is_sent(const struct raftkv_pending *call) {
+    return call->in_bucket || is_partly_written(call);
+}
+
 static void leave_list(struct raftkv_pending *call) {
     bool has_rest = is_partly_written(call) && call->connection->source.fd >= 0 && !call->is_rest;
 
@@ -242,6 +246,13 @@ void calls_deliver(struct raftkv_client *client) {
 
 /* ---- retries ---- */
 
+bool fits_a_session(Raftkv__V1__Request__BodyCase kind) {
+    return kind == RAFTKV__V1__REQUEST__BODY_PUT || kind == RAFTKV__V1__REQUEST__BODY_DELETE ||
+           kind == RAFTKV__V1__REQUEST__BODY_TRANSACTION ||
+           kind == RAFTKV__V1__REQUEST__BODY_GRANT_LEASE ||
+           kind == RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE;
+}
+
 bool call_may_retry(const struct raftkv_pending *call, bool is_safe) {
     return call->retry == RETRY_ALWAYS || (call->retry == RETRY_IF_SAFE && is_safe);
 }
@@ -312,7 +323,7 @@ static bool is_final(struct raftkv_pending *call, const Raftkv__V1__Error *error
         call->refusals++;
     else
         call->refusals = 0;
-    return call->refusals >= call->client->endpoints_count;
+    return call->refusals >= endpoints_count(call->client);
 }
 
 /* Returns true if it has ended the call and consumed the response, or false if the call is
@@ -334,7 +345,7 @@ static bool take_failure(struct raftkv_pending *call, Raftkv__V1__Response *resp
     if (call->retry != RETRY_NEVER && says_nothing && !is_final(call, response->error) &&
         try_again(call, &failure)) {
         if (*leader && strcmp(leader, connection->address) != 0)
-            leader_follow(call->client, leader);
+            leader_follow(connection, leader);
         else if (failure.code != ERROR_BUSY)
             client_leave(connection);
         return false;
@@ -377,7 +388,6 @@ bool call_answered(struct raftkv_pending *call, Raftkv__V1__Response *response) 
         return false;
     /* A node that can do nothing else still lists the members. */
     if (call->retry != RETRY_NEVER || call->kind != RAFTKV__V1__REQUEST__BODY_MEMBERS) {
-        call->client->failed = call->client->keeps_reason = 0;
         call->client->answered_at = call->connection->heard;
         call->connection->has_answered = true;
     }
@@ -396,12 +406,24 @@ bool call_answered(struct raftkv_pending *call, Raftkv__V1__Response *response) 
 
 /* ---- time ---- */
 
+/* A connection whose node has not answered in its trial so far, or NULL. */
+static const struct connection *silent_trial(const struct raftkv_client *client) {
+    const struct connection *connection;
+
+    TAILQ_FOREACH(connection, &client->connections, entry) {
+        if (connection->on_trial && !TAILQ_EMPTY(&connection->sent))
+            return connection;
+    }
+    return NULL;
+}
+
 /* Fails the call with a timeout, or with the error of its last try. */
 static void expire(struct raftkv_pending *call) {
     const struct raftkv_client *client = call->client;
+    const struct connection *trial = client->current ? NULL : silent_trial(client);
     struct failure failure = {0};
 
-    if (is_partly_written(call) || call->in_bucket) {
+    if (call_is_sent(call)) {
         failure_set(&failure, ERROR_TIMEOUT, "%s did not answer in time.",
                     call->connection->address);
         failure.outcome_unknown = !call->idempotent;
@@ -409,6 +431,9 @@ static void expire(struct raftkv_pending *call) {
         call->connection->check_due |= call->connection->heard < call->sent_at;
     } else if (call->reason) {
         failure = *call->reason;
+    } else if (trial) {
+        failure_set(&failure, ERROR_TIMEOUT, "%s did not answer in time.", trial->address);
+        call->reached_node = true;
     } else if (client->unreachable.code) {
         failure = client->unreachable;
     } else {

@@ -9,45 +9,16 @@ enum { TIMEOUT_DEFAULT_MS = 20000 };
 
 /* ---- a turn of the loop ---- */
 
-static void on_dialled(struct dial *dial, const struct endpoint *endpoint, int fd,
-                       const char *reason) {
-    struct raftkv_client *client = container_of(dial, struct raftkv_client, dial);
-    struct connection *connection = NULL;
-    struct failure failure = {0};
-
-    if (fd < 0)
-        failure_set(&failure, ERROR_UNAVAILABLE, "%s: %s.", endpoint->address, reason);
-    else
-        connection = connection_new(client, fd, endpoint->address, &failure);
-    if (connection) {
-        TAILQ_INSERT_TAIL(&client->connections, connection, entry);
-        client->current = connection;
-        if (endpoint->is_learned)
-            members_verify(connection);
-        else
-            connection_log_in(connection);
-        return;
-    }
-    client_dial_failed(client, endpoint, &failure);
-}
-
 static void dispatch(struct raftkv_client *client) {
     struct raftkv_pending *call;
 
     if (client->current && !TAILQ_EMPTY(&client->waiting))
         connection_refresh(client->current);
-    if (client->current)
-        members_check(client->current);
-    if (TAILQ_EMPTY(&client->waiting) || (client->current && client->current->is_unverified))
+    if (!client->current)
         return;
-    if (client->current) {
-        while ((call = login_next_call(client->current)) && probe_permits(client->current, call))
-            connection_send_call(client->current, call);
-    } else if (client->dial_at > loop_now()) {
-        loop_wake(&client->loop, client->dial_at);
-    } else if (!client->dial.endpoint) {
-        dial_endpoint(&client->dial, &client->endpoints[client->current_endpoint]);
-    }
+    members_check(client->current);
+    while ((call = login_next_call(client->current)) && probe_permits(client->current, call))
+        connection_send_call(client->current, call);
 }
 
 static bool on_expected(struct loop *loop) {
@@ -62,13 +33,15 @@ static void on_woken(struct loop *loop) {
     uint64_t now = loop_now();
 
     client->process = getpid(); /* a program may daemonize and continue in the child */
-    dial_woken(&client->dial);
+    search_woken(client);
     if (calls_woken(client, now))
         sessions_expire(client, now);
 }
 
 static bool is_idle(const struct connection *connection) {
-    return TAILQ_EMPTY(&connection->output) && TAILQ_EMPTY(&connection->sent) &&
+    const struct raftkv_pending *last = TAILQ_LAST(&connection->output, call_list);
+
+    return (!last || last->is_rest) && TAILQ_EMPTY(&connection->sent) &&
            TAILQ_EMPTY(&connection->watches);
 }
 
@@ -109,14 +82,13 @@ static void on_turned(struct loop *loop) {
     spare_trim(client);
     leader_check(client, now);
     dispatch(client);
+    search_turn(client, now);
     for (connection = TAILQ_FIRST(&client->connections); connection; connection = next) {
         next = TAILQ_NEXT(connection, entry);
         connection_flush(connection);
         connection_check(connection, now);
-        if (connection != client->current && is_idle(connection)) {
-            TAILQ_REMOVE(&client->connections, connection, entry);
-            connection_free(connection);
-        }
+        if (connection != client->current && is_idle(connection))
+            client_close(connection);
     }
     /* Calls that have ended may still point to their connection. */
     if (TAILQ_EMPTY(&client->ended))
@@ -142,7 +114,6 @@ int raftkv_client_new(struct raftkv_client **ret, const char *endpoints) {
     client->loop.expect = on_expected;
     client->loop.woken = on_woken;
     client->loop.turned = on_turned;
-    dial_init(&client->dial, &client->loop, on_dialled);
     TAILQ_INIT(&client->connections);
     TAILQ_INIT(&client->closed);
     TAILQ_INIT(&client->waiting);
@@ -180,7 +151,7 @@ static void end_sessions(struct raftkv_client *client) {
     struct raftkv_pending *call;
 
     sessions_drop(client);
-    if (!client->current || client->current->is_unverified)
+    if (!client->current)
         return;
     keep_only_parting(&client->waiting);
     keep_only_parting(&client->current->output);
@@ -193,7 +164,7 @@ static void end_sessions(struct raftkv_client *client) {
 static void drop(struct raftkv_client *client) {
     struct connection *connection;
 
-    dial_stop(&client->dial);
+    search_stop(client);
     mirrors_drop(client);
     locks_drop(client);
     end_sessions(client);

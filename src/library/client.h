@@ -9,7 +9,8 @@
  *     client_lost            failover.c     retries or fails all calls of a connection
  *
  * watch.c, session.c, lock.c and mirror.c implement what lasts longer than one response. health.c
- * and leader.c decide when to change nodes, and members.c learns of further ones.
+ * and leader.c decide when to change nodes, search.c finds the next one, and members.c learns of
+ * further ones.
  *
  * Calls and connections never call watches, sessions, locks or mirrors, except through a call's
  * receiver and hooks.
@@ -103,6 +104,31 @@ struct raftkv_pending {
 
 TAILQ_HEAD(call_list, raftkv_pending);
 
+/* Why an address is in the list of endpoints, from the least trusted to the most. */
+enum endpoint_origin {
+    ORIGIN_NONE,    /* it is dialed only once, for endpoints_prefer() */
+    ORIGIN_LEARNED, /* it is used only if its node is in the known cluster */
+    ORIGIN_SAVED,   /* by raftkvctl, and the program has named no endpoint */
+    ORIGIN_GIVEN,
+};
+
+/* Where an attempt has failed, from the least telling error to the most. */
+enum stage { STAGE_DIAL, STAGE_ANSWER, STAGE_CLUSTER, STAGE_TLS };
+
+struct endpoint {
+    TAILQ_ENTRY(endpoint) entry;
+    struct raftkv_client *client;
+    char *address; /* HOST:PORT */
+    enum endpoint_origin origin;
+    struct dial dial;
+    uint64_t tried; /* the number of its last attempt; 0: none */
+    uint64_t retry_at;
+    unsigned failures; /* since the client last had a working node */
+    bool is_exhausted; /* it has failed, and calls need not wait for another attempt */
+    enum stage stage;  /* of the last failure */
+    struct failure failure;
+};
+
 struct connection {
     struct source source;
     struct tls *tls; /* NULL: plain */
@@ -119,18 +145,18 @@ struct connection {
     uint32_t protocol; /* the node speaks at least this version */
     bool probing;      /* for its exact version */
     struct buffer input;
-    uint64_t heard;         /* when data last arrived */
+    uint64_t heard;         /* when data last arrived, or a full socket drained */
     uint64_t checked_at;    /* when the last leader check ended */
     uint64_t check_started; /* when the check in flight started; 0: none */
+    int unacknowledged;     /* bytes in the socket at that time */
     bool has_answered;      /* a response has arrived */
     bool check_due;         /* a leader check is due at once */
     bool abandoned;         /* kept only for calls that cannot be sent elsewhere */
-    bool tls_failed;
+    bool on_trial;          /* see search.c */
+    enum stage stage;       /* to report if it fails */
 
     uint64_t members_at;    /* when to ask for the members again */
     uint64_t members_heard; /* `heard` at the last answer to that */
-    bool has_named_members;
-    bool is_unverified; /* its node may be in another cluster; see members.c */
 
     bool logs_in;           /* a login or its probe is in flight, ... */
     uint64_t login_started; /* ... since this time */
@@ -142,19 +168,18 @@ struct raftkv_client {
     pid_t process; /* that created the client or last ran its timers */
     bool has_default_endpoint;
     bool follow_members;
-    struct endpoint *endpoints; /* the given ones, and more once those have all failed */
-    size_t endpoints_count, given_count;
-    char *members;       /* their client addresses, separated by spaces; NULL: unknown */
-    uint64_t cluster_id; /* of those members */
-    size_t current_endpoint;
-    size_t failed;        /* consecutive endpoints that gave no response */
-    bool may_recover;     /* one of them may succeed with more time */
-    uint64_t answered_at; /* when a node last answered a call */
-    uint64_t dial_at;
-    struct dial dial;
-    struct failure unreachable; /* why the last endpoint failed */
-    /* A TLS error stays the reason while so many further endpoints cannot be reached. */
-    size_t keeps_reason;
+    TAILQ_HEAD(, endpoint) endpoints; /* the given ones come first */
+    char *members; /* their client addresses, separated by spaces; NULL: unknown */
+    uint64_t cluster_id, configuration_index; /* of those members */
+
+    /* The search for a node. */
+    struct endpoint *preferred; /* to be dialed at once, or NULL */
+    bool seeks_leader;          /* the current or last node could not confirm one */
+    uint64_t attempts;          /* so far */
+    uint64_t attempt_at;        /* when the next one may start; 0: none is holding it back */
+    uint64_t refresh_at;        /* when to read the saved endpoints again */
+    struct failure unreachable; /* the most telling error of the endpoints */
+    uint64_t answered_at;       /* when a node last answered a call */
 
     struct connection *current; /* for new requests; NULL: none yet */
     TAILQ_HEAD(, connection) connections;
@@ -186,7 +211,6 @@ struct raftkv_client {
     bool follow_leader;
     bool looks_for_leader;
     uint64_t leader_at;            /* when to look for the leader again */
-    struct endpoint leader;        /* when it is not the current endpoint */
     bool freed;                    /* by a callback; destroyed at the end of the turn */
     struct raftkv_failure failure; /* of the last blocking call that failed */
     char *message;                 /* owns the text of `failure` */
@@ -208,33 +232,54 @@ static inline void client_forget(struct raftkv_client *client, const void *objec
         client->awaited = NULL;
 }
 
+/* Whether a node has refused a request because of who is asking. Takes NULL. */
+static inline bool needs_login(const struct failure *failure) {
+    return failure &&
+           (failure->code == ERROR_UNAUTHENTICATED || failure->code == ERROR_PERMISSION_DENIED);
+}
+
 /* ---- endpoints.c ---- */
 
 /* Parses the list; NULL: the default. Returns 0 or -EINVAL. */
 int endpoints_init(struct raftkv_client *client, const char *text);
-/* Gives a new client the endpoints of another one instead of its own. */
+/* Adds the endpoints of another client, and prefers its current node. */
 void endpoints_copy(struct raftkv_client *client, const struct raftkv_client *other);
-/* Appends the saved endpoints and the members that are missing. Returns whether there were any. */
-bool endpoints_extend(struct raftkv_client *client);
-/* Drops appended endpoints that are out of date, and all of them if the connected one was given. */
-void endpoints_refresh(struct raftkv_client *client, const char *connected);
+/* Brings the saved and learned endpoints up to date. It may free any that was not given. */
+void endpoints_refresh(struct raftkv_client *client);
 void endpoints_deinit(struct raftkv_client *client);
-void endpoints_advance(struct raftkv_client *client);
-/* The current node stays current until the leader is connected. False: no dial was started. */
-bool leader_dial(struct raftkv_client *client, const char *address);
-/* Makes the leader that a node has reported the next one to connect to. */
-void leader_follow(struct raftkv_client *client, const char *address);
-/* Stops using the connection for new calls, if there is another endpoint. */
+struct endpoint *endpoints_find(const struct raftkv_client *client, const char *address);
+size_t endpoints_count(const struct raftkv_client *client);
+/* Ends the delays after failed attempts. */
+void endpoints_forget_failures(struct raftkv_client *client);
+/* Has this address dialed. The current node stays until that succeeds. False: it is invalid. */
+bool endpoints_prefer(struct raftkv_client *client, const char *address);
+/* Leaves a node for the leader that it has reported. */
+void leader_follow(struct connection *connection, const char *address);
+/* Stops using the connection for new calls. */
+void client_release(struct connection *connection);
+/* The same, but only if there is another endpoint. */
 void client_leave(struct connection *connection);
+
+/* ---- search.c ---- */
+
+/* Call in each turn: starts the next attempt if one is needed and due. */
+void search_turn(struct raftkv_client *client, uint64_t now);
+/* Call whenever the loop is woken. */
+void search_woken(struct raftkv_client *client);
+/* Cancels all attempts. */
+void search_stop(struct raftkv_client *client);
 
 /* ---- failover.c ---- */
 
-void client_dial_failed(struct raftkv_client *client, const struct endpoint *endpoint,
-                        const struct failure *failure);
-/* Like client_leave(), but also with one endpoint. Calls that are safe to repeat move at once. */
+void client_dial_failed(struct endpoint *endpoint, enum stage stage, const struct failure *failure);
+/* Like client_release(), but calls that are safe to repeat move at once. */
 void client_abandon(struct connection *connection, const struct failure *failure);
+/* A better node was found: stops waiting for those that could not confirm a leader. */
+void client_evacuate(struct raftkv_client *client);
 /* A connection has ended. `untouched`: the node executed none of the unanswered requests. */
 void client_lost(struct connection *connection, const struct failure *failure, bool untouched);
+/* Closes a connection that is not the current one, and has no calls of the program. */
+void client_close(struct connection *connection);
 
 /* ---- health.c ---- */
 
@@ -257,8 +302,10 @@ void leader_check(struct raftkv_client *client, uint64_t now);
 
 /* Call before sending: asks for the members if that is due. */
 void members_check(struct connection *connection);
-/* For a new connection to a learned address: logs in once the node has named the same cluster. */
-void members_verify(struct connection *connection);
+/* Asks the node for the members that it knows. `take` gets the connection as its data. */
+void members_ask(struct connection *connection, uint32_t timeout_ms, call_taker take);
+/* Updates the endpoints from the answer, if the client follows the members. */
+void members_learn(struct connection *connection, const Raftkv__V1__MembersResponse *response);
 
 /* ---- wait.c ---- */
 
@@ -275,10 +322,19 @@ struct connection *connection_new(struct raftkv_client *client, int fd, const ch
 void connection_free(struct connection *connection);
 /* Call in each turn: closes the connection if its TLS handshake has timed out. */
 void connection_check_handshake(struct connection *connection, uint64_t now);
+/* Closes a connection whose node has never answered. */
+void connection_time_out(struct connection *connection);
 void connection_send_call(struct connection *connection, struct raftkv_pending *call);
 /* Sends a request that concerns this connection, and so is never repeated on another one. */
 void connection_ask(struct connection *connection, const Raftkv__V1__Request *request,
                     uint32_t timeout_ms, struct receiver receiver);
+/* Asks the node to confirm its leader. `take` gets the connection as its data. */
+void connection_ask_for_leader(struct connection *connection, call_taker take);
+/* Interprets the answer. Older nodes require a user for the question, but only a leader refuses it.
+ */
+static inline bool leader_is_confirmed(const struct failure *failure) {
+    return !failure || failure->code == ERROR_UNAUTHENTICATED;
+}
 /* Writes as much as the kernel takes. */
 void connection_flush(struct connection *connection);
 /* Reads and handles available input. Returns false if there was none. */
@@ -300,6 +356,10 @@ void call_ignore(void *data, Raftkv__V1__Response **response, const struct failu
 bool call_answered(struct raftkv_pending *call, Raftkv__V1__Response *response);
 /* Ends the call. Its callback runs at the end of the turn. */
 void client_call_fail(struct raftkv_pending *call, const struct failure *failure);
+/* Whether any of its current try has been written. */
+bool call_is_sent(const struct raftkv_pending *call);
+/* Whether this kind of request is a write that can belong to a session. */
+bool fits_a_session(Raftkv__V1__Request__BodyCase kind);
 bool call_may_retry(const struct raftkv_pending *call, bool is_safe);
 /* An endpoint has failed while the call needed one. Returns true if that has ended the call. */
 bool call_missed(struct raftkv_pending *call);

@@ -12,7 +12,7 @@
 
 enum {
     PAUSE_MS = 100,
-    HANDSHAKE_PAUSE_MS = 2000, /* silence allowed if there is another endpoint */
+    LEADER_QUESTION_MS = 1000,
     FRAMES_AT_ONCE = 64,
     READ_SIZE = 64 * 1024,
     INPUT_KEPT_MAX = 1024 * 1024, /* a larger buffer is freed when it is empty */
@@ -122,6 +122,13 @@ void connection_ask(struct connection *connection, const Raftkv__V1__Request *re
     connection_send_call(connection, call);
 }
 
+void connection_ask_for_leader(struct connection *connection, call_taker take) {
+    Raftkv__V1__VerifyLeaderRequest body = RAFTKV__V1__VERIFY_LEADER_REQUEST__INIT;
+
+    connection_ask(connection, REQUEST_OF(VERIFY_LEADER, verify_leader, &body), LEADER_QUESTION_MS,
+                   (struct receiver){.take = take, .data = connection});
+}
+
 static size_t frame_size(const struct raftkv_pending *call) {
     return FRAME_HEAD_MAX - call->begin + call->size;
 }
@@ -165,7 +172,6 @@ static void fail_tls(struct connection *connection, const char *reason) {
     struct failure failure = {0};
 
     failure_set(&failure, ERROR_UNAVAILABLE, "%s: no TLS: %s.", connection->address, reason);
-    connection->tls_failed = true;
     client_lost(connection, &failure, tls_is_refused(connection->tls));
 }
 
@@ -288,6 +294,7 @@ bool connection_receive(struct connection *connection) {
         connection->heard = loop_now();
         take_frames(connection);
     } else if (n == -EPROTO && connection->tls) {
+        connection->stage = STAGE_TLS;
         fail_tls(connection, tls_reason(connection->tls));
     } else if (n != -EAGAIN && n != -EINTR && in_handshake(connection)) {
         fail_tls(connection, "the connection was closed during the handshake");
@@ -316,23 +323,34 @@ void connection_prepare_close(struct connection *connection) {
 static void on_ready(struct source *source, uint32_t events) {
     struct connection *connection = container_of(source, struct connection, source);
 
-    if (events & EPOLLOUT)
+    if (events & EPOLLOUT) {
+        connection->heard = loop_now();
         set_blocked(connection, false);
+    }
     if (events & ~(uint32_t)EPOLLOUT)
         connection_receive(connection);
 }
 
 /* ---- lifetime ---- */
 
+void connection_time_out(struct connection *connection) {
+    struct failure failure = {0};
+
+    if (in_handshake(connection)) {
+        fail_tls(connection, "the handshake timed out");
+        return;
+    }
+    failure_set(&failure, ERROR_TIMEOUT, "%s did not answer in time.", connection->address);
+    client_lost(connection, &failure, false);
+}
+
 void connection_check_handshake(struct connection *connection, uint64_t now) {
-    uint64_t end =
-        connection->heard +
-        (connection->client->endpoints_count > 1 ? HANDSHAKE_PAUSE_MS : HANDSHAKE_TIMEOUT_MS);
+    uint64_t end = connection->heard + HANDSHAKE_TIMEOUT_MS;
 
     if (!in_handshake(connection))
         return;
     if (end <= now)
-        fail_tls(connection, "the handshake timed out");
+        connection_time_out(connection);
     else
         loop_wake(&connection->client->loop, end);
 }
@@ -354,6 +372,7 @@ struct connection *connection_new(struct raftkv_client *client, int fd, const ch
         return NULL;
     }
     connection->client = client;
+    connection->stage = STAGE_ANSWER;
     connection->address = xstrdup(address);
     TAILQ_INIT(&connection->output);
     TAILQ_INIT(&connection->sent);

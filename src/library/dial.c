@@ -11,21 +11,19 @@
 
 enum { DIAL_TIME_MS = 2000 }; /* for resolving, and again for connecting */
 
-void dial_init(struct dial *dial, struct loop *loop, dial_cb done) {
-    *dial = (struct dial){.loop = loop, .done = done, .source = {.fd = -1}};
-}
-
 void dial_stop(struct dial *dial) {
+    if (!dial->done)
+        return;
     loop_remove(dial->loop, &dial->source);
-    connector_free(dial->connector);
-    dial_init(dial, dial->loop, dial->done);
+    dial->connector = connector_free(dial->connector);
+    dial->done = NULL;
 }
 
 static void finish(struct dial *dial, int fd, const char *reason) {
-    const struct endpoint *endpoint = dial->endpoint;
+    dial_cb done = dial->done;
 
     dial_stop(dial);
-    dial->done(dial, endpoint, fd, reason);
+    done(dial, fd, reason);
 }
 
 static int wait_for(struct dial *dial, int fd, void (*ready)(struct source *, uint32_t)) {
@@ -53,31 +51,31 @@ static const char *start_connecting(struct dial *dial, const struct host_address
 
 static void on_resolved(struct source *source, uint32_t events) {
     struct dial *dial = container_of(source, struct dial, source);
-    struct endpoint *endpoint = dial->endpoint;
 
     (void)events;
     loop_remove(dial->loop, source);
-    dial->reason = start_connecting(dial, lookup_result(endpoint->lookup));
-    endpoint->lookup = lookup_free(endpoint->lookup);
+    dial->reason = start_connecting(dial, lookup_result(dial->lookup));
+    dial->lookup = lookup_free(dial->lookup);
     dial_woken(dial);
 }
 
 /* Returns NULL, or the reason for a failure. */
 static const char *start_resolving(struct dial *dial, const char *host) {
-    struct endpoint *endpoint = dial->endpoint;
-    int r = endpoint->lookup ? 0 : lookup_new(host, &endpoint->lookup, &endpoint->event);
+    int r = dial->lookup ? 0 : lookup_new(host, &dial->lookup, &dial->lookup_fd);
 
     if (r == 0)
-        r = wait_for(dial, endpoint->event, on_resolved);
+        r = wait_for(dial, dial->lookup_fd, on_resolved);
     return r < 0 ? strerror(-r) : NULL;
 }
 
-void dial_endpoint(struct dial *dial, struct endpoint *endpoint) {
+void dial_start(struct dial *dial, struct loop *loop, const char *address, dial_cb done) {
     struct host_addresses found;
     char host[ADDRESS_MAX + 1];
 
-    check(!dial->endpoint && address_split(endpoint->address, host, &dial->port) == 0);
-    dial->endpoint = endpoint;
+    check(!dial->done && address_split(address, host, &dial->port) == 0);
+    dial->loop = loop;
+    dial->done = done;
+    dial->source.fd = -1;
     dial->reason = resolve_literal(host, &found) ? start_connecting(dial, &found)
                                                  : start_resolving(dial, host);
     loop_wake(dial->loop, dial->reason || dial->connector ? 0 : dial->until);
@@ -88,7 +86,7 @@ void dial_woken(struct dial *dial) {
     uint64_t now = loop_now();
     int r;
 
-    if (!dial->endpoint)
+    if (!dial->done)
         return;
     if (dial->reason) {
         finish(dial, -1, dial->reason);
@@ -105,7 +103,7 @@ void dial_woken(struct dial *dial) {
         loop_wake(dial->loop, connector ? MIN(connector->next_at, dial->until) : dial->until);
 }
 
-void endpoint_deinit(struct endpoint *endpoint) {
-    lookup_free(endpoint->lookup);
-    free(endpoint->address);
+void dial_deinit(struct dial *dial) {
+    dial_stop(dial);
+    lookup_free(dial->lookup);
 }

@@ -1,4 +1,4 @@
-/* The endpoints of a client, and which node gets the next request. */
+/* The list of addresses at which a client may find a node. search.c chooses among them. */
 #include <errno.h>
 #include <libgen.h>
 #include <string.h>
@@ -11,26 +11,47 @@
 
 #define DEFAULT_ENDPOINT "127.0.0.1:4711"
 
-static void add(struct raftkv_client *client, const char *address, bool is_learned) {
-    size_t size = (client->endpoints_count + 1) * sizeof *client->endpoints;
+struct endpoint *endpoints_find(const struct raftkv_client *client, const char *address) {
+    struct endpoint *endpoint;
 
-    client->endpoints = xrealloc(client->endpoints, size);
-    client->endpoints[client->endpoints_count++] =
-        (struct endpoint){.address = xstrdup(address), .is_learned = is_learned};
+    TAILQ_FOREACH(endpoint, &client->endpoints, entry) {
+        if (strcmp(endpoint->address, address) == 0)
+            return endpoint;
+    }
+    return NULL;
 }
 
-static void keep_first(struct raftkv_client *client, size_t count) {
-    while (client->endpoints_count > count)
-        endpoint_deinit(&client->endpoints[--client->endpoints_count]);
+/* An address with several origins is listed once, with the most trusted one. */
+static struct endpoint *add(struct raftkv_client *client, const char *address,
+                            enum endpoint_origin origin) {
+    struct endpoint *endpoint = endpoints_find(client, address);
+
+    if (!endpoint) {
+        endpoint = xcalloc(1, sizeof *endpoint);
+        endpoint->client = client;
+        endpoint->address = xstrdup(address);
+        TAILQ_INSERT_TAIL(&client->endpoints, endpoint, entry);
+    }
+    if (origin > endpoint->origin)
+        endpoint->origin = origin;
+    return endpoint;
 }
 
-/* Returns the index, or the number of endpoints. */
-static size_t find(const struct raftkv_client *client, const char *address) {
-    size_t i = 0;
+static void drop(struct raftkv_client *client, struct endpoint *endpoint) {
+    TAILQ_REMOVE(&client->endpoints, endpoint, entry);
+    dial_deinit(&endpoint->dial);
+    free(endpoint->address);
+    free(endpoint);
+}
 
-    while (i < client->endpoints_count && strcmp(client->endpoints[i].address, address) != 0)
-        i++;
-    return i;
+size_t endpoints_count(const struct raftkv_client *client) {
+    const struct endpoint *endpoint;
+    size_t count = 0;
+
+    TAILQ_FOREACH(endpoint, &client->endpoints, entry) {
+        count += endpoint->origin != ORIGIN_NONE;
+    }
+    return count;
 }
 
 int endpoints_init(struct raftkv_client *client, const char *text) {
@@ -38,124 +59,130 @@ int endpoints_init(struct raftkv_client *client, const char *text) {
     _cleanup_free_ char *copy = xstrdup(given ? given : DEFAULT_ENDPOINT);
     char *rest = copy, *address;
 
+    TAILQ_INIT(&client->endpoints);
     while ((address = strsep(&rest, ", \t\n"))) {
         if (!*address)
             continue;
         if (!address_valid(address))
             return -EINVAL;
-        add(client, address, false);
+        add(client, address, ORIGIN_GIVEN);
     }
-    client->given_count = client->endpoints_count;
     client->has_default_endpoint = !given;
-    return client->endpoints_count > 0 ? 0 : -EINVAL;
+    return TAILQ_EMPTY(&client->endpoints) ? -EINVAL : 0;
 }
 
 void endpoints_copy(struct raftkv_client *client, const struct raftkv_client *other) {
-    keep_first(client, 0);
-    for (size_t i = 0; i < other->endpoints_count; i++)
-        add(client, other->endpoints[i].address, other->endpoints[i].is_learned);
-    client->given_count = other->given_count;
-    client->current_endpoint = other->current_endpoint;
+    const struct endpoint *endpoint;
+
+    TAILQ_FOREACH(endpoint, &other->endpoints, entry) {
+        add(client, endpoint->address, endpoint->origin);
+    }
     client->cluster_id = other->cluster_id;
+    if (other->current)
+        endpoints_prefer(client, other->current->address);
 }
 
 void endpoints_deinit(struct raftkv_client *client) {
-    keep_first(client, 0);
-    free(client->endpoints);
+    struct endpoint *endpoint, *next;
+
+    for (endpoint = TAILQ_FIRST(&client->endpoints); endpoint; endpoint = next) {
+        next = TAILQ_NEXT(endpoint, entry);
+        drop(client, endpoint);
+    }
     free(client->members);
-    endpoint_deinit(&client->leader);
 }
 
 /* ---- further endpoints ---- */
 
 /* Those next to the client's TLS files. */
 static char *read_saved(const struct raftkv_client *client) {
-    _cleanup_free_ char *place = NULL, *path = NULL;
+    _cleanup_free_ char *place = NULL;
 
     if (!client->files.given)
         place = tls_directory_of_user();
     else if (client->files.authority)
         place = xstrdup(client->files.authority);
-    if (!place)
-        return NULL;
-    path = xasprintf("%s/" SAVED_ENDPOINTS_FILE, client->files.given ? dirname(place) : place);
-    return saved_endpoints_read(path);
+    return place ? saved_endpoints_find(client->files.given ? dirname(place) : place) : NULL;
 }
 
-static void add_missing(struct raftkv_client *client, const char *list, bool is_learned) {
+static void add_list(struct raftkv_client *client, const char *list, enum endpoint_origin origin) {
     char address[ADDRESS_MAX + 1];
 
     while (list && address_list_next(&list, address))
-        if (find(client, address) == client->endpoints_count)
-            add(client, address, is_learned);
+        add(client, address, origin);
 }
 
-static bool names_a_member(const struct raftkv_client *client, const char *list) {
-    char address[ADDRESS_MAX + 1];
+/* The endpoint that the client uses may be in another cluster with the same CA as the saved ones.
+ */
+static void add_saved(struct raftkv_client *client) {
+    _cleanup_free_ char *saved = read_saved(client);
 
-    while (list && address_list_next(&list, address))
-        if (endpoint_list_has(client->members, address))
-            return true;
-    return false;
+    if (client->has_default_endpoint &&
+        (!client->members || endpoint_lists_overlap(saved, client->members)))
+        add_list(client, saved, ORIGIN_SAVED);
+    else if (client->members)
+        add_list(client, saved, ORIGIN_LEARNED);
 }
 
-bool endpoints_extend(struct raftkv_client *client) {
-    _cleanup_free_ char *saved = NULL;
-    size_t before = client->endpoints_count;
+void endpoints_refresh(struct raftkv_client *client) {
+    struct endpoint *endpoint, *next;
 
-    if (!client->follow_members)
-        return false;
-    /* Endpoints that the program has named may be those of another cluster with the same CA. */
-    if (client->has_default_endpoint || client->cluster_id != 0)
-        saved = read_saved(client);
-    /* So may the default one. Members that are known keep their place after a restore. */
-    add_missing(client, saved,
-                !client->has_default_endpoint ||
-                    (client->cluster_id != 0 && !names_a_member(client, saved)));
-    add_missing(client, client->members, true);
-    return client->endpoints_count > before;
-}
-
-/* The members' own addresses may be unreachable from here, so the given ones are preferred. */
-void endpoints_refresh(struct raftkv_client *client, const char *connected) {
-    if (client->endpoints_count == client->given_count)
-        return;
-    keep_first(client, client->given_count);
-    if (find(client, connected) == client->given_count)
-        endpoints_extend(client);
-    client->current_endpoint = find(client, connected) % client->endpoints_count;
+    if (client->follow_members) {
+        TAILQ_FOREACH(endpoint, &client->endpoints, entry) {
+            if (endpoint->origin != ORIGIN_GIVEN)
+                endpoint->origin = ORIGIN_NONE;
+        }
+        add_saved(client);
+        add_list(client, client->members, ORIGIN_LEARNED);
+    }
+    for (endpoint = TAILQ_FIRST(&client->endpoints); endpoint; endpoint = next) {
+        next = TAILQ_NEXT(endpoint, entry);
+        if (endpoint->origin == ORIGIN_NONE && endpoint != client->preferred &&
+            !endpoint->dial.done)
+            drop(client, endpoint);
+    }
 }
 
 /* ---- changing nodes ---- */
 
-void endpoints_advance(struct raftkv_client *client) {
-    client->current_endpoint = (client->current_endpoint + 1) % client->endpoints_count;
-}
-
-void client_leave(struct connection *connection) {
-    struct raftkv_client *client = connection->client;
-
-    bool is_only_one = client->endpoints_count == 1 &&
-                       strcmp(connection->address, client->endpoints[0].address) == 0;
-
-    if (client->current != connection || is_only_one)
-        return;
-    client->current = NULL;
-    endpoints_advance(client);
-}
-
-bool leader_dial(struct raftkv_client *client, const char *address) {
-    if (!address_valid(address) || client->dial.endpoint)
+bool endpoints_prefer(struct raftkv_client *client, const char *address) {
+    if (!address_valid(address))
         return false;
-    endpoint_deinit(&client->leader);
-    client->leader = (struct endpoint){.address = xstrdup(address)};
-    dial_endpoint(&client->dial, &client->leader);
+    client->preferred = add(client, address, ORIGIN_NONE);
     return true;
 }
 
-void leader_follow(struct raftkv_client *client, const char *address) {
-    if (leader_dial(client, address))
-        client->current = NULL;
+void endpoints_forget_failures(struct raftkv_client *client) {
+    struct endpoint *endpoint;
+
+    TAILQ_FOREACH(endpoint, &client->endpoints, entry) {
+        endpoint->failures = 0;
+        endpoint->retry_at = 0;
+        endpoint->is_exhausted = false;
+    }
+}
+
+void client_release(struct connection *connection) {
+    struct raftkv_client *client = connection->client;
+
+    if (client->current != connection)
+        return;
+    client->current = NULL;
+    if (connection->has_answered)
+        endpoints_forget_failures(client);
+}
+
+void client_leave(struct connection *connection) {
+    const struct raftkv_client *client = connection->client;
+
+    if (endpoints_count(client) > 1 ||
+        strcmp(connection->address, TAILQ_FIRST(&client->endpoints)->address) != 0)
+        client_release(connection);
+}
+
+void leader_follow(struct connection *connection, const char *address) {
+    if (connection->client->current == connection && endpoints_prefer(connection->client, address))
+        client_release(connection);
 }
 
 void client_change_node(struct raftkv_client *client) {

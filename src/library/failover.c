@@ -1,15 +1,43 @@
 /* What happens to calls when a node cannot be reached, hangs or closes the connection. */
+#include <sys/param.h>
+
 #include "library/client.h"
 
 enum {
-    ROUND_DELAY_MIN_MS = 50, /* after all endpoints have failed */
-    ROUND_DELAY_MAX_MS = 1000,
+    RETRY_DELAY_MIN_MS = 50, /* for an endpoint that has failed */
+    RETRY_DELAY_MAX_MS = 1000,
+    LAST_CHANCE_MS = 750,
 };
 
-/* All endpoints have failed. Fails the calls that are not meant to wait for a node. */
-static void give_up(struct raftkv_client *client) {
-    struct call_list *const lists[] = {&client->waiting, &client->delayed};
+/* ---- endpoints that fail ---- */
 
+/* A TLS error says more than a refused connection, and an address that the user has chosen says
+ * more than a learned one. */
+static const struct failure *most_telling(const struct endpoint *best) {
+    const struct endpoint *endpoint;
+
+    TAILQ_FOREACH(endpoint, &best->client->endpoints, entry) {
+        if (endpoint->failures > 0 &&
+            (endpoint->stage != best->stage
+                 ? endpoint->stage > best->stage
+                 : endpoint->origin >= ORIGIN_SAVED && best->origin < ORIGIN_SAVED))
+            best = endpoint;
+    }
+    return &best->failure;
+}
+
+/* Once all endpoints have failed, fails the calls that are not meant to wait for a node. */
+static void give_up_if_exhausted(struct raftkv_client *client) {
+    struct call_list *const lists[] = {&client->waiting, &client->delayed};
+    struct endpoint *endpoint;
+
+    TAILQ_FOREACH(endpoint, &client->endpoints, entry) {
+        if (endpoint->origin != ORIGIN_NONE && !endpoint->is_exhausted)
+            return;
+    }
+    TAILQ_FOREACH(endpoint, &client->endpoints, entry) {
+        endpoint->is_exhausted = false;
+    }
     for (size_t i = 0; i < 2; i++) {
         struct raftkv_pending *call, *next;
 
@@ -22,75 +50,118 @@ static void give_up(struct raftkv_client *client) {
     }
 }
 
-/* The current endpoint is unreachable, or has not sent any response. */
-static void note_failed(struct raftkv_client *client, bool may_do_better) {
-    size_t count = client->endpoints_count, rounds = client->failed++ / count;
-    uint64_t delay = (uint64_t)ROUND_DELAY_MIN_MS << (rounds < 6 ? rounds : 6);
-
-    endpoints_advance(client);
-    client->may_recover |= may_do_better;
-    if (client->failed % count != 0)
-        return;
-    if (endpoints_extend(client)) {
-        client->failed = client->current_endpoint = count; /* the round continues with those */
-        return;
-    }
-    client->dial_at = loop_now() + (delay < ROUND_DELAY_MAX_MS ? delay : ROUND_DELAY_MAX_MS);
-    if (!client->may_recover)
-        give_up(client);
-    client->may_recover = false;
-}
-
-/* Gives the waiting calls the error of the last endpoint. */
-static void tell_waiting(struct raftkv_client *client) {
+/* Gives the waiting calls the reason why they have no node. */
+static void tell_waiting(const struct endpoint *endpoint) {
+    struct raftkv_client *client = endpoint->client;
     struct raftkv_pending *call, *next;
 
     for (call = TAILQ_FIRST(&client->waiting); call; call = next) {
         next = TAILQ_NEXT(call, entry);
-        if (call_missed(call))
+        if (endpoint->failures == 1 && call_missed(call))
             continue;
-        call->reached_node = false;
+        call->reached_node =
+            client->unreachable.code != ERROR_UNAVAILABLE &&
+            client->unreachable.code != ERROR_INVALID_ARGUMENT; /* about the local TLS files */
         if (call->reason)
             *call->reason = client->unreachable;
     }
 }
 
-void client_dial_failed(struct raftkv_client *client, const struct endpoint *endpoint,
-                        const struct failure *failure) {
-    if (endpoint == &client->leader)
-        return; /* the current node forwards requests to it */
-    if (client->keeps_reason > 0)
-        client->keeps_reason--;
-    else
-        client->unreachable = *failure;
-    tell_waiting(client);
-    note_failed(client, endpoint->lookup != NULL); /* its name is still being resolved */
+/* `had_calls`: they have been told by call_lost(). */
+static void note_failure(struct endpoint *endpoint, enum stage stage, const struct failure *failure,
+                         bool had_calls) {
+    struct raftkv_client *client = endpoint->client;
+    uint64_t delay = (uint64_t)RETRY_DELAY_MIN_MS << MIN(endpoint->failures, 6);
+
+    if (!had_calls)
+        client->attempt_at = 0;
+    if (endpoint->origin == ORIGIN_NONE)
+        return;
+    endpoint->failures++;
+    endpoint->retry_at = loop_now() + MIN(delay, RETRY_DELAY_MAX_MS);
+    endpoint->stage = stage;
+    endpoint->failure = *failure;
+    if (client->current)
+        return;
+    client->unreachable = *most_telling(endpoint);
+    if (!had_calls)
+        tell_waiting(endpoint);
+    give_up_if_exhausted(client);
 }
 
+void client_dial_failed(struct endpoint *endpoint, enum stage stage,
+                        const struct failure *failure) {
+    endpoint->is_exhausted = !endpoint->dial.lookup; /* its name may still be resolved */
+    note_failure(endpoint, stage, failure, false);
+}
+
+/* The connection has ended before it answered a call. */
+static void note_unanswered(const struct connection *connection, const struct failure *failure) {
+    struct endpoint *endpoint = endpoints_find(connection->client, connection->address);
+
+    if (!endpoint)
+        return;
+    /* A node that has stopped may be back at once. One that is busy or slow is worth waiting for,
+     * and so is another cluster that search.c accepts as the last resort. */
+    endpoint->is_exhausted =
+        endpoint->failures > 0 && failure->code != ERROR_BUSY && failure->code != ERROR_TIMEOUT &&
+        !(connection->stage == STAGE_CLUSTER && endpoint->origin >= ORIGIN_SAVED);
+    /* A port that requires TLS ends a plain connection with Unauthenticated. */
+    note_failure(endpoint, failure->code == ERROR_UNAUTHENTICATED ? STAGE_TLS : connection->stage,
+                 failure, !connection->on_trial);
+}
+
+/* ---- connections that fail ---- */
+
 void client_abandon(struct connection *connection, const struct failure *failure) {
-    struct raftkv_client *client = connection->client;
-    struct call_list *const lists[] = {&connection->sent, &connection->watches};
+    struct call_list *const lists[] = {&connection->sent, &connection->watches,
+                                       &connection->output};
 
     connection->abandoned = true;
-    if (client->current == connection) {
-        client->current = NULL;
-        endpoints_advance(client);
-    }
-    for (size_t i = 0; i < 2; i++) {
+    connection->client->seeks_leader |= connection->client->current == connection;
+    client_release(connection);
+    for (size_t i = 0; i < 3; i++) {
         struct raftkv_pending *call, *next;
 
         for (call = TAILQ_FIRST(lists[i]); call; call = next) {
+            bool untouched = !call_is_sent(call);
+
             next = TAILQ_NEXT(call, entry);
-            if (call_may_retry(call, call->may_move))
-                call_lost(call, failure, false);
+            if (!call->is_rest && call_may_retry(call, call->may_move || untouched))
+                call_lost(call, failure, untouched);
         }
+    }
+}
+
+/* A write without a session cannot move, and would block its program for the whole timeout. */
+static void limit_writes(struct call_list *list) {
+    struct raftkv_pending *call;
+
+    TAILQ_FOREACH(call, list, entry) {
+        if (fits_a_session(call->kind))
+            call_set_deadline(call, MIN(call->deadline, loop_now() + LAST_CHANCE_MS));
+    }
+}
+
+void client_evacuate(struct raftkv_client *client) {
+    struct connection *connection;
+    struct failure failure = {0};
+
+    if (client->current) {
+        failure_set(&failure, ERROR_NO_LEADER, "%s has no leader.", client->current->address);
+        client_abandon(client->current, &failure);
+    }
+    TAILQ_FOREACH(connection, &client->connections, entry) {
+        if (!connection->abandoned)
+            continue;
+        limit_writes(&connection->sent);
+        limit_writes(&connection->output);
     }
 }
 
 void client_lost(struct connection *connection, const struct failure *failure, bool untouched) {
     struct raftkv_client *client = connection->client;
-    /* A node that has stopped may be back at once; one with too many connections takes longer. */
-    bool may_do_better = failure->code == ERROR_BUSY || client->failed < client->endpoints_count;
+    bool was_current = client->current == connection;
     struct raftkv_pending *call;
 
     if (connection->source.fd < 0)
@@ -98,21 +169,23 @@ void client_lost(struct connection *connection, const struct failure *failure, b
     loop_close(&client->loop, &connection->source);
     TAILQ_REMOVE(&client->connections, connection, entry);
     TAILQ_INSERT_TAIL(&client->closed, connection, entry);
-    client->unreachable = *failure;
-    /* A port that requires TLS ends a plain connection with Unauthenticated. */
-    if (connection->tls_failed || failure->code == ERROR_UNAUTHENTICATED)
-        client->keeps_reason = client->endpoints_count - 1;
     while ((call = TAILQ_FIRST(&connection->sent)))
         call_lost(call, failure, untouched);
     while ((call = TAILQ_FIRST(&connection->watches)))
         call_lost(call, failure, untouched);
     while ((call = TAILQ_FIRST(&connection->output)))
         call_lost(call, failure, true);
-    if (client->current != connection)
-        return;
-    client->current = NULL;
-    if (connection->has_answered)
-        endpoints_advance(client);
-    else
-        note_failed(client, may_do_better);
+    client_release(connection);
+    if (was_current)
+        client->unreachable = *failure;
+    if (connection->on_trial || (was_current && !connection->has_answered))
+        note_unanswered(connection, failure);
+    connection->on_trial = false;
+}
+
+void client_close(struct connection *connection) {
+    static const struct failure unneeded = {.code = ERROR_UNAVAILABLE};
+
+    connection->on_trial = false;
+    client_lost(connection, &unneeded, true);
 }

@@ -1,36 +1,59 @@
-/* Detects a node that has hung or is cut off from the cluster. Such a node keeps its connections
- * and accepts requests, but cannot confirm that it has a leader. */
+/*
+ * Detects a node that has hung or is cut off from the cluster. Such a node keeps its connections
+ * and accepts requests, but cannot confirm that it has a leader.
+ *
+ * The times leave room for search.c to have another node within 3 s.
+ */
+#include <linux/sockios.h>
+#include <sys/ioctl.h>
 #include <sys/param.h>
 
 #include "library/client.h"
 
 enum {
-    ANSWER_MS = 1000,  /* an unanswered request triggers a check after this */
-    SILENCE_MS = 5000, /* the same for a connection with only watches */
-    QUESTION_MS = 1000,
+    ANSWER_MS = 500,   /* an unanswered request triggers a check after this */
+    SILENCE_MS = 1500, /* the same for a connection with only watches */
 };
+
+/* The bytes in the socket that are unread (SIOCINQ) or unacknowledged (SIOCOUTQ). */
+static int queued(const struct connection *connection, unsigned long queue) {
+    int size = 0;
+
+    return ioctl(connection->source.fd, queue, &size) < 0 ? 0 : size;
+}
+
+/* On a slow link or in a slow program, the check waits behind other data. */
+static bool is_transferring(const struct connection *connection, bool was_silent) {
+    return queued(connection, SIOCINQ) > 0 ||
+           queued(connection, SIOCOUTQ) < connection->unacknowledged ||
+           (!was_silent && (connection->input.size > 0 || connection->unacknowledged > 0));
+}
 
 static void take_answer(void *data, Raftkv__V1__Response **response,
                         const struct failure *failure) {
     struct connection *connection = data;
-    bool was_silent = connection->heard < connection->check_started;
+    struct raftkv_client *client = connection->client;
+    bool was_silent = !*response && connection->heard <= connection->check_started;
 
-    (void)response;
     connection->check_started = 0;
     connection->checked_at = loop_now();
-    /* Older nodes require a user for this, but only a leader refuses it. */
-    if (!failure || failure->code == ERROR_UNAUTHENTICATED || connection->source.fd < 0)
+    if (connection->source.fd < 0 || (!*response && is_transferring(connection, was_silent)))
         return;
-    /* With one endpoint there is no better node, unless the connection itself is dead. */
-    if (was_silent || connection->client->endpoints_count > 1)
+    if (leader_is_confirmed(failure)) {
+        if (client->current == connection && client->seeks_leader)
+            search_stop(client);
+    } else if (was_silent || client->current != connection) {
         client_abandon(connection, failure);
+    } else if (endpoints_count(client) > 1) {
+        /* It keeps its calls until another node turns out to be better. */
+        client->seeks_leader = true;
+        endpoints_forget_failures(client);
+    }
 }
 
 static void ask(struct connection *connection, uint64_t now) {
-    Raftkv__V1__VerifyLeaderRequest body = RAFTKV__V1__VERIFY_LEADER_REQUEST__INIT;
-
-    connection_ask(connection, REQUEST_OF(VERIFY_LEADER, verify_leader, &body), QUESTION_MS,
-                   (struct receiver){.take = take_answer, .data = connection});
+    connection->unacknowledged = queued(connection, SIOCOUTQ);
+    connection_ask_for_leader(connection, take_answer);
     connection->check_started = now;
     connection->check_due = false;
     connection_flush(connection);
@@ -40,8 +63,10 @@ void connection_check(struct connection *connection, uint64_t now) {
     const struct raftkv_pending *oldest = TAILQ_FIRST(&connection->sent);
     uint64_t due;
 
-    if (connection->abandoned || connection->check_started)
+    if (connection->abandoned || connection->on_trial || connection->check_started)
         return;
+    if (!oldest && connection->blocked)
+        oldest = TAILQ_FIRST(&connection->output);
     if (connection->check_due)
         due = now;
     else if (oldest)

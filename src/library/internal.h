@@ -66,7 +66,7 @@ struct raftkv_item item_of(const Raftkv__V1__KeyValue *message);
 struct client_status {
     bool is_connected;       /* to a node that has answered */
     uint64_t answered_at;    /* when a node last answered a call */
-    const char *unreachable; /* why the last endpoint failed */
+    const char *unreachable; /* why no endpoint can be reached */
     bool reached_node;       /* the last call that has ended did */
     uint64_t revision;       /* if that was a watch: all changes up to it were delivered */
 };

@@ -24,7 +24,7 @@ static void take_members(void *data, Raftkv__V1__Response **response,
     look_later(client);
     for (size_t i = 0; members && i < members->n_members; i++)
         if (members->members[i]->leader)
-            leader_dial(client, members->members[i]->client_address);
+            endpoints_prefer(client, members->members[i]->client_address);
 }
 
 static void take_status(void *data, Raftkv__V1__Response **response,
@@ -44,8 +44,7 @@ static void take_status(void *data, Raftkv__V1__Response **response,
 void leader_check(struct raftkv_client *client, uint64_t now) {
     Raftkv__V1__StatusRequest body = RAFTKV__V1__STATUS_REQUEST__INIT;
 
-    if (!client->follow_leader || !client->current || client->current->is_unverified ||
-        client->looks_for_leader)
+    if (!client->follow_leader || !client->current || client->looks_for_leader)
         return;
     if (now < client->leader_at) {
         loop_wake(&client->loop, client->leader_at);

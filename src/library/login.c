@@ -54,18 +54,15 @@ static void tell_waiting(struct raftkv_client *client, const struct failure *fai
 static void login_failed(struct connection *connection, const struct failure *failure,
                          bool answered) {
     struct raftkv_client *client = connection->client;
-    bool is_current = client->current == connection;
 
     if (answered || is_refusal(failure->code))
         tell_waiting(client, failure);
-    if (is_current)
-        client->dial_at = loop_now() + LOGIN_PAUSE_MS;
-    if (!answered) {
+    if (client->current == connection)
+        client->attempt_at = loop_now() + LOGIN_PAUSE_MS;
+    if (answered)
+        client_release(connection);
+    else
         client_lost(connection, failure, false);
-    } else if (is_current) {
-        client->current = NULL;
-        endpoints_advance(client);
-    }
 }
 
 /* ---- logging in ---- */

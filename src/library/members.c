@@ -1,10 +1,6 @@
 /*
  * Learns the client addresses of the members, so that a client outlives the nodes that it was
  * given. The question accompanies other traffic, so an idle client sends nothing.
- *
- * Another cluster may be listening at a learned address: members advertise addresses such as
- * 127.0.0.1, and addresses are reused. A connection to one carries neither a password nor a call
- * until the node has named the cluster.
  */
 #include <string.h>
 
@@ -32,63 +28,41 @@ char *members_list_addresses(const Raftkv__V1__MembersResponse *response) {
     return list_addresses(response, false) ?: list_addresses(response, true);
 }
 
-static void learn(struct connection *connection, const Raftkv__V1__MembersResponse *response) {
+void members_learn(struct connection *connection, const Raftkv__V1__MembersResponse *response) {
     struct raftkv_client *client = connection->client;
     _cleanup_free_ char *list = members_list_addresses(response);
-    bool is_first = !connection->has_named_members;
+    bool is_behind = response->cluster_id == client->cluster_id &&
+                     response->configuration_index < client->configuration_index;
 
-    if (!list || response->cluster_id == 0 || client->current != connection)
+    connection->members_at = loop_now() + INTERVAL_MS;
+    if (!client->follow_members || !list || response->cluster_id == 0 ||
+        (is_behind && connection->on_trial))
         return;
-    connection->has_named_members = true;
     client->cluster_id = response->cluster_id;
-    if (!is_first && strcmp(list, client->members) == 0)
+    client->configuration_index = response->configuration_index;
+    if (client->members && strcmp(list, client->members) == 0)
         return;
     free(client->members);
     client->members = TAKE(list);
-    endpoints_refresh(client, connection->address);
-}
-
-/* `failure` is NULL if the node has answered for another cluster. */
-static void reject(struct connection *connection, const struct failure *failure) {
-    struct failure reason = {0};
-
-    failure_set(&reason, ERROR_UNAVAILABLE, "%s is not known to be in the same cluster.",
-                connection->address);
-    client_lost(connection, failure && failure->code == ERROR_TIMEOUT ? failure : &reason, true);
+    endpoints_refresh(client);
 }
 
 static void take_members(void *data, Raftkv__V1__Response **response,
                          const struct failure *failure) {
     struct connection *connection = data;
-    bool is_refused = failure && (failure->code == ERROR_UNAUTHENTICATED ||
-                                  failure->code == ERROR_PERMISSION_DENIED);
 
     connection->members_heard = connection->heard;
-    connection->members_at = is_refused ? LOOP_NEVER : loop_now() + INTERVAL_MS;
-    if (connection->is_unverified) {
-        if (failure || (*response)->members->cluster_id != connection->client->cluster_id) {
-            reject(connection, failure);
-            return;
-        }
-        connection->is_unverified = false;
-        connection_log_in(connection);
-    }
-    if (!failure)
-        learn(connection, (*response)->members);
+    connection->members_at = needs_login(failure) ? LOOP_NEVER : loop_now() + INTERVAL_MS;
+    if (!failure && connection->client->current == connection)
+        members_learn(connection, (*response)->members);
 }
 
-static void ask(struct connection *connection) {
+void members_ask(struct connection *connection, uint32_t timeout_ms, call_taker take) {
     Raftkv__V1__MembersRequest body = RAFTKV__V1__MEMBERS_REQUEST__INIT;
 
     body.stale = true;
-    connection->members_at = LOOP_NEVER;
-    connection_ask(connection, REQUEST_OF(MEMBERS, members, &body), QUESTION_MS,
-                   (struct receiver){.take = take_members, .data = connection});
-}
-
-void members_verify(struct connection *connection) {
-    connection->is_unverified = true;
-    ask(connection);
+    connection_ask(connection, REQUEST_OF(MEMBERS, members, &body), timeout_ms,
+                   (struct receiver){.take = take, .data = connection});
 }
 
 void members_check(struct connection *connection) {
@@ -98,7 +72,9 @@ void members_check(struct connection *connection) {
         !TAILQ_EMPTY(&client->waiting) ||
         (!TAILQ_EMPTY(&connection->watches) && connection->heard > connection->members_heard);
 
-    if (client->follow_members && is_busy && !connection->logs_in &&
-        connection->members_at <= loop_now())
-        ask(connection);
+    if (!client->follow_members || !is_busy || connection->logs_in ||
+        connection->members_at > loop_now())
+        return;
+    connection->members_at = LOOP_NEVER;
+    members_ask(connection, QUESTION_MS, take_members);
 }

@@ -23,6 +23,7 @@ lib_library = static_library(
     'probe.c',
     'requests.c',
     'response.c',
+    'search.c',
     'secure.c',
     'session.c',
     'spare.c',

@@ -32,7 +32,7 @@ static void try_another_connection(struct connection *connection, const struct f
     if (client->current != connection)
         return;
     client->unreachable = *failure;
-    client->dial_at = loop_now() + REDIAL_DELAY_MS;
+    client->attempt_at = loop_now() + REDIAL_DELAY_MS;
     client_abandon(connection, failure);
 }
 
@@ -60,8 +60,7 @@ static void take_trial(void *data, Raftkv__V1__Response **response, const struct
         try_another_connection(data, failure);
     else if (failure && failure->code == ERROR_UNSUPPORTED)
         conclude(data, PROTOCOL_MIN);
-    else if (!failure || failure->code == ERROR_UNAUTHENTICATED ||
-             failure->code == ERROR_PERMISSION_DENIED)
+    else if (!failure || needs_login(failure))
         conclude(data, PROTOCOL_V3);
     else
         conclude_without_leader(data, failure);
@@ -86,8 +85,7 @@ static void send_trial(struct connection *connection) {
 static void take_status(void *data, Raftkv__V1__Response **response,
                         const struct failure *failure) {
     /* Only nodes of version 6 or later can restrict the status. They check options themselves. */
-    if (failure && *response &&
-        (failure->code == ERROR_UNAUTHENTICATED || failure->code == ERROR_PERMISSION_DENIED))
+    if (*response && needs_login(failure))
         conclude(data, PROTOCOL_V6);
     else if (failure)
         try_another_connection(data, failure);

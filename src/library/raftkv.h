@@ -104,7 +104,7 @@ struct raftkv_client;
 /*
  * Creates a client for the cluster with these endpoints, "HOST:PORT,HOST:PORT". With NULL, it uses
  * the environment variable RAFTKV_ENDPOINTS, or else 127.0.0.1:4711 and then the endpoints that
- * "raftkvctl join" keeps next to the TLS files. The client connects when it has a request, to the
+ * raftkvctl keeps next to the TLS files. The client connects when it has a request, to the
  * first node that responds, and fails over to the others.
  *
  * Returns 0, -EINVAL if the list is empty or invalid, or another negative errno if no file
@@ -141,8 +141,8 @@ void raftkv_client_set_wait_for_nodes(struct raftkv_client *client, int wait);
 /* Whether to find the leader and send requests to it. Every node accepts all requests, but writes
  * are faster on the leader. The default is 0. */
 void raftkv_client_set_follow_leader(struct raftkv_client *client, int follow);
-/* Whether to learn the addresses of the cluster's members, and use them when no endpoint can be
- * reached. The default is 1. Set 0 before the first request to use only the given endpoints. */
+/* Whether to learn the addresses of the cluster's members, and use them as further
+ * endpoints. The default is 1. Set 0 before the first request to use only the given endpoints. */
 void raftkv_client_set_follow_members(struct raftkv_client *client, int follow);
 
 /*

@@ -174,7 +174,7 @@ static void reconnect_at_once(const struct raftkv_session *session, const struct
     struct raftkv_client *client = session->client;
 
     if (!client->reached_node)
-        client->dial_at = 0;
+        endpoints_forget_failures(client);
     else if (client->current && loop_now() - client->sent_at >= renewal_timeout(session) / 2)
         client_abandon(client->current, failure);
 }
@@ -418,15 +418,8 @@ uint64_t raftkv_session_lease(const struct raftkv_session *session) {
 }
 
 void raftkv_request_set_session(struct raftkv_request *request, struct raftkv_session *session) {
-    switch (request->message.body_case) {
-    case RAFTKV__V1__REQUEST__BODY_PUT:
-    case RAFTKV__V1__REQUEST__BODY_DELETE:
-    case RAFTKV__V1__REQUEST__BODY_TRANSACTION:
-    case RAFTKV__V1__REQUEST__BODY_GRANT_LEASE:
-    case RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE:
+    if (fits_a_session(request->message.body_case))
         request->session = session;
-        break;
-    default:
+    else
         request_refuse_setter(request, "set_session", "a write");
-    }
 }

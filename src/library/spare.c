@@ -15,7 +15,7 @@ static struct raftkv_client *spare_new(const struct raftkv_client *client) {
     const struct secure_files *files = &client->files;
     struct raftkv_client *spare;
 
-    if (raftkv_client_new(&spare, client->endpoints[0].address) < 0)
+    if (raftkv_client_new(&spare, TAILQ_FIRST(&client->endpoints)->address) < 0)
         return NULL;
     endpoints_copy(spare, client);
     raftkv_client_set_follow_members(spare, false);

@@ -105,8 +105,8 @@ static void take_events(struct raftkv_pending *call, Raftkv__V1__Response *respo
     bool requested = take_progress(call, changes);
 
     watch->no_leader = changes->no_leader;
-    /* The health check moves all calls to the next endpoint. */
-    if (watch->no_leader && call->client->endpoints_count > 1)
+    /* The health check looks for a node that has one. */
+    if (watch->no_leader && endpoints_count(call->client) > 1)
         call->connection->check_due = true;
     call->tries = 0;
     call->give_up = GIVE_UP_AT_DEADLINE;
@@ -162,7 +162,7 @@ static bool watch_answered(struct raftkv_pending *call, Raftkv__V1__Response *re
     position_skip(&watch->position, response->error->resume_revision);
     if (is_node_behind(call, response->error)) {
         failure.code = *response->error->leader_name ? ERROR_UNAVAILABLE : ERROR_NO_LEADER;
-        leader_follow(call->client, response->error->leader_address);
+        leader_follow(connection, response->error->leader_address);
     }
     switch ((int)failure.code) {
     case ERROR_COMPACTED: /* another node may retain more */
@@ -193,7 +193,7 @@ static bool watch_missed(struct raftkv_pending *call) {
 
     if (watch->limit_ms > 0 && call->deadline == LOOP_NEVER)
         call_set_deadline(call, loop_now() + watch->limit_ms);
-    if (++watch->missed < call->client->endpoints_count || !watch->compacted.code)
+    if (++watch->missed < endpoints_count(call->client) || !watch->compacted.code)
         return false;
     call->reached_node = true;
     client_call_fail(call, &watch->compacted);

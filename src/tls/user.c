@@ -57,9 +57,20 @@ static int load_named(struct tls_credentials **ret, struct failure *failure) {
     return tls_credentials_load(ret, &files, failure);
 }
 
+const char *tls_directory_of_unit(void) {
+    const char *directory = environment_value("CREDENTIALS_DIRECTORY");
+
+    /* The variable may be inherited from a unit whose credentials this process cannot see. */
+    return directory && access(directory, X_OK) == 0 && has_authority(directory) ? directory : NULL;
+}
+
+char *tls_home(void) {
+    return environment_value("HOME") || !has_authority(OF_MACHINE) ? home_directory() : NULL;
+}
+
 char *tls_directory_in_home(void) {
-    const char *home = getenv("HOME");
-    _cleanup_free_ char *own = home && *home ? xasprintf("%s/.config/raftkv", home) : NULL;
+    _cleanup_free_ char *home = tls_home();
+    _cleanup_free_ char *own = home ? xasprintf("%s/.config/raftkv", home) : NULL;
 
     /* A service that drops privileges often keeps a $HOME that it cannot enter. A directory that
      * is known to exist but is unreadable remains an error. */
@@ -67,7 +78,7 @@ char *tls_directory_in_home(void) {
 }
 
 char *tls_directory_of_user(void) {
-    const char *given = environment_value("RAFTKV_TLS");
+    const char *given = environment_value("RAFTKV_TLS") ?: tls_directory_of_unit();
     char *own;
 
     if (tls_files_are_named())

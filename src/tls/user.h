@@ -17,11 +17,16 @@
 bool tls_files_are_named(void);
 /* The private key that they name, or NULL. */
 const char *tls_named_key(void);
+/* Returns $CREDENTIALS_DIRECTORY if it has a ca.crt, or else NULL. */
+const char *tls_directory_of_unit(void);
+/* The home directory in which to look for files (malloc'd), or NULL. A process without $HOME is a
+ * service, which must not become root's user when the machine has a client certificate. */
+char *tls_home(void);
 /* Returns ~/.config/raftkv (malloc'd) if it has a ca.crt, or else NULL. */
 char *tls_directory_in_home(void);
-/* Returns $RAFTKV_TLS, or else the first of ~/.config/raftkv and /etc/raftkv/client that has a
- * ca.crt (malloc'd). If neither has one, with RAFTKV_TLS=no, or if the files are named, returns
- * NULL. */
+/* Returns $RAFTKV_TLS, or else the first of $CREDENTIALS_DIRECTORY, ~/.config/raftkv and
+ * /etc/raftkv/client that has a ca.crt (malloc'd). If none has one, with RAFTKV_TLS=no, or if the
+ * files are named, returns NULL. */
 char *tls_directory_of_user(void);
 
 /* Loads the named files, or ca.crt from that directory, and ca.crl, tls.crt and tls.key if they

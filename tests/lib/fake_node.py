@@ -12,6 +12,7 @@ class FakeNode:
     """Takes requests and reacts to each by `behaviour`:
 
     silent      never answers
+    stalls      answers only the question with which a client opens a connection
     close       closes the connection
     garbage     answers what is no Response
     huge        announces an answer of 4 GiB
@@ -61,7 +62,7 @@ class FakeNode:
                 self.requests.append(request)
                 if self.behaviour == "close":
                     connection.shutdown(socket.SHUT_RDWR)
-                elif self.behaviour != "silent":
+                elif self.behaviour not in ("silent", "stalls"):
                     connection.sendall(self._reaction(request))
         except (OSError, ValueError):
             pass  # the client, or close(), closed the connection

@@ -9,22 +9,23 @@
 
 #include "base/address.h"
 #include "base/check.h"
+#include "base/environment.h"
 #include "config/parser.h"
 #include "tls/user.h"
 
 #define AUTHORITY "authority" /* a folder in it */
 
 static int directory_of_user(char **ret, struct failure *failure) {
-    const char *given = getenv("RAFTKV_TLS"), *home = getenv("HOME");
+    const char *given = getenv("RAFTKV_TLS");
+    _cleanup_free_ char *home = home_directory();
 
     if (given && *given && strcmp(given, TLS_OF_NOBODY) != 0)
         *ret = xstrdup(given);
-    else if (home && *home)
+    else if (home)
         *ret = xasprintf("%s/.config/raftkv", home);
     else
-        return failure_set(
-            failure, ERROR_INVALID_ARGUMENT,
-            "Neither $RAFTKV_TLS nor $HOME names a directory for your files. Use --directory=.");
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "Your account has no home directory for your files. Use --directory=.");
     return 0;
 }
 

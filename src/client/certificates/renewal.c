@@ -2,7 +2,6 @@
 
 #include <ctype.h>
 #include <errno.h>
-#include <pwd.h>
 #include <string.h>
 #include <sys/param.h>
 #include <sys/stat.h>
@@ -134,7 +133,7 @@ void renewal_run_if_due(const struct arguments *arguments) {
 
 /* ---- the endpoints ---- */
 
-/* A lasting connection to the endpoints in client.conf. */
+/* A lasting connection to the endpoints in client.conf, or to the local node. */
 struct tracker {
     char *endpoints;
     struct transport *transport;
@@ -146,11 +145,14 @@ static void tracker_deinit(struct tracker *tracker) {
     transport_free(tracker->transport);
 }
 
-/* Applies the endpoints that are in the file now. Returns false if join has not written it. */
+/* Applies the endpoints that are in the file now. Returns false if no file is kept current. */
 static bool tracker_reload(struct tracker *tracker, struct arguments *arguments) {
     _cleanup_free_ char *saved =
         arguments->endpoints_file ? saved_endpoints_read(arguments->endpoints_file) : NULL;
 
+    if (!saved && arguments->members_file)
+        saved = endpoints_join((const char *const *)arguments->endpoints,
+                               arguments->endpoints_count, 0);
     if (!saved || (tracker->endpoints && strcmp(saved, tracker->endpoints) == 0))
         return saved;
     tracker_deinit(tracker);
@@ -168,7 +170,7 @@ static bool track_members(struct tracker *tracker, struct arguments *arguments) 
     if (!tracker_reload(tracker, arguments))
         return false;
     transport_set_deadline(tracker->transport, transport_now() + MEMBERS_INTERVAL_S * 1000);
-    r = endpoints_file_update(arguments->endpoints_file, tracker->transport, false, &failure);
+    r = endpoints_file_update(arguments, tracker->transport, false, &failure);
     if (r != 0 && !tracker->has_complained)
         service_log(LOG_ERR, NULL, "Cannot update the endpoints: %s", failure.message);
     tracker->has_complained = r != 0;
@@ -245,13 +247,10 @@ bool renewal_needs_node(const struct arguments *arguments) {
 }
 
 static int become(const struct stat *owned) {
-    const struct passwd *user;
-
     if (owner_take_groups(owned) < 0 || setgid(getegid()) < 0 || setuid(owned->st_uid) < 0)
         return -1;
-    user = getpwuid(owned->st_uid);
     unsetenv("XDG_CONFIG_HOME");
-    return user ? setenv("HOME", user->pw_dir, true) : unsetenv("HOME");
+    return unsetenv("HOME");
 }
 
 int renewal_prepare(struct invocation *invocation, struct arguments *arguments) {

@@ -1,35 +1,18 @@
 #include "client/core/endpoints_file.h"
 
+#include <libgen.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/address.h"
 #include "base/saved_endpoints.h"
 #include "client/core/invocation.h"
 #include "library/internal.h"
 #include "tls/certificates/files.h"
 
-static bool overlap(const char *list, const char *other) {
-    char address[ADDRESS_MAX + 1];
-
-    while (address_list_next(&list, address))
-        if (endpoint_list_has(other, address))
-            return true;
-    return false;
-}
-
-static bool contains(const char *list, const char *other) {
-    char address[ADDRESS_MAX + 1];
-
-    while (address_list_next(&other, address))
-        if (!endpoint_list_has(list, address))
-            return false;
-    return true;
-}
-
-/* Returns the members' addresses (malloc'd) if they should replace `saved`, or else NULL. */
-static char *ask_for_change(struct transport *transport, const char *saved, bool stale) {
+/* Returns the new text of the file (malloc'd), or NULL if there is none. */
+static char *ask_for_change(const struct arguments *arguments, struct transport *transport,
+                            bool stale) {
     Raftkv__V1__MembersRequest body = RAFTKV__V1__MEMBERS_REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
     _cleanup_free_ char *members = NULL;
@@ -40,22 +23,10 @@ static char *ask_for_change(struct transport *transport, const char *saved, bool
                                &ignored) != 0)
         return NULL;
     members = members_list_addresses(response->members);
-    if (!members || !overlap(saved, members) ||
-        (contains(saved, members) && contains(members, saved)))
+    if (!members)
         return NULL;
-    return TAKE(members);
-}
-
-/* `path` is absolute, and is cut in two. */
-static int replace(char *path, mode_t mode, const char *endpoints, struct failure *failure) {
-    _cleanup_free_ char *text = saved_endpoints_substitute(path, endpoints);
-    char *slash = strrchr(path, '/');
-
-    if (!text)
-        return 0;
-    *slash = '\0';
-    return file_replace(*path ? path : "/", slash + 1, mode,
-                        &(struct buffer){.data = (uint8_t *)text, .size = strlen(text)}, failure);
+    return arguments->members_file ? saved_members_revise(arguments->members_file, members)
+                                   : saved_endpoints_revise(arguments->endpoints_file, members);
 }
 
 /* A new file gets the caller's group, which could lock other readers out. */
@@ -65,18 +36,46 @@ static bool can_replace(const struct stat *status) {
     return status->st_uid == geteuid() && (!group_matters || status->st_gid == getegid());
 }
 
-int endpoints_file_update(const char *path, struct transport *transport, bool trust_node,
-                          struct failure *failure) {
-    _cleanup_free_ char *saved = saved_endpoints_read(path), *target = NULL;
-    _cleanup_free_ char *reported = NULL, *confirmed = NULL;
+/* These return the path to write (malloc'd), or NULL if the file is not the caller's to write. */
+static char *endpoints_target(const char *path, mode_t *ret_mode) {
+    _cleanup_free_ char *saved = path ? saved_endpoints_read(path) : NULL;
     struct stat status;
 
-    target = saved ? realpath(path, NULL) : NULL;
-    if (!target || stat(target, &status) < 0 || !can_replace(&status))
+    if (!saved || stat(path, &status) < 0 || !can_replace(&status))
+        return NULL;
+    *ret_mode = status.st_mode & ACCESSPERMS;
+    return realpath(path, NULL);
+}
+
+static char *members_target(const char *path) {
+    _cleanup_free_ char *copy = xstrdup(path);
+    const char *directory = dirname(copy);
+    struct stat status;
+
+    if (stat(directory, &status) < 0 || status.st_uid != geteuid() || access(directory, W_OK) < 0)
+        return NULL;
+    return xstrdup(path);
+}
+
+int endpoints_file_update(const struct arguments *arguments, struct transport *transport,
+                          bool trust_node, struct failure *failure) {
+    mode_t mode = 0644;
+    _cleanup_free_ char *reported = NULL, *text = NULL;
+    _cleanup_free_ char *target = arguments->members_file
+                                      ? members_target(arguments->members_file)
+                                      : endpoints_target(arguments->endpoints_file, &mode);
+    char *slash;
+
+    if (!target)
         return 0;
     if (trust_node)
-        reported = ask_for_change(transport, saved, true);
+        reported = ask_for_change(arguments, transport, true);
     if (reported || !trust_node)
-        confirmed = ask_for_change(transport, saved, false);
-    return confirmed ? replace(target, status.st_mode & ACCESSPERMS, confirmed, failure) : 0;
+        text = ask_for_change(arguments, transport, false);
+    if (!text)
+        return 0;
+    slash = strrchr(target, '/');
+    *slash = '\0';
+    return file_replace(*target ? target : "/", slash + 1, mode,
+                        &(struct buffer){.data = (uint8_t *)text, .size = strlen(text)}, failure);
 }

@@ -84,6 +84,7 @@ struct arguments {
     bool endpoints_are_default;
     const char *endpoints_origin; /* a sentence for the case that none answers; NULL: none */
     const char *endpoints_file;   /* that sets them; NULL: none */
+    const char *members_file;     /* with the other members of the local node; NULL: none */
 
     /* Set by points_resolve(). */
     uint64_t revision;      /* of `read_at`; 0: the latest */

@@ -9,11 +9,13 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/environment.h"
+#include "base/saved_endpoints.h"
 #include "client/core/invocation.h"
 #include "client/dbus/bus.h"
 #include "config/local_nodes.h"
 #include "config/parser.h"
 #include "tls/certificates/files.h"
+#include "tls/certificates/signer.h"
 #include "tls/user.h"
 
 #define NOTE_FILE "default-endpoint"
@@ -152,7 +154,8 @@ static bool answers_at_default(const struct local_node *node) {
 
 /* The directory of the user's NOTE_FILE, or NULL. */
 static char *note_directory(void) {
-    const char *base = environment_value("XDG_STATE_HOME"), *home = environment_value("HOME");
+    const char *base = environment_value("XDG_STATE_HOME");
+    _cleanup_free_ char *home = home_directory();
 
     if (base)
         return xasprintf("%s/raftkv", base);
@@ -198,6 +201,19 @@ static bool default_is_taken(const struct local_node *node, char **ret_origin) {
 
 /* ---- the choice ---- */
 
+/* Only a certificate from init or join has a CA that belongs to one cluster. With any other, a
+ * saved address could lead to another cluster. */
+static char *find_members_file(void) {
+    _cleanup_free_ char *directory = tls_directory_of_user();
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    struct failure ignored;
+
+    if (!directory || certificate_load(directory, &certificate, &ignored) != 0 ||
+        !certificate_terms(certificate, 0).renewable || certificate_is_of_node(certificate))
+        return NULL;
+    return xasprintf("%s/" SAVED_MEMBERS_FILE, directory);
+}
+
 static struct local_route route_to(const struct local_node *node, bool may_use_bus) {
     struct local_route route = {0};
     _cleanup_free_ char *endpoint = endpoint_of(node);
@@ -209,6 +225,8 @@ static struct local_route route_to(const struct local_node *node, bool may_use_b
     route.origin = xasprintf("The node is configured in " CONFIG_DIRECTORY "/%s.conf; see "
                              "\"systemctl status raftkv@%s\".",
                              node->name, node->name);
+    if (node->has_tls && !wants_bus)
+        route.members_file = find_members_file();
     if (is_default && (!node->has_tls || (!wants_bus && strcmp(endpoint, ENDPOINT_DEFAULT) == 0)))
         return route;
     /* A node uses a new certificate only from its next start. */

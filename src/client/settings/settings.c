@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/environment.h"
 #include "base/memory.h"
+#include "base/saved_endpoints.h"
 #include "client/settings/local_route.h"
 #include "tls/user.h"
 
@@ -37,13 +38,22 @@ static void export_path(const char *variable, const char *path) {
     unsetenv("RAFTKV_TLS");
 }
 
+/* TLS= in a client.conf among the credentials names the originals, which the unit may not be able
+ * to read. `file` is the one that was asked for, or NULL. */
+static bool credentials_override(const char *tls, const char *file) {
+    const char *directory = tls_directory_of_unit();
+
+    return directory && strcmp(tls, TLS_OF_NOBODY) != 0 &&
+           (!file || strncmp(file, directory, strlen(directory)) == 0);
+}
+
 /* The variable reaches libraftkv, here and in the commands that lock, elect and watch run. */
-static void apply_tls(const struct client_options *options, bool writes_tls) {
+static void apply_tls(const struct client_options *options, const char *file, bool writes_tls) {
     _cleanup_free_ char *own = NULL;
 
-    if (!options->tls || tls_is_chosen())
+    if (!options->tls || tls_is_chosen() || credentials_override(options->tls, file))
         return;
-    own = tls_directory_in_home();
+    own = environment_value("HOME") ? tls_directory_in_home() : NULL;
     if (!options->tls_is_of_machine || !(own || writes_tls))
         setenv("RAFTKV_TLS", options->tls, true);
 }
@@ -65,7 +75,7 @@ int settings_load(struct invocation *invocation, struct settings *settings, bool
     if (client_options_load(&settings->options, file, report, NULL) != 0)
         return EXIT_STATUS_USAGE;
     settings->is_of_machine = !file;
-    apply_tls(&settings->options, writes_tls);
+    apply_tls(&settings->options, file, writes_tls);
     return 0;
 }
 
@@ -97,15 +107,33 @@ static int apply_user(struct invocation *invocation, const struct client_options
     return check_password_file(invocation, options->password_file);
 }
 
+/* Any member can serve keys and leases. Other commands, such as status, concern the node itself. */
+static void add_other_members(struct arguments *arguments) {
+    enum command_group group = arguments->command->group;
+    _cleanup_free_ char *list = NULL, *members = NULL;
+
+    if (group != GROUP_KEYS && group != GROUP_LEASES)
+        return;
+    arguments->login.follows_members = true;
+    if (!arguments->members_file)
+        return;
+    list = xstrdup(arguments->endpoints[0]);
+    members = saved_members_read(arguments->members_file);
+    endpoint_list_merge(&list, members);
+    check(arguments_set_endpoints(arguments, list) == 0);
+}
+
 static void apply_local_route(struct settings *settings, struct arguments *arguments,
                               bool needs_tcp) {
     /* D-Bus would ignore a user or a certificate that was asked for. */
-    struct local_route route =
-        local_route_find(!needs_tcp && !arguments->login.user && !tls_is_chosen());
+    struct local_route route = local_route_find(!needs_tcp && !arguments->login.user &&
+                                                !tls_is_chosen() && !tls_directory_of_unit());
 
     if (route.endpoint)
         check(arguments_set_endpoints(arguments, route.endpoint) == 0);
     free(route.endpoint);
+    arguments->members_file = settings->members_file = route.members_file;
+    add_other_members(arguments);
     if (route.bus_node)
         arguments->bus = LOCAL_ROUTE_BUS;
     arguments->node = settings->node = route.bus_node;
@@ -137,5 +165,6 @@ int settings_apply(struct invocation *invocation, struct settings *settings,
 void client_settings_deinit(struct settings *settings) {
     client_options_deinit(&settings->options);
     free(settings->node);
+    free(settings->members_file);
     free(settings->endpoints_origin);
 }

@@ -13,6 +13,7 @@ struct settings {
     struct client_options options;
     bool is_of_machine; /* no other configuration was named, so /etc/raftkv applies */
     char *node;
+    char *members_file;
     char *endpoints_origin;
 };
 

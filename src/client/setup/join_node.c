@@ -186,7 +186,7 @@ int join_as_node(struct task *task, const struct invitation_token *token) {
     _cleanup_free_ char *own_directory = NULL;
     int r = task_lock(task, CONFIG_DIRECTORY, CERTIFICATE_NODE);
 
-    /* It stays NULL for a script that runs without $HOME. */
+    /* It stays NULL for an account without a home directory. */
     certificate_directory(task->arguments, &administrator, &own_directory, NULL);
     if (r == 0)
         r = new_node_open(&node, task);

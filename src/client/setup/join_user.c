@@ -5,6 +5,7 @@
 
 #include "base/address.h"
 #include "base/check.h"
+#include "base/saved_endpoints.h"
 #include "client/setup/addresses.h"
 #include "client/setup/credentials.h"
 #include "client/setup/join.h"
@@ -41,10 +42,10 @@ static int write_configuration(struct task *task, const char *directory, const c
         task_report(task, "Kept your %s. The cluster's endpoints are %s.", path, endpoints);
         return 0;
     }
-    settings =
-        xasprintf("# While that line is first, Endpoints= follows the cluster's members. See "
-                  "raftkv-client.conf(5).\n[Client]\nEndpoints=%s\nTLS=\"%s\"\n",
-                  endpoints, directory);
+    settings = xasprintf(
+        "# While that line is first, Endpoints= follows the cluster's members. See "
+        "raftkv-client.conf(5).\n[Client]\n" SAVED_MEMBERS_COMMENT "%s\nEndpoints=%s\nTLS=\"%s\"\n",
+        endpoints, endpoints, directory);
     r = task_write_configuration(task, directory, CONFIG_CLIENT_FILE, settings);
     if (r != 0)
         return r;

@@ -8,6 +8,7 @@
 
 #include "base/address.h"
 #include "base/cleanup.h"
+#include "base/saved_endpoints.h"
 #include "base/store_text.h"
 #include "client/certificates/renewal.h"
 #include "client/dbus/bus.h"
@@ -41,6 +42,13 @@ static int ask(struct task *task) {
 
 /* ---- a user ---- */
 
+static int remove_saved_members(struct task *task, const char *directory) {
+    _cleanup_free_ char *path = xasprintf("%s/" SAVED_MEMBERS_FILE, directory);
+    _cleanup_free_ char *members = saved_members_read(path);
+
+    return members && unlink(path) < 0 ? task_fail_errno(task, path) : 0;
+}
+
 static int forget_user(struct task *task, const char *directory) {
     _cleanup_free_ char *absolute = realpath(directory, NULL), *unit = NULL;
     int r;
@@ -51,6 +59,8 @@ static int forget_user(struct task *task, const char *directory) {
     r = remove_unit(task, unit);
     if (r == 0)
         r = remove_own_configuration(task, directory, CONFIG_CLIENT_FILE);
+    if (r == 0)
+        r = remove_saved_members(task, directory);
     if (r == 0)
         r = remove_credentials(task, directory, "the user's key and certificate");
     if (r == 0 && marker_exists(directory))
@@ -410,7 +420,7 @@ int run_leave(struct invocation *invocation, const struct arguments *arguments) 
     r = choose_node(&task);
     if (r != 0)
         return task_end(&task, r);
-    /* A node needs none, as in a script that runs without $HOME. */
+    /* A node needs none, and the account may have no home directory. */
     r = certificate_directory(arguments, &user, &own_directory, &task.failure);
     plan.own_directory = own_directory;
     if (task.name)

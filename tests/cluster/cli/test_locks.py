@@ -52,20 +52,22 @@ def proxies(cluster: Cluster) -> Iterator[list[Proxy]]:
 
 @pytest.mark.parametrize("trouble", ["cut off", "killed", "stopped"])
 def test_the_command_of_a_lost_holder_is_dead_before_the_next_one_starts(
-    cluster: Cluster, proxies: list[Proxy], directory: Path, trouble: str
+    make_cluster: Any, directory: Path, trouble: str
 ) -> None:
     """The process that writes ignores SIGTERM, and is a grandchild in another session."""
-    through = f"--endpoints={','.join(proxy.address for proxy in proxies)}"
+    proxy = Proxy()
+    cluster = make_cluster(1, (f"AdvertiseClients={proxy.address}",))  # so the holder has no other way
+    proxy.target = cluster.nodes[0].client_port
+    through = f"--endpoints={proxy.address}"
     script = "trap '' TERM; while :; do date +%s%N > beat~; mv beat~ beat; done & wait"
     command = ["timeout", "600", "setsid", "sh", "-c", script]
     lock = ["lock", "lost", "--ttl=6"]
-    with Program(directory, "holder", RAFTKVCTL, through, *lock, "--", *command) as holder:
+    with proxy, Program(directory, "holder", RAFTKVCTL, through, *lock, "--", *command) as holder:
         wait_until("the command runs", (directory / "beat").exists)
         next_one = Program(directory, "next", RAFTKVCTL, endpoints(cluster), *lock, "--", "date", "+%s%N")
         waits_for(cluster, "locks/lost/", 2)
         if trouble == "cut off":
-            for proxy in proxies:
-                proxy.passes.clear()
+            proxy.passes.clear()
         else:
             holder.process.send_signal(SIGKILL if trouble == "killed" else SIGSTOP)
         assert next_one.wait() == 0, next_one.said()

@@ -1,6 +1,7 @@
 """A cluster from init outlives its machines: they move, are replaced, and sit behind firewalls."""
 
 import json
+import shutil
 import subprocess
 import time
 from contextlib import contextmanager
@@ -135,6 +136,58 @@ def test_applications_follow_the_members(network):
     served.ok("certificate", "renew")
     result = run(*served.enter, LIBRARY_USER, "", "get", "app/key", variables=served.variables)
     assert result.stdout.endswith(" third\n"), "a program without endpoints reads the file"
+
+
+def test_an_address_that_the_user_has_added_stays_among_the_endpoints(network, first, machine):
+    user = network.add(with_bus=False)
+    file = add_user(user, first, user.name, "app/") / "client.conf"
+    file.write_text(file.read_text().replace("\nEndpoints=", "\nEndpoints=127.0.0.1:14711 "))
+    kept = f"\nEndpoints=127.0.0.1:14711 {address(first)}:4711"
+
+    def has(line):
+        return user.ok("whoami") and line in file.read_text()
+
+    join(machine, first)
+    wait_until("the new member is added", lambda: has(f"{kept} {address(machine)}:4711\n"))
+    first.ok("member", "remove", machine.name)
+    wait_until("it is dropped again", lambda: has(f"{kept}\n"))
+
+
+def test_the_first_machine_does_not_need_its_own_node(network):
+    own, *others = (network.add() for _ in range(3))
+    set_up(own, "init")
+    for other in others:
+        join(other, own)
+    own.ok("transfer-leadership", others[0].name)
+    script = f"echo started; until {RAFTKVCTL} get go; do sleep 0.1; done"
+    with start(own, "holder", RAFTKVCTL, "lock", "job", "--", "sh", "-c", script) as holder:
+        holder.lines(1)
+        own.stop(own.name)
+        own.ok("put", "go", "now")
+        assert holder.wait() == 0 and "warning" not in holder.said()
+    assert run(*own.enter, LIBRARY_USER, "", "get", "go", variables=own.variables).stdout.endswith(" now\n")
+    assert own.ctl("status").returncode == 1, "that command is about the local node"
+
+
+def test_a_service_needs_no_home_variable(network):
+    machine, service = network.add(with_bus=False), network.add(with_bus=False)
+    write(machine.directory / "etc/passwd", f"root:x:0:0::{machine.home}:/bin/sh")
+    machine.variables["HOME"] = service.variables["HOME"] = ""
+    set_up(machine, "init")
+    assert machine.ok("whoami")["user"] == "admin"
+
+    machine.ok("role", "set", "app", "read-write:app/")
+    files = machine.directory / "shop"
+    machine.ok("join", f"--directory={files}", machine.ok("invite", "--user=shop", "--role=app")["token"])
+    credentials = files.rename(machine.directory / "credentials")
+    unit = {"CREDENTIALS_DIRECTORY": str(credentials)}
+    for place in (machine, service):
+        assert place.ok("whoami", **unit)["user"] == "shop"
+        result = run(*place.enter, LIBRARY_USER, "", "put", "app/a", "b", variables=place.variables | unit)
+        assert result.stdout.startswith("ok ")
+
+    shutil.copytree(credentials, machine.etc / "client")
+    assert machine.ok("whoami")["user"] == "shop", "the machine's certificate comes before root's"
 
 
 def test_a_members_loopback_address_does_not_become_an_endpoint(network):

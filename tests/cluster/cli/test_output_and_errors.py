@@ -381,7 +381,7 @@ def test_a_write_with_an_unknown_outcome_is_not_sent_again(cluster, fake_node, b
 def test_a_write_that_is_never_answered_ends_at_the_timeout_with_an_unknown_outcome(
     cluster, fake_node
 ):
-    fake, real = fake_node("silent"), cluster.nodes[0].client_address
+    fake, real = fake_node("stalls"), cluster.nodes[0].client_address
     result = raftkvctl("--timeout=3", "put", "silent", "x", endpoints=f"{fake.address},{real}")
     assert result.returncode == 17 and "outcome is unknown" in result.stderr
     assert raftkvctl("get", "silent", endpoints=real).returncode == 12

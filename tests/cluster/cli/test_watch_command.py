@@ -172,15 +172,20 @@ class Scripted(FakeNode):
         super().__init__("scripted")
 
     def _serve(self, connection):
-        stream = connection.makefile("rb")
+        stream, hangs = connection.makefile("rb"), False
         try:
             while head := stream.read(4):
                 request = raftkv.Request.FromString(stream.read(*struct.unpack(">I", head)))
-                self.requests.append(request)
-                if request.WhichOneof("body") != "watch":
+                kind = request.WhichOneof("body")
+                if kind in ("members", "verify_leader") and not hangs:
+                    connection.sendall(self._frame(raftkv.Response(id=request.id, **{kind: {}})))
+                elif kind != "members":
+                    self.requests.append(request)
+                if kind != "watch":
                     continue
                 for answer in [*self.lists.pop(0), None] if self.lists else [None]:
                     if answer is HANG:
+                        hangs = True
                         break
                     if not answer:
                         connection.shutdown(socket.SHUT_RDWR)

@@ -97,7 +97,7 @@ def test_a_write_that_was_sent_and_not_answered_is_not_sent_again(cluster: Clust
 
 def test_a_read_that_was_not_answered_goes_to_the_next_node(cluster: Cluster, fake: MakeFake) -> None:
     use(cluster.nodes[0].client_address, "put", "next", "node")
-    for behaviour in ("close", "garbage", "huge", "silent", "no-leader"):
+    for behaviour in ("close", "garbage", "huge", "silent", "stalls", "no-leader"):
         endpoints = f"{fake(behaviour).address},{cluster.nodes[0].client_address}"
         assert use(endpoints, "get", "next")[0].endswith(" node"), behaviour
 

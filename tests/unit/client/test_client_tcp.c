@@ -132,6 +132,17 @@ static bool answer_question(int fd, uint64_t id) {
     return true;
 }
 
+/* A client with several endpoints asks that on each new connection. */
+static void answer_members(int fd, uint64_t id) {
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+    Raftkv__V1__MembersResponse members = RAFTKV__V1__MEMBERS_RESPONSE__INIT;
+
+    response.id = id;
+    response.body_case = RAFTKV__V1__RESPONSE__BODY_MEMBERS;
+    response.members = &members;
+    send_response(fd, &response);
+}
+
 static bool be_busy_once(struct server *server, int fd, const Raftkv__V1__Request *request) {
     if (server->requests > 1)
         return answer(server, fd, request);
@@ -195,7 +206,9 @@ static void serve_connection(struct server *server, int fd) {
         Raftkv__V1__Request *request = raftkv__v1__request__unpack(NULL, frame.size, frame.data);
 
         assert_non_null(request);
-        if (request->body_case != RAFTKV__V1__REQUEST__BODY_VERIFY_LEADER) {
+        if (request->body_case == RAFTKV__V1__REQUEST__BODY_MEMBERS) {
+            answer_members(fd, request->id);
+        } else if (request->body_case != RAFTKV__V1__REQUEST__BODY_VERIFY_LEADER) {
             server->requests++;
             goes_on = server->behave(server, fd, request);
         } else if (server->behave == answer_when_doubted) {

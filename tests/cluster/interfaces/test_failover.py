@@ -1,0 +1,99 @@
+"""While a majority serves, clients lose no lock and no event, whatever happens to the other nodes."""
+
+import socket
+import subprocess
+import time
+from contextlib import ExitStack, contextmanager
+
+import pytest
+
+from lib.cluster import BUILD, RAFTKVCTL, environment, free_port, run
+from lib.fake_node import FakeNode
+from lib.locks import Program, queue, waits_for
+from lib.proxy import Proxy
+from lib.waiting import PATIENT, wait_until
+
+USER = BUILD / "tests/lib/programs/library-user"
+
+
+def start(directory, endpoint, *words):
+    return Program(directory, words[0], RAFTKVCTL, f"--endpoints={endpoint}", *words)
+
+
+def wait_for_renewal(node, holder):
+    def remaining():
+        assert holder.process.poll() is None, holder.said()
+        with node.client() as client:
+            (lease,) = client.call("leases").leases
+        return lease.remaining_ms
+
+    seen = [remaining()]
+    wait_until("the lease is renewed", lambda: seen.append(remaining()) or seen[-1] > seen[-2])
+
+
+@contextmanager
+def writer(endpoint):
+    """Yields a function that has a program put a key without a session, and returns the result."""
+
+    def put():
+        print(file=program.stdin, flush=True)
+        return program.stdout.readline()
+
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
+    with subprocess.Popen([USER, endpoint, "prompted", "key"], env=environment(), **pipes) as program:
+        assert put().startswith("ok ")
+        yield put
+
+
+@pytest.mark.parametrize("kind", ["off", "hung"])
+def test_attempts_overlap(cluster, kind):
+    with ExitStack() as stack:
+        listeners = [stack.enter_context(socket.create_server(("127.0.0.1", 0), backlog=0)) for _ in range(12)]
+        for listener in listeners if kind == "off" else []:  # a full queue drops further packets
+            stack.enter_context(socket.create_connection(listener.getsockname()))
+        dead = ",".join("%s:%d" % listener.getsockname() for listener in listeners)
+        result = run(USER, f"{dead},{cluster.nodes[0].client_address}", "put", "key", "value", "15000")
+    assert result.stdout.startswith("ok ")
+
+
+def test_the_most_telling_error_is_reported():
+    broken = FakeNode("garbage")
+    result = run(USER, f"{broken.address},127.0.0.1:{free_port()}", "get", "key")
+    broken.close()
+    assert "sent an invalid response" in result.stdout
+
+
+def test_clients_of_one_node_survive_two_hung_nodes_of_five(make_cluster, directory):
+    cluster = make_cluster(5, PATIENT)
+    first, second, _, _, last = cluster.nodes
+    cluster.change("transfer_leadership", name=last.name)
+    revision = cluster.put(last, b"watched", b"before").revision
+    with (
+        start(directory, first.client_address, "lock", "job", "--", "sleep", "600") as holder,
+        start(directory, first.client_address, "watch", "watched", f"--from-revision={revision}") as watch,
+        writer(first.client_address) as put,
+    ):
+        waits_for(cluster, "locks/job/", 1)
+        watch.lines(1)
+        first.pause()
+        second.pause()
+        with last.client() as client:
+            client.put(b"watched", b"after")
+        began = time.monotonic()
+        assert put().startswith("Timeout unknown")
+        assert put().startswith("ok ") and time.monotonic() - began < 15, "its timeout is 20 s"
+        assert watch.lines(2)[1].endswith("after")
+        wait_for_renewal(last, holder)
+
+
+def test_a_lock_outlasts_its_tunnel_leading_to_another_cluster(make_cluster, directory):
+    ours, other = make_cluster(1), make_cluster(1)
+    with (
+        Proxy(ours.nodes[0].client_port) as tunnel,
+        start(directory, tunnel.address, "lock", "job", "--", "sleep", "600") as holder,
+    ):
+        waits_for(ours, "locks/job/", 1)
+        tunnel.target = other.nodes[0].client_port
+        tunnel.cut()
+        wait_for_renewal(ours.nodes[0], holder)
+        assert len(queue(ours, "locks/job/")) == 1
