@@ -6,6 +6,9 @@
 
 #include "base/limits.h"
 
+/* The user that raftkvctl init creates. A node without roles trusts its certificate. */
+#define ADMINISTRATOR "admin"
+
 #define USER_NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-@+"
 
 static inline bool user_name_valid(const char *name) {

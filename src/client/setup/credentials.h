@@ -2,11 +2,10 @@
 #pragma once
 
 #include "base/cluster/invitation_token.h"
+#include "base/user_name.h"
 #include "client/setup/marker.h"
 
 /* The user that init creates, and its role. */
-#define ADMINISTRATOR "admin"
-
 /* Whether the directory has tls.crt or tls.key. */
 bool credentials_exist(const char *directory);
 /* Whether the directory's ca.crt has the CA of the token. */

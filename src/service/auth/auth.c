@@ -4,8 +4,16 @@
 #include "service/auth/rights.h"
 #include "service/core/core.h"
 
+static int allows_call(const struct call *call, struct failure *failure) {
+    int r = rights_check(call->service->access, &call->caller.asker, call->handler, call->request,
+                         failure);
+
+    return r != 0 ? r : without_roles_check(call, failure);
+}
+
 static const struct authorizer authorizer = {
     .allows = rights_check,
+    .allows_call = allows_call,
     .refuse = refuse_call,
     .find_user = rights_find_user,
     .lease_owner = rights_lease_owner,

@@ -18,6 +18,12 @@ extern const struct feature auth_feature;
 extern const struct request_handler access_handlers[];
 extern const struct request_handler renewal_handlers[];
 
+/* without_roles.c */
+/* Whether the node has no roles, and yet does not take this caller for an administrator. */
+bool without_roles_distrusts(const struct service *service, const struct asker *asker);
+/* Returns ERROR_PERMISSION_DENIED if that rules the call out, or else 0. */
+int without_roles_check(const struct call *call, struct failure *failure);
+
 enum { RENEWALS_PER_SECOND = 20 };
 
 /* Who has asked for a renewal in the current second. */

@@ -227,7 +227,8 @@ static void execute_who_am_i(struct call *call) {
             roles[answer.n_roles] = without_const(kv_role_name(user->roles[answer.n_roles]));
         answer.roles = roles;
     }
-    answer.administers = rights_administers(access, &call->caller.asker);
+    answer.administers = rights_administers(access, &call->caller.asker) &&
+                         !without_roles_distrusts(call->service, &call->caller.asker);
     answer.open = kv_access_is_open(access);
     call_answer(call, RESPONSE_OF(WHO_AM_I, who_am_i, &answer));
 }

@@ -105,8 +105,7 @@ struct service {
 
 /* Checks a call against this node's roles. Returns 0, or an error code with the failure. */
 static inline int call_authorize(const struct call *call, struct failure *failure) {
-    return call->service->authorizer->allows(call->service->access, &call->caller.asker,
-                                             call->handler, call->request, failure);
+    return call->service->authorizer->allows_call(call, failure);
 }
 
 /* As REQUEST_OF(). */
