@@ -126,15 +126,70 @@ static const char *repair_of(const Raftkv__V1__MemberStatus *member) {
     return NULL;
 }
 
+Raftkv__V1__Health *health_withhold(const Raftkv__V1__MemberStatus *self, const char *standing) {
+    Raftkv__V1__Health *health = xmalloc(sizeof *health);
+
+    raftkv__v1__health__init(health);
+    if (repair_of(self))
+        health_add_problem(health, "%s is %s, so ask another member about the cluster (%s)",
+                           self->name, standing, repair_of(self));
+    else
+        health_add_problem(health, "%s is %s, so ask a member about the cluster", self->name,
+                           standing);
+    return health;
+}
+
+/* Older members report no links, so all of theirs are taken to exist. */
+static bool has_link(const Raftkv__V1__MemberStatus *from, const Raftkv__V1__MemberStatus *to) {
+    for (size_t i = 0; i < from->n_unlinked; i++)
+        if (from->unlinked[i] == to->id)
+            return false;
+    return true;
+}
+
+static bool is_late(const Raftkv__V1__MemberStatus *member) {
+    return !member->answers && strcmp(member->error, HEALTH_ANSWER_IS_LATE) == 0;
+}
+
+/* Whether a member is known to follow this one, and the silent voters could complete a majority. */
+static bool may_lead(const Raftkv__V1__StatusResponse *status, const struct survey *survey,
+                     const Raftkv__V1__MemberStatus *leader) {
+    bool has_own_links = leader->answers && strcmp(leader->name, status->self->name) != 0;
+    bool is_followed = false;
+    size_t votes = 0;
+
+    for (size_t i = 0; i < status->n_members; i++) {
+        const Raftkv__V1__MemberStatus *member = status->members[i];
+
+        if (!member->answers) {
+            votes +=
+                is_voter(member) && (has_own_links ? has_link(leader, member) : is_late(member));
+        } else if (strcmp(member->leader, leader->name) == 0) {
+            is_followed = true;
+            votes += is_voter(member);
+        }
+    }
+    return is_followed && votes > survey->voters / 2;
+}
+
+/* On a slow network, answers may be missing although the cluster serves. */
+static bool is_undecided(const Raftkv__V1__StatusResponse *status, const struct survey *survey) {
+    if (survey->leader)
+        return survey->following <= survey->voters / 2 &&
+               survey->leader->applied_index >= survey->due_index &&
+               may_lead(status, survey, survey->leader);
+    for (size_t i = 0; i < status->n_members; i++)
+        if (is_late(status->members[i]) && may_lead(status, survey, status->members[i]))
+            return true;
+    return false;
+}
+
 /* Adds the reason why writes fail, if they do. */
 static void add_outage(Raftkv__V1__Health *health, const Raftkv__V1__StatusResponse *status,
                        const struct survey *survey) {
     size_t majority = survey->voters / 2 + 1;
 
-    if (survey->voters == 0 && repair_of(status->self))
-        health_add_problem(health, "%s is in repair, so ask another member about the cluster (%s)",
-                           status->self->name, repair_of(status->self));
-    else if (survey->voters == 0 && status->self->cluster_id == 0)
+    if (survey->voters == 0 && status->self->cluster_id == 0)
         health_add_problem(health, "%s is not a member of a cluster", status->self->name);
     else if (survey->voters > 0 && survey->answering < majority)
         health_add_problem(health,
@@ -186,14 +241,6 @@ static void add_member_problems(Raftkv__V1__Health *health, const struct survey 
         health_add_problem(health, "%s is not ready (%s)", member->name, member->not_ready);
 }
 
-/* Older members report no links, so all of theirs are taken to exist. */
-static bool has_link(const Raftkv__V1__MemberStatus *from, const Raftkv__V1__MemberStatus *to) {
-    for (size_t i = 0; i < from->n_unlinked; i++)
-        if (from->unlinked[i] == to->id)
-            return false;
-    return true;
-}
-
 /* A member without contact to the leader has been reported already. */
 static void add_link_problems(Raftkv__V1__Health *health, const Raftkv__V1__StatusResponse *status,
                               const struct survey *survey, const Raftkv__V1__MemberStatus *from) {
@@ -237,16 +284,22 @@ static bool tolerates(const Raftkv__V1__StatusResponse *status, const struct sur
 Raftkv__V1__Health *health_judge(const Raftkv__V1__StatusResponse *status, uint64_t min_index) {
     const struct survey survey = survey_members(status, min_index);
     Raftkv__V1__Health *health = xmalloc(sizeof *health);
-    bool unavailable;
+    bool undecided = is_undecided(status, &survey), unavailable;
 
     raftkv__v1__health__init(health);
-    add_outage(health, status, &survey);
+    if (undecided)
+        health_add_problem(health, "too few answers have reached %s to tell whether writes succeed",
+                           status->self->name);
+    else
+        add_outage(health, status, &survey);
     unavailable = health->n_problems > 0;
     for (size_t i = 0; i < status->n_members; i++) {
         add_member_problems(health, &survey, status->members[i]);
         add_link_problems(health, status, &survey, status->members[i]);
     }
-    if (unavailable)
+    if (undecided)
+        health->state = RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNKNOWN;
+    else if (unavailable)
         health->state = RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNAVAILABLE;
     else if (health->n_problems > 0)
         health->state = RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_DEGRADED;

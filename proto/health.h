@@ -9,12 +9,17 @@
 #include "base/cluster/alarm.h"
 #include "proto/unpack.h"
 
+/* MemberStatus.error of a member that has a link, and so may only be slow. */
+#define HEALTH_ANSWER_IS_LATE "it did not answer in time"
+
 /*
  * Takes a response to a status request with `cluster`. A member is behind if it has not applied
  * `min_index`, or the due_index of a member that follows the leader. Free the result with
  * raftkv__v1__health__free_unpacked().
  */
 Raftkv__V1__Health *health_judge(const Raftkv__V1__StatusResponse *status, uint64_t min_index);
+/* The state "unknown", for a node that is not a current member. It "is `standing`". */
+Raftkv__V1__Health *health_withhold(const Raftkv__V1__MemberStatus *self, const char *standing);
 /* "healthy", "degraded", "unavailable" or "unknown". */
 const char *health_state_name(Raftkv__V1__HealthState state);
 /* Appends a problem. */

@@ -62,7 +62,7 @@ function notices() {
         selected !== status.Name && alert("warning", `${selected} is unavailable`,
             h("p", `This page uses ${status.Name}, a member of the same cluster, until it returns.`)),
         !status.Leader && alert("danger", "No leader",
-            h("p", "Nothing can be changed until a majority of the voters is running and connected. ",
+            h("p", "Nothing can be changed here until this node reaches a majority of the voters. ",
                 `The data shown is from ${status.Name}, and may be out of date.`)),
     ];
 }
@@ -92,6 +92,11 @@ function content() {
     if (!status.ClusterID) {
         return emptyState("node", `${status.Name} has not joined a cluster`,
             ["Add it from a member of the cluster, with the peer address ", h("code", status.PeerAddress), "."]);
+    }
+    // A member that replays its log has no role for a moment either, so the text names no cause.
+    if (status.Role === "none" && !status.Leader) {
+        return [alarms(status), emptyState("node", `${status.Name} is not an active member`,
+            "Use another member to see the cluster. The status of this node's service gives the reason.")];
     }
     if (error)
         return [notices(), loadFailure(error)];

@@ -30,7 +30,7 @@
 #include "daemon/source_record.h"
 #include "daemon/systemd/start_timeout.h"
 #include "node/node.h"
-#include "service/cluster/readiness.h"
+#include "service/condition.h"
 #include "service/monitor/probes.h"
 #include "service/service.h"
 #include "store/fs/sync.h"
@@ -59,11 +59,8 @@ struct daemon {
     struct node *node;
     struct ports ports;
     enum phase phase;
-    bool awaits_cluster; /* it has started, but is not ready before it can serve */
     bool told_to_stop; /* by a signal */
     bool reopens;      /* it stops only to start again, in this process */
-    /* Where the log of that term's leader ended when this node first heard from it. */
-    uint64_t awaited_term, awaited_index;
     int status;
     time_t started;
 };
@@ -190,11 +187,9 @@ static void told_to_stop(uv_signal_t *handle, int number) {
         begin_stop(daemon, daemon->options->stop_timeout);
 }
 
-static void stop_if_removed(struct daemon *daemon) {
+static void stop_as_removed(struct daemon *daemon) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_NODE_STOPS_AS_REMOVED);
 
-    if (daemon->phase != PHASE_RUNNING || !node_is_removed(daemon->node))
-        return;
     daemon->status = daemon->options->etcd_lifecycle ? EXIT_SUCCESS : EXIT_STATUS_REMOVED;
     member_event(&event, node_member(daemon->node), NULL);
     journal_with(LOG_NOTICE, event.fields,
@@ -212,18 +207,7 @@ static void stop_if_removed(struct daemon *daemon) {
     begin_stop(daemon, daemon->options->stop_timeout);
 }
 
-/* At once: nobody may count on what it does. */
-static void stop_if_wrong_directory(struct daemon *daemon) {
-    if (daemon->phase != PHASE_RUNNING ||
-        !(node_is_copy(daemon->node) || node_is_second_cluster(daemon->node)))
-        return;
-    daemon->status = EXIT_STATUS_WRONG_DIRECTORY;
-    begin_stop(daemon, 0);
-}
-
 static void stop_to_reopen(struct daemon *daemon) {
-    if (daemon->phase != PHASE_RUNNING || !node_must_reopen(daemon->node))
-        return;
     journal(LOG_INFO, "%s",
             node_is_in_repair(daemon->node)
                 ? "Opening the data directory again for the repair"
@@ -231,6 +215,24 @@ static void stop_to_reopen(struct daemon *daemon) {
     daemon->reopens = true;
     /* Only a member has requests to finish. */
     begin_stop(daemon, node_identity(daemon->node)->cluster_id ? daemon->options->stop_timeout : 0);
+}
+
+static void stop_if_required(struct daemon *daemon) {
+    switch (node_exit(daemon->node)) {
+    case NODE_EXIT_NONE:
+        break;
+    case NODE_EXIT_SECOND_CLUSTER:
+    case NODE_EXIT_COPY:
+        daemon->status = EXIT_STATUS_WRONG_DIRECTORY;
+        begin_stop(daemon, 0); /* no client may rely on what it does */
+        break;
+    case NODE_EXIT_REMOVED:
+        stop_as_removed(daemon);
+        break;
+    case NODE_EXIT_REOPEN:
+        stop_to_reopen(daemon);
+        break;
+    }
 }
 
 /* ---- readiness ---- */
@@ -246,58 +248,17 @@ static void report_ready(struct daemon *daemon) {
     notify_ready(&daemon->notify);
 }
 
-static bool accept_clients(struct daemon *daemon) {
-    struct failure failure;
-    int r = etcd_port_start(&daemon->ports.etcd, daemon->options, &failure);
+/* Without EtcdLifecycle=yes, the node has reported readiness at its start. */
+static void follow_condition(struct daemon *daemon) {
+    const struct node_condition condition = service_condition(node_service(daemon->node));
 
-    if (r == 0)
-        return true;
-    refuse(r, &failure);
-    daemon->status = EXIT_FAILURE;
-    begin_stop(daemon, daemon->options->stop_timeout);
-    return false;
-}
-
-/* A rolling restart stops the next member once this one is ready, and then needs it for the
- * majority. The service notices a lag only after seconds. */
-static bool has_caught_up(struct daemon *daemon, const struct member_view *view) {
-    if (view->term != daemon->awaited_term || daemon->awaited_index == 0) {
-        daemon->awaited_term = view->term;
-        daemon->awaited_index = view->leader_last_index;
-    }
-    return view->applied_index >= daemon->awaited_index;
-}
-
-/* etcd's clients spread their calls over all endpoints that accept a connection, and do not repeat
- * a write. Only a leader can confirm that this node is still a member. Without one, the port opens
- * late, so that the survivor of a lost majority can be inspected and backed up. */
-static void serve_if_ready(struct daemon *daemon) {
-    struct member_view view;
-
-    if (!daemon->awaits_cluster || daemon->phase != PHASE_RUNNING)
+    etcd_port_follow(&daemon->ports.etcd, condition);
+    if (daemon->notify.ready)
         return;
-    member_get_view(node_member(daemon->node), &view);
-    if (has_caught_up(daemon, &view) && !service_why_not_serving(node_service(daemon->node))) {
-        daemon->awaits_cluster = false;
-        if (accept_clients(daemon))
-            report_ready(daemon);
-    } else if (view.leader != 0) {
+    if (!condition_refuses(condition, USE_REPORT_STARTED))
+        report_ready(daemon);
+    else if (!condition_has(condition, OBSTACLE_NO_LEADER))
         notify_catching_up(&daemon->notify);
-    } else if (node_is_stranded(daemon->node)) {
-        accept_clients(daemon);
-    }
-}
-
-/* The port may have opened before the node learned that a cluster has left it behind. */
-static bool refuses_grpc(const struct daemon *daemon) {
-    struct member_view view;
-
-    if (node_is_shut_out(daemon->node))
-        return true;
-    if (!daemon->awaits_cluster)
-        return daemon->options->etcd_lifecycle && node_is_left_behind(daemon->node);
-    member_get_view(node_member(daemon->node), &view);
-    return view.leader == 0 && !node_is_stranded(daemon->node);
 }
 
 /* ---- each turn of the loop ---- */
@@ -314,16 +275,14 @@ static void flush_node(struct daemon *daemon) {
 }
 
 static void end_of_turn(struct daemon *daemon) {
-    stop_if_removed(daemon);
-    stop_if_wrong_directory(daemon);
-    stop_to_reopen(daemon);
+    if (daemon->phase == PHASE_RUNNING)
+        stop_if_required(daemon);
     if (daemon->phase == PHASE_DRAINING)
         node_delay_stop(daemon->node, etcd_port_is_responding(&daemon->ports.etcd));
     if (daemon->phase <= PHASE_DRAINING)
         flush_node(daemon);
     if (daemon->phase == PHASE_RUNNING)
-        etcd_port_refuse_grpc(&daemon->ports.etcd, refuses_grpc(daemon));
-    serve_if_ready(daemon);
+        follow_condition(daemon);
     advance(daemon);
 }
 
@@ -347,12 +306,11 @@ static void turn_check(uv_check_t *handle) {
 static void describe(void *data, char *text, size_t size) {
     struct daemon *daemon = data;
     Raftkv__V1__MemberStatus *status = service_local_status(node_service(daemon->node));
+    const char *standing = condition_standing(service_condition(node_service(daemon->node)));
     bool leaderless = !status->leader || !status->leader[0];
 
-    if (status->role == RAFTKV__V1__ROLE__ROLE_NONE)
-        snprintf(text, size,
-                 node_is_in_repair(daemon->node) ? "in repair"
-                                                 : "waiting to be added to a cluster");
+    if (standing)
+        snprintf(text, size, "%s", standing);
     else if (status->state == RAFTKV__V1__STATE__STATE_LEADER)
         snprintf(text, size, "leader, term %" PRIu64 ", revision %" PRIu64, status->term,
                  status->applied_index);
@@ -372,10 +330,6 @@ static void status_changed(void *data) {
     bus_loop_status_changed(&daemon->ports.bus);
     if (daemon->phase == PHASE_RUNNING)
         notify_status_changed(&daemon->notify);
-}
-
-static uint64_t job_age(void *data, enum lane lane) {
-    return lanes_job_age(data, lane) / 1000000;
 }
 
 static void add_statistics(void *data, struct statistics *statistics) {
@@ -464,7 +418,6 @@ static int open_node(struct daemon *daemon) {
     service_set_observer(node_service(daemon->node), status_changed, daemon);
     service_set_verify_interval(node_service(daemon->node), daemon->options->verify_interval);
     service_set_doors(node_service(daemon->node), add_statistics, daemon);
-    service_set_job_age(node_service(daemon->node), job_age, &daemon->host.lanes);
     service_set_slow_threshold(node_service(daemon->node), daemon->options->slow_request);
     certificates_watch(&daemon->certificates, node_service(daemon->node));
     renewal_start(&daemon->renewal, &daemon->host.host);
@@ -510,7 +463,7 @@ static void told_to_reload(uv_signal_t *handle, int number) {
     (void)number;
     if (daemon->phase != PHASE_RUNNING)
         return;
-    if (!daemon->awaits_cluster)
+    if (daemon->notify.ready)
         notify_reloading();
     if (reload_certificates(&daemon->certificates, options, daemon->start->file, &newer) &&
         reload_options(daemon->options, daemon->start->file, daemon->start->report)) {
@@ -553,8 +506,7 @@ static void report_start(struct daemon *daemon) {
     const char *name = node_identity(daemon->node)->name;
     struct failure outside;
 
-    daemon->awaits_cluster = daemon->options->etcd_lifecycle;
-    if (daemon->awaits_cluster) {
+    if (daemon->options->etcd_lifecycle) {
         journal(LOG_INFO, "%s has started. It accepts clients once it is a member and has a leader.",
                 daemon->options->name);
         notify_status_changed(&daemon->notify);
@@ -566,10 +518,9 @@ static void report_start(struct daemon *daemon) {
                 "Only etcd's clients see the name %s. For raftkvctl and in the log, this member "
                 "remains %s.",
                 daemon->options->name, name);
-    if (!service_is_outside(service))
-        return;
-    service_explain_outside(service, &outside);
-    journal(LOG_NOTICE, "%s", outside.message);
+    if (condition_has(service_condition(service), OBSTACLE_NEW) &&
+        service_check_use(service, USE_WAIT_FOR_LEADER, &outside) != 0)
+        journal(LOG_NOTICE, "%s", outside.message);
 }
 
 /* Only once the node listens, so that a failed start with a wrong address changes nothing. */

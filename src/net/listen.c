@@ -266,19 +266,9 @@ int listen_bind(const char *addresses, struct listen_sockets *ret, struct failur
     return ret->count > 0 ? 0 : refuse_address(addresses, failure);
 }
 
-/* They have listened for a moment, because only that shows whether their addresses are free. */
-void listen_hold(struct listen_sockets *sockets) {
-    sockets->held = true;
-    for (size_t i = 0; i < sockets->count; i++)
-        (void)shutdown(sockets->fds[i], SHUT_RD);
-}
-
-int listener_start(struct listener *listener) {
-    int r = 0;
-
-    for (size_t i = 0; r == 0 && i < listener->count; i++)
-        r = uv_listen((uv_stream_t *)&listener->sockets[i], LISTEN_BACKLOG, on_connection);
-    return r;
+void listener_start(struct listener *listener) {
+    for (size_t i = 0; i < listener->count; i++)
+        check(uv_listen((uv_stream_t *)&listener->sockets[i], LISTEN_BACKLOG, on_connection) == 0);
 }
 
 static void open_socket(struct listener *listener, uv_tcp_t *tcp, int fd) {
@@ -310,5 +300,5 @@ void listener_open(struct listener *listener, struct network *network,
         open_socket(listener, &listener->sockets[i], sockets->fds[i]);
     }
     if (!sockets->held)
-        check(listener_start(listener) == 0);
+        listener_start(listener);
 }

@@ -15,7 +15,7 @@ enum { LISTEN_SOCKETS_MAX = LISTEN_ADDRESSES_MAX * HOST_ADDRESSES_MAX };
 /* Bound, and listening: one for each address. */
 struct listen_sockets {
     size_t count;
-    bool held; /* see listen_hold() */
+    bool held; /* connections wait in the kernel's queue until listener_start() */
     int fds[LISTEN_SOCKETS_MAX];
     struct schemes schemes[LISTEN_SOCKETS_MAX];
 };
@@ -40,15 +40,12 @@ struct listener {
  * no socket is open then.
  */
 int listen_bind(const char *addresses, struct listen_sockets *ret, struct failure *failure);
-/* The sockets stay bound, but refuse connections until listener_start(). */
-void listen_hold(struct listen_sockets *sockets);
 /* Takes connections from such sockets, which it takes over. */
 void listener_open(struct listener *listener, struct network *network,
                    const struct listen_sockets *sockets,
                    void (*incoming)(struct listener *listener));
-/* After listen_hold(); may be repeated. Returns a negative errno if another process has taken an
- * address since. */
-int listener_start(struct listener *listener);
+/* Begins to take connections from sockets that are held. */
+void listener_start(struct listener *listener);
 /* Accepts what waits, within incoming(). Returns 0 or a negative errno. */
 int listener_accept(struct listener *listener, uv_tcp_t *to);
 /*

@@ -81,8 +81,7 @@ int port_open(struct port *port, uv_loop_t *loop, const char *address,
 
     if (r != 0)
         return r;
-    if (port->starts_held)
-        listen_hold(&sockets);
+    sockets.held = port->starts_held;
     port->events = events;
     network_init(&port->network, loop);
     backpressure_init(&port->backpressure, &port->network, CLIENT_OUTPUT_TOTAL_MAX);

@@ -26,7 +26,7 @@ struct port {
     struct network network;
     struct listener listener;
     struct backpressure backpressure;
-    bool starts_held;         /* may be set before port_open(); see listen_hold() */
+    bool starts_held;         /* may be set before port_open(); see listen_sockets.held */
     unsigned max_connections; /* may be changed; open connections stay */
     size_t connections;       /* that were admitted, until they have closed */
     size_t turned_away;       /* the others */

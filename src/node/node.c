@@ -17,41 +17,16 @@ struct member *node_member(struct node *node) {
     return node->member;
 }
 
-/* A node that a cluster has turned away was left behind, and is not the last of its own. */
-bool node_is_stranded(const struct node *node) {
-    return !node->peers->turned_away && announce_is_unanswered(node);
-}
-
-bool node_is_left_behind(const struct node *node) {
-    return node->peers->turned_away && announce_is_unanswered(node);
-}
-
-bool node_is_shut_out(const struct node *node) {
-    struct member_view view;
-
-    if (node_is_in_repair(node) && member_configuration(node->member)->count == 0)
-        return true;
-    if (!node->peers->turned_away || node->identity.cluster_id == 0)
-        return node->peers->turned_away;
-    member_get_view(node->member, &view);
-    return view.awaits_adding && !view.removed;
-}
-
-bool node_is_removed(const struct node *node) {
-    return member_is_removed(node->member);
-}
-
-bool node_is_copy(const struct node *node) {
-    return node->peers->copies.noted;
-}
-
-bool node_is_second_cluster(const struct node *node) {
-    return node->peers->second.recorded;
-}
-
-bool node_must_reopen(const struct node *node) {
-    return node->forming->restored.must_reopen ||
-           node->repair->awaits == REPAIR_AWAITS_REOPENING;
+enum node_exit node_exit(const struct node *node) {
+    if (node->peers->second.recorded)
+        return NODE_EXIT_SECOND_CLUSTER;
+    if (node->peers->copies.noted)
+        return NODE_EXIT_COPY;
+    if (member_is_removed(node->member))
+        return NODE_EXIT_REMOVED;
+    if (node->forming->restored.must_reopen || node->repair->awaits == REPAIR_AWAITS_REOPENING)
+        return NODE_EXIT_REOPEN;
+    return NODE_EXIT_NONE;
 }
 
 /* The newest configuration says whom to have links with, and where this node should be. */

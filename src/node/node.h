@@ -80,26 +80,22 @@ void node_set_limits(struct node *node, const struct node_options *options);
 const struct identity *node_identity(const struct node *node);
 struct service *node_service(struct node *node);
 struct member *node_member(struct node *node);
-/* Whether the cluster has removed this node, and has told it so: it can only be stopped then. */
-bool node_is_removed(const struct node *node);
-/* Whether it is a member without a leader, for so long that it would have learned of its removal. */
-bool node_is_stranded(const struct node *node);
-/* Whether it has been without a leader for as long, and a cluster has turned it away. */
-bool node_is_left_behind(const struct node *node);
-/* Whether it knows of a cluster that does not have it as a member: it was removed, has lost its data,
- * or has asked to join in vain. */
-bool node_is_shut_out(const struct node *node);
-/* Whether its data directory is a copy, and it has run on another one since; that is noted on the
- * disk. It can only be stopped then. */
-bool node_is_copy(const struct node *node);
-/* Whether it has created a cluster in place of a member of another one, and has recorded that on
- * the disk. It can only be stopped then. */
-bool node_is_second_cluster(const struct node *node);
+
+/* Why a node must be stopped. service/condition.h says what it serves while it runs. */
+enum node_exit {
+    NODE_EXIT_NONE,
+    /* It has created a cluster in place of a member of another one, and has recorded that. */
+    NODE_EXIT_SECOND_CLUSTER,
+    /* Its data directory is a copy of one that has run since, and it has recorded that. */
+    NODE_EXIT_COPY,
+    NODE_EXIT_REMOVED, /* it has learned in this run that the cluster has removed it */
+    /* It must then be opened again: for the next step of a repair, or because it has formed a
+     * cluster with restored data. */
+    NODE_EXIT_REOPEN,
+};
+enum node_exit node_exit(const struct node *node);
 /* Whether it waits for a repair, or has not finished one. */
 bool node_is_in_repair(const struct node *node);
-/* Whether it must be stopped and opened again: for the next step of a repair, or because it has
- * formed a cluster with restored data. */
-bool node_must_reopen(const struct node *node);
 
 /* The time asked for by host->wake_at() has come. */
 void node_tick(struct node *node);

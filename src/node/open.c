@@ -257,10 +257,6 @@ static void note_changed(void *data) {
     node->changed = true;
 }
 
-static bool is_shut_out(void *data) {
-    return node_is_shut_out(data);
-}
-
 enum { LEADER_GRACE_MS = 1000 }; /* a running leader reconnects well within this time */
 
 static int make_service(struct node *node, const struct node_options *options,
@@ -367,7 +363,7 @@ static int open_node(struct node **ret, struct host *host, const struct node_opt
         .backup_end = backups_end,
         .common_protocol = known_common_protocol,
         .member_protocol = known_member_protocol,
-        .is_shut_out = is_shut_out,
+        .get_facts = status_get_facts,
         .state_failed = status_state_failed,
         .fill_status = status_fill,
         .measure = measure_start,

@@ -19,6 +19,7 @@ void messages_send_farewell(struct node *node);
 bool messages_all_sent(const struct node *node);
 
 /* status.c: these implement struct service_node. */
+struct node_facts status_get_facts(void *data, const struct member_view *view);
 void status_compact(void *data);
 bool status_compacting(void *data, uint64_t *ret_done, uint64_t *ret_total);
 void status_state_failed(void *data, int error);

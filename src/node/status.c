@@ -2,8 +2,27 @@
  * and to end when the state can't be read. */
 #include <errno.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "node/parts.h"
+
+struct node_facts status_get_facts(void *data, const struct member_view *view) {
+    const struct node *node = data;
+    const uint64_t *ages = node->storage->slow_disk.ages;
+    uint64_t reads = MAX(ages[LANE_STATE], ages[LANE_READERS]);
+    uint64_t blocking = MAX(reads, ages[LANE_LOG]);
+    uint64_t background = MAX(ages[LANE_MERGE], ages[LANE_BACKGROUND]);
+
+    return (struct node_facts){
+        .duplicate = node->peers->copies.found || node->peers->second.original_id != 0,
+        .in_repair = node_is_in_repair(node),
+        .listed = view->role != MEMBER_NONE || member_is_peer(node->member, view->id),
+        .turned_away = node->peers->turned_away,
+        .stranded = view->leader == 0 && announce_is_unanswered(node),
+        .longest_job_ms = MAX(blocking, background),
+        .blocking_job_ms = blocking,
+    };
+}
 
 void status_compact(void *data) {
     compaction_start(data);

@@ -12,11 +12,6 @@ struct service_position service_position(const struct service *service) {
         .term = view.term,
         .leader = view.leader,
         .applied = view.applied_index,
-        .readable = view.readable,
-        .avoids_own_state = service_avoids_own_state(&view),
-        .refuses_watches = service_refuses_watches(&view),
-        .is_repairing = (view.impairments & IMPAIRMENT_REPAIRING) &&
-                        !(view.impairments & IMPAIRMENT_NO_SPACE) && !view.stalled,
     };
 }
 

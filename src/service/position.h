@@ -9,10 +9,6 @@ struct service_position {
     uint64_t term;
     uint64_t leader; /* its ID; 0: none is known */
     uint64_t applied;
-    bool readable;         /* the node has caught up with what it showed before its restart */
-    bool avoids_own_state; /* its disk hangs or its data differs */
-    bool refuses_watches;  /* for that reason, or because it lags */
-    bool is_repairing;     /* it receives its data again, and its disk works */
 };
 
 struct service_position service_position(const struct service *service);

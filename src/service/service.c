@@ -53,6 +53,7 @@ struct service *service_new(const struct service_options *options) {
     member_note_access(service->member, kv_access_version(service->access));
     write_queue_follow(service, route_wait);
     roles_init(service, options->leader_grace_ms);
+    service_note_condition(service);
     service->features = service_features;
     for (unsigned body = 0; body < REQUEST_BODY_LIMIT; body++)
         service->handlers[body] = features_find_handler(body);
@@ -139,6 +140,9 @@ void service_tick(struct service *service) {
     uint64_t now = service->host->now(service->host);
     struct deadline_entry *first;
 
+    /* Some obstacles come with time, or from the node, while the member does not change. */
+    if (service_condition_is_news(service, service_condition(service)))
+        service_member_changed(service);
     slow_tick(service);
     while ((first = deadlines_first(&service->deadlines)) && first->time <= now)
         call_expire(container_of(first, struct call, deadline));
@@ -163,19 +167,19 @@ void service_member_changed(struct service *service) {
     uint64_t configuration = member_configuration(service->member)->index;
     uint64_t now = service->host->now(service->host);
     struct member_view old = service->seen, *view = &service->seen;
+    bool has_new_condition;
 
     member_get_view(service->member, view);
     roles_update(service);
     due_note(&service->due, view, now);
+    has_new_condition = service_note_condition(service);
     read_index_applied(service);
     read_wake_behind(service);
     if (view->stalled && !old.stalled)
         read_refuse_queued(service);
     if (view->state == old.state && view->role == old.role && view->term == old.term &&
         view->leader == old.leader && view->serving == old.serving &&
-        view->readable == old.readable && view->withdrawing == old.withdrawing &&
-        view->lagging == old.lagging &&
-        service_avoids_own_state(view) == service_avoids_own_state(&old) &&
+        view->withdrawing == old.withdrawing && !has_new_condition &&
         configuration == service->seen_configuration) {
         service_notice_at(service, now + OBSERVE_MS);
         return;

@@ -168,11 +168,6 @@ bool service_members_speak(const struct service *service, uint32_t protocol);
 /* Whether the node can sign certificates, and so has a use for callers that only have a token. */
 bool service_admits_guests(const struct service *service);
 
-/* Whether the node is in no cluster, and neither asks to join one nor is being added. */
-bool service_is_outside(struct service *service);
-/* Says so, and the ways into one, in a sentence or two. */
-void service_explain_outside(struct service *service, struct failure *failure);
-
 /* What this node knows of a member of the committed configuration, without asking anyone. */
 struct service_member {
     uint64_t id;
@@ -238,6 +233,17 @@ void service_set_verify_interval(struct service *service, uint64_t milliseconds)
 
 /* ---- for the node room (src/node), which makes and feeds the service ---- */
 
+/* What only the node knows about its condition (condition.h). */
+struct node_facts {
+    bool duplicate;   /* its directory is a copy, or it has created a second cluster */
+    bool in_repair;   /* from the request for a repair until its end */
+    bool listed;      /* a configuration names it, even if that is not applied yet */
+    bool turned_away; /* a cluster has refused it, or expects another node at its address */
+    bool stranded;    /* it has had no leader for long enough to learn of a removal */
+    /* The age of the oldest running disk operation, and of the oldest that requests wait for. */
+    uint64_t longest_job_ms, blocking_job_ms;
+};
+
 /* What of the node around it the service asks for. */
 struct service_node {
     void *data;
@@ -260,8 +266,8 @@ struct service_node {
     uint32_t (*common_protocol)(void *data);
     /* The version that one member speaks; 0: it was not met yet. */
     uint32_t (*member_protocol)(void *data, uint64_t member);
-    /* Whether the node knows that its cluster does not have it as a member; may be NULL. */
-    bool (*is_shut_out)(void *data);
+    /* Called often, so it must be cheap. The view is the current one. */
+    struct node_facts (*get_facts)(void *data, const struct member_view *view);
     /* Why a member without a link needs a repair, and what it waits for, or NULL. May be NULL. */
     const char *(*damage_of)(void *data, uint64_t member_id);
     /* A read of the state failed, and not for want of space: the node can't go on. */

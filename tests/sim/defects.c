@@ -87,6 +87,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_FROZEN_TABLE_NOT_READ] = "frozen-table-not-read",
     [DEFECT_MERGE_DROPS_TOMBSTONES] = "merge-drops-tombstones",
     [DEFECT_DELETED_RANGE_HIDES_KEY] = "deleted-range-hides-key",
+    [DEFECT_PROBE_IGNORES_REFUSALS] = "probe-ignores-refusals",
     [DEFECT_LAG_IGNORED] = "lag-ignored",
     [DEFECT_ALL_READS_ADMITTED] = "all-reads-admitted",
     [DEFECT_TOKEN_WORKS_TWICE] = "token-works-twice",

@@ -8,7 +8,7 @@
 #include "oracle.h"
 #include "requests.h"
 #include "scenario.h"
-#include "service/cluster/readiness.h"
+#include "service/condition.h"
 #include "service/watch/watcher.h"
 
 enum { VOTERS = 3, LARGE_VALUE = 8000, NOTICE_SECONDS = 6, SLOW_BYTES_PER_SECOND = 20 * 1000 };
@@ -21,7 +21,7 @@ static struct {
 } story;
 
 static bool is_ready(const struct machine *machine) {
-    return machine->node && !service_why_not_ready(node_service(machine->node));
+    return machine->node && !service_refuses(node_service(machine->node), USE_PROBE_READY);
 }
 
 static bool all_are_ready(void) {
@@ -33,7 +33,7 @@ void scenario_check(void) {
         if (&machines[i] == story.follower)
             continue;
         must(is_ready(&machines[i]), "%s keeps up, but is not ready: %s", machines[i].name,
-             service_why_not_ready(node_service(machines[i].node)));
+             service_refuses(node_service(machines[i].node), USE_PROBE_READY));
         must(!story.has_ended[i], "%s keeps up, but has ended its watch", machines[i].name);
     }
 }

@@ -18,6 +18,7 @@
 #include "old_disks.h"
 #include "node/parts.h"
 #include "oracle.h"
+#include "probes.h"
 #include "verifier.h"
 #include "raft/member_internal.h"
 #include "rot.h"
@@ -584,6 +585,8 @@ void machine_turn(struct machine *machine) {
         return;
     if (!machine->dying_of)
         node_flush(machine->node);
+    if (!machine->dying_of)
+        probes_check(machine);
     if (machine->dying_of) {
         machine_crash(machine, machine->dying_of);
         return;
@@ -592,9 +595,9 @@ void machine_turn(struct machine *machine) {
         second_clusters_look(machine);
         return;
     }
-    must(!node_is_second_cluster(machine->node), "%s takes its cluster for a second one",
+    must(node_exit(machine->node) != NODE_EXIT_SECOND_CLUSTER, "%s takes its cluster for a second one",
          machine->name);
-    if (node_must_reopen(machine->node)) {
+    if (node_exit(machine->node) == NODE_EXIT_REOPEN) {
         machine_crash(machine, "it must be opened again");
         return;
     }
@@ -602,7 +605,7 @@ void machine_turn(struct machine *machine) {
         machine_wipe(machine);
         return;
     }
-    if (node_is_copy(machine->node)) {
+    if (node_exit(machine->node) == NODE_EXIT_COPY) {
         must(machine->number > machine_count, "%s takes its disk for a copy", machine->name);
         machine_crash(machine, "it is a copy");
         return;

@@ -24,6 +24,7 @@ sim_library_sources = files(
   'network.c',
   'old_disks.c',
   'oracle.c',
+  'probes.c',
   'requests.c',
   'rights.c',
   'rot.c',
@@ -63,7 +64,7 @@ foreach name : [
   'raft/promotion', 'raft/repairing', 'raft/withdrawal', 'raft/write',
   'node/peers/repair_replies', 'node/repair/start', 'store/repair/set_aside',
   'service/core/read_queue', 'service/core/flow_control', 'service/core/forward', 'service/core/known_roles', 'service/core/pinning',
-  'service/core/read_batch', 'service/core/reader_lanes',
+  'service/condition', 'service/core/read_batch', 'service/core/reader_lanes',
   'service/core/read_index', 'service/core/stream', 'service/core/write_queue', 'service/inspect/hash',
   'service/history/clock', 'service/history/execute_changes',
   'service/lease/permission', 'service/lease/checkpoints', 'service/lease/execute_leases', 'service/lease/lease', 'service/monitor/collect',
@@ -233,6 +234,8 @@ foreach defect, how : {
   'merge-drops-tombstones': ['30'],
   # Scans seek past a deleted range although a key was created in it. Symptom: a list lacks a key.
   'deleted-range-hides-key': ['100'],
+  # The probe of stale reads ignores what refuses them. Symptom: it passes, and the read is refused.
+  'probe-ignores-refusals': ['60'],
   # A stopping node reports that it received no requests. Symptom: a write took effect twice, or after it was refused.
   'farewell-to-all': ['2000', '--seconds=10', '--faults=stop,break,block,heal'],
 }

@@ -96,7 +96,8 @@ bool old_disks_found(const struct machine *machine) {
         return false;
     member_get_view(node_member(machine->node), &view);
     must(view.leader == 0, "%s takes part with the disk of an earlier run", machine->name);
-    return node_is_copy(machine->node) || node_is_removed(machine->node);
+    return node_exit(machine->node) == NODE_EXIT_COPY ||
+           node_exit(machine->node) == NODE_EXIT_REMOVED;
 }
 
 void old_disks_end(const struct machine *machine) {

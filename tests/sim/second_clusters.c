@@ -63,7 +63,7 @@ void second_clusters_look(struct machine *machine) {
     struct failure failure;
     struct node *node;
 
-    if (!node_is_second_cluster(machine->node))
+    if (node_exit(machine->node) != NODE_EXIT_SECOND_CLUSTER)
         return;
     must(!second.unrelated, "an unrelated cluster stops at the address of %s",
          second.original->name);

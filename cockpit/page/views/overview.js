@@ -35,7 +35,7 @@ function verdict(health) {
 function summary({ status, traffic }, health) {
     return card("Cluster", h("span.muted", `ID ${hexId(status.ClusterID)}`), details({
         Health: verdict(health),
-        "Tolerated failures": health ? String(health.tolerated) : NONE,
+        "Tolerated failures": health && health.state !== "unknown" ? String(health.tolerated) : NONE,
         Leader: status.Leader || "None",
         Term: status.Term,
         Revision: status.AppliedIndex,

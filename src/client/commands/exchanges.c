@@ -80,7 +80,8 @@ static int show_status(struct invocation *invocation, const Response *response) 
     output_status(&invocation->output, response->status, health);
     fflush(invocation->output.file);
     /* A node that is in no cluster yet has no members, and that is no outage. */
-    if (health->state == RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNAVAILABLE &&
+    if ((health->state == RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNAVAILABLE ||
+         health->state == RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNKNOWN) &&
         response->status->n_members > 0)
         report_health(invocation, health);
     report_unprotected(response->status);

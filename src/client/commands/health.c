@@ -11,6 +11,7 @@
 
 #define HEALTHY RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_HEALTHY
 #define UNAVAILABLE RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNAVAILABLE
+#define UNKNOWN RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNKNOWN
 
 enum {
     POLL_MS = 50,
@@ -20,14 +21,23 @@ enum {
 /* ---- requests ---- */
 
 /* Returns NULL if there is no answer in time: the exit status does not depend on it. */
-static Raftkv__V1__Health *ask_once(const struct invocation *invocation, uint64_t deadline) {
+static Raftkv__V1__Health *ask(struct transport *transport) {
     _cleanup_(response_free) Response *response = NULL;
     struct failure failure;
 
-    if (!invocation->output.terminal)
-        transport_set_deadline(invocation->transport, MIN(deadline, transport_now() + BRIEF_MS));
-    (void)transport_get_status(invocation->transport, true, &response, &failure);
+    (void)transport_get_status(transport, true, &response, &failure);
     return response ? health_of_status(response->status) : NULL;
+}
+
+/* The time since `start`, which it took to confirm the leader, shows how slow the network is. */
+static Raftkv__V1__Health *ask_once(const struct invocation *invocation, uint64_t start,
+                                    uint64_t deadline) {
+    uint64_t now = transport_now();
+
+    if (!invocation->output.terminal)
+        transport_set_deadline(invocation->transport,
+                               MIN(deadline, now + BRIEF_MS + (now - start)));
+    return ask(invocation->transport);
 }
 
 static uint64_t highest_commit_index(const Raftkv__V1__StatusResponse *status) {
@@ -68,8 +78,11 @@ static int ask_strictly(struct transport *transport, uint64_t give_up, Raftkv__V
         catching_up = is_catching_up(response->status, target);
         if (catching_up && transport_now() + POLL_MS < give_up)
             continue;
-        *ret = catching_up ? health_judge(response->status, target)
-                           : health_of_status(response->status);
+        *ret = health_of_status(response->status);
+        if (catching_up && (*ret)->state != UNKNOWN) {
+            health_free(ret);
+            *ret = health_judge(response->status, target);
+        }
         return 0;
     }
 }
@@ -123,19 +136,36 @@ static void output_unhealthy(const struct output *output, const char *error, con
     json_print(output, object);
 }
 
+/* The node may be no member, or the network may be slow. Neither says that the cluster is down. */
+static Raftkv__V1__Health *judge_unconfirmed(struct transport *transport, int r) {
+    Raftkv__V1__Health *health = NULL;
+    bool is_down;
+
+    if (r > 0) {
+        transport_set_deadline(transport, transport_now() + BRIEF_MS);
+        health = ask(transport);
+    }
+    if (health && health->state == UNKNOWN)
+        return health;
+    is_down = health ? health->state == UNAVAILABLE : r != ERROR_TIMEOUT;
+    health_free(&health);
+    health = xmalloc(sizeof *health);
+    raftkv__v1__health__init(health);
+    health->state = is_down ? UNAVAILABLE : UNKNOWN;
+    health_add_problem(health, r < 0     ? "no node can be reached"
+                               : is_down ? "no majority confirms a leader"
+                                         : "no leader was confirmed in time");
+    return health;
+}
+
 /* `r` is the error of a request. Some errors, such as a wrong password, allow no verdict. */
 static int report_unanswered(struct invocation *invocation, int r, bool has_leader,
                              const struct failure *failure) {
     _cleanup_(health_free) Raftkv__V1__Health *health = NULL;
 
-    if (!has_leader &&
-        (r < 0 || r == ERROR_NO_LEADER || r == ERROR_TIMEOUT || r == ERROR_UNAVAILABLE)) {
-        health = xmalloc(sizeof *health);
-        raftkv__v1__health__init(health);
-        health->state = UNAVAILABLE;
-        health_add_problem(health,
-                           r < 0 ? "no node can be reached" : "no majority confirms a leader");
-    }
+    if (!has_leader && invocation->output.json &&
+        (r < 0 || r == ERROR_NO_LEADER || r == ERROR_TIMEOUT || r == ERROR_UNAVAILABLE))
+        health = judge_unconfirmed(invocation->transport, r);
     output_unhealthy(&invocation->output, r < 0 ? NULL : error_name(failure->code),
                      failure->message, health);
     return fail_call(invocation, r, NULL, failure);
@@ -170,7 +200,7 @@ int run_health(struct invocation *invocation, const struct arguments *arguments)
     if (r == 0 && arguments->strict)
         r = ask_strictly(invocation->transport, start + timeout_ms / 2, &health, &failure);
     else if (r == 0)
-        health = ask_once(invocation, start + timeout_ms);
+        health = ask_once(invocation, start, start + timeout_ms);
     progress_end();
     if (r != 0)
         return report_unanswered(invocation, r, response != NULL, &failure);

@@ -27,11 +27,18 @@ void json_add_health(struct json_object *object, const Raftkv__V1__Health *healt
         json_add_fields(object, health, "warnings");
 }
 
+static const char *subject_of(const Raftkv__V1__Health *health) {
+    return health->state == RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNKNOWN
+               ? "The health of the cluster"
+               : "The cluster";
+}
+
 void output_health(const struct output *output, const Raftkv__V1__Health *health) {
     uint32_t tolerated = health->tolerated_failures;
 
-    fprintf(output->file, "The cluster is %s", health_state_name(health->state));
-    if (health->state == RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNAVAILABLE)
+    fprintf(output->file, "%s is %s", subject_of(health), health_state_name(health->state));
+    if (health->state == RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNAVAILABLE ||
+        health->state == RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNKNOWN)
         fputs(".\n", output->file);
     else if (tolerated == 0)
         fputs(", and tolerates no failure of a voter.\n", output->file);
@@ -51,7 +58,7 @@ void output_health(const struct output *output, const Raftkv__V1__Health *health
 }
 
 char *health_sentence(const Raftkv__V1__Health *health) {
-    char *sentence = xasprintf("The cluster is %s:", health_state_name(health->state));
+    char *sentence = xasprintf("%s is %s:", subject_of(health), health_state_name(health->state));
 
     for (size_t i = 0; i < health->n_problems; i++) {
         _cleanup_free_ char *start = sentence;

@@ -67,6 +67,7 @@ int etcd_port_open(struct etcd_port *port, const struct etcd_port_options *how,
         return r;
     if (how->options->clients_on_etcd_port)
         http_server_set_successor(port->http, pass_to_clients, how->clients);
+    port->mode = http_options.starts_held ? PORT_MODE_SILENT : PORT_MODE_SERVING;
     advertise(how);
     warn_if_unprotected(port, how);
     port->rpc = rpc_server_new(port->http, how->service, how->options->plain_passwords);
@@ -75,19 +76,16 @@ int etcd_port_open(struct etcd_port *port, const struct etcd_port_options *how,
     return 0;
 }
 
-int etcd_port_start(struct etcd_port *port, const struct options *options,
-                    struct failure *failure) {
-    int r = port->http ? listener_start(&http_server_port(port->http)->listener) : 0;
+void etcd_port_follow(struct etcd_port *port, struct node_condition condition) {
+    enum port_mode mode = condition_port_mode(condition, port->mode);
 
-    if (r < 0)
-        return failure_set(failure, ERROR_UNAVAILABLE, "Cannot listen on %.300s: %s.",
-                           options->listen_etcd, strerror(-r));
-    return 0;
-}
-
-void etcd_port_refuse_grpc(struct etcd_port *port, bool refuses) {
-    if (port->http)
-        http_server_refuse_http2(port->http, refuses);
+    if (!port->http || mode == port->mode)
+        return;
+    if (port->mode == PORT_MODE_SILENT)
+        listener_start(&http_server_port(port->http)->listener);
+    port->mode = mode;
+    http_server_refuse_http1(port->http, mode == PORT_MODE_NO_HTTP);
+    http_server_refuse_http2(port->http, mode != PORT_MODE_SERVING);
 }
 
 void etcd_port_reload(struct etcd_port *port, const struct options *options,

@@ -2,12 +2,14 @@
 #pragma once
 
 #include "daemon/ports/certificates.h"
+#include "service/condition.h"
 
 /* Zero-initialised is closed. */
 struct etcd_port {
     struct http_server *http; /* NULL: not open, or closed */
     struct rpc_server *rpc;
     struct etcd *etcd;
+    enum port_mode mode;
 };
 
 struct etcd_port_options {
@@ -22,10 +24,8 @@ struct etcd_port_options {
 /* Returns 0, or an error code with a failure. */
 int etcd_port_open(struct etcd_port *port, const struct etcd_port_options *how,
                    struct failure *failure);
-/* With EtcdLifecycle=yes, the port refuses connections until this is called. Returns as above. */
-int etcd_port_start(struct etcd_port *port, const struct options *options, struct failure *failure);
-/* While `refuses`, gRPC clients get no connection, and so send their calls to other nodes. */
-void etcd_port_refuse_grpc(struct etcd_port *port, bool refuses);
+/* Answers or refuses clients as condition_port_mode() says. */
+void etcd_port_follow(struct etcd_port *port, struct node_condition condition);
 void etcd_port_reload(struct etcd_port *port, const struct options *options,
                       unsigned max_connections);
 void etcd_port_add_statistics(const struct etcd_port *port, struct statistics *statistics);

@@ -9,7 +9,8 @@
 #include "base/address.h"
 #include "base/check.h"
 #include "base/memory.h"
-#include "service/cluster/readiness.h"
+#include "service/cluster/leader_probe.h"
+#include "service/condition.h"
 #include "service/monitor/probes.h"
 
 enum { CONNECTIONS_MAX = 1024, SHARE_OF_DESCRIPTORS = 16 };
@@ -21,15 +22,15 @@ enum { TEXT_MAX = 512 }; /* of a response with a line for each check */
 /* In the order in which /readyz looks for the reason to report. */
 static const struct check {
     const char *path; /* /PROBE/NAME */
-    service_check *run;
+    enum use use;
     /* Only its own page fails. A non-voter serves all requests, unlike a learner of etcd. */
     bool advisory;
 } checks[] = {
-    {"/livez/serializable_read", service_why_not_live, false},
-    {"/readyz/data_corruption", service_why_corrupt, false},
-    {"/readyz/linearizable_read", service_why_not_serving, false},
-    {"/readyz/serializable_read", service_why_not_readable, false},
-    {"/readyz/non_learner", service_why_not_voter, true},
+    {"/livez/serializable_read", USE_PROBE_LIVE, false},
+    {"/readyz/data_corruption", USE_PROBE_DATA, false},
+    {"/readyz/linearizable_read", USE_PROBE_LINEARIZABLE, false},
+    {"/readyz/serializable_read", USE_PROBE_STALE, false},
+    {"/readyz/non_learner", USE_PROBE_VOTER, true},
 };
 
 static const char *name_of(const struct check *check) {
@@ -61,8 +62,8 @@ static void respond(const struct service *service, struct http_stream *stream,
 
         if (!asks_for(stream, check))
             continue;
-        reason = check->run(service);
-        if (!reason && check->run == service_why_not_serving)
+        reason = service_refuses(service, check->use);
+        if (!reason && check->use == USE_PROBE_LINEARIZABLE)
             reason = unconfirmed;
         if (reason && check->advisory && !single)
             continue;
@@ -102,8 +103,9 @@ static void probe_answered(void *data, const Raftkv__V1__Response *response) {
 
 static bool needs_leader(const struct service *service, const struct http_stream *stream) {
     for (size_t i = 0; i < sizeof checks / sizeof *checks; i++)
-        if (checks[i].run == service_why_not_serving && asks_for(stream, &checks[i]))
-            return service_leader_may_hang(service) && !service_why_not_serving(service);
+        if (checks[i].use == USE_PROBE_LINEARIZABLE && asks_for(stream, &checks[i]))
+            return service_leader_may_hang(service) &&
+                   !service_refuses(service, USE_PROBE_LINEARIZABLE);
     return false;
 }
 

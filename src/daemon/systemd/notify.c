@@ -33,6 +33,16 @@ static void feed_watchdog(uv_timer_t *timer) {
     notify->hung_said = true;
 }
 
+/* systemd's watchdog keeps running while a node reopens its data, and is not ready again yet. */
+static void start_watchdog(struct notify *notify) {
+    uint64_t us;
+
+    if (sd_watchdog_enabled(0, &us) <= 0)
+        return;
+    notify->watchdog = us * 1000;
+    check(uv_timer_start(&notify->watchdog_timer, feed_watchdog, 0, us / 4000 + 1) == 0);
+}
+
 void notify_init(struct notify *notify, uv_loop_t *loop, struct lanes *lanes,
                  void (*describe)(void *data, char *text, size_t size), void *data) {
     *notify = (struct notify){.lanes = lanes, .describe = describe, .data = data};
@@ -40,6 +50,7 @@ void notify_init(struct notify *notify, uv_loop_t *loop, struct lanes *lanes,
     check(uv_timer_init(loop, &notify->watchdog_timer) == 0);
     notify->status_timer.data = notify;
     notify->watchdog_timer.data = notify;
+    start_watchdog(notify);
 }
 
 static void status_due(uv_timer_t *timer);
@@ -88,14 +99,8 @@ void notify_reloaded(struct notify *notify) {
 }
 
 void notify_ready(struct notify *notify) {
-    uint64_t us;
-
     notify->ready = true;
     tell(notify, "READY=1\n");
-    if (sd_watchdog_enabled(0, &us) <= 0)
-        return;
-    notify->watchdog = us * 1000;
-    check(uv_timer_start(&notify->watchdog_timer, feed_watchdog, 0, us / 4000 + 1) == 0);
 }
 
 void notify_stopping(struct notify *notify, uint64_t timeout) {

@@ -23,14 +23,14 @@ struct notify {
     void *data;
 };
 
-/* `notify` must stay where it is. */
+/* Starts to feed the watchdog, if systemd wants that. `notify` must stay where it is. */
 void notify_init(struct notify *notify, uv_loop_t *loop, struct lanes *lanes,
                  void (*describe)(void *data, char *text, size_t size), void *data);
 /* The node is being recovered. */
 void notify_starting(const char *status);
 /* The start makes progress, and must not time out. May be called often. */
 void notify_catching_up(struct notify *notify);
-/* READY=1 with the status; starts to feed the watchdog, if systemd wants that. */
+/* READY=1 with the status. */
 void notify_ready(struct notify *notify);
 /* The status may have changed: tells it now, or within a second of what was told last. */
 void notify_status_changed(struct notify *notify);

@@ -117,7 +117,7 @@ static bool detect_protocol(struct http_client *client, struct bytes input) {
         client->preface_matched += size;
         return false;
     }
-    if (matches && client->server->refuses_http2) {
+    if (matches ? client->server->refuses_http2 : client->server->refuses_http1) {
         http_close_now(client);
         return false;
     }

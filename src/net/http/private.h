@@ -23,7 +23,7 @@ struct http_server {
     http_successor successor; /* may be NULL */
     void *successor_data;
     unsigned max_streams; /* 0: HTTP_STREAMS_MAX */
-    bool refuses_http2;
+    bool refuses_http1, refuses_http2;
 
     struct list clients; /* that have not ended */
     struct list timed;   /* streams with a timeout or an awaited request */

@@ -46,6 +46,10 @@ void http_server_set_successor(struct http_server *server, http_successor succes
     server->successor_data = data;
 }
 
+void http_server_refuse_http1(struct http_server *server, bool refuses) {
+    server->refuses_http1 = refuses;
+}
+
 void http_server_refuse_http2(struct http_server *server, bool refuses) {
     bool begins = refuses && !server->refuses_http2;
 

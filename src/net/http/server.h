@@ -18,7 +18,7 @@ struct http_server_options {
     uv_loop_t *loop;
     const char *name;   /* for the journal, such as "metrics"; static */
     const char *listen; /* HOST:PORT; port 0 picks a free one */
-    bool starts_held;   /* see listen_hold() */
+    bool starts_held;   /* see listen_sockets.held */
     unsigned max_connections;
     unsigned max_streams;      /* on one connection; 0: HTTP_STREAMS_MAX */
     struct secure_rules rules; /* all zero: no TLS. The credentials remain the caller's */
@@ -41,6 +41,8 @@ void http_server_set_fallback(struct http_server *server, http_handler handler, 
 /* Replaces the plain text with which the server refuses a request by itself. */
 void http_server_set_refuser(struct http_server *server, http_refuser refuser);
 
+/* While `refuses`, new connections with HTTP/1 are closed without a response. */
+void http_server_refuse_http1(struct http_server *server, bool refuses);
 /* While `refuses`, connections with HTTP/2 are closed, new ones before the server's preface. */
 void http_server_refuse_http2(struct http_server *server, bool refuses);
 

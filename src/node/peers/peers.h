@@ -228,7 +228,7 @@ void announce_init(struct node *node, const char *join, uint64_t election_timeou
 void announce_add_join(struct node *node, const char *address);
 /* `peers` is the newest configuration. */
 void announce_update_peers(struct node *node, const struct configuration *peers);
-/* Implements node_is_stranded(). */
+/* Whether this member has had no leader for long enough to learn of a removal. */
 bool announce_is_unanswered(const struct node *node);
 void announce_tick(struct node *node);
 uint64_t announce_deadline(const struct node *node);

@@ -15,7 +15,6 @@ void removal_begin(struct node *node) {
     node->peers->removal.index = view.removed_index;
     if (!view.awaits_adding)
         return;
-    node->peers->turned_away = true;
     node_event(&event, node, 0, NULL);
     journal_with(LOG_NOTICE, event.fields, "The cluster has removed this node; %s.",
                  node->peers->adapts_name

@@ -5,7 +5,7 @@
 #include "node/repair/repair.h"
 #include "node/storage/storage.h"
 #include "proto/requests.h"
-#include "service/cluster/readiness.h"
+#include "service/condition.h"
 
 /* ---- finding damage ---- */
 
@@ -29,7 +29,7 @@ static enum damage find_damage(const struct node *node, const char **ret_cause) 
         *ret_cause = scrub->damage;
         return scrub->lost;
     }
-    *ret_cause = service_why_corrupt(node->service);
+    *ret_cause = service_refuses(node->service, USE_PROBE_DATA);
     return *ret_cause && !last_repair_is_unfinished(&node->repair->last) ? DAMAGE_STATE
                                                                          : DAMAGE_NONE;
 }
@@ -87,7 +87,7 @@ static void finish_if_well(struct node *node) {
     struct member_view view;
 
     member_get_view(node->member, &view);
-    if (!self || self->promoting || service_why_not_serving(node->service) ||
+    if (!self || self->promoting || service_refuses(node->service, USE_PROBE_LINEARIZABLE) ||
         view.applied_index < repair->cleared)
         return;
     if (repair->last.request.damage == DAMAGE_STATE && repair->cleared == 0 &&

@@ -11,7 +11,7 @@
 #include "base/defect.h"
 #include "node/peers/peers.h"
 #include "node/transfer/transfer.h"
-#include "service/cluster/readiness.h"
+#include "service/condition.h"
 
 enum {
     LINK_BACKLOG_MAX = 1024 * 1024,
@@ -365,7 +365,7 @@ void streams_want(void *data, uint64_t id) {
         return;
     /* A repair ends the alarm data-differs, so it must not copy data that has it. */
     if (is_in_repair(node, id) &&
-        (service_why_corrupt(node->service) || !take_repair_turn(node, now)))
+        (service_refuses(node->service, USE_PROBE_DATA) || !take_repair_turn(node, now)))
         return;
     for (size_t i = 0; i < STREAMS_MAX && !stream; i++)
         if (node->transfers->streams[i].phase == STREAM_UNUSED)

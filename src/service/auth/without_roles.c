@@ -1,8 +1,8 @@
 /*
- * Decides who administers a node that has no roles. In a new cluster, every caller does. But a member
- * that has lost its disk looks the same, and it still has the certificate of its cluster, and often
- * the CA's key. A caller who could create a cluster, users or invitations there would obtain
- * certificates that the real cluster accepts.
+ * Decides who administers a node that has no roles. In a new cluster, every caller does. But a
+ * member that has lost its disk looks the same, and it still has the certificate of its cluster,
+ * and often the CA's key. A caller who could create a cluster, users or invitations there would
+ * obtain certificates that the real cluster accepts.
  */
 #include <string.h>
 
@@ -46,8 +46,9 @@ static bool is_protected(const struct call *call) {
 int without_roles_check(const struct call *call, struct failure *failure) {
     if (!is_protected(call) || !without_roles_distrusts(call->service, &call->caller.asker))
         return 0;
-    return failure_set(failure, ERROR_PERMISSION_DENIED,
-                       "%s has no roles, and may have lost them with its data. Send %s as root over "
-                       "D-Bus, or with a certificate for the user " ADMINISTRATOR ".",
-                       call->service->identity->name, call->kind->name);
+    return failure_set(
+        failure, ERROR_PERMISSION_DENIED,
+        "%s has no roles, and may have lost them with its data. Send %s as root over "
+        "D-Bus, or with a certificate for the user " ADMINISTRATOR ".",
+        call->service->identity->name, call->kind->name);
 }

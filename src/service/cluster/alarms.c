@@ -11,6 +11,7 @@ void service_set_alarm(struct service *service, enum alarm alarm, const char *me
         return;
     free(*current);
     *current = message ? xstrdup(message) : NULL;
+    service->data_differs = service->cluster->alarms[ALARM_DATA_DIFFERS] != NULL;
     service_notice(service);
     /* ALARM_DATA_DIFFERS is an impairment only if another member is without it (member_records.c).
      */

@@ -33,7 +33,7 @@ static void tick(struct service *service) {
 
 static void add_statistics(struct service *service, struct statistics *statistics) {
     alarms_add_statistics(service, statistics);
-    statistics_add(statistics, STATISTIC_READY, NULL, !service_why_not_ready(service));
+    statistics_add(statistics, STATISTIC_READY, NULL, !service_refuses(service, USE_PROBE_READY));
 }
 
 static const struct request_handler *const handlers[] = {

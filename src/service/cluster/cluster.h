@@ -7,7 +7,6 @@
 
 #include "base/list.h"
 #include "service/cluster/member_records.h"
-#include "service/cluster/readiness.h"
 #include "service/core/feature.h"
 
 extern const struct feature cluster_feature;
@@ -38,8 +37,6 @@ struct cluster {
     size_t collections;        /* calls that wait for the status of all members */
     char *alarms[ALARM_COUNT]; /* their messages; NULL: not raised */
     bool unprotected;
-    service_job_age job_age;
-    void *job_age_data;
 };
 
 struct operation;

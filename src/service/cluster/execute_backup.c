@@ -125,14 +125,6 @@ static bool end_abandoned(struct service *service) {
 
 /* ---- chunks ---- */
 
-/* A backup shows what the node has, as a read does: so not before it may answer reads. */
-static bool may_begin(struct service *service) {
-    struct member_view view;
-
-    member_get_view(service->member, &view);
-    return view.readable;
-}
-
 /* Why the node has no such backup any more, if that is known. */
 static void explain(const struct operation *operation, struct failure *ret) {
     Raftkv__V1__Response *result;
@@ -199,14 +191,15 @@ static void refuse_differing(struct call *call) {
 }
 
 static void execute_backup(struct call *call) {
+    struct failure failure;
+
     if (call->request->backup->end)
         end(call);
     else if (member_records_forbid_backup(call->service))
         refuse_differing(call);
-    else if (call->request->backup->token == 0 && !may_begin(call->service))
-        call_fail_with(call, ERROR_UNAVAILABLE,
-                       "This node has not caught up since it started; try again later, or back up "
-                       "another node.");
+    else if (call->request->backup->token == 0 &&
+             service_check_use(call->service, USE_CURRENT_REVISION, &failure) != 0)
+        call_fail(call, &failure);
     else
         read_chunk(call);
 }

@@ -32,7 +32,8 @@ Raftkv__V1__MemberStatus *service_local_status(struct service *service) {
     const struct configuration *configuration = member_configuration(service->member);
     Raftkv__V1__MemberStatus *status = xmalloc(sizeof *status);
     const struct server *leader;
-    const char *not_ready = service_why_not_ready(service);
+    const struct node_condition condition = service_condition(service);
+    const char *not_ready = condition_refuses(condition, USE_PROBE_READY);
     struct member_view view;
 
     raftkv__v1__member_status__init(status);
@@ -40,7 +41,8 @@ Raftkv__V1__MemberStatus *service_local_status(struct service *service) {
     leader = view.leader ? configuration_find(configuration, view.leader) : NULL;
     status->name = xstrdup(service->identity->name);
     status->id = service->identity->member_id;
-    status->role = response_role(view.role);
+    status->role =
+        response_role(condition_has(condition, OBSTACLE_REMOVED) ? MEMBER_NONE : view.role);
     status->state = response_state(view.state);
     status->term = view.term;
     if (leader)
@@ -133,6 +135,7 @@ enum {
 /* The answers to one status request with `cluster`. */
 struct collection {
     Raftkv__V1__MemberStatus *self;
+    const char *standing; /* why this node gives no verdict; NULL: it gives one */
     size_t count;
     size_t missing;                               /* members that were asked and may still answer */
     Raftkv__V1__MemberStatus *members[SEATS_MAX]; /* owned, but where it is self */
@@ -248,7 +251,8 @@ static void collection_finish(struct call *call) {
     status.protocol = PROTOCOL_MAX;
     status.n_members = collection->count;
     status.members = collection->members;
-    status.health = health_judge(&status, 0);
+    status.health = collection->standing ? health_withhold(status.self, collection->standing)
+                                         : health_judge(&status, 0);
     call_answer(call, RESPONSE_OF(STATUS, status, &status));
     raftkv__v1__health__free_unpacked(status.health, NULL);
     collection_free(collection);
@@ -298,7 +302,7 @@ static void ask(struct call *call, size_t seat, const struct server *server, uin
         collection->members[seat] = unlinked_member(service, server);
         return;
     }
-    collection->members[seat] = silent_member(server, "it did not answer in time");
+    collection->members[seat] = silent_member(server, HEALTH_ANSWER_IS_LATE);
     collection->questions[seat] =
         forward_send(call, REQUEST_OF(STATUS, status, &status), timeout, server->id, seat);
     collection->missing++;
@@ -317,6 +321,9 @@ static void collect(struct call *call) {
     const struct configuration *configuration = member_configuration(service->member);
     uint64_t left = call_time_left(call), timeout = MIN(left, STATUS_ANSWER_MS);
     struct collection *collection = xcalloc(1, sizeof *collection);
+    const struct node_condition condition = service_condition(service);
+    /* The members of an outdated list refuse its links, and would seem to be down. */
+    bool asks = !condition_refuses(condition, USE_WAIT_FOR_LEADER);
     Raftkv__V1__StatusResponse own = RAFTKV__V1__STATUS_RESPONSE__INIT;
 
     call_move_deadline(call, service->host->now(service->host) + timeout);
@@ -324,11 +331,12 @@ static void collect(struct call *call) {
     add_roles(service, &own);
     learn_roles(collection, &own);
     free_roles(&own);
-    collection->count = configuration->count;
+    collection->standing = condition_standing(condition);
+    collection->count = asks ? configuration->count : 0;
     call->state = collection;
     call->phase = &phase_collecting;
     service->cluster->collections++;
-    for (size_t i = 0; i < configuration->count; i++) {
+    for (size_t i = 0; i < collection->count; i++) {
         const struct server *server = &configuration->servers[i];
 
         if (server->id == service->identity->member_id)
@@ -338,7 +346,7 @@ static void collect(struct call *call) {
     }
     /* After a restart the configuration may be one from before it was added. */
     if (configuration->count > 0 &&
-        !configuration_find(configuration, service->identity->member_id))
+        (!asks || !configuration_find(configuration, service->identity->member_id)))
         collection->members[collection->count++] = collection->self;
     if (collection->missing == 0)
         collection_finish(call);

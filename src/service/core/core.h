@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include "service/condition.h"
 #include "service/core/read_queue.h"
 #include "service/core/call.h"
 #include "service/core/due.h"
@@ -42,7 +43,12 @@ struct service {
     void *observer_data;
     uint64_t observe_at; /* UINT64_MAX: no notification is pending */
     struct member_view seen;
+    struct node_condition seen_condition; /* as of `seen` */
     uint64_t seen_configuration;
+    struct {
+        uint64_t term, end;
+    } backlog;         /* see OBSTACLE_BACKLOG */
+    bool data_differs; /* it has that alarm */
     struct due due;
     struct failed_writes failed_writes;
 
@@ -122,24 +128,8 @@ void service_send(struct service *service, uint64_t member, bool urgent,
 void service_notice(struct service *service);
 void service_notice_at(struct service *service, uint64_t time);
 
-/* Whether reads and watches should not use this node's state, because it is wrong or stalled. */
-static inline bool service_avoids_own_state(const struct member_view *view) {
-    return view->stalled || ((view->impairments & IMPAIRMENT_DATA_DIFFERS) &&
-                             (view->state != MEMBER_LEADER || view->withdrawing));
-}
-/* Whether watches should move to other members, which is also the case if this one lags. */
-static inline bool service_refuses_watches(const struct member_view *view) {
-    return view->lagging || service_avoids_own_state(view);
-}
-/* Fills in the failure with the reason for either, and returns ERROR_UNAVAILABLE. */
-int service_explain_avoided_state(const struct service *service, const struct member_view *view,
-                                  struct failure *failure);
-
-/* Explains why member_view.readable is false, and returns ERROR_UNAVAILABLE. The advice is added if
- * the node is in a cluster. */
-int service_explain_unreadable(struct service *service, const char *advice,
-                               struct failure *failure);
-/* From the request for a repair until its end. */
-bool service_is_in_repair(const struct service *service);
-int service_explain_repair(const struct service *service, enum error_code code,
-                           struct failure *failure);
+/* Whether the condition differs from seen_condition in a way that waiting requests, watches or the
+ * observer must learn of. */
+bool service_condition_is_news(const struct service *service, struct node_condition condition);
+/* Updates seen_condition after `seen`, and returns whether it is news. */
+bool service_note_condition(struct service *service);

@@ -84,7 +84,8 @@ bool roles_must_wait(const struct call *call) {
         return false;
     member_get_view(call->service->member, &view);
     /* A new node has nothing to protect, unlike a member that has lost its roles with its state. */
-    if (view.applied_index == 0 && !service_is_in_repair(call->service))
+    if (view.applied_index == 0 &&
+        !condition_has(service_condition(call->service), OBSTACLE_REPAIRING))
         return false;
     /* A state that is not readable refuses reads itself. */
     return view.readable || !call->handler->reads_state;

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "base/check.h"
 #include "base/memory.h"
 #include "proto/reason.h"
 #include "service/core/core.h"
@@ -422,13 +423,13 @@ static void refuse_streams_behind(struct service *service) {
     list_init(&streams);
     LIST_DRAIN (struct call, call, &service->behind, link)
         list_append(call->stream ? &streams : &service->behind, &call->link);
-    service_explain_avoided_state(service, &service->seen, &failure);
+    check(condition_check(service->seen_condition, USE_WATCH, service->identity, &failure) != 0);
     LIST_DRAIN (struct call, call, &streams, link)
         call_fail(call, &failure);
 }
 
 void read_wake_behind(struct service *service) {
-    if (service->seen.lagging)
+    if (condition_has(service->seen_condition, OBSTACLE_LAGGING))
         refuse_streams_behind(service);
     LIST_EACH (struct call, call, &service->behind, link) {
         if (call->read.min_revision > service->seen.applied_index ||
@@ -451,7 +452,7 @@ void call_read(struct call *call) {
 
 void read_start(struct call *call, bool stale, uint64_t min_revision) {
     struct service *service = call->service;
-    struct member_view view;
+    struct node_condition condition;
     struct failure failure;
 
     call->read.min_revision = min_revision;
@@ -459,17 +460,10 @@ void read_start(struct call *call, bool stale, uint64_t min_revision) {
         read_index_wait(call);
         return;
     }
-    member_get_view(service->member, &view);
-    if (view.readable && route_refuses_as_shut_out(call, ERROR_UNAVAILABLE))
-        return;
-    if (!view.readable) {
-        service_explain_unreadable(service, "Use a linearizable read, or try another member.",
-                                   &failure);
+    condition = service_condition(service);
+    if (condition_check(condition, USE_STALE_READ, service->identity, &failure) != 0) {
         call_fail(call, &failure);
-    } else if (view.stalled) {
-        service_explain_avoided_state(service, &view, &failure);
-        call_fail(call, &failure);
-    } else if (service_avoids_own_state(&view) && !(call->kind->flags & REQUEST_PINNED)) {
+    } else if (condition_refuses(condition, USE_OWN_STATE) && !(call->kind->flags & REQUEST_PINNED)) {
         call->needs_leader = true;
         route_call(call);
     } else {
@@ -494,7 +488,7 @@ void read_refuse_queued(struct service *service) {
         list_remove(&call->link);
         list_append(&reads, &call->link);
     }
-    service_explain_avoided_state(service, &service->seen, &failure);
+    check(condition_check(service->seen_condition, USE_OWN_STATE, service->identity, &failure) != 0);
     LIST_DRAIN (struct call, call, &reads, link)
         call_fail(call, &failure);
 }

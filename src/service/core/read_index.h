@@ -1,6 +1,7 @@
 /* Makes a call wait until all writes acknowledged before it are applied on this node. */
 #pragma once
 
+#include "service/condition.h"
 #include "service/core/call.h"
 
 /* On the leader: the members that have requested the read index, with their request numbers. */
@@ -40,7 +41,7 @@ bool read_index_look_again(struct service *service, uint64_t leader);
 void read_index_applied(struct service *service);
 /* Routes a read to the leader. */
 void read_leave_to_leader(struct call *call);
-/* Whether the read is to be left to the leader because of service_avoids_own_state(). */
-bool read_avoids_own_state(const struct call *call, const struct member_view *view);
+/* Whether the read is to be left to the leader because the condition refuses USE_OWN_STATE. */
+bool read_avoids_own_state(const struct call *call, struct node_condition condition);
 /* False if the leader's release is too old for the request, which must then be answered here. */
 bool read_can_be_left_to_leader(const struct call *call);

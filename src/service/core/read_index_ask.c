@@ -87,8 +87,8 @@ bool read_can_be_left_to_leader(const struct call *call) {
 }
 
 /* A password is never forwarded. */
-bool read_avoids_own_state(const struct call *call, const struct member_view *view) {
-    return service_avoids_own_state(view) && !request_has_password(call->request) &&
+bool read_avoids_own_state(const struct call *call, struct node_condition condition) {
+    return condition_refuses(condition, USE_OWN_STATE) && !request_has_password(call->request) &&
            read_can_be_left_to_leader(call);
 }
 
@@ -123,18 +123,20 @@ void service_read_index_response(struct service *service, uint64_t from,
 }
 
 void read_index_applied(struct service *service) {
+    struct node_condition condition;
     struct member_view view;
 
     if (list_empty(&service->index_asked.applying))
         return;
     member_get_view(service->member, &view);
+    condition = service_condition(service);
     /* The list is sorted by index. */
     LIST_EACH (struct call, call, &service->index_asked.applying, link) {
         if (call->read_index.index > view.applied_index)
             break;
         list_remove(&call->link);
         /* The entries that it has waited for may have raised the alarm data-differs. */
-        if (view.state != MEMBER_LEADER && read_avoids_own_state(call, &view))
+        if (view.state != MEMBER_LEADER && read_avoids_own_state(call, condition))
             read_leave_to_leader(call);
         else
             call_read(call);

@@ -54,7 +54,8 @@ Raftkv__V1__Error response_error(struct service *service, const struct failure *
     error.outcome_unknown = failure->outcome_unknown;
     if (failure->code == ERROR_COMPACTED)
         error.compacted_revision = service->compacted_revision;
-    error.in_no_cluster = failure->code == ERROR_NO_LEADER && service_is_outside(service);
+    error.in_no_cluster =
+        failure->code == ERROR_NO_LEADER && condition_has(service_condition(service), OBSTACLE_NEW);
     member_get_view(service->member, &view);
     leader =
         view.leader ? configuration_find(member_configuration(service->member), view.leader) : NULL;

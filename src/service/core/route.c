@@ -69,37 +69,16 @@ static void refuse_forwarded(struct call *call) {
                    call->service->identity->name);
 }
 
-static bool is_shut_out(const struct service *service) {
-    const struct service_node *node = service->node;
-
-    return node->is_shut_out && node->is_shut_out(node->data);
-}
-
-/* A client that has other endpoints tries those, and otherwise asks again. */
-bool route_refuses_as_shut_out(struct call *call, enum error_code code) {
-    struct failure failure;
-
-    if (!is_shut_out(call->service))
-        return false;
-    if (service_is_in_repair(call->service))
-        service_explain_repair(call->service, code, &failure);
-    else
-        failure_set(&failure, code, "%s is not a member of its cluster; use another node.",
-                    call->service->identity->name);
-    call_fail(call, &failure);
-    return true;
-}
-
-/* A node that is in no cluster will have no leader, however long the caller waits. */
+/* A node that is no member will have no leader, however long the caller waits. */
 static void wait_if_member(struct call *call) {
     struct failure failure;
 
-    if (service_is_outside(call->service)) {
-        service_explain_outside(call->service, &failure);
-        call_fail(call, &failure);
-    } else if (!route_refuses_as_shut_out(call, ERROR_NO_LEADER)) {
+    if (service_check_use(call->service, USE_WAIT_FOR_LEADER, &failure) == 0) {
         route_wait(call);
+        return;
     }
+    failure.code = ERROR_NO_LEADER;
+    call_fail(call, &failure);
 }
 
 /* Returns false, with the reason, if this node's roles do not allow the call. A read is authorized
@@ -151,7 +130,8 @@ static void route(struct call *call, enum leader_state leader, const struct memb
         refuse_forwarded(call);
     else if (leader == LEADER_UNREACHABLE)
         wait_if_member(call);
-    else if (read_index_suffices(call) && !read_avoids_own_state(call, view))
+    else if (read_index_suffices(call) &&
+             !read_avoids_own_state(call, call->service->seen_condition))
         call_execute(call);
     else
         forward_call(call, view->leader);
@@ -197,7 +177,7 @@ void route_waiting(struct service *service) {
     if (leader != LEADER_NOT_SERVING || view.growth_refused)
         route_list(&service->waiting_forwarded, leader, &view);
     if (leader == LEADER_LOCAL || leader == LEADER_REMOTE || view.growth_refused ||
-        is_shut_out(service))
+        service_refuses(service, USE_WAIT_FOR_LEADER))
         route_list(&service->waiting, leader, &view);
     if (!list_empty(&service->waiting) || !list_empty(&service->waiting_forwarded) ||
         !list_empty(&service->forwards.reads) || !list_empty(&service->forwards.writes) ||

@@ -12,8 +12,6 @@ void call_execute(struct call *call);
 void route_call_again(struct call *call, uint64_t refused_by);
 /* Makes the call wait for a leader. */
 void route_wait(struct call *call);
-/* Fails the call and returns true if the node knows that its cluster does not have it. */
-bool route_refuses_as_shut_out(struct call *call, enum error_code code);
 /* Routes the waiting calls again, after the leader or the link to it may have changed. */
 void route_waiting(struct service *service);
 void route_arm_retry(struct service *service);

@@ -25,16 +25,13 @@ static void make_local(struct call *call) {
 }
 
 void stream_read(struct call *call) {
-    struct member_view view;
     struct failure failure;
 
-    member_get_view(call->service->member, &view);
-    if (!service_avoids_own_state(&view)) {
+    if (service_check_use(call->service, USE_OWN_STATE, &failure) == 0) {
         read_enqueue(call);
         read_submit(call->service);
         return;
     }
-    service_explain_avoided_state(call->service, &view, &failure);
     call_fail(call, &failure);
 }
 

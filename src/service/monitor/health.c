@@ -41,7 +41,7 @@ void health_drain(struct service *service) {
 void health_add_statistics(const struct service *service, struct statistics *statistics) {
     const Raftkv__V1__Health *health = service->monitor->health.last;
 
-    if (!health ||
+    if (!health || health->state == RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNKNOWN ||
         service->host->now(service->host) - service->monitor->health.time > HEALTH_AGE_MAX_MS)
         return;
     for (Raftkv__V1__HealthState state = RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_HEALTHY;

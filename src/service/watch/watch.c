@@ -55,14 +55,12 @@ static void drain(struct service *service) {
     watch_progress_answer(service);
 }
 
-/* If this node's state is wrong, stalled or behind, ends or defers all watches to resume elsewhere.
- */
+/* Ends or defers all watches if the node may not serve them, so that they resume elsewhere. */
 static void view_changed(struct service *service) {
     struct failure failure;
 
-    if (!service_refuses_watches(&service->seen))
+    if (service_check_use(service, USE_WATCH, &failure) == 0)
         return;
-    service_explain_avoided_state(service, &service->seen, &failure);
     end_all(service, &failure, true);
     watch_progress_answer(service);
 }

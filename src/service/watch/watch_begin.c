@@ -105,9 +105,8 @@ static int check_revision(const struct watcher *watcher, uint64_t from_revision,
     struct member_view view;
 
     member_get_view(service->member, &view);
-    if (from_revision == 0 && !view.readable)
-        return service_explain_unreadable(
-            service, "Specify a start revision, or use another member.", failure);
+    if (from_revision == 0 && service_check_use(service, USE_CURRENT_REVISION, failure) != 0)
+        return ERROR_UNAVAILABLE;
     if (view.serving && from_revision > view.last_index + 1 && !watcher->options.allows_future &&
         member_hears_majority(service->member))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
@@ -180,11 +179,10 @@ static int check_watch(struct watcher *watcher, const Raftkv__V1__Request *reque
     struct watch *same = watcher_find(watcher, request->id);
     int r;
 
-    if (service->draining)
-        return failure_set(failure, ERROR_UNAVAILABLE, "Member %s is stopping; use another member.",
-                           service->identity->name);
-    if (service_refuses_watches(&service->seen) && !watch_is_of_lock(request->watch))
-        return service_explain_avoided_state(service, &service->seen, failure);
+    /* The watch of a lock is deferred instead. */
+    if ((service->draining || !watch_is_of_lock(request->watch)) &&
+        service_check_use(service, USE_WATCH, failure) != 0)
+        return ERROR_UNAVAILABLE;
     r = validate_watch(request->watch, failure);
     if (r == 0 && roles_known_for(service, &watcher->options.asker))
         r = check_rights(watcher, request, failure);
@@ -226,7 +224,7 @@ static void begin_watch(struct watcher *watcher, const Raftkv__V1__Request *requ
     watch->next.revision = from ? from : watches->newest + 1;
     watch->requested_at = service->host->now(service->host);
     watch->expires_at = deadline_of(service, request);
-    if (service_refuses_watches(&service->seen)) {
+    if (service_refuses(service, USE_WATCH)) {
         watch_defer(watch);
         return;
     }

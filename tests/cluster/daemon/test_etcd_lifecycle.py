@@ -5,6 +5,7 @@ import shutil
 import socket
 import threading
 import time
+from contextlib import suppress
 from signal import SIGHUP
 
 import pytest
@@ -15,10 +16,12 @@ from lib.etcd_command import READY, Member, initial_cluster
 from lib.http_clients import answers_http2
 from lib.proxy import Proxy
 from lib.real_etcd import PROGRAM as REAL_ETCD
-from lib.waiting import wait_until
+from lib.waiting import LIMIT, wait_until
 
 FAST = {"heartbeat-interval": 30, "election-timeout": 300}
 NOBODY = 65534
+HTTP1 = b"GET /version HTTP/1.1\r\nHost: localhost\r\n\r\n"
+HTTP2 = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + bytes([0, 0, 0, 4, 0, 0, 0, 0, 0])
 
 
 @pytest.fixture
@@ -37,9 +40,20 @@ def form(cluster):
     return cluster.nodes
 
 
-def is_closed(member):
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", member.client_port)) != 0
+def first_answer(member, request):
+    """The port must listen. Returns None if it stays silent, and b"" if it closes the connection."""
+    with socket.create_connection(("127.0.0.1", member.client_port), 0.3) as probe:
+        try:
+            probe.sendall(request)
+            return probe.recv(1)
+        except TimeoutError:
+            return None
+        except ConnectionError:
+            return b""
+
+
+def answers(member):
+    return any(first_answer(member, request) for request in (HTTP1, HTTP2))
 
 
 def received(manager):
@@ -59,10 +73,23 @@ def test_a_member_is_ready_only_with_a_leader(cluster):
         wait_until("it waits", lambda: "Waiting for a majority" in first.said())
         first.send_signal(SIGHUP)
         wait_until("it has reloaded", lambda: "was read again" in first.said())
-        assert b"READY=1" not in received(manager) and not first.is_ready() and is_closed(first)
-        second.launch()
+        assert b"READY=1" not in received(manager) and not first.is_ready() and not answers(first)
+        with socket.create_connection(("127.0.0.1", first.client_port), LIMIT) as early:
+            early.sendall(HTTP1)
+            second.launch()
+            assert early.recv(12) == b"HTTP/1.1 200"
         wait_until("it notifies systemd", lambda: b"READY=1" in received(manager))
-    assert first.is_ready() and not is_closed(first)
+    assert first.is_ready() and answers_http2(first.client_address)
+
+
+def test_the_watchdog_is_fed_while_the_member_is_not_ready(cluster):
+    first, *_ = cluster.nodes
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        manager.bind(str(cluster.directory / "notify"))
+        first.launch(NOTIFY_SOCKET=manager.getsockname(), WATCHDOG_USEC="400000")
+        for _ in range(3):
+            wait_until("it feeds the watchdog", lambda: b"WATCHDOG=1" in received(manager))
+    assert not first.is_ready()
 
 
 class SlowGate(threading.Event):
@@ -89,12 +116,14 @@ def test_a_restarted_member_is_ready_only_when_it_has_caught_up(cluster):
         assert slow.status().applied_index >= committed
 
 
-def test_a_wiped_member_keeps_its_port_closed(cluster):
+def test_a_wiped_member_answers_no_client_of_etcd(cluster):
     *_, wiped = form(cluster)
     wiped.stop()
     wiped.remove_data()
     wiped.launch_until_it_says("belongs to member")
-    assert is_closed(wiped) and not wiped.is_ready()
+    assert not answers(wiped) and not wiped.is_ready()
+    wait_until("clients need not wait", lambda: first_answer(wiped, HTTP1) == b"")
+    assert wiped.status().not_ready == "the node is not a member of a cluster"
 
 
 def test_a_removed_member_exits_with_0_and_serves_no_client_again(cluster):
@@ -104,13 +133,14 @@ def test_a_removed_member_exits_with_0_and_serves_no_client_again(cluster):
     removed.launch()
 
     def has_left():
-        assert is_closed(removed)
+        with suppress(ConnectionError):  # it has not started yet, or has left
+            assert not answers(removed)
         return not removed.is_running()
 
     wait_until("it learns of its removal", has_left)
     removed.wait_until_it_has_left()
     removed.launch_until_it_says("has started")
-    assert is_closed(removed) and not removed.is_ready()
+    assert not answers(removed) and not removed.is_ready()
     assert "after etcdctl member add, start it with an empty data directory" in removed.said()
 
 
@@ -121,7 +151,7 @@ def test_the_survivor_of_a_lost_majority_opens_its_port_late_and_is_not_ready(cl
     assert not survivor.is_ready() and "has started" in survivor.said()
 
 
-def test_a_member_that_a_recovery_has_left_behind_keeps_its_port_closed(cluster):
+def test_a_member_that_a_recovery_has_left_behind_answers_no_client_of_etcd(cluster):
     recovered, behind, _ = form(cluster)
     cluster.kill_all_at_once()
     recovered.settings["force-new-cluster"] = "true"
@@ -129,8 +159,8 @@ def test_a_member_that_a_recovery_has_left_behind_keeps_its_port_closed(cluster)
     behind.launch_until_it_says("belongs to cluster")
     # The survivor of a lost majority opens its port after ten election timeouts and 5 s.
     deadline = time.monotonic() + 10 * FAST["election-timeout"] / 1000 + 5 + 1
-    wait_until("that time is over", lambda: time.monotonic() > deadline or not is_closed(behind))
-    assert is_closed(behind) and not behind.is_ready()
+    wait_until("that time is over", lambda: time.monotonic() > deadline or answers(behind))
+    assert not answers(behind) and not behind.is_ready()
 
 
 def test_a_member_that_is_left_behind_while_it_runs_refuses_grpc(cluster):
@@ -150,10 +180,10 @@ def test_a_new_token_replaces_the_cluster_once_its_members_are_gone(cluster):
         member.remove_data()
         member.settings["initial-cluster-token"] = "second"
         member.launch_until_it_says("has another InitialClusterToken=")
-    assert is_closed(first) and is_closed(second)
+    assert not answers(first) and not answers(second)
     last.kill()
     for member in first, second:
-        member.wait_until_it_answers()
+        wait_until("it is ready", member.is_ready)
     assert first.contents() == {}
 
     last.remove_data()

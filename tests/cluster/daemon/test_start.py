@@ -5,13 +5,13 @@ import re
 import shutil
 import socket
 import subprocess
-import threading
 from signal import SIGINT, SIGTERM
 
 import pytest
 
 from lib.cluster import RAFTKVCTL, RAFTKVD, free_port, run
 from lib.processes import AS_UNITS
+from lib.supervisor import Supervisor
 from lib.waiting import wait_until
 
 CONFIGURATION_ERROR = 78
@@ -299,32 +299,6 @@ def test_without_bootstrap_an_empty_node_waits_to_be_added(make_node):
 
 
 # Readiness, and the end
-
-
-class Supervisor:
-    """What a service manager hears of a node."""
-
-    def __init__(self, directory):
-        self.path = directory / "notify"
-        self.socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
-        self.socket.bind(str(self.path))
-        self.messages = []
-        threading.Thread(target=self._listen, daemon=True).start()
-
-    def _listen(self):
-        while True:
-            self.messages.append(self.socket.recv(4096).decode())
-
-    def position(self, line):
-        """The number of the first message with this line, or None."""
-        for number, message in enumerate(self.messages):
-            if line in message.splitlines():
-                return number
-        return None
-
-    def last_status(self):
-        lines = [line for message in self.messages for line in message.splitlines()]
-        return [line for line in ["", *lines] if not line or line.startswith("STATUS=")][-1]
 
 
 @pytest.mark.parametrize("number", [SIGTERM, SIGINT], ids=["SIGTERM", "SIGINT"])

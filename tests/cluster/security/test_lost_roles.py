@@ -51,9 +51,9 @@ def assert_denied(client, request, **fields):
 
 def test_only_the_administrator_gives_orders_to_an_empty_node(secured, wiped):
     start(wiped, bootstrap=False)
-    for tls in client_context(wiped.shop), client_context(secured.user), client_context(wiped.shop, shown=False):
-        with Client(wiped.client_port, tls=tls) as client:
-            for request in "create_cluster", "clients", "snapshot", "backup", "record_backup":
+    for files, shown in (wiped.shop, True), (secured.user, True), (wiped.shop, False):
+        with Client(wiped.client_port, tls=client_context(files, shown=shown)) as client:
+            for request in "create_cluster", "clients", "snapshot", "backup":
                 assert_denied(client, request)
             assert not client.call("who_am_i").administers
     admin = secured.authority.sign(secured.cluster.directory / "admin", "admin")

@@ -440,6 +440,11 @@ static void add_log_entries(void *data, struct statistics *statistics) {
     statistics_add(statistics, STATISTIC_LOG_ENTRIES, NULL, 12);
 }
 
+static struct node_facts get_facts(void *data, const struct member_view *view) {
+    (void)data, (void)view;
+    return world.facts;
+}
+
 static void compact_nothing(void *data) {
     (void)data;
 }
@@ -492,6 +497,7 @@ int world_setup(void **state) {
     world.host.base.send = host_send;
     world.host.base.linked = host_linked;
     world.node = (struct service_node){
+        .get_facts = get_facts,
         .compact = compact_nothing,
         .compacting = report_flush,
         .common_protocol = common_protocol,

@@ -8,11 +8,11 @@ static int start_three(void **state) {
 }
 
 static bool node_4_is_a_copy(void) {
-    return node_is_copy(world_node(4));
+    return node_exit(world_node(4)) == NODE_EXIT_COPY;
 }
 
 static bool node_3_is_a_copy(void) {
-    return node_is_copy(world_node(3));
+    return node_exit(world_node(3)) == NODE_EXIT_COPY;
 }
 
 static int admitted(unsigned by, const struct identity *from) {
@@ -124,6 +124,7 @@ static void an_original_is_told_where_a_copy_has_taken_its_place(void **state) {
     world_copy(3, 4);
     world_kill(3);
     world_boot(4);
+    world_pass(5000); /* until the leader has recorded its address */
     assert_true(world_run(world_agrees, 30000));
     world_boot(3);
     assert_true(world_run(node_3_is_a_copy, 30000));
@@ -131,6 +132,7 @@ static void an_original_is_told_where_a_copy_has_taken_its_place(void **state) {
                                 node_identity(world_node(1))->member_id, &failure),
                      ERROR_ALREADY_EXISTS);
     assert_non_null(strstr(failure.message, world.nodes[4].address));
+    assert_false(node_4_is_a_copy());
     world_kill(3);
     assert_int_equal(world_put(4, "key", 10), ERROR_OK);
 }

@@ -14,7 +14,7 @@ static int remove_4(void **state) {
 }
 
 static bool node_4_is_removed(void) {
-    return node_is_removed(world_node(4));
+    return node_exit(world_node(4)) == NODE_EXIT_REMOVED;
 }
 
 static void a_member_that_was_removed_while_it_was_away_is_told_when_it_is_back(void **state) {
@@ -48,7 +48,7 @@ static bool node_4_leads(void) {
 }
 
 static bool node_3_is_removed(void) {
-    return node_is_removed(world_node(3));
+    return node_exit(world_node(3)) == NODE_EXIT_REMOVED;
 }
 
 static void it_is_sent_to_a_leader_that_was_added_after_its_time(void **state) {
@@ -78,7 +78,7 @@ static void a_member_that_only_hears_of_no_leader_stays_one(void **state) {
     world_pass(60000);
     world_isolate(3, false);
     assert_true(world_run(world_agrees, 30000));
-    assert_false(node_is_removed(world_node(3)));
+    assert_false(node_exit(world_node(3)) == NODE_EXIT_REMOVED);
 }
 
 static struct identity fourth(void) {

@@ -127,6 +127,44 @@ static void the_tolerated_failures_follow_from_the_links(void **state) {
     assert_health("degraded", 0, "b cannot reach c");
 }
 
+static void make_late(size_t first, size_t end) {
+    for (size_t i = first; i < end; i++) {
+        members[i].answers = false;
+        members[i].error = without_const(HEALTH_ANSWER_IS_LATE);
+    }
+}
+
+static void late_answers_prove_no_outage_while_a_leader_is_known(void **state) {
+    (void)state;
+    status.self = &members[4];
+    make_late(0, 1);
+    assert_health("unknown", 0, "too few answers");
+    make_late(0, 4);
+    assert_health("unknown", 0, "too few answers");
+    members[4].leader = without_const("");
+    assert_health("unavailable", 0, "1 of 5 voters answer");
+}
+
+static void a_leader_with_late_followers_judges_by_its_own_writes(void **state) {
+    (void)state;
+    make_late(1, COUNT);
+    assert_health("unknown", 0, "too few answers");
+    members[0].due_index = APPLIED + 1;
+    assert_health("unavailable", 0, "1 of 5 voters answer");
+}
+
+static void the_leader_may_reach_voters_that_this_node_does_not(void **state) {
+    uint64_t silent[] = {3, 4, 5};
+
+    (void)state;
+    status.self = &members[1];
+    members[2].answers = members[3].answers = members[4].answers = false;
+    assert_health("unknown", 0, "too few answers");
+    members[0].unlinked = silent;
+    members[0].n_unlinked = 3;
+    assert_health("unavailable", 0, "2 of 5 voters answer");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(only_voters_count_toward_the_tolerated_failures, setup),
@@ -136,6 +174,9 @@ int main(void) {
         cmocka_unit_test_setup(a_deposed_leader_and_its_log_do_not_count, setup),
         cmocka_unit_test_setup(a_member_that_is_not_ready_is_not_relied_on, setup),
         cmocka_unit_test_setup(the_tolerated_failures_follow_from_the_links, setup),
+        cmocka_unit_test_setup(late_answers_prove_no_outage_while_a_leader_is_known, setup),
+        cmocka_unit_test_setup(a_leader_with_late_followers_judges_by_its_own_writes, setup),
+        cmocka_unit_test_setup(the_leader_may_reach_voters_that_this_node_does_not, setup),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

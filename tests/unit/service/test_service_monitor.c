@@ -6,7 +6,7 @@
 
 #include "base/journal.h"
 #include "metrics/statistics.h"
-#include "service/cluster/readiness.h"
+#include "service/condition.h"
 #include "service/core/clients.h"
 #include "service/monitor/probes.h"
 
@@ -111,20 +111,20 @@ static void a_scrape_waits_only_briefly_for_the_disk(void **state) {
 
 static void readiness_names_what_is_missing(void **state) {
     (void)state;
-    assert_contains(service_why_not_ready(world.service), "no leader");
+    assert_contains(service_refuses(world.service, USE_PROBE_READY), "no leader");
     follow(NODE_B);
-    assert_null(service_why_not_ready(world.service));
+    assert_null(service_refuses(world.service, USE_PROBE_READY));
     world.view.stalled = true;
-    assert_contains(service_why_not_ready(world.service), "disk");
+    assert_contains(service_refuses(world.service, USE_PROBE_READY), "disk");
     world.view.stalled = false;
     world.unlinked[NODE_B & 15] = true;
-    assert_contains(service_why_not_ready(world.service), "no connection");
+    assert_contains(service_refuses(world.service, USE_PROBE_READY), "no connection");
     world.view.readable = false;
-    assert_contains(service_why_not_ready(world.service), "catching up");
+    assert_contains(service_refuses(world.service, USE_PROBE_READY), "catching up");
     world.view.installing = true;
-    assert_contains(service_why_not_ready(world.service), "snapshot");
+    assert_contains(service_refuses(world.service, USE_PROBE_READY), "snapshot");
     service_drain(world.service);
-    assert_contains(service_why_not_ready(world.service), "stopping");
+    assert_contains(service_refuses(world.service, USE_PROBE_READY), "stopping");
 }
 
 static void a_node_is_not_ready_while_an_entry_waits_for_five_seconds(void **state) {
@@ -133,10 +133,10 @@ static void a_node_is_not_ready_while_an_entry_waits_for_five_seconds(void **sta
     world.view.last_index = world.view.applied_index + 1;
     service_member_changed(world.service);
     pass(4999);
-    assert_null(service_why_not_ready(world.service));
+    assert_null(service_refuses(world.service, USE_PROBE_READY));
     pass(1);
-    assert_contains(service_why_not_ready(world.service), "waiting");
-    assert_null(service_why_not_readable(world.service));
+    assert_contains(service_refuses(world.service, USE_PROBE_READY), "waiting");
+    assert_null(service_refuses(world.service, USE_PROBE_STALE));
 }
 
 static void a_node_is_ready_while_it_keeps_up_with_a_growing_log(void **state) {
@@ -148,7 +148,7 @@ static void a_node_is_ready_while_it_keeps_up_with_a_growing_log(void **state) {
         world.view.applied_index += i >= 40; /* 4 s later */
         service_member_changed(world.service);
         pass(100);
-        assert_null(service_why_not_ready(world.service));
+        assert_null(service_refuses(world.service, USE_PROBE_READY));
     }
 }
 
@@ -172,20 +172,21 @@ static void a_node_is_not_ready_while_its_writes_go_unanswered(void **state) {
     service_member_changed(world.service);
     for (int i = 0; i < 12; i++)
         abandon_put(500);
-    assert_null(service_why_not_ready(world.service));
+    assert_null(service_refuses(world.service, USE_PROBE_READY));
     abandon_put(2000);
     abandon_put(2000);
-    assert_null(service_why_not_ready(world.service));
+    assert_null(service_refuses(world.service, USE_PROBE_READY));
     abandon_put(2000);
-    assert_contains(service_why_not_ready(world.service), "writes through this node fail");
+    assert_contains(service_refuses(world.service, USE_PROBE_READY),
+                    "writes through this node fail");
     pass(5000);
-    assert_null(service_why_not_ready(world.service));
+    assert_null(service_refuses(world.service, USE_PROBE_READY));
 
     for (int i = 0; i < 3; i++)
         abandon_put(2000);
     world.view.leader = NODE_C;
     service_member_changed(world.service);
-    assert_null(service_why_not_ready(world.service));
+    assert_null(service_refuses(world.service, USE_PROBE_READY));
 }
 
 static void a_call_that_its_client_cancels_is_counted(void **state) {
@@ -198,7 +199,6 @@ static void a_call_that_its_client_cancels_is_counted(void **state) {
 
 static void a_scrape_shows_the_previous_health_while_members_are_silent(void **state) {
     (void)state;
-    become_leader();
     assert_null(strstr(scrape_now(), "raftkv_health{"));
     pass(2000);
     assert_contains(scrape_now(), "raftkv_health{state=\"unavailable\"} 1\n");

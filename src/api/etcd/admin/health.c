@@ -3,7 +3,8 @@
 
 #include "api/etcd/admin/admin.h"
 #include "api/etcd/etcd.h"
-#include "service/cluster/readiness.h"
+#include "service/cluster/leader_probe.h"
+#include "service/condition.h"
 
 #define NO_LEADER "RAFT NO LEADER"
 
@@ -77,14 +78,14 @@ static bool fails_for(const struct http_stream *stream, const Raftkv__V1__Member
 static void serve_health(void *data, struct http_stream *stream) {
     struct service *service = data;
     Raftkv__V1__MemberStatus *status = service_local_status(service);
-    const char *not_serving = service_why_not_serving(service);
+    const char *not_serving = service_refuses(service, USE_PROBE_LINEARIZABLE);
 
     if (fails_for(stream, status, ETCD__ALARM_TYPE__CORRUPT))
         respond_health(stream, "ALARM CORRUPT");
     else if (fails_for(stream, status, ETCD__ALARM_TYPE__NOSPACE))
         respond_health(stream, "ALARM NOSPACE");
     else if (http_query_has(stream, "serializable", "true"))
-        respond_check(stream, service_why_not_live(service));
+        respond_check(stream, service_refuses(service, USE_PROBE_LIVE));
     else if (!status->leader[0])
         respond_health(stream, NO_LEADER);
     else if (not_serving)

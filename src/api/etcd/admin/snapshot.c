@@ -15,7 +15,7 @@
 #include "backup/format/backup.h"
 #include "base/check.h"
 #include "proto/bytes.h"
-#include "service/cluster/readiness.h"
+#include "service/condition.h"
 
 enum { BLOB_SIZE = 128 * 1024, PADDED_TO = 512 };
 
@@ -97,7 +97,7 @@ static bool has_failed(struct etcd_call *call, const Raftkv__V1__Response *respo
     if (response->error && service_position(service).cluster_id == 0)
         etcd_fail(call, RPC_FAILED_PRECONDITION, ETCD_NO_CLUSTER);
     else if (etcd_error_is(response, ERROR_UNAVAILABLE) &&
-             (service_why_corrupt(service) || service_position(service).avoids_own_state))
+             service_refuses(service, USE_PROBE_DATA | USE_OWN_STATE))
         etcd_fail(call, RPC_FAILED_PRECONDITION, response->error->message);
     else if (response->error)
         etcd_fail_native(call, response->error);

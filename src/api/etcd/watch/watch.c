@@ -5,6 +5,7 @@
 
 #include "api/etcd/watch/stream.h"
 #include "base/crc32c.h"
+#include "service/condition.h"
 
 static int compare_ids(const void *a, const void *b) {
     int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
@@ -151,7 +152,7 @@ static struct etcd_watch *new_watch(struct etcd_stream *stream,
 static uint64_t start_revision(const struct etcd *etcd, int64_t requested) {
     if (requested != 0)
         return (uint64_t)MAX(requested, 1);
-    return service_position(etcd->service).readable ? etcd_revision(etcd) + 1 : 0;
+    return service_refuses(etcd->service, USE_CURRENT_REVISION) ? 0 : etcd_revision(etcd) + 1;
 }
 
 static void start_watch(struct etcd_watch *watch, const Etcd__WatchCreateRequest *request) {
@@ -184,9 +185,10 @@ static void start_watch(struct etcd_watch *watch, const Etcd__WatchCreateRequest
 
 /* A repair ends by itself, so clients wait for it as they do for a restart. */
 static bool may_refuse_forever(const struct etcd *etcd) {
-    struct service_position position = service_position(etcd->service);
+    const struct node_condition condition = service_condition(etcd->service);
 
-    return position.refuses_watches && !position.is_repairing;
+    return condition_refuses(condition, USE_WATCH) && !condition.repair_proceeds &&
+           !condition_has(condition, OBSTACLE_STOPPING);
 }
 
 /* One watch that a connection has been refused again and again. */

@@ -1,0 +1,136 @@
+/* The table of what each obstacle refuses. docs/guide/troubleshooting.md lists every reason. */
+#include "service/condition.h"
+
+#include "base/defect.h"
+#include "base/host.h"
+
+enum {
+    /* What a node refuses if it knows that it is not a member. Its data can still be backed up. */
+    AS_OUTSIDER =
+        USE_STALE_READ | USE_WATCH | USE_WAIT_FOR_LEADER | USE_GRPC | USE_VERDICT | USE_PROBE_VOTER,
+};
+
+static const char catching_up[] = "the node is catching up";
+static const char data_differs[] = "the data differs from that of other members";
+static const char disk_hangs[] = "a disk operation hangs";
+static const char no_leader[] = "there is no leader";
+static const char no_member[] = "the node is not a member of a cluster";
+static const char is_no_member[] = "is not a member of its cluster; use another node.";
+static const char waiting[] = "waiting to be added to a cluster";
+
+/* clang-format off */
+static const struct row {
+    unsigned refuses;   /* enum use */
+    const char *reason; /* for probes and the status */
+    /* The error of a request, before and after the node's name. The default is from the reason. */
+    const char *before, *after;
+    const char *standing; /* required if it refuses USE_VERDICT */
+} rows[OBSTACLE_COUNT] = {
+    [OBSTACLE_DUPLICATE] = {AS_OUTSIDER,
+        "the node has the wrong data directory",
+        .standing = "running on the wrong data directory"},
+    [OBSTACLE_REMOVED] = {AS_OUTSIDER,
+        "the node was removed from its cluster", .after = is_no_member,
+        .standing = "removed from its cluster"},
+    [OBSTACLE_DATA_DIFFERS] = {USE_PROBE_DATA, .reason = data_differs},
+    [OBSTACLE_DISK_DEAD] = {USE_PROBE_LIVE, .reason = disk_hangs},
+    [OBSTACLE_DISK_HANGS] = {USE_PROMPT_STALE_READ, .reason = disk_hangs},
+    /* Admission refuses new requests, and those that it has admitted go on. */
+    [OBSTACLE_STOPPING] = {USE_PROMPT_STALE_READ | USE_WATCH,
+        "the node is stopping", "Member ", .after = "is stopping; use another member."},
+    [OBSTACLE_DISK_STALLED] = {USE_STALE_READ | USE_OWN_STATE | USE_WATCH,
+        disk_hangs, "The disk of member ", .after = "is not responding; use another member."},
+    [OBSTACLE_INSTALLING] = {USE_PROMPT_STALE_READ, .reason = "the node is installing a snapshot"},
+    [OBSTACLE_REPAIRING] = {AS_OUTSIDER | USE_CURRENT_REVISION,
+        "the node is in repair", .after = "is in repair (see its status); use another node.",
+        .standing = "in repair"},
+    [OBSTACLE_NEW] = {USE_STALE_READ | USE_CURRENT_REVISION | USE_WAIT_FOR_LEADER | USE_VERDICT,
+        no_member, .standing = waiting},
+    [OBSTACLE_TURNED_AWAY] = {AS_OUTSIDER, no_member, .after = is_no_member, .standing = waiting},
+    /* No leader has confirmed this, so the node may have the last copy of the data. */
+    [OBSTACLE_LEFT_BEHIND] = {USE_GRPC | USE_VERDICT,
+        "there is no leader, and other nodes refuse this one",
+        .standing = "refused by other nodes"},
+    [OBSTACLE_JOINING] = {USE_PROMPT_STALE_READ | USE_VERDICT, no_member, .standing = waiting},
+    [OBSTACLE_NO_LEADER] = {USE_PROMPT_REQUEST, .reason = no_leader},
+    [OBSTACLE_STRANDED] = {USE_PROMPT_REQUEST, .reason = no_leader},
+    [OBSTACLE_REPLAYING] = {USE_STALE_READ | USE_CURRENT_REVISION,
+        catching_up, "Member ",
+        .after = "has not caught up since it started. Try again later, or use another member."},
+    [OBSTACLE_ROLES_UNKNOWN] = {USE_PROMPT_STALE_READ, .reason = catching_up},
+    [OBSTACLE_OLD_MEMBER_LIST] = {USE_PROMPT_REQUEST | USE_VERDICT,
+        catching_up, .standing = "catching up with its cluster"},
+    [OBSTACLE_STATE_WRONG] = {USE_OWN_STATE | USE_WATCH,
+        data_differs, "The data of member ",
+        .after = "differs from that of other members; use another member."},
+    [OBSTACLE_NO_SOURCE] = {USE_PROMPT_STALE_READ,
+        .reason = "the data differs, and there is no leader to read from"},
+    [OBSTACLE_LEADER_STARTS] = {USE_PROMPT_REQUEST, .reason = catching_up},
+    [OBSTACLE_LEADER_UNLINKED] = {USE_PROMPT_REQUEST,
+        .reason = "there is no connection to the leader"},
+    [OBSTACLE_WRITES_WAIT] = {USE_PROMPT_REQUEST, .reason = "writes have been waiting for 5 s"},
+    [OBSTACLE_LAGGING] = {USE_PROMPT_REQUEST | USE_WATCH,
+        "the node is too far behind the leader", "Member ",
+        .after = "is too far behind the leader; use another member."},
+    [OBSTACLE_WRITES_FAIL] = {USE_PROMPT_REQUEST, .reason = "writes through this node fail"},
+    [OBSTACLE_BACKLOG] = {USE_PROMPT_VOTE, .reason = catching_up},
+    [OBSTACLE_NOT_VOTER] = {USE_PROBE_VOTER, .reason = "the node is not a voter"},
+};
+/* clang-format on */
+
+static const struct row *find_refusal(struct node_condition condition, enum use use) {
+    if (DEFECT(PROBE_IGNORES_REFUSALS) && use == USE_PROBE_STALE)
+        use = USE_PROMPT_STALE_READ;
+    for (uint64_t rest = condition.obstacles; rest != 0; rest &= rest - 1) {
+        const struct row *row = &rows[__builtin_ctzll(rest)];
+
+        if (row->refuses & use)
+            return row;
+    }
+    return NULL;
+}
+
+const char *condition_refuses(struct node_condition condition, enum use use) {
+    const struct row *row = find_refusal(condition, use);
+
+    return row ? row->reason : NULL;
+}
+
+int condition_check(struct node_condition condition, enum use use, const struct identity *node,
+                    struct failure *failure) {
+    const struct row *row = find_refusal(condition, use);
+
+    if (!row)
+        return 0;
+    if (row == &rows[OBSTACLE_NEW])
+        return failure_set(
+            failure, ERROR_UNAVAILABLE,
+            "%s is not in a cluster. If there is none yet, create one with raftkvctl init. "
+            "Otherwise use raftkvctl join, or run this on a member: raftkvctl member add %s %s",
+            node->name, node->name, node->peer_address);
+    if (!row->after)
+        return failure_set(failure, ERROR_UNAVAILABLE,
+                           "%s cannot serve this (%s); use another node.", node->name, row->reason);
+    return failure_set(failure, ERROR_UNAVAILABLE, "%s%s %s", row->before ?: "", node->name,
+                       row->after);
+}
+
+const char *condition_standing(struct node_condition condition) {
+    const struct row *row = find_refusal(condition, USE_VERDICT);
+
+    return row ? row->standing : NULL;
+}
+
+/* etcd's clients spread their calls over all endpoints that answer, and do not repeat a write. Only
+ * a leader can confirm that this node is still a member. Without one, the port answers late, so
+ * that the survivor of a lost majority can be inspected and backed up. */
+enum port_mode condition_port_mode(struct node_condition condition, enum port_mode current) {
+    bool has_served = current == PORT_MODE_SERVING || current == PORT_MODE_NO_GRPC;
+
+    if (condition_refuses(condition, USE_GRPC))
+        return has_served ? PORT_MODE_NO_GRPC : PORT_MODE_NO_HTTP;
+    if (has_served || !condition_refuses(condition, USE_REPORT_STARTED) ||
+        condition_has(condition, OBSTACLE_STRANDED))
+        return PORT_MODE_SERVING;
+    return current;
+}

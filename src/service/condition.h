@@ -1,0 +1,116 @@
+/*
+ * The condition of a node, and what it may serve in that condition. Requests, probes, the status,
+ * the unit's text and the etcd port all ask here, so they cannot disagree. The condition is derived
+ * from other facts (core/current_condition.c), and is neither stored nor sent to other nodes.
+ * docs/internals/conditions.md has a picture.
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/error.h"
+
+struct service;
+
+/* What keeps a node from serving. If several refuse a use, the first is reported. Those marked
+ * "membership" exclude each other, and a current member has none of them. */
+enum obstacle {
+    OBSTACLE_DUPLICATE,    /* membership: its directory is a copy, or has a second cluster */
+    OBSTACLE_REMOVED,      /* membership: it was told so, in this run or an earlier one */
+    OBSTACLE_DATA_DIFFERS, /* it has the alarm data-differs */
+    OBSTACLE_DISK_DEAD,    /* a disk operation has run for so long that only a restart helps */
+    OBSTACLE_DISK_HANGS,   /* one that requests wait for has run for DUE_MS */
+    OBSTACLE_STOPPING,
+    OBSTACLE_DISK_STALLED, /* member_view.stalled */
+    OBSTACLE_INSTALLING,   /* member_view.installing */
+    OBSTACLE_REPAIRING,    /* membership: it has lost its data, and has not received it again */
+    OBSTACLE_NEW,          /* membership: it is empty, and does not ask to join a cluster */
+    OBSTACLE_TURNED_AWAY,  /* it is empty, and a cluster has refused it or expects another node */
+    OBSTACLE_LEFT_BEHIND,  /* membership: stranded, and other nodes have refused it */
+    OBSTACLE_JOINING,      /* membership: it waits for a leader to add it */
+    OBSTACLE_NO_LEADER,
+    OBSTACLE_STRANDED,        /* that has lasted long enough for it to learn of a removal */
+    OBSTACLE_REPLAYING,       /* it has not applied all that it may have shown before its start */
+    OBSTACLE_ROLES_UNKNOWN,   /* see core/known_roles.h */
+    OBSTACLE_OLD_MEMBER_LIST, /* the configuration that it has applied lacks itself or its leader */
+    OBSTACLE_STATE_WRONG,     /* its data differs, and the leader should answer its reads */
+    OBSTACLE_NO_SOURCE,       /* the same, but no leader can be reached */
+    OBSTACLE_LEADER_STARTS,   /* it leads, but has not applied an entry of its term */
+    OBSTACLE_LEADER_UNLINKED,
+    OBSTACLE_WRITES_WAIT, /* see core/due.h */
+    OBSTACLE_LAGGING,     /* member_view.lagging */
+    OBSTACLE_WRITES_FAIL, /* see core/failed_writes.h */
+    OBSTACLE_BACKLOG,     /* it has not applied what its leader had when they first met */
+    OBSTACLE_NOT_VOTER,
+    OBSTACLE_COUNT
+};
+
+/* Zeroed, it is that of a voter that serves everything. */
+struct node_condition {
+    uint64_t obstacles;   /* bit N is obstacle N */
+    bool repair_proceeds; /* it receives its data again and its disk works, so obstacles will end */
+};
+
+/* What a node may be asked for. Each is a set of the columns of the table in condition.c. */
+enum use {
+    USE_STALE_READ = 1 << 0,
+    USE_OWN_STATE = 1 << 1, /* to answer reads itself, instead of passing them to the leader */
+    USE_WATCH = 1 << 2,
+    USE_CURRENT_REVISION = 1 << 3, /* to begin a backup, or a watch without a start revision */
+    USE_WAIT_FOR_LEADER = 1 << 4,  /* if this is refused, requests fail at once without a leader */
+    USE_GRPC = 1 << 5,    /* gRPC clients avoid only a node that gives them no connection */
+    USE_VERDICT = 1 << 6, /* on the health of the cluster */
+    USE_PROBE_LIVE = 1 << 7,
+    USE_PROBE_DATA = 1 << 8,
+    USE_PROBE_VOTER = 1 << 9,
+
+    /* These columns are for obstacles that make requests wait, or that are checked elsewhere. */
+    USE_PROMPT_STALE_READ = 1 << 10,
+    USE_PROMPT_REQUEST = 1 << 11,
+    USE_PROMPT_VOTE = 1 << 12, /* a majority that needs this node would commit without delay */
+
+    /* A probe includes the uses that it vouches for. */
+    USE_PROBE_STALE = USE_STALE_READ | USE_PROMPT_STALE_READ,
+    USE_PROBE_LINEARIZABLE = USE_PROBE_STALE | USE_WAIT_FOR_LEADER | USE_GRPC | USE_PROMPT_REQUEST,
+    USE_PROBE_READY = USE_PROBE_LINEARIZABLE | USE_PROBE_DATA | USE_WATCH | USE_CURRENT_REVISION,
+    /* With EtcdLifecycle=yes. A rolling restart stops the next member as soon as this is reported.
+     */
+    USE_REPORT_STARTED = USE_PROBE_LINEARIZABLE | USE_PROMPT_VOTE,
+};
+
+static inline bool condition_has(struct node_condition condition, enum obstacle obstacle) {
+    return condition.obstacles >> obstacle & 1;
+}
+
+/* Returns NULL if the use is allowed, or else a static reason, such as "there is no leader". */
+const char *condition_refuses(struct node_condition condition, enum use use);
+
+struct identity;
+/* Returns 0 if the use is allowed, or else ERROR_UNAVAILABLE with a message for the client. */
+int condition_check(struct node_condition condition, enum use use, const struct identity *node,
+                    struct failure *failure);
+
+/* What a node is that may give no verdict, as in "NAME is in repair". NULL for a current member. */
+const char *condition_standing(struct node_condition condition);
+
+enum port_mode {
+    PORT_MODE_SILENT,  /* connections wait in the kernel's queue */
+    PORT_MODE_NO_HTTP, /* they would wait in vain, so those of etcd's clients are closed */
+    PORT_MODE_NO_GRPC,
+    PORT_MODE_SERVING,
+};
+
+/* How the etcd port treats clients from now on. With EtcdLifecycle=yes it begins as silent, and
+ * otherwise as serving. */
+enum port_mode condition_port_mode(struct node_condition condition, enum port_mode current);
+
+/* Derives the condition. It sends nothing, and never waits. */
+struct node_condition service_condition(const struct service *service);
+
+static inline const char *service_refuses(const struct service *service, enum use use) {
+    return condition_refuses(service_condition(service), use);
+}
+
+/* condition_check() for the present condition. */
+int service_check_use(const struct service *service, enum use use, struct failure *failure);
