@@ -648,20 +648,24 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 
 *status*
 	Shows each member's role, state, term and revision, how many log entries it lags behind, and whether it responds. A second
-	table shows snapshot transfers in progress. On a terminal, two more columns show its version and its alarms; in a pipe,
-	the alarms follow "yes:" under ANSWERS.
+	table shows snapshot transfers in progress. In a pipe, the members are in the order of the configuration, and
+	their alarms follow "yes:" under ANSWERS.
 
-	A member with _Leadership=avoid_ has "(avoids leading)" after its role on a terminal, and _"avoids\_leadership": true_ in
+	On a terminal, the output begins with the cluster's health and its problems, which include alarms and members that do not
+	respond. The members follow, sorted by name and with their versions. If that table is wider than the terminal, each member
+	gets a paragraph instead.
+
+	A member with _Leadership=avoid_ is named below the table on a terminal, and has _"avoids\_leadership": true_ in
 	JSON. With *--bus*=, this is known only for the contacted node.
 
 	On a terminal, a line shows the first revision, age and size of the history. In JSON, these are
 	_compacted\_revision_, _history\_milliseconds_ and _history\_bytes_. With *--bus*=, they are 0 for all other
 	members.
 
-	On a terminal, the last lines give the cluster's health. In JSON, the object _health_ has the _state_ (_healthy_, _degraded_, or
-	_unavailable_ if writes fail), the number of _tolerated\_failures_ of voters, and the _problems_. Finished repairs are
+	In JSON, the object _health_ has the _state_ (_healthy_, _degraded_, _unavailable_ if writes fail, or
+	_unknown_ if the node is no current member or has too few answers), the number of _tolerated\_failures_ of voters, and the _problems_. Finished repairs are
 	listed as _warnings_, and do not change the state. In a pipe, the problems
-	of an unavailable cluster go to standard error. The exit status is still 0. Over TCP, *status* also warns about
+	go to standard error if the state is unavailable or unknown. The exit status is still 0. Over TCP, *status* also warns about
 	members that other machines can reach without TLS; in JSON they have _"unprotected": true_.
 
 *health*
@@ -673,9 +677,10 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	monitor should read _state_ from the JSON output, and a load balancer should use the page _/readyz_ of each node.
 
 	_state_, _tolerated\_failures_ and _problems_ give the cluster's health as in *status*, and do not change the exit status.
-	The state is also _unavailable_ if no leader is confirmed or no node can be reached. If the status request fails or times
+	The state is also _unavailable_ if no node can be reached. If no leader is confirmed, the JSON output takes up to half a second
+	longer, to tell _unavailable_ from _unknown_. If the status request fails or times
 	out, it is _unknown_, and the other two are omitted. Unless the output is a terminal, problems go to standard error, and
-	members have only half a second to answer.
+	members have only half a second more to answer than it took to confirm the leader.
 
 	*--strict*
 		Also fail, with 22 (Unavailable), unless it is safe to stop a member. The cluster must be healthy, all members must catch

@@ -86,7 +86,7 @@ static int show_status(struct invocation *invocation, const Response *response) 
         report_health(invocation, health);
     report_unprotected(response->status);
     if (!invocation->output.json)
-        hints_for_alarms(stderr, response->status);
+        hints_for_alarms(stderr, invocation->output.line_width, response->status);
     return 0;
 }
 

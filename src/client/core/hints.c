@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/cluster/alarm.h"
+#include "client/output/text.h"
 #include "proto/health.h"
 
 #define GET_CERTIFICATE                                                                       \
@@ -141,8 +142,9 @@ static bool any_member_has(const Raftkv__V1__StatusResponse *status, enum alarm 
     return health_has_alarm(status->self, alarm);
 }
 
-void hints_for_alarms(FILE *file, const Raftkv__V1__StatusResponse *status) {
+void hints_for_alarms(FILE *file, size_t line_width, const Raftkv__V1__StatusResponse *status) {
     for (enum alarm alarm = 0; alarm < ALARM_COUNT; alarm++)
         if (any_member_has(status, alarm))
-            fprintf(file, "raftkvctl: hint: Alarm %s: %s\n", alarm_name(alarm), of_alarms[alarm]);
+            text_print_wrapped(file, line_width, "raftkvctl: hint: Alarm %s: %s", alarm_name(alarm),
+                               of_alarms[alarm]);
 }

@@ -11,4 +11,4 @@ void hint_for_error(FILE *file, enum error_code code, const char *message);
 /* If no node could be reached. `origin` says where the endpoints come from, and may be NULL. */
 void hint_for_unreachable(FILE *file, const char *message, const char *origin);
 /* For each kind of alarm that a member has. */
-void hints_for_alarms(FILE *file, const Raftkv__V1__StatusResponse *status);
+void hints_for_alarms(FILE *file, size_t line_width, const Raftkv__V1__StatusResponse *status);

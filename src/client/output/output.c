@@ -124,25 +124,24 @@ static struct json_object *json_member_status(const Raftkv__V1__MemberStatus *me
     return object;
 }
 
-/* Scripts rely on the columns in a pipe, where the alarms are part of ANSWERS. */
+/* Scripts rely on the columns in a pipe. On a terminal, the verdict names the alarms and errors. */
 static void add_status_row(struct table *table, const Raftkv__V1__MemberStatus *member,
                            bool terminal) {
     _cleanup_free_ char *alarms = join_alarms(member);
     bool answers = member->answers;
 
     table_add(table, text_cell(member->name));
-    table_add_format(table, "%s%s", role_word(member->role),
-                     terminal && member->avoids_leadership ? " (avoids leading)" : "");
+    table_add_format(table, "%s", role_word(member->role));
     table_add_format(table, "%s", answers ? state_word(member->state) : "-");
     table_add(table, number_cell(answers, member->term));
     table_add(table, number_cell(answers, member->applied_index));
     table_add(table, number_cell(answers, member->lag));
-    table_add(table, text_cell(member->client_address));
-    if (terminal) {
+    if (terminal)
         table_add(table, text_cell(member->version));
-        table_add(table, text_cell(answers ? alarms : ""));
-    }
-    if (answers && *alarms && !terminal)
+    table_add(table, text_cell(member->client_address));
+    if (terminal)
+        return;
+    if (answers && *alarms)
         table_add_format(table, "yes: %s", alarms);
     else if (answers || !*member->error)
         table_add_format(table, "%s", answers ? "yes" : "no");
@@ -183,20 +182,58 @@ static void output_progress(const struct output *output, Raftkv__V1__MemberStatu
         }
     if (any) {
         fputs("\nStates on their way:\n", output->file);
-        table_print(table, output->file, output->color);
+        table_print_within(table, output->file, output->color, output->line_width);
     }
     table_free(table);
 }
 
+static int order_by_name(const void *a, const void *b) {
+    Raftkv__V1__MemberStatus *const *first = a, *const *second = b;
+
+    return strverscmp((*first)->name, (*second)->name);
+}
+
+static void output_status_table(const struct output *output, Raftkv__V1__MemberStatus **members,
+                                size_t count) {
+    static const char *const in_pipe[] = {"NAME", "ROLE",    "STATE",   "TERM", "REVISION",
+                                          "LAG",  "ADDRESS", "ANSWERS", NULL};
+    static const char *const on_terminal[] = {"NAME", "ROLE",    "STATE",   "TERM", "REVISION",
+                                              "LAG",  "VERSION", "ADDRESS", NULL};
+    _cleanup_free_ Raftkv__V1__MemberStatus **rows = xmemdup(members, count * sizeof *members);
+    struct table *table = table_new(output->terminal ? on_terminal : in_pipe);
+
+    if (output->terminal)
+        qsort(rows, count, sizeof *rows, order_by_name);
+    for (size_t i = 0; i < count; i++)
+        add_status_row(table, rows[i], output->terminal);
+    table_print_within(table, output->file, output->color, output->line_width);
+    table_free(table);
+    for (size_t i = 0; i < count && output->terminal; i++) {
+        _cleanup_free_ char *name = text_cell(rows[i]->name);
+
+        if (rows[i]->avoids_leadership)
+            text_print_wrapped(output->file, output->line_width, "%s avoids leading.", name);
+    }
+}
+
+static void output_ways_in(const struct output *output, const Raftkv__V1__MemberStatus *self) {
+    _cleanup_free_ char *name = text_cell(self->name);
+    _cleanup_free_ char *address = text_cell(self->peer_address);
+
+    fputc('\n', output->file);
+    text_print_wrapped(output->file, output->line_width,
+                       "%s is in no cluster. If it has lost its data, first run \"raftkvctl member "
+                       "remove %s\" on a member.",
+                       name, name);
+    text_print_wrapped(output->file, output->line_width,
+                       "To add it, run \"raftkvctl invite %s\" there and \"raftkvctl join\" here, or "
+                       "without invitations: raftkvctl member add %s %s",
+                       name, name, address);
+    fputs("Only if there is no cluster yet, create one with \"raftkvctl init\".\n", output->file);
+}
+
 void output_status(const struct output *output, const Raftkv__V1__StatusResponse *response,
                    const Raftkv__V1__Health *health) {
-    static const char *const headers[] = {"NAME", "ROLE",    "STATE",   "TERM", "REVISION",
-                                          "LAG",  "ADDRESS", "ANSWERS", NULL};
-    static const char *const on_terminal[] = {"NAME",     "ROLE",    "STATE",   "TERM",
-                                              "REVISION", "LAG",     "ADDRESS", "VERSION",
-                                              "ALARMS",   "ANSWERS", NULL};
-    struct table *table;
-
     /* A node that is in no cluster yet knows no members, but itself. */
     Raftkv__V1__MemberStatus **members =
         response->n_members ? response->members : without_const(&response->self);
@@ -216,17 +253,13 @@ void output_status(const struct output *output, const Raftkv__V1__StatusResponse
         json_print(output, object);
         return;
     }
-    table = table_new(output->terminal ? on_terminal : headers);
-    for (size_t i = 0; i < count; i++)
-        add_status_row(table, members[i], output->terminal);
-    table_print(table, output->file, output->color);
-    table_free(table);
+    if (output->terminal) {
+        output_health(output, health);
+        fputc('\n', output->file);
+    }
+    output_status_table(output, members, count);
     output_history_reach(output, response->self);
     output_progress(output, members, count);
-    if (output->terminal) {
-        fputc('\n', output->file);
-        output_health(output, health);
-    }
     if (health_has_alarm(response->self, ALARM_REPAIRING) ||
         health_has_alarm(response->self, ALARM_REPAIR_BLOCKED)) {
         if (!output->terminal)
@@ -235,17 +268,8 @@ void output_status(const struct output *output, const Raftkv__V1__StatusResponse
     }
     /* Over D-Bus no more than its name is known here. */
     if (response->self->peer_address[0] && response->self->cluster_id == 0 &&
-        response->self->role == RAFTKV__V1__ROLE__ROLE_NONE) {
-        _cleanup_free_ char *name = text_cell(response->self->name);
-        _cleanup_free_ char *address = text_cell(response->self->peer_address);
-
-        fprintf(output->file,
-                "\n%s is in no cluster. If it has lost its data, first run \"raftkvctl member "
-                "remove %s\" on a member.\nTo add it, run \"raftkvctl invite %s\" there and "
-                "\"raftkvctl join\" here, or without invitations: raftkvctl member add %s %s\n"
-                "Only if there is no cluster yet, create one with \"raftkvctl init\".\n",
-                name, name, name, name, address);
-    }
+        response->self->role == RAFTKV__V1__ROLE__ROLE_NONE)
+        output_ways_in(output, response->self);
 }
 
 static struct json_object *json_member(const Raftkv__V1__Member *member) {

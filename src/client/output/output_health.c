@@ -48,12 +48,12 @@ void output_health(const struct output *output, const Raftkv__V1__Health *health
     for (size_t i = 0; i < health->n_problems; i++) {
         _cleanup_free_ char *problem = text_cell(health->problems[i]);
 
-        fprintf(output->file, "  %s\n", problem);
+        text_print_wrapped(output->file, output->line_width, "  %s", problem);
     }
     for (size_t i = 0; i < health->n_warnings; i++) {
         _cleanup_free_ char *warning = text_cell(health->warnings[i]);
 
-        fprintf(output->file, "  %s\n", warning);
+        text_print_wrapped(output->file, output->line_width, "  %s", warning);
     }
 }
 

@@ -118,6 +118,32 @@ void table_print(struct table *table, FILE *file, bool bold) {
     table->count = 0;
 }
 
+static void print_paragraph(const struct table *table, FILE *file, char **row, size_t line_width) {
+    _cleanup_free_ char *text = xasprintf("%s:", row[0]);
+
+    for (size_t i = 1; i < table->columns; i++) {
+        _cleanup_free_ char *start = text;
+
+        text = xasprintf("%s %s=%s", start, table->headers[i], row[i]);
+    }
+    text_print_wrapped(file, line_width, "%s", text);
+}
+
+void table_print_within(struct table *table, FILE *file, bool bold, size_t line_width) {
+    size_t width = (table->columns - 1) * COLUMN_GAP;
+
+    for (size_t i = 0; i < table->columns; i++)
+        width += table->widths[i];
+    if (line_width == 0 || width <= line_width) {
+        table_print(table, file, bold);
+        return;
+    }
+    for (size_t i = 0; i < table->count; i += table->columns)
+        print_paragraph(table, file, &table->cells[i], line_width);
+    while (table->count > 0)
+        free(table->cells[--table->count]);
+}
+
 struct table *table_free(struct table *table) {
     if (!table)
         return NULL;

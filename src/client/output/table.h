@@ -16,6 +16,9 @@ void table_add_format(struct table *table, const char *format, ...)
 /* Prints the rows, with the headers the first time, and drops the rows. Column widths only grow
  * from one printing to the next. `bold`: for a terminal. */
 void table_print(struct table *table, FILE *file, bool bold);
+/* The same if the table fits that width (0: no limit). Otherwise each row becomes a paragraph, with
+ * HEADER=CELL for all columns but the first, so that nothing is lost. */
+void table_print_within(struct table *table, FILE *file, bool bold, size_t line_width);
 /* Makes table_print() shorten the last column, so that lines fit this width. 0: no limit. */
 void table_limit_width(struct table *table, size_t line_width);
 /* Whether a cell has been printed in part. */

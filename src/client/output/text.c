@@ -1,8 +1,10 @@
 #include "client/output/text.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/base64.h"
 #include "base/escape.h"
 #include "base/memory.h"
@@ -65,4 +67,29 @@ char *text_shell_word(const uint8_t *data, size_t size) {
     }
     buffer_append(&word, "'", sizeof "'");
     return (char *)word.data;
+}
+
+void text_print_wrapped(FILE *file, size_t width, const char *format, ...) {
+    _cleanup_free_ char *text = NULL;
+    size_t indent, column;
+    va_list arguments;
+    char *rest, *word;
+
+    va_start(arguments, format);
+    check(vasprintf(&text, format, arguments) >= 0);
+    va_end(arguments);
+    indent = strspn(text, " ");
+    rest = text + indent;
+    (void)strsep(&rest, " ");
+    fputs(text, file);
+    column = text_width(text);
+    while ((word = strsep(&rest, " "))) {
+        if (width > 0 && column + 1 + text_width(word) > width) {
+            column = indent + 1;
+            fprintf(file, "\n%*s", (int)column, "");
+        }
+        fprintf(file, " %s", word);
+        column += 1 + text_width(word);
+    }
+    fputc('\n', file);
 }

@@ -4,6 +4,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #include "base/escape.h"
 
@@ -20,3 +21,7 @@ char *text_base64(const uint8_t *data, size_t size);
 size_t text_width(const char *text);
 /* The size in bytes of the first `width` characters. */
 size_t text_prefix_size(const char *text, size_t width);
+/* Prints one line of text, broken at spaces to fit `width` columns (0: no limit). Further lines are
+ * indented by two more spaces than the first. A word is never broken. */
+void text_print_wrapped(FILE *file, size_t width, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));

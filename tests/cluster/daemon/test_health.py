@@ -197,3 +197,20 @@ def test_the_probes_have_the_checks_of_etcd(make_cluster, key):
     assert fetch(port, "/readyz?verbose&exclude=data_corruption&exclude=serializable_read") == (503, failed)
     assert fetch(port, "/readyz?exclude=linearizable_read") == (200, "ok\n")
     assert fetch(port, "/readyz/serializable_read") == fetch(port, "/livez") == (200, "ok\n")
+
+
+@pytest.mark.parametrize("prefix", ["db", "a-machine-with-a-name-that-is-too-long-for-a-table-"])
+def test_on_a_terminal_status_begins_with_the_verdict_is_sorted_and_fits(make_cluster, prefix):
+    cluster = make_cluster(1)
+    leader = cluster.leader()
+    for number in 10, 9:
+        node = cluster.make_node(f"{prefix}{number}")
+        node.start()
+        assert max(map(len, on_terminal(node, "status").splitlines())) <= 80
+        cluster.change("add_nonvoter", through=leader, name=node.name, peer_address=node.peer_address)
+    node.stop()
+    lines = on_terminal(leader, "status").splitlines()
+    assert lines[0].startswith("The cluster is degraded") and max(map(len, lines)) <= 80
+    names = [line.split()[0].rstrip(":") for line in lines if line.startswith((prefix, leader.name))]
+    assert names == [f"{prefix}9", f"{prefix}10", leader.name]
+    assert ctl(leader, "status").stdout.startswith("NAME ")
