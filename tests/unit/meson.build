@@ -136,7 +136,7 @@ unit_tests = [
   {
     'folder': 'service',
     'names': [
-      'service_backups', 'service_cluster', 'service_cold_reads', 'service_execute', 'service_fairness', 'service_flow',
+      'service_backups', 'service_cluster', 'service_cold_reads', 'service_condition', 'service_execute', 'service_fairness', 'service_flow',
       'service_forward', 'service_inspect', 'service_joins', 'service_leases', 'service_life', 'service_monitor', 'service_office',
       'service_operations', 'service_range_deletes', 'service_read_index', 'service_sessions', 'service_slices', 'service_stats',
       'service_streams', 'service_transactions', 'service_validate',

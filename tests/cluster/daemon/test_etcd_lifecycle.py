@@ -11,7 +11,7 @@ from signal import SIGHUP
 import pytest
 
 from lib.certificates import Authority
-from lib.cluster import run
+from lib.cluster import RAFTKVCTL, run
 from lib.etcd_command import READY, Member, initial_cluster
 from lib.http_clients import answers_http2
 from lib.proxy import Proxy
@@ -90,6 +90,18 @@ def test_the_watchdog_is_fed_while_the_member_is_not_ready(cluster):
         for _ in range(3):
             wait_until("it feeds the watchdog", lambda: b"WATCHDOG=1" in received(manager))
     assert not first.is_ready()
+
+
+def test_clients_avoid_a_member_that_listens_without_answering(cluster):
+    silent, serving, _ = cluster.nodes
+    silent.settings["initial-cluster"] = initial_cluster([silent, cluster.nodes[2]])
+    serving.settings["initial-cluster"] = initial_cluster([serving])
+    silent.launch_until_it_says("has started")
+    serving.start()
+    assert first_answer(silent, HTTP2) is None
+    endpoints = f"--endpoints={silent.client_address},{serving.client_address}"
+    for program in 4 * ["etcdctl"] + [RAFTKVCTL]:
+        run(program, endpoints, "put", "key", "value", check=True)
 
 
 class SlowGate(threading.Event):

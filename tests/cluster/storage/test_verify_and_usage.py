@@ -125,7 +125,7 @@ def test_the_periodic_comparison_names_the_member_that_differs(make_cluster):
     status = ctl(leader, "status")
     assert "yes: data-differs" in status.stdout and 'Run "raftkvctl verify"' in status.stderr
     with Terminal(RAFTKVCTL, f"--endpoints={leader.client_address}", "status") as terminal:
-        assert " data-differs  yes" in terminal.wait()
+        assert f"{damaged.name} has the alarm data-differs" in terminal.wait()
     health = ctl(leader, "health", "--strict")
     assert health.returncode != 0 and damaged.name in health.stdout + health.stderr
     assert 'raftkv_alarm{alarm="data-differs"} 1' in ctl(damaged, "metrics").stdout
