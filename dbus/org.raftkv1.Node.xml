@@ -35,7 +35,8 @@
 
     <!--
         GetHealth:
-        @state: "healthy"; "degraded" if a member has a problem; "unavailable" if writes fail
+        @state: "healthy"; "degraded" if a member has a problem; "unavailable" if writes fail; "unknown" if this node
+          is no current member, or has too few answers to tell
         @tolerated_failures: how many more voters may fail before writes do
         @problems: what is wrong, in words; empty if the cluster is healthy
 

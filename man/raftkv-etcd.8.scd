@@ -83,10 +83,10 @@ run 0.4.0 or later and are reachable. For *raftkvctl*(1) and in the log, a membe
 
 ## Readiness
 
-The node opens its client port once it is a member, has a leader and has caught up. It then notifies systemd, and logs
-_ready to serve client requests_. A node that was wiped, removed, not yet added, or left behind by a new cluster keeps running with that
-port closed; if the port was open already, it closes all gRPC connections.
-Any other member that finds no leader opens the port after ten election timeouts and five seconds, without reporting
+The node listens on its client port from the start, but answers only once it is a member, has a leader and has caught up. It then
+notifies systemd, and logs _ready to serve client requests_. A node that knows that it was wiped, removed, not yet added, or left behind by a
+new cluster keeps running, and closes the connections of etcd's clients; if it has served before, only those of gRPC. So does a member in repair.
+*raftkvctl status* still works there. Any other member that finds no leader answers after ten election timeouts and five seconds, without reporting
 readiness, so that it can be backed up. After a crash it may refuse that until it has a leader. Then stop it, copy its data directory, and
 start it with *--force-new-cluster* if the other members are lost.
 

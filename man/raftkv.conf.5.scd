@@ -170,7 +170,7 @@ Changes require a restart, unless the description of the key mentions a reload (
 	watch from a negative revision is canceled. Use the same value on all members. Default: _no_.
 
 *EtcdLifecycle*=
-	If _yes_, the node opens the etcd port and reports readiness only once it is a member, has a leader and has caught up. It
+	If _yes_, the node answers on the etcd port and reports readiness only once it is a member, has a leader and has caught up. It
 	exits with status 0 when it is removed. _Name_= may change, and a node that root starts reads the files for TLS as root.
 	See *raftkv-etcd*(8). Default: _no_.
 
