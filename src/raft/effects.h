@@ -178,6 +178,8 @@ void member_flush(struct member *member);
  */
 int member_receive(struct member *member, uint64_t from, const Raftkv__V1__PeerMessage *message,
                    const char **ret_reason);
+/* A later incarnation of that member has said hello. */
+void member_note_restart(struct member *member, uint64_t id);
 
 /*
  * The leader, which has made sure that it leads, says that this committed configuration does not

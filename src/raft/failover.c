@@ -63,6 +63,15 @@ static void watch_leader(struct member *member, uint64_t leader) {
         failover_begin(member);
 }
 
+/* A leader may be back so soon that its links never seem closed. It starts as a follower. */
+void member_note_restart(struct member *member, uint64_t id) {
+    if (libraft_followed_leader(&member->raft) != id || !can_run(member) ||
+        DEFECT(RESTARTED_LEADER_AWAITED))
+        return;
+    failover_begin(member);
+    member_changed(member);
+}
+
 uint64_t failover_timeout(const struct member *member) {
     uint64_t timeout = member->election_timeout;
 
@@ -130,6 +139,18 @@ static bool has_stepped_down(const struct member *member, const struct raft_requ
            request->candidate_id == libraft_followed_leader(&member->raft) && can_run(member);
 }
 
+/* A member that has just started has no leader to lose. If it must refuse a candidate for its log,
+ * it runs itself. */
+static void join_after_start(struct member *member, const struct candidate *candidate) {
+    struct candidate self = own_candidacy(member);
+
+    self.id = candidate->id;
+    if (member->leader_heard == 0 && member->statistics.elections == 0 &&
+        member->raft.state == RAFT_FOLLOWER && !is_active(member) && can_run(member) &&
+        ranks_below(candidate, &self))
+        failover_begin(member);
+}
+
 static bool ignores_request(struct member *member, const struct raft_request_vote *request) {
     struct candidate candidate = {request->last_log_term, request->last_log_index,
                                   request->candidate_id};
@@ -141,6 +162,8 @@ static bool ignores_request(struct member *member, const struct raft_request_vot
         return true;
     }
     forget_silent_leader(member);
+    if (request->pre_vote)
+        join_after_start(member, &candidate);
     if (!request->pre_vote || request->term <= member->raft.current_term || !is_active(member))
         return false;
     if (ranks_below(&candidate, &member->failover.best))

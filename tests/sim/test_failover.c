@@ -89,6 +89,41 @@ static void a_killed_leader_is_replaced_at_once_and_in_one_term(void **fixture) 
     }
 }
 
+static bool any_leads(void) {
+    return oracle_leader();
+}
+
+/* Returns the longest time until there is a leader again. */
+static uint64_t restart_leader_and_follower(void) {
+    uint64_t longest = 0;
+
+    for (int i = 0; i < ROUNDS; i++) {
+        struct machine *follower;
+        uint64_t time;
+
+        settle();
+        follower = &machines[leader->number % machine_count + 1];
+        machine_crash(leader, "kill -9");
+        close_all_connections();
+        machine_crash(follower, "kill -9");
+        for (unsigned other = 1; other <= machine_count; other++)
+            network_break(follower->number, other);
+        machine_start(leader);
+        machine_start(follower);
+        time = run_until(any_leads);
+        longest = time > longest ? time : longest;
+    }
+    return longest;
+}
+
+static void a_leader_that_restarts_at_once_is_not_waited_for(void **fixture) {
+    (void)fixture;
+    assert_in_range(restart_leader_and_follower(), 0, ELECTION_TIMEOUT / 2);
+    defect_chosen = DEFECT_RESTARTED_LEADER_AWAITED;
+    assert_true(restart_leader_and_follower() > ELECTION_TIMEOUT / 2);
+    defect_chosen = NO_DEFECT;
+}
+
 static void ignore_response(void *data, const Raftkv__V1__Response *response) {
     (void)data, (void)response;
 }
@@ -199,6 +234,7 @@ static void one_broken_link_does_not_depose_the_leader(void **fixture) {
 int main(int argc, char **argv) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_killed_leader_is_replaced_at_once_and_in_one_term),
+        cmocka_unit_test(a_leader_that_restarts_at_once_is_not_waited_for),
         cmocka_unit_test(a_silent_leader_is_replaced_after_one_timeout_and_in_one_term),
         cmocka_unit_test(a_leader_that_pauses_for_less_than_the_timeout_stays),
         cmocka_unit_test(a_leader_that_hears_nobody_is_replaced_after_one_timeout),

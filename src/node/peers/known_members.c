@@ -33,6 +33,8 @@ void known_remember(struct node *node, const struct identity *from) {
                 known = &node->peers->known[i];
     if (!found)
         *known = (struct known_member){.id = from->member_id, .forwards_forgotten = replaced};
+    if (found && !same_incarnation)
+        member_note_restart(node->member, from->member_id);
     if (!same_incarnation) {
         known->last_forward_id = 0;
         known->forwards_forgotten = replaced;
