@@ -139,6 +139,10 @@ static bool is_taken_apart(unsigned body) {
            body == RAFTKV__V1__PEER_MESSAGE__BODY_SNAPSHOT_PART;
 }
 
+void node_receive_part(struct node *node, uint64_t from) {
+    member_receive_part(node->member, from);
+}
+
 int node_receive(struct node *node, uint64_t from, const uint8_t *data, size_t size,
                  const char **ret_reason) {
     const ProtobufCMessageDescriptor *type = &raftkv__v1__peer_message__descriptor;

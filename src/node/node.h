@@ -109,6 +109,8 @@ void node_flush(struct node *node);
  */
 int node_receive(struct node *node, uint64_t from, const uint8_t *message, size_t size,
                  const char **ret_reason);
+/* Bytes of a message that is not complete yet have arrived on that link. */
+void node_receive_part(struct node *node, uint64_t from);
 
 /*
  * Stops: refuses new requests, hands leadership over if leader, waits for what is under way, all

@@ -178,6 +178,8 @@ void member_flush(struct member *member);
  */
 int member_receive(struct member *member, uint64_t from, const Raftkv__V1__PeerMessage *message,
                    const char **ret_reason);
+/* A part of a large message has arrived from that member. */
+void member_receive_part(struct member *member, uint64_t from);
 /* A later incarnation of that member has said hello. */
 void member_note_restart(struct member *member, uint64_t id);
 

@@ -20,6 +20,7 @@ enum {
     GOOD_AFTER = 1 * SECOND,
     DEAD_AFTER = 6 * SECOND,
     LINK_BULK_MAX = LINK_QUEUE_SIZE_MAX,
+    PART_EVERY = 20 * MS,
     KERNEL_BYTES = 4096, /* of bulk messages, which nothing overtakes on a narrow path */
 };
 
@@ -27,6 +28,7 @@ enum {
 struct message {
     struct message *next;
     uint64_t time;   /* not before */
+    uint64_t begins; /* bulk: when its first part arrives; UINT64_MAX: it arrives whole */
     uint64_t leaves; /* bulk: when it stops counting as backlog, if it has not arrived */
     uint64_t behind; /* urgent: the number of bulk messages that must arrive first */
     bool damaged;
@@ -470,7 +472,8 @@ static void schedule_pump(struct stream *stream) {
     if (stream->pumping || !stream->first)
         return;
     stream->pumping = true;
-    world_at(stream->first->time, &stream->happening, pump);
+    world_at(MIN(stream->first->time, MAX(stream->first->begins, world_now() + PART_EVERY)),
+             &stream->happening, pump);
 }
 
 static void pump(struct happening *happening) {
@@ -487,6 +490,12 @@ static void pump(struct happening *happening) {
         /* It is repeated until somebody gives up. */
         stream->pumping = true;
         world_after(chance_between(5 * MS, 50 * MS), &stream->happening, pump);
+        return;
+    }
+    if (world_now() < message->time && message->begins != UINT64_MAX) {
+        schedule_pump(stream);
+        node_receive_part(connection->to->node, connection->member_id);
+        machine_turn(connection->to);
         return;
     }
     if (message->behind > connection->streams[0].arrived) {
@@ -519,9 +528,10 @@ static void pump(struct happening *happening) {
 static void plan(struct connection *connection, struct message *message, bool urgent) {
     struct path *path = &paths[connection->from->number][connection->to->number];
     uint64_t now = world_now(), duration, kernel, end;
+    bool is_unlimited = connection->from->number == network_options.large_window_of;
 
     path->sent += message->size;
-    message->leaves = UINT64_MAX;
+    message->begins = message->leaves = UINT64_MAX;
     if (urgent) {
         message->behind = connection->streams[0].arrived;
         for (const struct message *m = connection->streams[0].first; m && m->leaves <= now;
@@ -533,11 +543,13 @@ static void plan(struct connection *connection, struct message *message, bool ur
         return;
     }
     duration = message->size * SECOND / path->bandwidth;
-    kernel = KERNEL_BYTES * (uint64_t)SECOND / path->bandwidth;
+    kernel = (is_unlimited ? LINK_BULK_MAX : KERNEL_BYTES) * (uint64_t)SECOND / path->bandwidth;
     connection->busy_until = MAX(connection->busy_until, now) + duration;
     end = urgent ? MIN(connection->busy_until, now + kernel + duration) : connection->busy_until;
     message->leaves = end - MIN(end, kernel);
     message->time = end + path->distance + delay();
+    if (is_unlimited && !urgent)
+        message->begins = message->time - duration;
 }
 
 static void host_send(struct host *host, uint64_t member_id, bool urgent, uint8_t *data,

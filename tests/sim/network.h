@@ -11,6 +11,9 @@
 struct network_options {
     uint64_t delay_low, delay_high; /* microseconds, one way */
     uint64_t break_one_in;          /* messages; 0: never by itself */
+    /* The machine whose kernel takes whole bulk messages, as on a path that has just become narrow.
+     * Nothing overtakes them, and they arrive in parts. 0: none. */
+    unsigned large_window_of;
 };
 extern struct network_options network_options;
 

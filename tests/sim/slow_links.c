@@ -181,6 +181,7 @@ void scenario_run(void) {
     narrow_all_links();
     story.leader = oracle_leader();
     story.term = view_of(story.leader).term;
+    network_options.large_window_of = chance_one_in(3) ? story.leader->number : 0;
     for (unsigned i = 1; i <= machine_count; i++)
         story.watched[i] = &machines[i] != story.leader && &machines[i] != absent();
     last_index = view_of(story.leader).last_index;

@@ -28,6 +28,10 @@ static void peer_misdialled(void *data, const struct identity *from, const struc
     node_misdialled(data, from, expected);
 }
 
+static void peer_receive_part(void *data, uint64_t from) {
+    node_receive_part(data, from);
+}
+
 static void peer_announced(void *data, const struct identity *from, struct announce_reply *ret) {
     node_announced(data, from, ret);
 }
@@ -102,6 +106,7 @@ int ports_open(struct ports *ports, struct node *node, unsigned max_connections,
                 .announced = peer_announced,
                 .check_welcome = peer_check_welcome,
                 .receive = peer_receive,
+                .receive_part = peer_receive_part,
                 .describe = peer_describe,
             },
         .rules = certificates_peer_rules(ports->certificates, options),

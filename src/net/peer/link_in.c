@@ -220,6 +220,14 @@ static void receive(struct link_in *link, const uint8_t *message, size_t size) {
         reject(link, reason);
 }
 
+static void on_part(struct connection *connection) {
+    struct link_in *link = container_of(connection, struct link_in, connection);
+    const struct links_handler *handler = &link->links->handler;
+
+    if (link->state == LINK_IN_UP && handler->receive_part)
+        handler->receive_part(handler->data, link->member_id);
+}
+
 static void take_fragment(struct link_in *link, const Raftkv__V1__Fragment *fragment) {
     struct buffer *assembly = &link->assembly[fragment->urgent ? 1 : 0];
     size_t size = fragment->data.len, capacity = assembly->capacity;
@@ -239,8 +247,10 @@ static void take_fragment(struct link_in *link, const Raftkv__V1__Fragment *frag
         reject(link, "too many large messages are being received.");
         return;
     }
-    if (!fragment->last)
+    if (!fragment->last) {
+        on_part(&link->connection);
         return;
+    }
     message = *assembly;
     *assembly = BUFFER_NULL;
     link->links->assembling -= message.capacity;
@@ -361,6 +371,7 @@ static void on_closed(struct connection *connection) {
 
 static const struct connection_events events = {
     .frame = on_frame,
+    .holds_input = on_part,
     .too_large = on_too_large,
     .damaged = on_damaged,
     .refused = on_refused,

@@ -31,6 +31,8 @@ struct links_handler {
                          struct failure *failure);
     int (*receive)(void *data, uint64_t from, const uint8_t *message, size_t size,
                    const char **ret_reason);
+    /* Bytes of an incomplete message have arrived. May be NULL. */
+    void (*receive_part)(void *data, uint64_t from);
     void (*describe)(void *data, uint64_t member_id, struct journal_event *event);
 };
 
