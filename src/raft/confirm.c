@@ -7,13 +7,15 @@
  *    have needed the vote of one of them.
  * 4. Once the noted index is applied here, the state can be read.
  *
- * There is one round at a time, and unanswered requests are repeated. A round that closely follows
- * another first asks only the majority that answered that one, and the others a moment later.
+ * Rounds may overlap. An answer counts for all earlier rounds too, so only the requests of the last
+ * one are repeated. A round that closely follows the end of another first asks only the majority
+ * that answered that one, and the others a moment later.
  *
  * A request for a read index carries the member's term. That counts as the member's confirmation,
  * but only for its own reads, which arrived before the request. If the member and the leader form a
  * majority, no round is needed.
  */
+#include "base/defect.h"
 #include "raft/member_internal.h"
 
 enum { ASK_AGAIN_MS = 50, QUICK_MS = 2 };
@@ -25,10 +27,20 @@ static bool contains(const struct voter_set *set, uint64_t id) {
     return false;
 }
 
+static struct voter_set voters_of(const struct confirmation *confirmation, uint64_t round) {
+    struct voter_set voters = {0};
+
+    for (size_t i = 0; i < confirmation->voters.count; i++)
+        if (confirmation->answered[i] >= round || DEFECT(EARLIER_ROUND_CONFIRMS))
+            voters.ids[voters.count++] = confirmation->voters.ids[i];
+    return voters;
+}
+
 static void ask_voters(struct member *member) {
     Raftkv__V1__ConfirmTerm confirm = RAFTKV__V1__CONFIRM_TERM__INIT;
     const struct raft_configuration *newest = &member->raft.configuration;
     struct confirmation *confirmation = &member->confirmation;
+    const struct voter_set answered = voters_of(confirmation, confirmation->round);
     bool asks_all = confirmation->quickest.count == 0;
 
     confirm.term = confirmation->term;
@@ -36,8 +48,7 @@ static void ask_voters(struct member *member) {
     for (unsigned i = 0; i < newest->n; i++) {
         uint64_t id = newest->servers[i].id;
 
-        if (newest->servers[i].role == RAFT_VOTER && id != member->id &&
-            !contains(&confirmation->voters, id) &&
+        if (newest->servers[i].role == RAFT_VOTER && id != member->id && !contains(&answered, id) &&
             (asks_all || contains(&confirmation->quickest, id)))
             member_send(member, id, PEER_MESSAGE_OF(CONFIRM_TERM, confirm_term, &confirm));
     }
@@ -58,10 +69,22 @@ static bool is_majority(const struct member *member, const struct voter_set *oth
     return confirmed > voters / 2;
 }
 
+static bool is_confirmed(const struct member *member, uint64_t round) {
+    const struct voter_set voters = voters_of(&member->confirmation, round);
+
+    return is_majority(member, &voters);
+}
+
+static bool needs_answers(const struct member *member) {
+    return member->confirmation.first && !is_confirmed(member, member->confirmation.round);
+}
+
 static void end_round(struct member *member, enum error_code code) {
-    struct proposal *proposal = TAKE(member->confirmation.proposal);
+    struct proposal *proposal = member->confirmation.first;
     struct failure failure;
 
+    member->confirmation.first = proposal->next;
+    member->confirmation.ended++;
     if (code == ERROR_OK) {
         proposal->done(proposal, NULL, NULL);
         return;
@@ -74,12 +97,17 @@ void member_confirm(struct member *member, struct proposal *proposal) {
     struct confirmation *confirmation = &member->confirmation;
     uint64_t now = member_now(member);
 
-    check(!confirmation->proposal);
-    if (now < confirmation->started_at + QUICK_MS)
-        confirmation->quickest = confirmation->voters;
-    confirmation->voters.count = 0;
-    confirmation->proposal = proposal;
-    confirmation->term = member->raft.current_term;
+    if (confirmation->first) {
+        confirmation->last->next = proposal;
+    } else {
+        if (now < confirmation->started_at + QUICK_MS)
+            confirmation->quickest = confirmation->voters;
+        confirmation->voters.count = 0;
+        confirmation->first = proposal;
+    }
+    confirmation->last = proposal;
+    proposal->next = NULL;
+    proposal->term = confirmation->term = member->raft.current_term;
     confirmation->round++;
     confirmation->started_at = confirmation->ask_at = now;
     proposal->index = member->commit_index;
@@ -97,28 +125,23 @@ uint64_t member_read_index(const struct member *member, uint64_t asking, uint64_
 void confirm_advance(struct member *member) {
     struct confirmation *confirmation = &member->confirmation;
 
-    if (!confirmation->proposal)
-        return;
-    if (!member_is_leader(member) || !member->serving ||
-        member->raft.current_term != confirmation->term) {
-        end_round(member, ERROR_NOT_LEADER);
-        return;
+    /* The end of a round may begin another. */
+    for (uint64_t last = confirmation->round; confirmation->ended < last;) {
+        if (!member_is_leader(member) || !member->serving ||
+            member->raft.current_term != confirmation->first->term)
+            end_round(member, ERROR_NOT_LEADER);
+        else if (member->applied_index >= confirmation->first->index &&
+                 is_confirmed(member, confirmation->ended + 1))
+            end_round(member, ERROR_OK);
+        else
+            break;
     }
-    if (!is_majority(member, &confirmation->voters)) {
-        if (member_now(member) >= confirmation->ask_at)
-            ask_voters(member);
-        return;
-    }
-    if (member->applied_index >= confirmation->proposal->index)
-        end_round(member, ERROR_OK);
+    if (needs_answers(member) && member_now(member) >= confirmation->ask_at)
+        ask_voters(member);
 }
 
 uint64_t confirm_deadline(const struct member *member) {
-    const struct confirmation *confirmation = &member->confirmation;
-
-    return confirmation->proposal && !is_majority(member, &confirmation->voters)
-               ? confirmation->ask_at
-               : UINT64_MAX;
+    return needs_answers(member) ? member->confirmation.ask_at : UINT64_MAX;
 }
 
 void confirm_asked(struct member *member, uint64_t from, const Raftkv__V1__ConfirmTerm *confirm) {
@@ -134,15 +157,22 @@ void confirm_asked(struct member *member, uint64_t from, const Raftkv__V1__Confi
 void confirm_answered(struct member *member, uint64_t from,
                       const Raftkv__V1__TermConfirmed *confirmed) {
     struct confirmation *confirmation = &member->confirmation;
+    struct voter_set *voters = &confirmation->voters;
+    size_t place = 0;
 
-    if (!confirmation->proposal || confirmed->term != confirmation->term ||
-        confirmed->round != confirmation->round || contains(&confirmation->voters, from) ||
-        confirmation->voters.count == MEMBERS_MAX || is_majority(member, &confirmation->voters))
+    if (confirmed->term != confirmation->term || confirmed->round <= confirmation->ended ||
+        confirmed->round > confirmation->round || !needs_answers(member))
         return;
-    confirmation->voters.ids[confirmation->voters.count++] = from;
+    while (place < voters->count && voters->ids[place] != from)
+        place++;
+    if (place == MEMBERS_MAX) /* some have left since; the others are asked again */
+        place = voters->count = 0;
+    if (place == voters->count)
+        voters->ids[voters->count++] = from;
+    confirmation->answered[place] = confirmed->round;
 }
 
 void confirm_deinit(struct member *member) {
-    if (member->confirmation.proposal)
+    while (member->confirmation.first)
         end_round(member, ERROR_UNAVAILABLE);
 }

@@ -210,7 +210,7 @@ void member_propose(struct member *member, struct proposal *proposal);
 /*
  * Ends as a barrier does, but writes nothing: when a majority has confirmed, after this was called,
  * that this member leads, and all that was acknowledged before is applied here. For a serving
- * leader whose members all speak version 2 of the peers' protocol; one at a time. Of the proposal
+ * leader whose members all speak version 2 of the peers' protocol. They end in order. Of the proposal
  * only done() is needed; its index is the one that was committed when this was called.
  */
 void member_confirm(struct member *member, struct proposal *proposal);

@@ -183,10 +183,12 @@ struct voter_set {
 
 /* The round in flight, and the voters that have confirmed the term in it (confirm.c). */
 struct confirmation {
-    struct proposal *proposal; /* NULL: there is none */
-    uint64_t term, round;
+    struct proposal *first, *last; /* one for each round in flight */
+    uint64_t ended;                /* the number of the round before the first */
+    uint64_t term, round;          /* of the last */
     uint64_t started_at, ask_at;
     struct voter_set voters;
+    uint64_t answered[MEMBERS_MAX]; /* by each of those: its latest round */
     struct voter_set quickest; /* only these are asked next; empty: all */
 };
 

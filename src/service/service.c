@@ -26,7 +26,7 @@ struct service *service_new(const struct service_options *options) {
     service->observe_at = UINT64_MAX;
     service->retry_at = UINT64_MAX;
     service->forwards.sequence = options->host->random(options->host);
-    service->index_asked.number = options->host->random(options->host);
+    service->index_asked.number = options->host->random(options->host) / 2; /* never wraps */
     list_init(&service->calls);
     list_init(&service->clients);
     list_init(&service->lingering);
@@ -36,6 +36,7 @@ struct service *service_new(const struct service_options *options) {
     list_init(&service->forwards.reads);
     list_init(&service->forwards.writes);
     list_init(&service->read_index_gathering);
+    list_init(&service->index_rounds.all);
     list_init(&service->index_asked.gathering);
     list_init(&service->index_asked.reads);
     list_init(&service->index_asked.applying);

@@ -49,6 +49,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_WINDOW_WITHOUT_LIMIT] = "window-without-limit",
     [DEFECT_ONE_LINK_DEPOSES] = "one-link-deposes",
     [DEFECT_HEARTBEAT_BEHIND_ENTRIES] = "heartbeat-behind-entries",
+    [DEFECT_EARLIER_ROUND_CONFIRMS] = "earlier-round-confirms",
     [DEFECT_PARTS_OF_MESSAGES_IGNORED] = "parts-of-messages-ignored",
     [DEFECT_RESTARTED_LEADER_AWAITED] = "restarted-leader-awaited",
     [DEFECT_ENTRIES_SENT_AGAIN] = "entries-sent-again",

@@ -70,7 +70,7 @@ foreach name : [
   'service/lease/permission', 'service/lease/checkpoints', 'service/lease/execute_leases', 'service/lease/lease', 'service/monitor/collect',
   'service/watch/watch_feed', 'service/watch/watch_progress', 'service/watch/watch_slices', 'service/watch/watches',
   'store/log/log', 'store/log/log_open', 'store/lsm/file/pages', 'store/lsm/merge/keys', 'store/scrub/inventory',
-  'store/scrub/scrub_record',
+  'store/scrub/scrub_record', 'raft/confirm',
   'store/lsm/file/reader', 'store/state/get', 'store/state/loader', 'store/state/stage', 'store/state/transaction', 'store/state/view',
 ]
   defect_sources += files('../../src/@0@.c'.format(name))
@@ -462,7 +462,7 @@ if cmocka.found()
   test_failover = executable(
     'test_failover',
     'test_failover.c',
-    objects: lib_defects.extract_objects('../../src/raft/failover.c'),
+    objects: lib_defects.extract_objects('../../src/raft/confirm.c', '../../src/raft/failover.c'),
     c_args: ['-DRAFTKV_DEFECTS'],
     link_whole: lib_sim,
     link_args: sim_link_args,

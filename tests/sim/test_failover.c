@@ -1,4 +1,4 @@
-/* Early elections in virtual time: how soon they happen, and when they must not. */
+/* How long early elections and reads take in virtual time, and when there must be no election. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -15,6 +15,7 @@
 #include "clients.h"
 #include "network.h"
 #include "oracle.h"
+#include "proto/requests.h"
 #include "requests.h"
 #include "store/fs/hooks.h"
 
@@ -231,6 +232,61 @@ static void one_broken_link_does_not_depose_the_leader(void **fixture) {
     defect_chosen = NO_DEFECT;
 }
 
+/* ---- reads between distant sites ---- */
+
+enum { DISTANCE = 100 * MS };
+
+struct timed_read {
+    uint64_t sent, took; /* took is 0 unless it has read the state */
+};
+
+static void note_read(void *data, const Raftkv__V1__Response *response) {
+    struct timed_read *read = data;
+
+    if (!response->error || response->error->code == RAFTKV__V1__ERROR_CODE__ERROR_CODE_NOT_FOUND)
+        read->took = world_now() - read->sent;
+}
+
+static void start_read(struct machine *machine, struct timed_read *read) {
+    Raftkv__V1__GetRequest body = RAFTKV__V1__GET_REQUEST__INIT;
+    uint8_t key = 'k';
+
+    body.key = (ProtobufCBinaryData){1, &key};
+    *read = (struct timed_read){.sent = world_now()};
+    service_submit_as_node(node_service(machine->node), "test",
+                           REQUEST_OF(GET, get, &body, .timeout_ms = 3000), note_read, read);
+    machine_turn(machine);
+}
+
+/* Returns the time of a read that begins while another one is in flight. */
+static uint64_t read_twice(struct machine *machine) {
+    struct timed_read reads[3];
+
+    start_read(machine, &reads[0]); /* shows that the network is slow */
+    run_for(SECOND);
+    start_read(machine, &reads[1]);
+    run_for(DISTANCE / 2);
+    start_read(machine, &reads[2]);
+    run_for(4 * (uint64_t)SECOND);
+    return reads[2].took;
+}
+
+/* A read that is faster than a round trip has relied on answers from before it began. */
+static void a_read_neither_waits_for_an_earlier_one_nor_shares_its_round(void **fixture) {
+    const uint64_t trip = 2 * (uint64_t)DISTANCE, trips = machine_count > 3 ? 2 : 1;
+
+    (void)fixture;
+    settle();
+    set_distance(DISTANCE);
+    assert_in_range(read_twice(leader), trip, trip + trip / 5);
+    assert_in_range(read_twice(&machines[leader->number % machine_count + 1]), trips * trip,
+                    trips * trip + trip / 5);
+    defect_chosen = DEFECT_EARLIER_ROUND_CONFIRMS;
+    assert_in_range(read_twice(leader), 1, trip - 1);
+    defect_chosen = NO_DEFECT;
+    network_widen_all();
+}
+
 int main(int argc, char **argv) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_killed_leader_is_replaced_at_once_and_in_one_term),
@@ -240,6 +296,7 @@ int main(int argc, char **argv) {
         cmocka_unit_test(a_leader_that_hears_nobody_is_replaced_after_one_timeout),
         cmocka_unit_test(a_leader_whose_entries_never_arrive_is_replaced),
         cmocka_unit_test(a_leader_that_reconnects_stays),
+        cmocka_unit_test(a_read_neither_waits_for_an_earlier_one_nor_shares_its_round),
         cmocka_unit_test(one_broken_link_does_not_depose_the_leader),
     };
     int failed;

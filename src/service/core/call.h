@@ -63,6 +63,7 @@ struct call_read {
 
 /* read_index_ask.c */
 struct call_read_index {
+    uint64_t request;  /* the number of the first request that covers it */
     uint64_t index;    /* from the leader; 0: none */
     uint64_t since;    /* host time */
     bool leader_reads; /* this member is too far behind, or cannot read its state */

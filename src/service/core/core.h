@@ -77,9 +77,9 @@ struct service {
     struct flow_control flow_control;
     struct forwards forwards;
     struct forward_answers forward_answers;
-    struct list read_index_gathering;          /* reads for the next round */
-    struct index_questions index_questions;    /* for the next round, too */
-    struct read_index_round *read_index_round; /* in flight; NULL: none */
+    struct list read_index_gathering;       /* reads for the next round */
+    struct index_questions index_questions; /* for the next round, too */
+    struct index_rounds index_rounds;
     struct index_asked index_asked;
     struct reads reads;
     struct list behind;

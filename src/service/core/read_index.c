@@ -6,8 +6,8 @@
  *
  * While a member is there that does not know the question, a round is a barrier, an entry that does
  * nothing: when it is applied, so is all that was acknowledged before it was proposed, and a
- * majority has just stored it. A read that comes while a round is under way has to wait for the
- * next one, which serves all that have gathered.
+ * majority has just stored it. A read that comes while a round is under way needs the next
+ * one, which serves all that have gathered.
  */
 #include "base/defect.h"
 #include "base/memory.h"
@@ -19,13 +19,15 @@
 struct read_index_round {
     struct proposal barrier;
     struct service *service; /* NULL once it is gone */
+    struct list link;
+    uint64_t started_at;
     struct list reads;
     struct index_questions questions;
 };
 
 static const struct phase phase_read_index = {.name = "waiting for the read index"};
 
-static void begin_round(struct service *service);
+static void begin_round_if_due(struct service *service);
 
 /* ---- questions of other members ---- */
 
@@ -40,7 +42,7 @@ static void send_index(struct service *service, const struct index_question *que
                  PEER_MESSAGE_OF(READ_INDEX_RESPONSE, read_index_response, &response));
 }
 
-/* A member has one question at a time: a new one takes the place of the one before. */
+/* The answer to a member's latest question also answers its earlier ones. */
 static void add_question(struct index_questions *questions, const struct index_question *question) {
     size_t i = 0;
 
@@ -77,11 +79,11 @@ void service_read_index_request(struct service *service, uint64_t from,
         send_index(service, &question, index);
         return;
     }
-    if (service->read_index_round && has_question(&service->read_index_round->questions, &question))
-        return;
+    LIST_EACH (struct read_index_round, round, &service->index_rounds.all, link)
+        if (has_question(&round->questions, &question))
+            return;
     add_question(&service->index_questions, &question);
-    if (!service->read_index_round)
-        begin_round(service);
+    begin_round_if_due(service);
 }
 
 /* ---- rounds ---- */
@@ -99,7 +101,11 @@ static void end_round(struct proposal *barrier, const struct failure *failure, c
         free(round);
         return;
     }
-    service->read_index_round = NULL;
+    list_remove(&round->link);
+    service->index_rounds.count--;
+    /* Barriers do not overlap, because each is a write. */
+    service->index_rounds.last_took_ms =
+        barrier->type == ENTRY_BARRIER ? 0 : service->host->now(service->host) - round->started_at;
     for (size_t i = 0; !failure && i < round->questions.count; i++)
         send_index(service, &round->questions.of[i], barrier->index);
     LIST_DRAIN (struct call, call, &round->reads, link) {
@@ -113,8 +119,7 @@ static void end_round(struct proposal *barrier, const struct failure *failure, c
     }
     free(round);
     read_submit(service);
-    if (!service->read_index_round && is_wanted(service))
-        begin_round(service);
+    begin_round_if_due(service);
 }
 
 static void begin_round(struct service *service) {
@@ -128,11 +133,20 @@ static void begin_round(struct service *service) {
     list_move(&round->reads, &service->read_index_gathering);
     round->questions = service->index_questions;
     service->index_questions.count = 0;
-    service->read_index_round = round;
+    round->started_at = service->host->now(service->host);
+    list_append(&service->index_rounds.all, &round->link);
+    service->index_rounds.count++;
     if (all_know)
         member_confirm(service->member, &round->barrier);
     else
         member_propose(service->member, &round->barrier);
+}
+
+static void begin_round_if_due(struct service *service) {
+    const struct index_rounds *rounds = &service->index_rounds;
+
+    if (is_wanted(service) && read_index_may_start(rounds->count, rounds->last_took_ms))
+        begin_round(service);
 }
 
 void read_index_wait(struct call *call) {
@@ -152,12 +166,10 @@ void read_index_wait(struct call *call) {
 
 void read_index_flush(struct service *service) {
     read_index_ask_flush(service);
-    if (!service->read_index_round && is_wanted(service))
-        begin_round(service);
+    begin_round_if_due(service);
 }
 
 void read_index_deinit(struct service *service) {
-    if (service->read_index_round)
-        service->read_index_round->service = NULL;
-    service->read_index_round = NULL;
+    LIST_DRAIN (struct read_index_round, round, &service->index_rounds.all, link)
+        round->service = NULL;
 }

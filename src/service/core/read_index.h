@@ -12,14 +12,31 @@ struct index_questions {
     size_t count;
 };
 
-/* On other members: the request for the read index that is in flight to the leader. */
+/*
+ * Whether another round or request may start. On a fast network, reads that wait for the one in
+ * flight lose little time, and share the next. On a slow one, they would lose half a round trip.
+ */
+static inline bool read_index_may_start(uint64_t in_flight, uint64_t last_took_ms) {
+    enum { SLOW_MS = 5, OVERLAP_MAX = 32 };
+
+    return in_flight < (last_took_ms >= SLOW_MS ? OVERLAP_MAX : 1);
+}
+
+/* On the leader: the rounds in flight. */
+struct index_rounds {
+    struct list all;
+    uint64_t count, last_took_ms;
+};
+
+/* On other members: the requests for the read index that are in flight to the leader. */
 struct index_asked {
-    uint64_t leader;       /* 0: no request, and no read is waiting */
-    uint64_t number;       /* of the latest request; starts at random, like the IDs of forwards */
-    uint64_t time;         /* host time at which it was last sent */
-    bool due;              /* the next request is sent at the end of this turn */
+    uint64_t leader;   /* 0: no request, and no read is waiting */
+    uint64_t number;   /* of the latest request; starts at random, like the IDs of forwards */
+    uint64_t time;     /* host time at which it was last sent */
+    uint64_t answered; /* the requests after this one are in flight */
+    uint64_t last_took_ms;
     struct list gathering; /* reads for the next request */
-    struct list reads;     /* reads that the request in flight covers */
+    struct list reads;     /* reads that the requests in flight cover */
     struct list applying;  /* reads that wait until their index is applied here */
 };
 

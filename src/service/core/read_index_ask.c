@@ -6,9 +6,9 @@
  * 2. The leader confirms its leadership, and responds with its commit index (read_index.c).
  * 3. Once that index is applied here, the reads are executed here (read.c).
  *
- * A read that arrives while a request is in flight waits for the next one. Requests and responses
- * can be lost with a link, so a request is repeated until it is answered. If the leader changes
- * first, the reads are routed again.
+ * A read that arrives while a request is in flight needs the next one. A response also answers the
+ * earlier requests. Both can be lost with a link, so the last request is repeated until it is
+ * answered. If the leader changes first, the reads are routed again.
  */
 #include <sys/param.h>
 
@@ -43,19 +43,18 @@ static void send_question(struct service *service) {
     route_arm_retry(service);
 }
 
-static void ask(struct service *service, uint64_t leader) {
-    service->index_asked.leader = leader;
-    service->index_asked.due = true;
-}
-
 void read_index_ask_flush(struct service *service) {
     struct index_asked *asked = &service->index_asked;
 
-    if (!asked->due)
+    if (list_empty(&asked->gathering) ||
+        !read_index_may_start(asked->number - asked->answered, asked->last_took_ms))
         return;
-    asked->due = false;
-    if (++asked->number == 0)
-        asked->number = 1;
+    asked->number++;
+    asked->time = service->host->now(service->host);
+    LIST_EACH (struct call, call, &asked->gathering, link) {
+        call->read_index.request = asked->number;
+        call->read_index.since = asked->time;
+    }
     list_move(&asked->reads, &asked->gathering);
     send_question(service);
 }
@@ -73,7 +72,8 @@ void read_index_ask(struct call *call) {
     if (service->index_asked.leader != 0)
         return;
     member_get_view(service->member, &view);
-    ask(service, view.leader);
+    service->index_asked.leader = view.leader;
+    service->index_asked.answered = service->index_asked.number;
 }
 
 bool read_can_be_left_to_leader(const struct call *call) {
@@ -104,13 +104,20 @@ void service_read_index_response(struct service *service, uint64_t from,
     uint64_t now = service->host->now(service->host);
     struct member_view view;
 
-    if (asked->due || asked->leader != from || asked->number != response->number)
+    if (asked->leader != from || response->number <= asked->answered ||
+        response->number > asked->number)
         return;
-    asked->leader = 0;
-    if (!list_empty(&asked->gathering))
-        ask(service, from);
+    asked->answered = response->number;
+    if (asked->answered == asked->number && list_empty(&asked->gathering))
+        asked->leader = 0;
     member_get_view(service->member, &view);
-    LIST_DRAIN (struct call, call, &asked->reads, link) {
+    while (!list_empty(&asked->reads)) {
+        struct call *call = container_of(asked->reads.next, struct call, link);
+
+        if (call->read_index.request > response->number)
+            break;
+        list_remove(&call->link);
+        asked->last_took_ms = now - call->read_index.since;
         if (response->index > view.applied_index + BEHIND_MAX && read_can_be_left_to_leader(call)) {
             read_leave_to_leader(call);
             continue;
@@ -170,14 +177,15 @@ bool read_index_look_again(struct service *service, uint64_t leader) {
     struct index_asked *asked = &service->index_asked;
 
     give_up_applying(service);
+    if (asked->answered == asked->number && list_empty(&asked->gathering))
+        asked->leader = 0; /* the reads that had gathered were canceled */
     if (asked->leader != 0 && asked->leader != leader) {
-        asked->due = false;
         asked->leader = 0;
         list_move(&asked->reads, &asked->gathering);
         LIST_DRAIN (struct call, call, &asked->reads, link)
             route_wait(call);
     }
-    if (asked->leader != 0 && !asked->due &&
+    if (asked->leader != 0 && asked->answered < asked->number &&
         service->host->now(service->host) - asked->time >= RETRY_MS)
         send_question(service);
     return asked->leader != 0 || !list_empty(&asked->applying);
