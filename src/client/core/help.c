@@ -7,6 +7,16 @@
 
 enum { SUMMARY_COLUMN = 36 };
 
+/* These do the same as an action of "member", whose help names them. */
+static bool is_older_name(const struct command *command) {
+    static const char *const names[] = {"add-nonvoter", "add-voter", "members", "remove-server"};
+
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (strcmp(command->name, names[i]) == 0)
+            return true;
+    return false;
+}
+
 static void print_group(FILE *file, const struct command *commands, enum command_group group) {
     static const char *const headings[GROUP_COUNT] = {
         [GROUP_SETUP] = "Setting up",        [GROUP_KEYS] = "Keys",
@@ -19,7 +29,7 @@ static void print_group(FILE *file, const struct command *commands, enum command
     for (const struct command *c = commands; c->name; c++) {
         _cleanup_free_ char *usage = xasprintf("  %s %s", c->name, c->arguments);
 
-        if (c->group == group)
+        if (c->group == group && !is_older_name(c))
             fprintf(file, "%-*s%s\n", SUMMARY_COLUMN, usage, c->summary);
     }
 }

@@ -42,7 +42,8 @@ def make_door(cluster, kind):
 
 def known_commands():
     listed = run(RAFTKVCTL, "--help").stdout.partition("\nOptions:\n")[0]
-    return {line.split()[0] for line in listed.splitlines() if line.startswith("  ")}
+    older = {"add-nonvoter", "add-voter", "members", "remove-server"}
+    return older | {line.split()[0] for line in listed.splitlines() if line.startswith("  ")}
 
 
 def shape(value):

@@ -111,13 +111,13 @@ def test_the_flags_of_raftkv_etcd_are_completed(completer):
 
 
 def test_commands_and_options_are_completed(completer):
-    assert completer.offers("raftkvctl", "rem") == ["remove-server"]
+    assert completer.offers("raftkvctl", "dem") == ["demote-voter"]
     assert completer.offers("raftkvctl", "--out") == ["--output="]
     assert completer.offers("raftkvctl", "--output=j") == ["json"]
     assert completer.offers("raftkvctl", "--timeout=3", "get", "--st") == ["--stale"]
     assert completer.offers("raftkvctl", "put", "--st") == []
     assert completer.offers("raftkvctl", "help", "transfer") == ["transfer-leadership"]
-    assert completer.offers("raftkvctl", "--endpoints", "127.0.0.1:4711", "rem") == ["remove-server"]
+    assert completer.offers("raftkvctl", "--endpoints", "127.0.0.1:4711", "dem") == ["demote-voter"]
     assert completer.offers("raftkvctl", "-o", "json", "get", "--st") == ["--stale"]
     assert completer.offers("raftkvctl", "--output", "j") == ["json"]
     assert completer.offers("raftkvctl", "member", "rem") == ["remove"]

@@ -9,7 +9,8 @@ from lib.cluster import RAFTKVCTL, free_port, run
 
 def test_the_commands_are_grouped():
     groups = dict(re.findall(r"^(\w.*):\n((?:  .*\n)+)", run(RAFTKVCTL, "--help").stdout, re.MULTILINE))
-    assert "  put " in groups["Keys"] and "  add-voter " in groups["Members"]
+    assert "  put " in groups["Keys"] and "  member " in groups["Members"]
+    assert "add-voter" not in groups["Members"] and "add-voter" in run(RAFTKVCTL, "help", "member").stdout
     assert "  put " not in groups["Members"]
 
 
