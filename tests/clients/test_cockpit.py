@@ -308,8 +308,7 @@ def test_members_are_added_and_removed_and_leadership_is_transferred(page, clust
 
 
 def test_invitations_are_created_listed_and_revoked(page, cluster, authority):
-    page.click("Invitations")
-    page.click("Invite node")
+    page.click("Invite node")  # on the overview
     page.fill(invited="db4")
     page.submit("Invite")
     page.shows("cannot sign certificates", "dialog [role=alert]")
@@ -325,6 +324,10 @@ def test_invitations_are_created_listed_and_revoked(page, cluster, authority):
         with node.client() as client:
             client.call("set_user", user={"name": node.name, "roles": ["admin"], "account": 4711})
             client.call("set_role", role={"name": "admin", "administer": True})
+        page.go("overview", node=node.name)
+        page.shows("Certificates of signer")
+        page.shows("CA expires")
+        page.screenshot("certificates")
         page.go("invitations", node=node.name)
         for kind, fields in (("node", {"invited": "db4"}), ("user", {"invited": "bob", "roles": "admin,"})):
             page.click(f"Invite {kind}")

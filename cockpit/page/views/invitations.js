@@ -36,7 +36,7 @@ function showToken({ token, invitation: { kind, name, expires } }) {
     });
 }
 
-function invite({ node }, kind) {
+export function invite({ node }, kind) {
     const submit = async ({ invited, roles, validity }) => showToken(await node.createInvitation(
         kind, invited.value.trim(), roles ? roles.value.split(/[\s,]+/).filter(Boolean) : [], Number(validity.value)));
 

@@ -29,7 +29,7 @@ export function addMember(context, index) {
         title: "Add a member",
         action: "Add",
         body: [
-            h("p", "For a new machine, choose Invite node under Invitations, which also gives it a certificate."),
+            h("p", "For a new machine, choose Invite node instead, which also gives it a certificate."),
             h("p", "This adds a node that you have configured and started. It will receive a copy of all data."),
             field("Name", h("input", { name: "member", required: true })),
             field("Peer address", h("input", { name: "address", required: true, placeholder: "HOST:PORT" })),

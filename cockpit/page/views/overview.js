@@ -5,6 +5,8 @@ import { NONE, capitalize, count, hexId, size } from "../ui/format.js";
 import { plot } from "../ui/plot.js";
 import { badge, button, card, details, table } from "../ui/widgets.js";
 import { alarms } from "./alarms.js";
+import { certificates } from "./certificates.js";
+import { invite } from "./invitations.js";
 import { addMember, progress, promoteMember, removeMember, transferLeadership } from "./membership.js";
 
 const HEALTH_KINDS = { healthy: "success", degraded: "warning", unavailable: "danger" };
@@ -49,8 +51,12 @@ function membersCard(context, { members, index }) {
     const disabled = !context.status.Leader;
     const action = (label, open, member) => button(label, () => open(context, member, index, members),
         { kind: "link", disabled, "aria-label": `${label}: ${member.name}` });
+    const additions = [
+        button("Invite node", () => invite(context, "node"), { disabled }),
+        button("Add member", () => addMember(context, index), { disabled }),
+    ];
 
-    return card("Members", button("Add member", () => addMember(context, index), { disabled }),
+    return card("Members", additions,
         table(members, member => member.id, {
             Name: ({ name, id }) => h("b", { title: `ID ${hexId(id)}` }, name),
             State: ({ responds, state, reason }) => responds
@@ -77,6 +83,7 @@ export function render(context, data) {
         summary(context, data.health),
         data.operations.length > 0 && card("In progress", null, data.operations.map(progress)),
         membersCard(context, data),
+        certificates(context),
         h("div.columns",
             card("Rate", null,
                 plot(points, { requests: `Requests to ${status.Name}`, commits: "Cluster commits" }, "/s")),
