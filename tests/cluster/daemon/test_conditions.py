@@ -45,6 +45,14 @@ def test_a_removed_node_says_so_everywhere_and_gives_no_verdict(make_cluster, di
     wait_until("it is a member again", lambda: "follower of" in supervisor.last_status())
 
 
+def test_an_empty_node_gives_no_verdict(make_node):
+    node = make_node()
+    node.start()
+    assert json.loads(ctl(node, "-o", "json", "status").stdout)["health"]["state"] == "unknown"
+    wait_until("health agrees", lambda: '"state": "unknown"' in ctl(node, "-o", "json", "health").stdout)
+    assert ctl(node, "health").returncode == 15
+
+
 def test_late_answers_are_no_outage(make_cluster):
     cluster = make_cluster(3, ["[Raft]", "ElectionTimeoutSec=30"])
     leader, (asked, other) = cluster.leader(), cluster.followers()
