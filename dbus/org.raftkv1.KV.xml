@@ -17,7 +17,11 @@
       Options: the "WithOptions" methods, DeleteRange, Transact and the lease methods take a dictionary of options.
       Omitted options default to 0, false or empty. An unknown option or a wrong type fails with InvalidArgument, and
       the message says what is allowed. A key or value in a variant, including in an option, may be a string (s) or a
-      byte array (ay).
+      byte array (ay). A number in an option may have any integer type, if its value fits the documented one.
+
+      GLib: a byte array has no terminating NUL, so create it with g_variant_new_fixed_array(), not as a bytestring. Run
+      gdbus-codegen on the files in /usr/share/dbus-1/interfaces. They have the annotations that it needs for byte
+      arrays, which a node's introspection data lacks.
 
       Results: these methods return a dictionary, to which later versions may add entries. Keys and values in it are
       always byte arrays. An item has the type (ayayttt): key, value, create revision, modify revision and version (the
@@ -84,8 +88,12 @@
         Like Put, but for binary data.
     -->
     <method name="PutBytes">
-      <arg name="key" type="ay" direction="in"/>
-      <arg name="value" type="ay" direction="in"/>
+      <arg name="key" type="ay" direction="in">
+        <annotation name="org.gtk.GDBus.C.ForceGVariant" value="true"/>
+      </arg>
+      <arg name="value" type="ay" direction="in">
+        <annotation name="org.gtk.GDBus.C.ForceGVariant" value="true"/>
+      </arg>
       <arg name="revision" type="t" direction="out"/>
       <arg name="created" type="b" direction="out"/>
     </method>
@@ -121,8 +129,12 @@
         Errors: org.raftkv1.Error.NotFound if the key does not exist.
     -->
     <method name="GetBytes">
-      <arg name="key" type="ay" direction="in"/>
-      <arg name="value" type="ay" direction="out"/>
+      <arg name="key" type="ay" direction="in">
+        <annotation name="org.gtk.GDBus.C.ForceGVariant" value="true"/>
+      </arg>
+      <arg name="value" type="ay" direction="out">
+        <annotation name="org.gtk.GDBus.C.ForceGVariant" value="true"/>
+      </arg>
       <arg name="create_revision" type="t" direction="out"/>
       <arg name="modify_revision" type="t" direction="out"/>
       <arg name="version" type="t" direction="out"/>
@@ -161,8 +173,12 @@
         Errors: org.raftkv1.Error.NotFound and Unavailable, as for GetStale.
     -->
     <method name="GetStaleBytes">
-      <arg name="key" type="ay" direction="in"/>
-      <arg name="value" type="ay" direction="out"/>
+      <arg name="key" type="ay" direction="in">
+        <annotation name="org.gtk.GDBus.C.ForceGVariant" value="true"/>
+      </arg>
+      <arg name="value" type="ay" direction="out">
+        <annotation name="org.gtk.GDBus.C.ForceGVariant" value="true"/>
+      </arg>
       <arg name="create_revision" type="t" direction="out"/>
       <arg name="modify_revision" type="t" direction="out"/>
       <arg name="version" type="t" direction="out"/>
@@ -192,7 +208,9 @@
         Like Delete, but for binary data.
     -->
     <method name="DeleteBytes">
-      <arg name="key" type="ay" direction="in"/>
+      <arg name="key" type="ay" direction="in">
+        <annotation name="org.gtk.GDBus.C.ForceGVariant" value="true"/>
+      </arg>
       <arg name="revision" type="t" direction="out"/>
       <arg name="existed" type="b" direction="out"/>
     </method>
@@ -236,13 +254,21 @@
         Like List, but for binary data.
     -->
     <method name="ListBytes">
-      <arg name="prefix" type="ay" direction="in"/>
-      <arg name="from" type="ay" direction="in"/>
+      <arg name="prefix" type="ay" direction="in">
+        <annotation name="org.gtk.GDBus.C.ForceGVariant" value="true"/>
+      </arg>
+      <arg name="from" type="ay" direction="in">
+        <annotation name="org.gtk.GDBus.C.ForceGVariant" value="true"/>
+      </arg>
       <arg name="limit" type="u" direction="in"/>
       <arg name="max_bytes" type="t" direction="in"/>
-      <arg name="continuation" type="ay" direction="in"/>
+      <arg name="continuation" type="ay" direction="in">
+        <annotation name="org.gtk.GDBus.C.ForceGVariant" value="true"/>
+      </arg>
       <arg name="items" type="a(ayayttt)" direction="out"/>
-      <arg name="next_continuation" type="ay" direction="out"/>
+      <arg name="next_continuation" type="ay" direction="out">
+        <annotation name="org.gtk.GDBus.C.ForceGVariant" value="true"/>
+      </arg>
       <arg name="revision" type="t" direction="out"/>
     </method>
 
@@ -285,13 +311,21 @@
         Errors: org.raftkv1.Error.Unavailable as for GetStale.
     -->
     <method name="ListStaleBytes">
-      <arg name="prefix" type="ay" direction="in"/>
-      <arg name="from" type="ay" direction="in"/>
+      <arg name="prefix" type="ay" direction="in">
+        <annotation name="org.gtk.GDBus.C.ForceGVariant" value="true"/>
+      </arg>
+      <arg name="from" type="ay" direction="in">
+        <annotation name="org.gtk.GDBus.C.ForceGVariant" value="true"/>
+      </arg>
       <arg name="limit" type="u" direction="in"/>
       <arg name="max_bytes" type="t" direction="in"/>
-      <arg name="continuation" type="ay" direction="in"/>
+      <arg name="continuation" type="ay" direction="in">
+        <annotation name="org.gtk.GDBus.C.ForceGVariant" value="true"/>
+      </arg>
       <arg name="items" type="a(ayayttt)" direction="out"/>
-      <arg name="next_continuation" type="ay" direction="out"/>
+      <arg name="next_continuation" type="ay" direction="out">
+        <annotation name="org.gtk.GDBus.C.ForceGVariant" value="true"/>
+      </arg>
       <arg name="revision" type="t" direction="out"/>
     </method>
 

@@ -100,8 +100,12 @@
       <arg name="token" type="t" direction="in"/>
       <arg name="sequence" type="t" direction="in"/>
       <arg name="token" type="t" direction="out"/>
-      <arg name="header" type="ay" direction="out"/>
-      <arg name="chunk" type="ay" direction="out"/>
+      <arg name="header" type="ay" direction="out">
+        <annotation name="org.gtk.GDBus.C.ForceGVariant" value="true"/>
+      </arg>
+      <arg name="chunk" type="ay" direction="out">
+        <annotation name="org.gtk.GDBus.C.ForceGVariant" value="true"/>
+      </arg>
       <arg name="last" type="b" direction="out"/>
     </method>
 

@@ -1,5 +1,6 @@
 /* Converts D-Bus values to protobuf messages. */
 #include <errno.h>
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/limits.h"
@@ -170,6 +171,49 @@ static int read_text(sd_bus_message *message, char **ret) {
     return 0;
 }
 
+static bool type_is_integer(char type) {
+    return type && strchr("ynqiuxt", type);
+}
+
+static bool is_integer_for(const ProtobufCFieldDescriptor *field, const char *type) {
+    if (field_is_repeated(field) && *type++ != 'a')
+        return false;
+    return type_is_integer(*type) && type_is_integer(*field_type(field));
+}
+
+/* Bindings of languages with one integer type send whichever type they prefer. */
+static int read_integer(const struct reader *reader, const ProtobufCFieldDescriptor *field,
+                        void *ret) {
+    uint64_t most = field->type == PROTOBUF_C_TYPE_UINT32 ? UINT32_MAX : UINT64_MAX, value;
+    union {
+        uint64_t t;
+        uint32_t u;
+        uint16_t q;
+        uint8_t y;
+    } raw = {0};
+    unsigned bits;
+    char type = 0;
+    int r = sd_bus_message_peek_type(reader->message, &type, NULL);
+
+    if (r < 0)
+        return r;
+    if (!type_is_integer(type))
+        return -ENXIO;
+    r = sd_bus_message_read_basic(reader->message, type, &raw);
+    if (r < 0)
+        return r;
+    bits = type == 'y' ? 8 : strchr("nq", type) ? 16 : strchr("iu", type) ? 32 : 64;
+    value = bits == 8 ? raw.y : bits == 16 ? raw.q : bits == 32 ? raw.u : raw.t;
+    if (value > most || (strchr("nix", type) && value >> (bits - 1)))
+        return failure_set(reader->failure, ERROR_INVALID_ARGUMENT,
+                           "The value of %s must be between 0 and %" PRIu64 ".", field->name, most);
+    if (most == UINT32_MAX)
+        *(uint32_t *)ret = (uint32_t)value;
+    else
+        *(uint64_t *)ret = value;
+    return 0;
+}
+
 static int read_value(const struct reader *reader, const ProtobufCFieldDescriptor *field,
                       void *ret) {
     int r;
@@ -184,6 +228,8 @@ static int read_value(const struct reader *reader, const ProtobufCFieldDescripto
     case PROTOBUF_C_TYPE_STRING:
         return read_text(reader->message, ret);
     default:
+        if (reader->failure && type_is_integer(*field_type(field)))
+            return read_integer(reader, field, ret);
         r = sd_bus_message_read_basic(reader->message, *field_type(field), ret);
         return r < 0 ? r : 0;
     }
@@ -272,7 +318,7 @@ static int check_entry(const struct reader *reader, const char *where,
     const ProtobufCMessageDescriptor *descriptor = target->message->descriptor;
     uint64_t bit = UINT64_C(1) << (field - descriptor->fields);
 
-    if (!field_takes(field, type)) {
+    if (!field_takes(field, type) && !(reader->failure && is_integer_for(field, type))) {
         const char *const only[] = {field->name, NULL};
         _cleanup_free_ char *right = fields_describe(descriptor, only);
 

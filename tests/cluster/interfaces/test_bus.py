@@ -219,7 +219,8 @@ def test_what_is_served_for_introspection_is_what_the_files_say(cluster, bus):
 
     def meaning(element):
         """Name, attributes and children, in an order that does not matter except for arguments."""
-        children = [meaning(child) for child in element]
+        # sd-bus cannot annotate arguments.
+        children = [meaning(child) for child in element if element.tag != "arg"]
         if element.tag == "interface":
             children.sort()
         return (element.tag, tuple(sorted(element.attrib.items())), tuple(children))

@@ -86,8 +86,8 @@ static void a_wrong_option_is_refused_with_what_is_allowed(void **state) {
         unknown, INVALID,
         "PutWithOptions does not accept \"if_absent\". Valid names: only_if (a{sv}), previous (b), "
         "lease (t), ignore_value (b), ignore_lease (b), session (t), number (t), answered (t).");
-    type = call(*state, KV, "ListWithOptions", "a{sv}", 1, "limit", "t", UINT64_C(5));
-    assert_error(type, INVALID, "ListWithOptions takes limit (u), but it was given the type t.");
+    type = call(*state, KV, "ListWithOptions", "a{sv}", 1, "limit", "d", 5.0);
+    assert_error(type, INVALID, "ListWithOptions takes limit (u), but it was given the type d.");
     nested = call(*state, KV, "DeleteWithOptions", "va{sv}", "s", "k", 1, "only_if", "a{sv}", 1,
                   "is", "s", "x");
     assert_error(nested, INVALID, "only_if does not accept \"is\". Valid names: ");
