@@ -71,14 +71,10 @@ static int fail(struct bus_follow *f, const char *name, const char *message, uin
 
 /* Returns 0 or ENDED. */
 static int take_changes(struct bus_follow *f, const Raftkv__V1__WatchResponse *changes) {
-    const struct follow *follow = f->follow;
     size_t known = position_take(&f->position, changes);
 
     f->turn_ms = FIRST_TURN_MS;
-    if (changes->n_events > known &&
-        !follow->take(follow->data, changes->events + known, changes->n_events - known))
-        return ENDED;
-    return 0;
+    return follow_deliver(f->follow, changes, known);
 }
 
 static int on_changes(struct bus_follow *f, sd_bus_message *signal) {

@@ -47,17 +47,31 @@ int follow_wait(const struct follow *follow, int fd, uint64_t until) {
                                {.fd = follow->output}};
 
     for (;;) {
-        int n = poll(entries, 3, (int)transport_left(until));
+        uint64_t next = follow->wake_at > 0 && follow->wake_at < until ? follow->wake_at : until;
+        int n = poll(entries, 3, (int)transport_left(next));
 
         if (n < 0 && errno != EINTR)
             return -errno;
         if (n > 0 && (entries[1].revents || entries[2].revents))
+            return ENDED;
+        if (follow->wake_at > 0 && transport_left(follow->wake_at) == 0 &&
+            !follow->wake(follow->data))
             return ENDED;
         if (n > 0)
             return 0;
         if (n == 0 && transport_left(until) == 0)
             return SILENT;
     }
+}
+
+int follow_deliver(struct follow *follow, const Raftkv__V1__WatchResponse *changes, size_t known) {
+    if (!follow->started && follow->start && !follow->start(follow->data, changes->revision))
+        return ENDED;
+    follow->started = true;
+    if (changes->n_events > known &&
+        !follow->take(follow->data, changes->events + known, changes->n_events - known))
+        return ENDED;
+    return 0;
 }
 
 void follow_report_leader(bool *reported, bool no_leader) {
@@ -80,9 +94,8 @@ static void take(void *data, Response **response, const struct failure *failure)
         f->follow->next =
             client_status(f->client).revision ? client_status(f->client).revision + 1 : 0;
         f->result = client_status(f->client).reached_node ? (int)failure->code : -EHOSTUNREACH;
-    } else if (changes->n_events > 0 && f->result == 0 &&
-               !f->follow->take(f->follow->data, changes->events, changes->n_events)) {
-        f->result = ENDED;
+    } else if (f->result == 0) {
+        f->result = follow_deliver(f->follow, changes, 0);
     }
 }
 

@@ -27,8 +27,14 @@ struct follow {
     int output;          /* it ends when this descriptor loses its reader; -1: none */
     /* Receives the events of one response. Returns false to stop. */
     bool (*take)(void *data, Raftkv__V1__Event *const *events, size_t count);
+    /* Called once, before `take`: all changes after this revision follow. Returns the same. */
+    bool (*start)(void *data, uint64_t revision);
+    /* Called at `wake_at` (transport_now()), unless that is 0. It must set that time again. */
+    bool (*wake)(void *data);
+    uint64_t wake_at;
     void *data;
 
+    bool started;
     bool no_leader; /* as last reported */
     uint64_t next;  /* after a failure: the first revision not delivered; 0: unknown */
 };
@@ -48,6 +54,8 @@ int follow_over_tcp(struct follow *follow, struct failure *failure);
 int follow_catch_signals(sigset_t *ret_mask);
 /* Waits until `fd` (-1: none) is readable. Returns 0, ENDED, or SILENT at the time `until`. */
 int follow_wait(const struct follow *follow, int fd, uint64_t until);
+/* Passes a response to the callbacks, except for its first `known` events. Returns 0 or ENDED. */
+int follow_deliver(struct follow *follow, const Raftkv__V1__WatchResponse *changes, size_t known);
 /* Returns false if the output fails. A reader that has gone leaves no error in the stream. */
 bool follow_flush(FILE *file);
 
