@@ -44,6 +44,11 @@ static void relay(struct job *job, pid_t supervisor, int number, bool from_termi
     bool to_group = from_terminal && (number != SIGHUP || getsid(0) != getpid());
     struct sigaction action;
 
+    if (job->forwards_reload && !from_terminal &&
+        (number == SIGHUP || number == SIGUSR1 || number == SIGUSR2)) {
+        sigqueue(supervisor, JOB_RELAY_SIGNAL, (union sigval){.sival_int = number | JOB_RELOAD});
+        return;
+    }
     /* nohup(1) ignores SIGHUP. A script ignores Ctrl-C for its background jobs, but may still want
      * to end them with kill -INT. */
     sigaction(number, NULL, &action);

@@ -27,7 +27,8 @@
 enum {
     JOB_GRACE_MS = 2000, /* for the other processes, after a signal has ended the command */
     JOB_SENT_TO_GROUP =
-        0x100, /* flag of a relayed signal: the front's process group has it already */
+        0x100,          /* flag of a relayed signal: the front's process group has it already */
+    JOB_RELOAD = 0x200, /* flag of a relayed signal: it is only for the command, and ends nothing */
 };
 
 /* The front queues this signal with the number of the original one as its value. */
@@ -41,7 +42,8 @@ struct job_shared {
 
 struct job {
     /* Set by the caller. */
-    sigset_t mask; /* of the command */
+    sigset_t mask;        /* of the command */
+    bool forwards_reload; /* SIGHUP, SIGUSR1 and SIGUSR2 are relayed with JOB_RELOAD */
 
     int received; /* the last signal that was relayed, or 0; an ending one is not replaced by others
                    */

@@ -154,9 +154,12 @@ void job_terminate(const struct job *job) {
 }
 
 static void take_signal(struct job *job, const struct signalfd_siginfo *info) {
-    int number = info->ssi_int & ~JOB_SENT_TO_GROUP;
+    int number = info->ssi_int & ~(JOB_SENT_TO_GROUP | JOB_RELOAD);
 
-    if ((int)info->ssi_signo == JOB_RELAY_SIGNAL) {
+    if ((int)info->ssi_signo == JOB_RELAY_SIGNAL && (info->ssi_int & JOB_RELOAD)) {
+        if (job->command > 0)
+            kill(job->command, number);
+    } else if ((int)info->ssi_signo == JOB_RELAY_SIGNAL) {
         if (!job_signal_is_ending(job->received))
             job->received = number;
         pass_on(job, number, info->ssi_int & JOB_SENT_TO_GROUP);
