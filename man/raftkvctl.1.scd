@@ -473,6 +473,16 @@ unless it is a number.
 	exit. If *raftkvctl* is killed, so are they. Processes that the command leaves in the background when it exits normally
 	keep running, even after the watch ends. The command's process group is chosen as for *lock*.
 
+	*--initial*
+		Also run the command once as soon as the watch has started, with RAFTKV_EVENT set to *initial*.
+
+	*--batch*=_SECONDS_
+		After a change, wait this long, and then run the command once for all changes so far, with RAFTKV_EVENT set to *batch*.
+		Changes that arrive while it runs cause one more run.
+
+		In the runs of these two options, the command gets RAFTKV_REVISION but no key or value, and reads the keys itself. If such
+		a run fails, it is repeated after a pause that grows from 1 s to a minute.
+
 	*--kill-descendants*
 		When the command exits, kill all processes that it left running.
 
@@ -576,7 +586,8 @@ Access control is off until the first role is created. After that, a request mus
 
 ## Locks and elections
 
-These commands work only over TCP, except *elect --show*. _NAME_ must not contain "/".
+These commands work only over TCP, except *elect --show*. _NAME_ must not contain "/". On a node from *init* or *join*, root needs
+no certificate for them: they sign one for the user admin with the CA's key, and keep it in memory.
 
 *lock* _NAME_ -- _COMMAND_...
 	Acquires the lock _NAME_, runs the command, and releases the lock. The exit status is that of the command, or 128 plus the
@@ -619,8 +630,16 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	*--nonblock*
 		Exit with status 5 if the lock is held, instead of waiting.
 
+	*--retry*
+		Keep waiting while the cluster cannot be reached or cannot serve, also at the start. A refusal, such as a missing
+		permission, still ends *lock*, and so does the loss of a lock that it held.
+
+	*--forward-reload*
+		Pass SIGHUP, SIGUSR1 and SIGUSR2 only to the command itself, and ignore them while waiting. Use this for a service that
+		reloads or reopens its logs on these signals.
+
 	With *--timeout*=, the exit status is 5 if the lock is not acquired in that time. Without it, *lock* waits indefinitely, but
-	exits with status 1 if no node responds for 20 s. It also exits with status 1 if no node can be reached at the start.
+	unless *--retry* is given, it exits with status 1 if no node can be reached at the start, or none responds for 20 s.
 
 *elect* _NAME_ [-- _COMMAND_...]
 	With *--value*=, runs as a candidate: waits until it is elected, and then behaves like *lock*. Without a command, it prints
@@ -630,6 +649,8 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 		The value that the candidate publishes, such as its address.
 
 	*--ttl*=_SECONDS_
+	*--retry*
+	*--forward-reload*
 	*--kill-descendants*
 		As for *lock*.
 
@@ -643,6 +664,29 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 		Wait until a candidate is elected and print its value. Then print a line for every change, until SIGTERM or SIGINT, or
 		until the output is closed. When no candidate is left, the line is empty; in JSON, it is an object with _elected_
 		set to false and _revision_.
+
+*singleton* _UNIT_
+	Runs a systemd unit while this machine holds the lock of the same name. This is the program of _raftkv-singleton@.service_,
+	and is not run by hand. On each machine, leave the unit itself disabled, and enable its singleton:
+
+	```
+	systemctl enable --now raftkv-singleton@report.service
+	systemctl enable --now raftkv-singleton@cleanup.timer.service
+	```
+
+	_UNIT_ is a service, or a timer, path or socket unit, whose service is then covered too. *systemctl status* shows "active here"
+	or "standby; active on _HOST_". A drop-in in _/run/systemd/system_ gives the service the variables of *lock*, and keeps it
+	from being started on a standby.
+
+	The unit is stopped after two thirds of the time to live without a renewal, and killed after five sixths. While the lease is
+	renewed, a stop takes as long as the unit needs. If the unit fails or ends, the next machine takes over. *singleton* waits
+	through outages of any length. Its exit status is 2 if the unit does not exist, is enabled, or is not suitable.
+
+	*--ttl*=_SECONDS_
+		As for *lock*. Set it with *Environment=TTL=*_SECONDS_ in a drop-in of the singleton.
+
+	*--guard*
+		Take no lock, but stop the unit in time if the singleton is killed or frozen. _raftkv-guard@.service_ runs this.
 
 ## Members
 

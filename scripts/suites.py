@@ -158,7 +158,7 @@ def run_clients(run: Run) -> None:
     run_daemon_tests(run, build("build-test"), "clients")
 
 
-def run_system(run: Run) -> None:
+def run_system(run: Run, marks: str = "not long") -> None:
     """The tests run in namespaces of their own where that is possible; otherwise they skip themselves."""
     sys.path.insert(0, str(REPOSITORY / "tests/system"))
     import isolation
@@ -167,7 +167,8 @@ def run_system(run: Run) -> None:
     reason = isolation.why_not()
     if not reason:
         roots.pristine_root()  # here, because the tests have no network
-    run_pytest(run, "system", [], [] if reason else ["/usr/bin/python3", "tests/system/isolation.py"])
+    wrapper = [] if reason else ["/usr/bin/python3", "tests/system/isolation.py"]
+    run_pytest(run, "system", ["-m", marks], wrapper)
     if reason:
         print(f"system: skipped, because {reason}")
 
@@ -190,6 +191,7 @@ def run_long(run: Run) -> None:
     directory = build("build-long")
     for folder in LONG_FOLDERS:
         run_pytest(run, folder, ["-m", "long"], own_network(), RAFTKV_BUILD=str(directory))
+    run_system(run, "long")
 
 
 def build_releases(run: Run) -> None:

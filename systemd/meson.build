@@ -40,6 +40,14 @@ renew_unit = configure_file(
   configuration: {'BINDIR': get_option('prefix') / get_option('bindir')},
   install_dir: unit_directory,
 )
+foreach name : ['raftkv-singleton@.service', 'raftkv-guard@.service']
+  configure_file(
+    input: name + '.in',
+    output: name,
+    configuration: {'BINDIR': get_option('prefix') / get_option('bindir')},
+    install_dir: unit_directory,
+  )
+endforeach
 etcd_unit = configure_file(
   input: 'raftkv-etcd.service.in',
   output: 'raftkv-etcd.service',

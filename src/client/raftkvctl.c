@@ -3,8 +3,9 @@
  * responses. The node decides what a request means. Each folder uses only those below it:
  *
  *   commands
- *   setup, backup
- *   lock, certificates, compare, etcd, settings
+ *   setup, backup, singleton
+ *   lock
+ *   certificates, compare, etcd, settings
  *   core
  *   dbus, grpc
  *   transport
@@ -29,6 +30,7 @@
 #include "client/output/safe_stream.h"
 #include "client/settings/settings.h"
 #include "client/setup/setup.h"
+#include "client/singleton/singleton.h"
 
 enum { PROBE_TIMEOUT_MS = 500, MEMBERS_TIMEOUT_MS = 1000 };
 
@@ -57,6 +59,7 @@ static bool asks_a_node(const struct command *command) {
 static int configure(struct invocation *invocation, struct settings *settings,
                      struct arguments *arguments) {
     const struct command *command = arguments->command;
+    bool needs_tcp = lock_needs_tcp(arguments) || command->run == run_singleton;
     int status;
 
     if (command->run == run_certificate)
@@ -67,9 +70,8 @@ static int configure(struct invocation *invocation, struct settings *settings,
     if (status != 0)
         return status;
     /* A command that keeps running must outlast the nodes that it was given. */
-    arguments->login.follows_members =
-        lock_needs_tcp(arguments) || strcmp(command->name, "watch") == 0;
-    return settings_apply(invocation, settings, arguments, lock_needs_tcp(arguments));
+    arguments->login.follows_members = needs_tcp || strcmp(command->name, "watch") == 0;
+    return settings_apply(invocation, settings, arguments, needs_tcp);
 }
 
 /* Returns an exit status. */
@@ -171,6 +173,8 @@ static int dispatch(struct invocation *invocation, struct settings *settings,
         return run_help(arguments);
     if (option_rules_check(arguments, stderr) < 0)
         return EXIT_STATUS_USAGE;
+    if (arguments->guard) /* it must also work with a broken configuration */
+        return run_singleton_guard(invocation, arguments);
     invocation->output = output_standard(arguments->json);
     status = configure(invocation, settings, arguments);
     if (status == 0 && arguments->command->run == run_certificate && renewal_needs_node(arguments))

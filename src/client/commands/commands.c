@@ -6,6 +6,7 @@
 #include "client/certificates/certificate.h"
 #include "client/lock/lock.h"
 #include "client/setup/setup.h"
+#include "client/singleton/singleton.h"
 
 #define OPTIONS_OF_LIST                                                                        \
     OPTION_FROM, OPTION_TO, OPTION_REVERSE, OPTION_LIMIT, OPTION_KEYS_ONLY, OPTION_COUNT_KEYS, \
@@ -123,12 +124,14 @@ const struct command commands[] = {
      "watch resumes at another endpoint without losing or repeating a change. It runs until SIGINT "
      "or SIGTERM, or until its output is closed.\n\n"
      "If COMMAND is given, it runs once per change, with RAFTKV_EVENT, RAFTKV_KEY, RAFTKV_VALUE "
-     "and RAFTKV_REVISION in its environment and the value on its standard input.",
+     "and RAFTKV_REVISION in its environment and the value on its standard input. To keep a "
+     "generated file current, use --initial and --batch.",
      OPTIONS(OPTION_PREFIX, OPTION_FROM, OPTION_TO, OPTION_FROM_REVISION, OPTION_PREVIOUS,
-             OPTION_KEYS_ONLY, OPTION_KILL_DESCENDANTS),
+             OPTION_KEYS_ONLY, OPTION_INITIAL, OPTION_BATCH, OPTION_KILL_DESCENDANTS),
      0, INT_MAX, run_watch, GROUP_KEYS,
      "raftkvctl watch --prefix=app/\n"
-     "raftkvctl watch app/colour -- systemctl reload shop"},
+     "raftkvctl watch app/colour -- systemctl reload shop\n"
+     "raftkvctl watch --prefix=app/ --initial --batch=3 -- ./write-config"},
     {"diff", "[KEY]", "Show how keys have changed",
      "Compares KEY, or the keys selected by --prefix, --match and --exclude, between two points. A "
      "point is a revision or a time, and --to defaults to now. Text values are shown as a unified "
@@ -190,19 +193,26 @@ const struct command commands[] = {
      "The command's environment contains RAFTKV_LOCK_NAME, RAFTKV_LOCK_KEY and RAFTKV_LOCK_TOKEN, "
      "a fencing token that increases with each new holder. \"raftkvctl list locks/NAME/\" shows "
      "the holder and the waiters.",
-     OPTIONS(OPTION_TTL, OPTION_NONBLOCK, OPTION_KILL_DESCENDANTS), 1, INT_MAX, run_lock,
-     GROUP_LEASES,
+     OPTIONS(OPTION_TTL, OPTION_NONBLOCK, OPTION_RETRY, OPTION_FORWARD_RELOAD,
+             OPTION_KILL_DESCENDANTS),
+     1, INT_MAX, run_lock, GROUP_LEASES,
      "raftkvctl lock report -- ./write-report\n"
      "raftkvctl lock report --nonblock -- ./write-report  # unless it runs elsewhere"},
     {"elect", "NAME [-- COMMAND...]", "Take part in an election, or show its winner",
      "With --value, waits until it is elected and then runs the command as lock does. Without a "
      "command, it stays elected until it receives a signal. --show and --follow observe the "
      "election without taking part.",
-     OPTIONS(OPTION_VALUE, OPTION_TTL, OPTION_NONBLOCK, OPTION_KILL_DESCENDANTS, OPTION_SHOW,
-             OPTION_FOLLOW),
+     OPTIONS(OPTION_VALUE, OPTION_TTL, OPTION_NONBLOCK, OPTION_RETRY, OPTION_FORWARD_RELOAD,
+             OPTION_KILL_DESCENDANTS, OPTION_SHOW, OPTION_FOLLOW),
      1, INT_MAX, run_elect, GROUP_LEASES,
      "raftkvctl elect primary --value=web1 -- ./serve\n"
      "raftkvctl elect primary --show"},
+    {"singleton", "UNIT", "Run a systemd unit on one machine at a time",
+     "Waits for the lock that is named after UNIT, and runs the unit while it holds that lock. "
+     "It is not run by hand: use \"systemctl enable --now raftkv-singleton@report.service\" on "
+     "each machine, for report.service, or raftkv-singleton@report.timer.service for a timer.",
+     OPTIONS(OPTION_TTL, OPTION_GUARD), 1, 1, run_singleton, GROUP_LEASES,
+     "raftkvctl singleton --ttl=10 report  # in raftkv-singleton@report.service"},
     {"user", "ACTION [ARGUMENT...]", "Manage users",
      "Once a role exists, a request must come from a user with a role that allows it.\n\n"
      "  set NAME [ROLE...]  create a user, or replace the user's roles and --account\n"

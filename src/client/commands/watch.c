@@ -5,6 +5,7 @@
 #include <poll.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -27,6 +28,15 @@ struct watch_command {
 };
 
 enum { VARIABLE_MAX = 64 * 1024 }; /* the kernel's limit is 128 KiB */
+enum { COMMAND_FAILED = 128 }; /* above the errnos of execvp(), below the statuses for signals */
+enum { RETRY_MIN_MS = 1000, RETRY_MAX_MS = 60000 };
+
+/* What the command runs for. */
+struct occasion {
+    const char *name; /* for RAFTKV_EVENT */
+    uint64_t revision;
+    const Raftkv__V1__Event *event; /* NULL: the start, or a batch of changes */
+};
 
 /* ---- the command's environment and input ---- */
 
@@ -49,24 +59,27 @@ static void set_number(const char *name, uint64_t number) {
     setenv(name, text, true);
 }
 
-static void set_environment(const struct watch_command *command, const Raftkv__V1__Event *event) {
-    const Raftkv__V1__KeyValue *item = event->item;
-    bool is_put = event->kind == RAFTKV__V1__EVENT_KIND__EVENT_KIND_PUT;
+static void set_environment(const struct watch_command *command, const struct occasion *occasion) {
+    const Raftkv__V1__Event *event = occasion->event;
+    const Raftkv__V1__KeyValue *item = event ? event->item : NULL;
     const char *private_key = tls_named_key();
 
     if (private_key)
         setenv(TLS_VARIABLE_KEY_FILE, private_key, true);
-    setenv("RAFTKV_EVENT", is_put ? "put" : "delete", true);
-    set_number("RAFTKV_REVISION", item->modify_revision);
+    setenv("RAFTKV_EVENT", occasion->name, true);
+    set_number("RAFTKV_REVISION", occasion->revision);
+    unsetenv("RAFTKV_KEY");
     unsetenv("RAFTKV_KEY_BASE64");
+    unsetenv("RAFTKV_VALUE");
+    unsetenv("RAFTKV_PREVIOUS");
+    if (!event)
+        return;
     if (!set_bytes("RAFTKV_KEY", &item->key)) {
         _cleanup_free_ char *encoded = text_base64(item->key.data, item->key.len);
 
         setenv("RAFTKV_KEY_BASE64", encoded, true);
     }
-    unsetenv("RAFTKV_VALUE");
-    unsetenv("RAFTKV_PREVIOUS");
-    if (is_put && !command->keys_only)
+    if (event->kind == RAFTKV__V1__EVENT_KIND__EVENT_KIND_PUT && !command->keys_only)
         set_bytes("RAFTKV_VALUE", &item->value);
     if (event->previous && !event->previous_lost)
         set_bytes("RAFTKV_PREVIOUS", &event->previous->value);
@@ -79,6 +92,8 @@ static int make_input(const struct watch_command *command, const Raftkv__V1__Eve
 
     if (fd < 0)
         return -errno;
+    if (!event)
+        return fd;
     copy = fcntl(fd, F_DUPFD_CLOEXEC, 3);
     output.file = copy < 0 ? NULL : fdopen(copy, "w");
     if (!output.file) {
@@ -98,13 +113,13 @@ static int make_input(const struct watch_command *command, const Raftkv__V1__Eve
 
 struct execution {
     const struct watch_command *command;
-    const Raftkv__V1__Event *event;
+    const struct occasion *occasion;
     int input;
 };
 
 static void report_failed(const struct execution *execution, int status) {
     const struct watch_command *command = execution->command;
-    uint64_t revision = execution->event->item->modify_revision;
+    uint64_t revision = execution->occasion->revision;
 
     if (WIFSIGNALED(status))
         notice("%s was killed by a signal (%s), at revision %" PRIu64 ".", command->words[0],
@@ -121,38 +136,39 @@ static void wait_for_descendants(struct job *job) {
         job_wait(job, -1, until);
 }
 
-/* Returns 0, or the errno with which the command could not be started. */
+/* Returns 0, COMMAND_FAILED, or the errno with which the command could not be started. */
 static int supervise(struct job *job, void *data) {
     const struct execution *execution = data;
     int r;
 
     signal(SIGPIPE, SIG_DFL);
     /* Only in this process: the watch reads its own environment whenever it connects. */
-    set_environment(execution->command, execution->event);
+    set_environment(execution->command, execution->occasion);
     r = job_start(job, execution->command->words, execution->input);
     if (r < 0)
         return -r;
     while (job->command > 0 && !job_front_is_gone(job))
         job_wait(job, -1, LOOP_NEVER);
+    r = job->wait_status != 0 ? COMMAND_FAILED : 0;
     if (job->command == 0) {
         report_failed(execution, job->wait_status);
         if (job_was_interrupted(job))
             wait_for_descendants(job);
         else if (!execution->command->kill_descendants)
-            return 0;
+            return r;
     }
     job_kill(job);
-    return 0;
+    return r;
 }
 
 /*
  * Runs the command and waits for it. A non-zero exit status is reported, but does not end the
- * watch. Returns 0, or a negative errno if it cannot be started. A signal that arrives meanwhile is
- * forwarded, and raised again for the caller afterwards.
+ * watch. Returns 0, COMMAND_FAILED, or a negative errno if it cannot be started. A signal that
+ * arrives meanwhile is forwarded, and raised again for the caller afterwards.
  */
-static int watch_command_run(const struct watch_command *command, const Raftkv__V1__Event *event) {
+static int watch_command_run(const struct watch_command *command, const struct occasion *occasion) {
     struct execution execution = {
-        .command = command, .event = event, .input = make_input(command, event)};
+        .command = command, .occasion = occasion, .input = make_input(command, occasion->event)};
     struct job job = {.mask = command->mask};
     int r;
 
@@ -164,9 +180,9 @@ static int watch_command_run(const struct watch_command *command, const Raftkv__
         raise(job.received);
     if (r > 128) { /* the supervisor was killed, and the command with it */
         report_failed(&execution, W_EXITCODE(0, SIGKILL));
-        return 0;
+        return COMMAND_FAILED;
     }
-    return r > 0 ? -r : r;
+    return r > 0 && r != COMMAND_FAILED ? -r : r;
 }
 
 /* ---- the watch ---- */
@@ -175,7 +191,56 @@ struct watch {
     struct invocation *invocation;
     struct watch_command command; /* without words: events are printed */
     int status;                   /* if non-zero, the exit status */
+
+    /* For --initial and --batch. */
+    struct follow *follow;
+    struct occasion pending; /* due at follow->wake_at */
+    uint64_t retry_ms;       /* 0: the last run succeeded */
 };
+
+static int run_command(struct watch *watch, const struct occasion *occasion) {
+    int r = watch_command_run(&watch->command, occasion);
+
+    if (r < 0)
+        watch->status =
+            fail_local(watch->invocation, "%s: %s", watch->command.words[0], strerror(-r));
+    return r;
+}
+
+/* Such a run reads the keys itself, so it is safe to repeat. If a failed one were not repeated, its
+ * result would stay out of date until the next change. */
+static bool run_pending(void *data) {
+    struct watch *watch = data;
+    int r = run_command(watch, &watch->pending);
+
+    if (r != COMMAND_FAILED) {
+        watch->retry_ms = watch->follow->wake_at = 0;
+        return r == 0;
+    }
+    watch->retry_ms = watch->retry_ms > 0 ? MIN(2 * watch->retry_ms, RETRY_MAX_MS) : RETRY_MIN_MS;
+    watch->follow->wake_at =
+        transport_now() + MAX(watch->retry_ms, watch->invocation->arguments->batch_ms);
+    return true;
+}
+
+static bool run_initial(void *data, uint64_t revision) {
+    struct watch *watch = data;
+
+    watch->pending = (struct occasion){.name = "initial", .revision = revision};
+    return run_pending(watch);
+}
+
+/* Later changes do not postpone the run, so a steady stream of them cannot prevent it. */
+static bool add_to_batch(void *data, Raftkv__V1__Event *const *events, size_t count) {
+    struct watch *watch = data;
+    uint64_t due = transport_now() + watch->invocation->arguments->batch_ms;
+
+    watch->pending =
+        (struct occasion){.name = "batch", .revision = events[count - 1]->item->modify_revision};
+    if (watch->follow->wake_at == 0 || due < watch->follow->wake_at)
+        watch->follow->wake_at = due;
+    return true;
+}
 
 static bool print_events(struct watch *watch, Raftkv__V1__Event *const *events, size_t count) {
     const struct arguments *arguments = watch->invocation->arguments;
@@ -193,13 +258,13 @@ static bool take(void *data, Raftkv__V1__Event *const *events, size_t count) {
     if (!watch->command.words)
         return print_events(watch, events, count);
     for (size_t i = 0; i < count && poll(&signals, 1, 0) == 0; i++) {
-        int r = watch_command_run(&watch->command, events[i]);
+        bool is_put = events[i]->kind == RAFTKV__V1__EVENT_KIND__EVENT_KIND_PUT;
+        const struct occasion occasion = {.name = is_put ? "put" : "delete",
+                                          .revision = events[i]->item->modify_revision,
+                                          .event = events[i]};
 
-        if (r == 0)
-            continue;
-        watch->status =
-            fail_local(watch->invocation, "%s: %s", watch->command.words[0], strerror(-r));
-        return false;
+        if (run_command(watch, &occasion) < 0)
+            return false;
     }
     return true;
 }
@@ -221,7 +286,7 @@ static int fill(Raftkv__V1__WatchRequest *request, const struct arguments *argum
     request->ranges = range;
     request->n_ranges = arguments->prefix || arguments->from || arguments->to;
     request->from_revision = arguments->from_revision;
-    request->keys_only = arguments->keys_only;
+    request->keys_only = arguments->keys_only || arguments->batch_ms > 0;
     request->previous = arguments->previous;
     return request->n_keys + request->n_ranges > 0 ? 0 : -EINVAL;
 }
@@ -230,6 +295,7 @@ static int run(struct watch *watch, struct follow *follow) {
     struct failure failure = {0};
     int r;
 
+    watch->follow = follow;
     watch->command.signals = follow->signals = follow_catch_signals(&watch->command.mask);
     if (follow->signals < 0)
         return fail_local(watch->invocation, "%s", strerror(errno));
@@ -237,7 +303,7 @@ static int run(struct watch *watch, struct follow *follow) {
     close(follow->signals);
     if (r == ENDED)
         return watch->status;
-    if (r != ERROR_COMPACTED && follow->next > 0)
+    if (r != ERROR_COMPACTED && follow->next > 0 && !follow->start && follow->wake_at == 0)
         watch->invocation->failure.advice =
             xasprintf("raftkvctl: to resume, use --from-revision=%" PRIu64 ".\n", follow->next);
     return fail_call(watch->invocation, r, NULL, &failure);
@@ -267,7 +333,9 @@ int run_watch(struct invocation *invocation, const struct arguments *arguments) 
         .request = &request,
         .timeout_ms = arguments->timeout_ms,
         .output = runs ? -1 : STDOUT_FILENO,
-        .take = take,
+        .take = arguments->batch_ms > 0 ? add_to_batch : take,
+        .start = arguments->initial ? run_initial : NULL,
+        .wake = run_pending,
         .data = &watch,
     };
 
@@ -275,6 +343,8 @@ int run_watch(struct invocation *invocation, const struct arguments *arguments) 
         return fail_usage(
             invocation, "watch requires KEY, --prefix=, --from= or --to=. An empty prefix selects "
                         "all keys.");
+    if (!runs && (arguments->initial || arguments->batch_ms > 0))
+        return fail_usage(invocation, "--initial and --batch require a command after \"--\".");
     if (runs && !arguments->bus)
         pass_endpoints_on(arguments);
     return run(&watch, &follow);

@@ -143,6 +143,11 @@ OPTION(OPTION_SEPARATOR, const char *, separator, parse_text, "separator", "CHAR
 OPTION(OPTION_FROM_REVISION, struct point, watch_from, parse_point, "from-revision",
        "REVISION|TIME", "Start with the changes made at this revision or time",
        .repeat = REPEAT_OVERRIDES)
+OPTION(OPTION_INITIAL, bool, initial, parse_flag, "initial", NULL,
+       "Also run the command once at the start", .exact = true)
+OPTION(OPTION_BATCH, uint64_t, batch_ms, parse_ttl, "batch", "SECONDS",
+       "Collect changes for this long, and run the command once for all", .exact = true,
+       .repeat = REPEAT_OVERRIDES)
 
 /* ---- leases, locks and elections ---- */
 
@@ -154,6 +159,12 @@ OPTION(OPTION_NONBLOCK, bool, nonblock, parse_flag, "nonblock", NULL,
        "Exit with status 5 instead of waiting")
 OPTION(OPTION_KILL_DESCENDANTS, bool, kill_descendants, parse_flag, "kill-descendants", NULL,
        "When the command exits, kill all that it left running", .exact = true)
+OPTION(OPTION_RETRY, bool, retry, parse_flag, "retry", NULL,
+       "Keep waiting through an outage of the cluster, however long", .exact = true)
+OPTION(OPTION_FORWARD_RELOAD, bool, forward_reload, parse_flag, "forward-reload", NULL,
+       "Pass SIGHUP, SIGUSR1 and SIGUSR2 only to the command itself", .exact = true)
+OPTION(OPTION_GUARD, bool, guard, parse_flag, "guard", NULL,
+       "Only stop the unit when its lease runs out, as a second process", .exact = true)
 OPTION(OPTION_VALUE, const char *, value, parse_text, "value", "VALUE",
        "Run as a candidate that publishes this value", .repeat = REPEAT_OVERRIDES)
 OPTION(OPTION_SHOW, bool, show, parse_flag, "show", NULL,

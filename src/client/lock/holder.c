@@ -22,13 +22,8 @@ enum {
 
 struct holder {
     struct invocation *invocation;
-    struct claim claim;
+    struct contender contender;
     struct job *job;
-    struct raftkv_client *client;
-    struct raftkv_session *lease; /* NULL: not in the queue */
-    struct raftkv_lock *lock;
-    bool had_lease;
-    uint64_t queued_at;
     uint64_t connected_at; /* when the client last had a working connection */
     uint64_t attended_at;  /* when the front was last seen running, or suspended by job control */
 };
@@ -37,14 +32,10 @@ static uint64_t earlier(uint64_t a, uint64_t b) {
     return a < b ? a : b;
 }
 
-static uint64_t lease_time(const struct holder *holder, unsigned sixths) {
-    return session_confirmed_at(holder->lease) + holder->invocation->arguments->ttl_ms * sixths / 6;
-}
-
-static void step(const struct holder *holder, uint64_t until) {
-    job_wait(holder->job, raftkv_client_descriptor(holder->client),
+static void step(struct holder *holder, uint64_t until) {
+    job_wait(holder->job, raftkv_client_descriptor(holder->contender.client),
              earlier(until, loop_now() + CHECK_MS));
-    raftkv_client_process(holder->client);
+    contender_process(&holder->contender);
 }
 
 /* ---- showing who holds the lock ---- */
@@ -132,112 +123,73 @@ static void queue_display_end(struct queue_display *display) {
 
 /* ---- waiting for the lock ---- */
 
-/* The library deletes the key of a lost lock when this returns, so the command must be gone by
- * then. */
 static void on_lock(void *data, struct raftkv_lock *lock, int state) {
     (void)lock;
     if (state == RAFTKV_LOCK_LOST)
         job_kill(data);
 }
 
-static void join_queue(struct holder *holder) {
-    const struct arguments *arguments = holder->invocation->arguments;
-    _cleanup_free_ char *name = xasprintf("%s/%s", holder->claim.folder, holder->claim.name);
-
-    /* The grant fails a little before --timeout= is over, because its error says more. */
-    raftkv_client_set_timeout(holder->client, arguments->timeout_ms -
-                                                  (uint32_t)answer_margin(arguments->timeout_ms));
-    holder->lease = raftkv_session_new(holder->client, arguments->ttl_ms, NULL, NULL);
-    raftkv_client_set_timeout(holder->client, REQUEST_TIMEOUT_DEFAULT_MS);
-    session_set_give_up(holder->lease, GIVE_UP_IF_UNAVAILABLE);
-    session_set_eager(holder->lease);
-    holder->lock = raftkv_lock_new(holder->lease, name, raftkv_text(holder->claim.value), on_lock,
-                                   holder->job);
-    holder->queued_at = loop_now();
-}
-
-static void leave_queue(struct holder *holder) {
-    holder->lease = raftkv_session_free(holder->lease);
-    holder->lock = raftkv_lock_free(holder->lock);
-}
-
-static bool is_temporary(int code) {
-    return code == ERROR_SESSION_ENDED || code == ERROR_NOT_FOUND || code == ERROR_UNAVAILABLE ||
-           code == ERROR_NO_LEADER || code == ERROR_NOT_LEADER || code == ERROR_TIMEOUT ||
-           code == ERROR_BUSY;
-}
-
-/* Keeps a place in the queue, and takes a new one if it is lost. Returns an exit status. */
+/* A suspended waiter must neither start its command nor hold up the others. */
 static int stay_in_queue(struct holder *holder) {
-    const struct raftkv_failure *lost;
-    struct failure failure = {0};
+    struct contender *contender = &holder->contender;
+    int status = 0;
 
-    if (!holder->lock) {
-        if (loop_now() >= holder->queued_at + CHECK_MS && !process_is_stopped(holder->job->front))
-            join_queue(holder);
-        return 0;
-    }
-    holder->had_lease |= raftkv_session_lease(holder->lease) > 0;
-    lost = raftkv_lock_failure(holder->lock);
-    if (lost && !(holder->had_lease && is_temporary(lost->code)))
-        return fail_call(holder->invocation, transport_tcp_result(holder->client, lost, &failure),
-                         NULL, &failure);
-    /* A suspended waiter must neither start its command nor hold up the others. */
-    if (lost || (raftkv_lock_token(holder->lock) > 0 && process_is_stopped(holder->job->front)))
-        leave_queue(holder);
-    return 0;
+    if (contender->lock || !process_is_stopped(holder->job->front))
+        status = contender_stay_in_queue(contender);
+    if (status == 0 && contender->lock && raftkv_lock_token(contender->lock) > 0 &&
+        process_is_stopped(holder->job->front))
+        contender_leave(contender);
+    return status;
 }
 
 static bool outage_is_too_long(struct holder *holder, uint64_t now) {
-    const struct client_status client = client_status(holder->client);
+    const struct client_status client = client_status(holder->contender.client);
 
-    if (!holder->had_lease || client.is_connected ||
-        (!holder->lock && process_is_stopped(holder->job->front)))
+    if (!holder->contender.had_lease || client.is_connected ||
+        (!holder->contender.lock && process_is_stopped(holder->job->front)))
         holder->connected_at = now;
     return earlier(now - holder->connected_at, now - client.answered_at) > OUTAGE_MS + RECONNECT_MS;
 }
 
-/* A lease that is about to expire is renewed before the command starts. */
-static bool is_acquired(const struct holder *holder) {
-    return holder->lock && raftkv_lock_get_state(holder->lock) == RAFTKV_LOCK_HELD &&
-           loop_now() < lease_time(holder, 3);
-}
-
 static int give_up(const struct holder *holder, const char *why) {
-    return fail_status(holder->invocation, EXIT_STATUS_WAITED, "lock %s %s.", holder->claim.name,
-                       why);
+    return fail_status(holder->invocation, EXIT_STATUS_WAITED, "lock %s %s.",
+                       holder->contender.claim.name, why);
 }
 
 /* Returns 0 when the lock is held, or the exit status. */
 static int acquire(struct holder *holder) {
     const struct arguments *arguments = holder->invocation->arguments;
     uint64_t until = arguments->timeout_given ? loop_now() + arguments->timeout_ms : LOOP_NEVER;
-    _cleanup_(queue_display_end) struct queue_display display = {.client = holder->client,
-                                                                 .claim = &holder->claim};
+    _cleanup_(queue_display_end) struct queue_display display = {.client = holder->contender.client,
+                                                                 .claim = &holder->contender.claim};
 
-    join_queue(holder);
+    contender_stay_in_queue(&holder->contender);
     for (;;) {
         uint64_t before = loop_now();
         int status;
 
-        queue_display_update(&display, holder->lease ? raftkv_session_lease(holder->lease) : 0);
+        queue_display_update(
+            &display, holder->contender.lease ? raftkv_session_lease(holder->contender.lease) : 0);
         step(holder, until);
         if (job_front_is_gone(holder->job))
             return EXIT_STATUS_LOCAL;
         if (holder->job->received)
             return 128 + holder->job->received;
         status = stay_in_queue(holder);
-        if (status != 0 || is_acquired(holder))
+        if (status != 0 || contender_has_acquired(&holder->contender))
             return status;
-        if (arguments->nonblock && holder->lock && lock_is_contended(holder->lock))
+        if (arguments->nonblock && holder->contender.lock &&
+            lock_is_contended(holder->contender.lock))
             return give_up(holder, "is already held");
         if (loop_now() >= until)
             return give_up(holder, "did not become free in time");
         if (loop_now() - before > OUTAGE_MS / 2)
             holder->connected_at = loop_now(); /* this process did not run, which is no outage */
-        if (!arguments->timeout_given && outage_is_too_long(holder, loop_now()))
+        if (!arguments->timeout_given && !arguments->retry &&
+            outage_is_too_long(holder, loop_now()))
             return fail_local(holder->invocation, "no node could be reached for %d s. %s",
-                              OUTAGE_MS / 1000, client_status(holder->client).unreachable);
+                              OUTAGE_MS / 1000,
+                              client_status(holder->contender.client).unreachable);
     }
 }
 
@@ -245,16 +197,14 @@ static int acquire(struct holder *holder) {
 
 /* Why the lock can no longer be relied on; NULL: it can. */
 static const char *find_loss(struct holder *holder) {
-    const struct raftkv_failure *lost = raftkv_lock_failure(holder->lock);
+    const char *loss = contender_find_loss(&holder->contender);
     const struct job *job = holder->job;
     uint64_t now = loop_now();
 
     if (job_front_is_gone(job))
         return "raftkvctl was killed.";
-    if (lost)
-        return lost->message;
-    if (now >= lease_time(holder, 4))
-        return "Its lease could not be renewed in time.";
+    if (loss)
+        return loss;
     if (job->shared->suspended || !process_is_stopped(job->front))
         holder->attended_at = now;
     if (now - holder->attended_at >= holder->invocation->arguments->ttl_ms * 4 / 6)
@@ -264,8 +214,8 @@ static const char *find_loss(struct holder *holder) {
 
 /* Gives the command's processes until then to exit, as far as the lease allows, and kills the rest.
  */
-static void end_processes(const struct holder *holder, uint64_t until) {
-    until = earlier(until, lease_time(holder, 5));
+static void end_processes(struct holder *holder, uint64_t until) {
+    until = earlier(until, contender_time(&holder->contender, LEASE_KILL));
     while (holder->job->has_children && loop_now() < until && !job_front_is_gone(holder->job))
         step(holder, until);
     job_kill(holder->job);
@@ -276,19 +226,20 @@ static int lose(struct holder *holder, const char *why) {
         job_kill(holder->job);
         return EXIT_STATUS_LOST;
     }
-    if (loop_now() < lease_time(holder, 5))
+    if (loop_now() < contender_time(&holder->contender, LEASE_KILL))
         job_terminate(holder->job);
     end_processes(holder, loop_now() + holder->invocation->arguments->ttl_ms / 6);
-    fail_status(holder->invocation, EXIT_STATUS_LOST, "lock %s is lost: %s%s", holder->claim.name,
-                why, holder->claim.words ? " The command was terminated." : "");
+    fail_status(holder->invocation, EXIT_STATUS_LOST, "lock %s is lost: %s%s",
+                holder->contender.claim.name, why,
+                holder->contender.claim.words ? " The command was terminated." : "");
     /* The cluster is probably out of reach, so do not wait for the release. */
     holder->invocation->transport = transport_free(holder->invocation->transport);
-    holder->lease = NULL;
+    holder->contender.lease = NULL;
     return EXIT_STATUS_LOST;
 }
 
 /* After the command has exited. */
-static int finish(const struct holder *holder) {
+static int finish(struct holder *holder) {
     struct job *job = holder->job;
 
     if (job_was_interrupted(job))
@@ -296,7 +247,8 @@ static int finish(const struct holder *holder) {
     else if (holder->invocation->arguments->kill_descendants)
         job_kill(job);
     else
-        job_release_daemons(job, earlier(loop_now() + DETACH_MS, lease_time(holder, 4)));
+        job_release_daemons(
+            job, earlier(loop_now() + DETACH_MS, contender_time(&holder->contender, LEASE_STOP)));
     return job_exit_status(job->wait_status);
 }
 
@@ -305,39 +257,39 @@ static int hold(struct holder *holder) {
     for (;;) {
         const char *loss;
 
-        job_set_deadline(holder->job, lease_time(holder, 5));
-        step(holder, lease_time(holder, 4));
+        job_set_deadline(holder->job, contender_time(&holder->contender, LEASE_KILL));
+        step(holder, contender_time(&holder->contender, LEASE_STOP));
         loss = find_loss(holder);
         if (loss)
             return lose(holder, loss);
-        if (holder->claim.words && holder->job->command == 0)
+        if (holder->contender.claim.words && holder->job->command == 0)
             return finish(holder);
-        if (!holder->claim.words && holder->job->received)
+        if (!holder->contender.claim.words && holder->job->received)
             return 0;
     }
 }
 
 static int start_command(const struct holder *holder) {
-    _cleanup_free_ char *token = xasprintf("%" PRIu64, raftkv_lock_token(holder->lock));
+    _cleanup_free_ char *token = xasprintf("%" PRIu64, raftkv_lock_token(holder->contender.lock));
     int r;
 
     setenv("RAFTKV_LOCK_TOKEN", token, true);
-    setenv("RAFTKV_LOCK_NAME", holder->claim.name, true);
-    setenv("RAFTKV_LOCK_KEY", lock_key(holder->lock), true);
+    setenv("RAFTKV_LOCK_NAME", holder->contender.claim.name, true);
+    setenv("RAFTKV_LOCK_KEY", lock_key(holder->contender.lock), true);
     pass_endpoints_on(holder->invocation->arguments);
-    job_set_deadline(holder->job, lease_time(holder, 5));
-    r = job_start(holder->job, holder->claim.words, -1);
+    job_set_deadline(holder->job, contender_time(&holder->contender, LEASE_KILL));
+    r = job_start(holder->job, holder->contender.claim.words, -1);
     if (r == 0)
         return 0;
     return fail_status(holder->invocation, r == -ENOENT ? STATUS_NOT_FOUND : STATUS_CANNOT_RUN,
-                       "%s: %s", holder->claim.words[0], strerror(-r));
+                       "%s: %s", holder->contender.claim.words[0], strerror(-r));
 }
 
 static int print_token(const struct holder *holder) {
     const struct output *output = &holder->invocation->output;
     Raftkv__V1__PutResponse put = RAFTKV__V1__PUT_RESPONSE__INIT;
 
-    put.revision = raftkv_lock_token(holder->lock);
+    put.revision = raftkv_lock_token(holder->contender.lock);
     put.created = true;
     output_put(output, &put, false);
     if (fflush(output->file) == 0)
@@ -345,46 +297,32 @@ static int print_token(const struct holder *holder) {
     return fail_local(holder->invocation, "standard output: %s", strerror(errno));
 }
 
-/* Revokes the lease and waits for the answer, so that the lock is free when raftkvctl exits. */
-static void release(const struct holder *holder) {
-    uint64_t expiry = lease_time(holder, 6), left = (uint64_t)loop_timeout(expiry);
-    Raftkv__V1__RevokeLeaseRequest body = RAFTKV__V1__REVOKE_LEASE_REQUEST__INIT;
-    _cleanup_(response_free) Response *response = NULL;
-    struct failure failure = {0};
-    int r;
-
-    body.lease = raftkv_session_lease(holder->lease);
-    if (body.lease == 0 || left == 0)
-        return;
-    r = transport_call_again(holder->invocation->transport,
-                             transport_now() + earlier(left, REQUEST_TIMEOUT_DEFAULT_MS),
-                             REQUEST_OF(REVOKE_LEASE, revoke_lease, &body), &response, &failure);
-    if (r == 0 && (!response->error || (int)response->error->code == ERROR_NOT_FOUND))
-        return;
-    warning("lock %s could not be released; its lease expires in %d s.", holder->claim.name,
-            loop_timeout(expiry) / 1000 + 1);
-}
-
 static int supervise(struct job *job, void *data) {
     struct holder *holder = data;
-    struct failure failure = {0};
-    int status = transport_tcp_client(holder->invocation->transport, &holder->client, &failure);
+    int status = contender_open(&holder->contender);
 
-    status = status < 0 ? fail_call(holder->invocation, status, NULL, &failure) : acquire(holder);
     if (status == 0)
-        status = holder->claim.words ? start_command(holder) : print_token(holder);
+        status = acquire(holder);
+    if (status == 0)
+        status = holder->contender.claim.words ? start_command(holder) : print_token(holder);
     if (status == 0)
         status = hold(holder);
     /* The supervisor does not return to main(). */
     command_failure_print(&holder->invocation->failure, stderr);
-    if (holder->lease && !job_front_is_gone(job))
-        release(holder);
+    if (holder->contender.lease && !job_front_is_gone(job))
+        contender_release(&holder->contender);
     return status;
 }
 
 int holder_run(struct invocation *invocation, struct claim claim) {
-    struct job job = {0};
-    struct holder holder = {.invocation = invocation, .claim = claim, .job = &job};
+    struct job job = {.forwards_reload = invocation->arguments->forward_reload};
+    struct holder holder = {.invocation = invocation,
+                            .contender = {.invocation = invocation,
+                                          .claim = claim,
+                                          .retries = invocation->arguments->retry,
+                                          .on_lock = on_lock,
+                                          .data = &job},
+                            .job = &job};
     int status;
 
     sigprocmask(SIG_SETMASK, NULL, &job.mask);

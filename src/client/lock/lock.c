@@ -76,6 +76,7 @@ static int show(struct invocation *invocation, const char *folder) {
 struct follower {
     struct invocation *invocation;
     struct raftkv_mirror *mirror;
+    struct local_admin admin;
     bool started;
     uint64_t shown; /* the create revision of the candidate printed last; 0: none */
 };
@@ -116,7 +117,7 @@ static void on_exact(void *data, uint64_t revision) {
 }
 
 /* Until a signal arrives, the output is closed or the mirror fails. */
-static void run_mirror(const struct follower *follower, struct raftkv_client *client) {
+static void run_mirror(struct follower *follower, struct raftkv_client *client) {
     _cleanup_close_ int signals = follow_catch_signals(NULL);
     struct pollfd entries[] = {{.fd = raftkv_client_descriptor(client), .events = POLLIN},
                                {.fd = signals, .events = POLLIN},
@@ -128,6 +129,7 @@ static void run_mirror(const struct follower *follower, struct raftkv_client *cl
             return;
         if (poll(entries, 3, -1) > 0 && (entries[1].revents || entries[2].revents))
             return;
+        local_admin_update(&follower->admin, follower->invocation->arguments, client);
         raftkv_client_process(client);
         if (!raftkv_mirror_failure(follower->mirror))
             follow_report_leader(&no_leader, raftkv_mirror_no_leader(follower->mirror));
@@ -144,6 +146,7 @@ static int follow(struct invocation *invocation, const char *folder) {
 
     if (r < 0)
         return fail_call(invocation, r, NULL, &failure);
+    local_admin_update(&follower.admin, invocation->arguments, client);
     follower.mirror = mirror_new(client, raftkv_prefix(folder), options, NULL, &follower);
     run_mirror(&follower, client);
     if (raftkv_mirror_failure(follower.mirror))
@@ -182,16 +185,14 @@ static const char *wrong_name(const struct arguments *arguments) {
 
 int run_lock(struct invocation *invocation, const struct arguments *arguments) {
     const char *wrong = wrong_name(arguments);
-    char host[256] = "";
     _cleanup_free_ char *value = NULL;
     char **words = arguments->positional + 1;
 
     if (wrong || arguments->positional_count < 2)
         return fail_usage(invocation, "%s",
                           wrong ? wrong : "lock requires a command after \"--\".");
-    gethostname(host, sizeof host - 1);
     /* Omit the command's arguments, which may be secret. */
-    value = xasprintf("%s %d %s", host, (int)getpid(), words[0]);
+    value = contender_describe(words[0]);
     return holder_run(invocation, (struct claim){.folder = "locks",
                                                  .name = arguments->positional[0],
                                                  .value = value,

@@ -1,6 +1,6 @@
 /*
  * lock: the commands lock and elect. The locking protocol itself is in libraftkv. May use core,
- * transport, job, output and the library.
+ * certificates, transport, job, output and the library.
  */
 #pragma once
 

@@ -217,7 +217,8 @@ static char *find_members_file(void) {
 static struct local_route route_to(const struct local_node *node, bool may_use_bus) {
     struct local_route route = {0};
     _cleanup_free_ char *endpoint = endpoint_of(node);
-    bool wants_bus = may_use_bus && node->has_tls && !user_has_tls_files_for(node);
+    bool lacks_files = node->has_tls && !user_has_tls_files_for(node);
+    bool wants_bus = may_use_bus && lacks_files;
     bool is_default = listens_at_default(node);
 
     if (!is_default && default_is_taken(node, &route.origin))
@@ -227,7 +228,7 @@ static struct local_route route_to(const struct local_node *node, bool may_use_b
                              node->name, node->name);
     if (node->has_tls && !wants_bus)
         route.members_file = find_members_file();
-    if (is_default && (!node->has_tls || (!wants_bus && strcmp(endpoint, ENDPOINT_DEFAULT) == 0)))
+    if (is_default && (!node->has_tls || (!lacks_files && strcmp(endpoint, ENDPOINT_DEFAULT) == 0)))
         return route;
     /* A node uses a new certificate only from its next start. */
     if (is_default && !default_refuses())
@@ -236,6 +237,8 @@ static struct local_route route_to(const struct local_node *node, bool may_use_b
         route.bus_node = xstrdup(node->name);
     else
         route.endpoint = TAKE(endpoint);
+    if (lacks_files && !route.bus_node)
+        route.node_needing_certificate = xstrdup(node->name);
     return route;
 }
 

@@ -14,9 +14,10 @@
 /* The strings are malloc'd. If the first two are NULL, the default endpoint applies. */
 struct local_route {
     char *endpoint;
-    char *bus_node;     /* the node's name on LOCAL_ROUTE_BUS */
-    char *origin;       /* a sentence for the case that nothing answers; may be NULL */
-    char *members_file; /* where the members of its cluster are saved; may be NULL */
+    char *bus_node;                 /* the node's name on LOCAL_ROUTE_BUS */
+    char *origin;                   /* a sentence for the case that nothing answers; may be NULL */
+    char *members_file;             /* where the members of its cluster are saved; may be NULL */
+    char *node_needing_certificate; /* as in struct arguments */
 };
 
 /* Sends at most two status requests to this machine. */

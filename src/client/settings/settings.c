@@ -126,8 +126,8 @@ static void add_other_members(struct arguments *arguments) {
 static void apply_local_route(struct settings *settings, struct arguments *arguments,
                               bool needs_tcp) {
     /* D-Bus would ignore a user or a certificate that was asked for. */
-    struct local_route route = local_route_find(!needs_tcp && !arguments->login.user &&
-                                                !tls_is_chosen() && !tls_directory_of_unit());
+    bool has_identity = arguments->login.user || tls_is_chosen() || tls_directory_of_unit();
+    struct local_route route = local_route_find(!needs_tcp && !has_identity);
 
     if (route.endpoint)
         check(arguments_set_endpoints(arguments, route.endpoint) == 0);
@@ -137,6 +137,9 @@ static void apply_local_route(struct settings *settings, struct arguments *argum
     if (route.bus_node)
         arguments->bus = LOCAL_ROUTE_BUS;
     arguments->node = settings->node = route.bus_node;
+    settings->node_needing_certificate = route.node_needing_certificate;
+    if (!has_identity)
+        arguments->node_needing_certificate = route.node_needing_certificate;
     settings->endpoints_origin = route.origin;
     if (route.origin)
         arguments->endpoints_origin = route.origin;
@@ -166,5 +169,6 @@ void client_settings_deinit(struct settings *settings) {
     client_options_deinit(&settings->options);
     free(settings->node);
     free(settings->members_file);
+    free(settings->node_needing_certificate);
     free(settings->endpoints_origin);
 }

@@ -15,6 +15,7 @@ struct settings {
     char *node;
     char *members_file;
     char *endpoints_origin;
+    char *node_needing_certificate;
 };
 
 /*

@@ -6,26 +6,9 @@
 #include <unistd.h>
 
 #include "base/memory.h"
-
-#define SYSTEMD "org.freedesktop.systemd1"
-#define UNIT_PATHS "/org/freedesktop/systemd1/unit"
-#define MANAGER SYSTEMD, "/org/freedesktop/systemd1", SYSTEMD ".Manager"
+#include "client/dbus/systemd.h"
 
 enum { POLL_INTERVAL_US = 50 * 1000 };
-
-/* On a machine without a D-Bus daemon, root can still call systemd directly. */
-static int open_private_socket(sd_bus **ret) {
-    _cleanup_(sd_bus_unrefp) sd_bus *bus = NULL;
-    int r = sd_bus_new(&bus);
-
-    if (r >= 0)
-        r = sd_bus_set_address(bus, "unix:path=/run/systemd/private");
-    if (r >= 0)
-        r = sd_bus_start(bus);
-    if (r >= 0)
-        *ret = TAKE(bus);
-    return r;
-}
 
 bool units_are_available(void) {
     return sd_booted() > 0;
@@ -36,7 +19,8 @@ static int open_manager(sd_bus **ret) {
         return -ENOENT;
     if (geteuid() != 0)
         return sd_bus_open_user(ret);
-    return sd_bus_open_system(ret) >= 0 ? 0 : open_private_socket(ret);
+    /* On a machine without a D-Bus daemon, root can still call systemd directly. */
+    return sd_bus_open_system(ret) >= 0 ? 0 : systemd_open_private(ret);
 }
 
 static bool has_state(sd_bus *bus, const char *unit, const char *property, const char *wanted) {

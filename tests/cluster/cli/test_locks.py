@@ -5,7 +5,7 @@ import subprocess
 import time
 from collections.abc import Iterator
 from pathlib import Path
-from signal import SIGINT, SIGKILL, SIGSTOP, SIGTERM
+from signal import SIGHUP, SIGINT, SIGKILL, SIGSTOP, SIGTERM, SIGUSR1, SIGUSR2
 from typing import Any
 
 import pytest
@@ -167,3 +167,34 @@ def test_a_waiter_outlasts_an_outage_longer_than_its_lease(make_cluster: Any, di
             node.start()
             holder.end()
             assert waiter.lines(1)[0] == "ran"
+
+
+def test_retry_waits_for_a_cluster_that_is_down(make_cluster: Any, directory: Path) -> None:
+    cluster = make_cluster(1)
+    lock = [RAFTKVCTL, endpoints(cluster), "lock", "patient"]
+    cluster.nodes[0].kill()
+    assert Program(directory, "default", *lock, "--", "true").wait() == 1
+    assert Program(directory, "limited", *lock, "--retry", "--timeout=1", "--", "true").wait() == 5
+    with Program(directory, "patient", *lock, "--retry", "--", "echo", "ran") as program:
+        assert "still waiting for lock patient" in program.lines(1)[0]
+        cluster.nodes[0].start()
+        assert program.wait() == 0 and program.said().endswith("\nran\n")
+
+
+def test_a_reload_reaches_neither_the_workers_nor_a_waiter(cluster: Cluster, directory: Path) -> None:
+    lock = [RAFTKVCTL, endpoints(cluster), "lock", "reloaded", "--forward-reload", "--"]
+    script = """
+        trap 'echo reload' HUP USR1 USR2
+        (echo ready; until [ -e end ]; do sleep 0.02; done; echo survived) &
+        until wait; do :; done"""
+    with Program(directory, "holder", *lock, "sh", "-c", script) as holder:
+        holder.lines(1)
+        waiter = Program(directory, "waiter", *lock, "true")
+        waits_for(cluster, "locks/reloaded/", 2)
+        for count, number in enumerate((SIGHUP, SIGUSR1, SIGUSR2), 2):
+            waiter.process.send_signal(number)
+            holder.process.send_signal(number)
+            holder.lines(count)
+        (directory / "end").touch()
+        assert holder.wait() == 0 and holder.said().split() == ["ready", *["reload"] * 3, "survived"]
+        assert waiter.wait() == 0

@@ -321,10 +321,13 @@ def test_join_opens_the_ports_that_the_members_have(first, machine):
     assert text.count("ListenMetrics=") == 1 and ":4723" in text
 
 
-def test_root_on_a_joined_node_is_told_how_to_get_a_lock(first, machine):
+def test_root_on_a_joined_node_gets_a_lock_or_is_told_how(first, machine):
     join(machine, first)
     lock = ["lock", "job", "--", "true"]
+    assert machine.ctl(*lock).returncode == 0
+    (machine.etc / "authority").rename(machine.etc / "away")
     hint = machine.ctl(*lock).stderr
+    (machine.etc / "away").rename(machine.etc / "authority")
     assert "raftkvctl invite --user=admin | raftkvctl join -" in hint and "--bus" not in hint
     machine.ok("join", "-", input=machine.ok("invite", "--user=admin")["token"])
     assert machine.ctl(*lock).returncode == 0

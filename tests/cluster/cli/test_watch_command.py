@@ -284,3 +284,26 @@ def test_the_changed_key_does_not_replace_the_private_key(secured, directory, wa
         node.start()
         secured.cluster.put(node, b"key", b"two")
         wait_until("the watch has resumed", lambda: "key two" in watch.said())
+
+
+@pytest.mark.parametrize("over", ["tcp", "bus"])
+def test_a_command_runs_at_the_start_and_once_for_a_burst_until_it_succeeds(cluster, directory, over):
+    node, broken = cluster.nodes[0], directory / "broken"
+    script = f'echo "$RAFTKV_EVENT $RAFTKV_REVISION$RAFTKV_KEY$(cat)"; ! rm {broken} 2> /dev/null'
+    words = ["--prefix=burst/", "--initial", "--batch=200ms", "--", "sh", "-c", script]
+    watching = Watching(directory, [node.client_address], *words)
+    if over == "bus":
+        watching.command[1:2] = [f"--bus={cluster.bus.address}", f"--node={node.name}"]
+    with node.client() as client:
+        for number in range(8):
+            client.put(b"burst/%d" % number, b"value")
+        broken.touch()
+        with watching:
+            failed, repeated = watching.lines(2)
+            assert failed == repeated and failed.startswith("initial ")
+            delete = [f"--endpoints={node.client_address}", "--output=json", "delete", "--prefix=burst/"]
+            deleted = json.loads(run(RAFTKVCTL, *delete).stdout)["revision"]
+            watching.lines(3)
+            put = client.put(b"burst/last", b"value").revision
+            assert watching.lines(4)[2:] == [f"batch {deleted}", f"batch {put}"]
+            assert watching.end() == 0

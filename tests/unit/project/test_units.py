@@ -66,6 +66,14 @@ def check_renew_unit(directory, service):
     check_soundness(directory, instance)
 
 
+def check_singleton_units(directory, built):
+    instances = [Path(directory) / f"raftkv-{name}@report.service" for name in ("singleton", "guard")]
+    for instance in instances:
+        text = (built / instance.name.replace("report", "")).read_text()
+        instance.write_text(re.sub(r"=/\S*/raftkvctl ", "=/bin/true ", text))
+    check_soundness(directory, *instances)
+
+
 def check_etcd_unit(directory, service):
     """It must never stop an etcd that runs on the machine."""
     copy, text = Path(directory) / service.name, service.read_text()
@@ -100,6 +108,7 @@ def main():
         check_restarts(text)
         check_exposure(instance)
         check_soundness(directory, instance, Path(directory) / target.name)
+        check_singleton_units(directory, unit.parent)
         check_backup_units(directory, backup, timer)
         check_archive_unit(directory, archive, backup)
         check_renew_unit(directory, renew)

@@ -1,0 +1,152 @@
+#include "client/singleton/prepare.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+#include "client/singleton/run_files.h"
+
+#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:-_.\\@"
+
+/* The suffixes are separated and followed by spaces. */
+static bool has_suffix(const char *name, const char *suffixes) {
+    _cleanup_free_ char *suffix = xasprintf("%s ", strrchr(name, '.') ?: "none");
+
+    return strstr(suffixes, suffix) != NULL;
+}
+
+int prepare_manager(struct invocation *invocation, struct manager *manager) {
+    const char *instance = invocation->arguments->positional[0];
+    _cleanup_free_ char *name = xasprintf(
+        "%s%s", instance, has_suffix(instance, ".service .timer .path .socket ") ? "" : ".service");
+
+    if (!*instance || name[strspn(name, NAME_CHARACTERS)] || strlen(name) >= UNIT_NAME_SIZE)
+        return fail_usage(invocation, "\"%s\" is not the name of a unit.", instance);
+    if (has_suffix(instance, ".target .mount .automount .swap .slice .scope .device "))
+        return fail_usage(
+            invocation,
+            "%s cannot be stopped by a deadline. Use a service, timer, path or socket unit.",
+            instance);
+    if (geteuid() != 0 || !getenv("NOTIFY_SOCKET"))
+        return fail_usage(invocation,
+                          "singleton runs only in its own unit, as root. Use \"systemctl enable "
+                          "--now raftkv-singleton@%s.service\".",
+                          instance);
+    manager_init(manager, name);
+    return 0;
+}
+
+static bool is_enabled(const struct unit_state *state) {
+    return strcmp(state->file, "enabled") == 0 || strcmp(state->file, "enabled-runtime") == 0;
+}
+
+/* The state is empty if systemd does not answer. */
+static struct unit_state state_of(const char *template, const char *instance) {
+    _cleanup_free_ char *name = xasprintf("%s@%s.service", template, instance);
+    _cleanup_(manager_deinit) struct manager manager = {0};
+
+    manager_init(&manager, name);
+    manager_refresh(&manager);
+    return manager.units[0].state;
+}
+
+bool singleton_is_disabled(const char *instance) {
+    const struct unit_state state = state_of("raftkv-singleton", instance);
+
+    return *state.file && !is_enabled(&state);
+}
+
+static int check_unit(struct invocation *invocation, const struct unit *unit) {
+    const struct unit_state *state = &unit->state;
+    const char *name = unit->name;
+
+    if (strcmp(state->load, "not-found") == 0)
+        return fail_usage(invocation, "%s does not exist on this machine.", name);
+    if (strcmp(state->load, "loaded") != 0)
+        return fail_usage(invocation, "%s cannot be loaded (%s). See \"systemctl status %s\".",
+                          name, state->load, name);
+    if (strcmp(state->id, name) != 0)
+        return fail_usage(
+            invocation, "%s is an alias. Use the name %s, so that all machines take the same lock.",
+            name, state->id);
+    if (is_enabled(state))
+        return fail_usage(invocation,
+                          "%s is enabled, so it would start at boot without the lock. Run "
+                          "\"systemctl disable %s\".",
+                          name, name);
+    if (state->refuses_stop)
+        return fail_usage(invocation, "%s has RefuseManualStop=yes, so it could not be stopped.",
+                          name);
+    return 0;
+}
+
+static int check_units(struct invocation *invocation, const struct manager *manager) {
+    const struct unit *unit = &manager->units[0];
+
+    for (size_t i = 0; i < manager->count; i++) {
+        int status = check_unit(invocation, &manager->units[i]);
+
+        if (status != 0)
+            return status;
+    }
+    if (unit->state.refuses_start)
+        return fail_usage(invocation, "%s has RefuseManualStart=yes, so it cannot be started.",
+                          unit->name);
+    if (strcmp(unit->state.type, "oneshot") == 0 && !unit->state.remains)
+        return fail_usage(
+            invocation,
+            "%s is a oneshot unit, which the machines would run over and over. Set "
+            "RemainAfterExit=yes, or use its timer: raftkv-singleton@NAME.timer.service.",
+            unit->name);
+    if (!has_suffix(manager->units[manager->count - 1].name, ".service "))
+        return fail_usage(invocation, "%s must start exactly one service.", unit->name);
+    return 0;
+}
+
+static int write_files(struct invocation *invocation, const struct manager *manager) {
+    const char *name = manager->units[0].name;
+    int r = run_files_lock(name);
+
+    if (r == -EWOULDBLOCK)
+        return fail_usage(invocation, "Another raftkv-singleton@ unit already runs %s here.", name);
+    if (r == 0)
+        r = run_file_write(name, "standby", "");
+    for (size_t i = 0; i < manager->count && r == 0; i++)
+        r = drop_in_write(name, manager->units[i].name);
+    if (r < 0)
+        return fail_local(invocation,
+                          "Cannot write to " RUN_DIRECTORY " and /run/systemd/system: %s.",
+                          strerror(-r));
+    return 0;
+}
+
+static int refresh(struct invocation *invocation, struct manager *manager) {
+    return manager_refresh(manager) ? 0 : fail_local(invocation, "%s", manager->failure.message);
+}
+
+static int check_guard(struct invocation *invocation) {
+    const char *instance = invocation->arguments->positional[0];
+    const struct unit_state guard = state_of("raftkv-guard", instance);
+
+    if (strcmp(guard.active, "active") == 0)
+        return 0;
+    return fail_local(invocation, "raftkv-guard@%s.service is not running.", instance);
+}
+
+int prepare_unit(struct invocation *invocation, struct manager *manager) {
+    int status = refresh(invocation, manager);
+
+    if (status == 0)
+        status = check_units(invocation, manager);
+    if (status == 0)
+        status = check_guard(invocation);
+    if (status == 0)
+        status = write_files(invocation, manager);
+    if (status == 0)
+        status = refresh(invocation, manager);
+    /* systemd loads an unused unit afresh, and then finds the drop-in without a reload. */
+    if (status != 0 || (manager->units[0].state.has_drop_in &&
+                        manager->units[manager->count - 1].state.has_drop_in))
+        return status;
+    manager_call(manager, "Reload", "");
+    return refresh(invocation, manager);
+}

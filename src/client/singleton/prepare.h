@@ -1,0 +1,15 @@
+/* prepare: checks that a unit can be run as a singleton, and installs its drop-in. */
+#pragma once
+
+#include "client/core/invocation.h"
+#include "client/singleton/manager.h"
+
+/* These return an exit status: EXIT_STATUS_USAGE if trying again would not help. */
+
+/* Initializes the manager for the unit that the command line names. */
+int prepare_manager(struct invocation *invocation, struct manager *manager);
+/* Afterwards, systemd refuses to start the unit until its file "standby" is removed. */
+int prepare_unit(struct invocation *invocation, struct manager *manager);
+
+/* Whether raftkv-singleton@INSTANCE.service is known not to be enabled. */
+bool singleton_is_disabled(const char *instance);

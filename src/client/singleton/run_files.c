@@ -1,0 +1,75 @@
+#include "client/singleton/run_files.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/file.h"
+
+static char *path_of(const char *unit, const char *suffix) {
+    return xasprintf(RUN_DIRECTORY "/%s.%s", unit, suffix);
+}
+
+static int save(const char *path, const char *text) {
+    return file_save(path, text_bytes(text), &(struct file_options){.mode = 0644});
+}
+
+int run_file_write(const char *unit, const char *suffix, const char *text) {
+    _cleanup_free_ char *path = path_of(unit, suffix);
+
+    return save(path, text);
+}
+
+void run_file_remove(const char *unit, const char *suffix) {
+    _cleanup_free_ char *path = path_of(unit, suffix);
+
+    unlink(path);
+}
+
+int run_files_lock(const char *unit) {
+    _cleanup_free_ char *path = path_of(unit, "lock");
+    int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+
+    return fd < 0 || flock(fd, LOCK_EX | LOCK_NB) < 0 ? -errno : 0;
+}
+
+int deadlines_publish(const char *unit, struct deadlines deadlines) {
+    _cleanup_free_ char *text =
+        xasprintf("%" PRIu64 " %" PRIu64 "\n", deadlines.stop_at, deadlines.kill_at);
+
+    return run_file_write(unit, "lease", text);
+}
+
+bool deadlines_load(const char *unit, struct deadlines *ret) {
+    _cleanup_free_ char *path = path_of(unit, "lease");
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+    char *rest;
+    int r = file_load(path, 0, 4096, &text);
+
+    if (r == -ENOENT)
+        return false;
+    ret->stop_at = strtoull(r < 0 ? "" : (const char *)text.data, &rest, 10);
+    ret->kill_at = strtoull(rest, NULL, 10);
+    if (ret->kill_at < ret->stop_at)
+        ret->stop_at = ret->kill_at;
+    return true;
+}
+
+int drop_in_write(const char *unit, const char *target) {
+    _cleanup_free_ char *directory = xasprintf("/run/systemd/system/%s.d", target);
+    _cleanup_free_ char *path = xasprintf("%s/" DROP_IN_NAME, directory);
+    _cleanup_free_ char *service =
+        xasprintf("\n[Service]\nEnvironmentFile=-" RUN_DIRECTORY "/%s.env\n", unit);
+    _cleanup_free_ char *text =
+        xasprintf("# Written by raftkv-singleton@.service; see raftkvctl(1).\n"
+                  "[Unit]\nAssertPathExists=!" RUN_DIRECTORY "/%s.standby\n%s",
+                  unit, strcmp(strrchr(target, '.'), ".service") == 0 ? service : "");
+
+    if (path_exists(path)) /* a new file would make systemctl ask for a reload */
+        return 0;
+    if (mkdir(directory, 0755) < 0 && errno != EEXIST)
+        return -errno;
+    return save(path, text);
+}
