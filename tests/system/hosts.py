@@ -4,6 +4,7 @@ so each has a disk of its own, which stays when it is powered off."""
 import os
 import shlex
 import shutil
+import signal
 import subprocess
 import time
 from pathlib import Path
@@ -122,6 +123,11 @@ class Host:
         subprocess.run(["kill", "-KILL", str(self.pid)], check=True)
         self.process.wait(LIMIT)
 
+    def shut_down(self):
+        """An orderly shutdown; see the signals in systemd(1)."""
+        os.kill(self.pid, signal.SIGRTMIN + 4)
+        self.process.wait(LIMIT)
+
     def scrap(self):
         """The host with its disk is gone."""
         if self.is_on():
@@ -173,6 +179,11 @@ class Host:
         """The id of a unit's only process, as it is outside of the host."""
         [group] = (CGROUPS / self.work.name / self.name).rglob(unit)
         return int((group / "cgroup.procs").read_text())
+
+    def freeze(self, unit, frozen=True):
+        """Freezes or thaws the cgroup of a unit, without systemd's knowledge."""
+        [group] = (CGROUPS / self.work.name / self.name).rglob(unit)
+        (group / "cgroup.freeze").write_text(str(int(frozen)))
 
     def show(self, unit, name):
         return self.run("systemctl", "show", "--property", name, "--value", unit).strip()

@@ -12,37 +12,6 @@ SYSTEM_BUS = "unix:path=/run/dbus/system_bus_socket"
 PAGES = ["man/raftkvctl.1.scd", "man/raftkv-bench.1.scd", "man/dbus_page.py", "docs/guide/locks.md"]
 
 
-def test_the_unit_runs_on_one_host_at_a_time(cluster: Cluster, hosts: list[Host]) -> None:
-    endpoints = f"[Service]\nEnvironment=RAFTKV_ENDPOINTS={cluster.endpoints()}\n"
-    for host in hosts:
-        host.write("/usr/local/bin/report", "#!/bin/sh\necho reports\nexec sleep infinity\n")
-        host.run("chmod", "+x", "/usr/local/bin/report")
-        host.run("cp", f"{EXAMPLES}/report.service", "/run/systemd/system")
-        host.write("/run/systemd/system/report.service.d/endpoints.conf", endpoints)
-        host.run("systemctl", "daemon-reload")
-        host.run("systemctl", "start", "report")
-
-    def reporting() -> list[Host]:
-        return [host for host in hosts if host.run("sh", "-c", "pgrep -f '^sleep infinity' || true")]
-
-    def waiting() -> int:
-        return len(cluster.nodes[0].ctl("list", "--keys-only", "locks/report/").split())
-
-    try:
-        wait_until("all want to run it", lambda: waiting() == 3 and reporting())
-        for left in (2, 1, 0):
-            [one] = wait_until("one runs it", reporting)
-            one.run("systemctl", "stop", "report")
-            assert one.show("report", "ActiveState") == "inactive" and one not in reporting()
-            wait_until("the others want to", lambda left=left: waiting() == left)
-    finally:
-        for host in hosts:
-            host.run("systemctl", "stop", "report")
-            host.run("rm", "-r", "/usr/local/bin/report", "/run/systemd/system/report.service.d")
-            host.run("rm", "/run/systemd/system/report.service")
-            host.run("systemctl", "daemon-reload")
-
-
 def test_programs_find_their_peers(cluster: Cluster, hosts: list[Host]) -> None:
     """A Python program that needs nothing of raftkv but the schema. If it is so slow that it loses
     its lease, it starts again."""

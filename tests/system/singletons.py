@@ -1,0 +1,115 @@
+"""Machines from init and join that run singletons, and the record of when a unit ran where."""
+
+import itertools
+import time
+from collections import namedtuple
+from concurrent.futures import ThreadPoolExecutor
+
+from hosts import wait_until
+
+TTL = 6  # seconds
+UNITS = "/etc/systemd/system"
+# Appends the time to a file of its own, 50 times a second. All hosts have the same clock.
+RECORDER = """#!/bin/bash
+record=/var/lib/runs/${0##*/}
+mkdir -p $record
+exec >> $record/$RAFTKV_LOCK_TOKEN-$INVOCATION_ID 3<> <(:)
+trap 'echo reloaded >&2' HUP
+trap 'ending=yes' TERM
+echo $EPOCHREALTIME
+[ -z "$NOTIFY_SOCKET" ] || systemd-notify --ready
+while [ -z "$ending" ] || [ -e $record.lingers ]; do
+    [ ! -e $record.fails ] || exit 1
+    read -r -t 0.02 -u 3
+    echo $EPOCHREALTIME
+done
+"""
+
+Run = namedtuple("Run", "start end token host")
+
+
+def each(function, items):
+    with ThreadPoolExecutor(8) as pool:
+        return list(pool.map(function, items))
+
+
+def on_disk(host, path):
+    """A file of a host, which can be reached even while that is off."""
+    return host.directory / "root" / path.lstrip("/")
+
+
+def cut(host, others):
+    for other in others:
+        host.cut_to(other)
+        other.cut_to(host)
+
+
+def mend(hosts):
+    each(lambda pair: pair[0].mend_to(pair[1]), itertools.permutations(hosts, 2))
+
+
+def overlaps(runs):
+    return [(a, b) for a, b in itertools.combinations(runs, 2) if a.host != b.host and b.start <= a.end]
+
+
+class Singleton:
+    """A unit on all hosts. Its program, /usr/local/bin/NAME, is the recorder."""
+
+    def __init__(self, hosts, instance):
+        self.hosts, self.name = hosts, instance.split(".")[0]
+        self.unit = instance if "." in instance else f"{instance}.service"
+        self.supervisor = f"raftkv-singleton@{instance}.service"
+        self.guard = f"raftkv-guard@{instance}.service"
+        self.program = f"/usr/local/bin/{self.name}"
+        for host in hosts:
+            on_disk(host, f"/var/lib/runs/{self.name}").mkdir(parents=True, exist_ok=True)
+            on_disk(host, self.program).write_text(RECORDER)
+            on_disk(host, self.program).chmod(0o755)
+
+    def install(self, *settings):
+        for host in self.hosts:
+            host.write(f"{UNITS}/{self.name}.service", "\n".join(["[Service]", *settings, ""]))
+        return self
+
+    def set(self, host, behaviour, on=True):
+        """The program "lingers" after SIGTERM, or "fails"."""
+        file = on_disk(host, f"/var/lib/runs/{self.name}.{behaviour}")
+        if on:
+            file.touch()
+        else:
+            file.unlink(missing_ok=True)
+
+    def runs(self):
+        found = []
+        for host in self.hosts:
+            for file in on_disk(host, f"/var/lib/runs/{self.name}").iterdir():
+                if times := file.read_text().split("\n")[:-1]:
+                    found.append(Run(float(times[0]), float(times[-1]), int(file.name.split("-")[0]), host))
+        return sorted(found, key=lambda run: run.start)
+
+    def running(self, after=None):
+        """Waits for a run that is alive now, with a later token than the run `after`."""
+        now, token = time.time(), after.token if after else 0
+        return wait_until(
+            f"{self.unit} runs", lambda: [r for r in self.runs() if r.end > now and r.token > token]
+        )[-1]
+
+    def status(self, host):
+        return host.show(self.supervisor, "StatusText")
+
+    def settled(self):
+        """Waits until one host is active and all others name it. Returns that host."""
+
+        def active():
+            texts = {host: self.status(host) for host in self.hosts}
+            for host in self.hosts:
+                standbys = [f"standby; active on {host.name}"] * (len(self.hosts) - 1)
+                if texts[host] == "active here" and sorted(texts.values())[1:] == standbys:
+                    return host
+
+        return wait_until(f"all hosts agree where {self.unit} is active", active)
+
+    def check(self):
+        runs = self.runs()
+        assert not overlaps(runs)
+        assert all(a.token < b.token for a, b in itertools.pairwise(runs) if a.host != b.host)
