@@ -158,8 +158,8 @@ _/etc/raftkv/NAME/tls.crt_, _tls.key_, _ca.crt_, _ca.crl_
 	*raftkv.conf*(5).
 
 _/var/lib/raftkv/NAME_
-	The default data directory; see _DataDirectory_=. Never copy it to another node or replace it with an older copy. A
-	member that forgets what it has acknowledged can cause the cluster to lose writes.
+	The default data directory; see _DataDirectory_=. Never copy it to another node. A member that is restored from a
+	disk image catches up or is repaired. If a majority is restored, the writes after the images may be lost.
 
 _/var/lib/raftkv/NAME/damaged_
 	The files that the last repair has set aside; see _Repair_=. They are only for analysis, and may be deleted.
@@ -228,6 +228,15 @@ _bd23b93e629f48288bc69c4e26d328ef_
 
 _ddddc984d83d486fb1e79a21ba7f48a2_
 	The time that the leader records for revisions is ahead of this machine's clock, or the leader's clock was set.
+
+_9f6497e3582d4cb5b6be6af895aa1720_
+	This node and another member have different writes under one revision. RAFTKV_TERM, RAFTKV_MEMBER.
+
+_ece418d5791147c4aec00fc01a8eb445_
+	A member has an older data directory, and a voter that may have newer writes does not answer. RAFTKV_TERM, RAFTKV_MEMBER.
+
+_39dca9dd4bdd4f969ebc06476a650ca1_
+	A member with an older data directory is admitted, because too few voters have a current one. RAFTKV_TERM, RAFTKV_MEMBER.
 
 _8545f91c7d0f4acdb5af74442c3c4012_
 	The data directory is an outdated copy, and the node stops. RAFTKV_TERM, RAFTKV_MEMBER, RAFTKV_PEER.

@@ -17,6 +17,7 @@ enum {
 const struct data_file data_files[] = {
     {"identity", .flags = DISTINCTIVE | WRITABLE, .lost_with = DAMAGE_MEMBER},
     {"founding", .lost_with = DAMAGE_MEMBER},
+    {"lineage", .lost_with = DAMAGE_MEMBER},
     {"log", .flags = EARLY | WRITABLE, .lost_with = DAMAGE_MEMBER, .head = "floor",
      .contents = "@(log.??????????|floor|synced)*"},
     {"scrub", .flags = DISTINCTIVE, .lost_with = DAMAGE_STATE},

@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include "base/cluster/repair.h"
+#include "base/cluster/standing.h"
 #include "base/error.h"
 #include "base/limits.h"
 
@@ -79,6 +80,7 @@ struct identity {
     char name[MEMBER_NAME_MAX + 1];
     char peer_address[ADDRESS_MAX + 1];   /* as advertised */
     char client_address[ADDRESS_MAX + 1]; /* as advertised */
+    struct standing standing;
     struct formation formation;
     struct repair_request repair;
     bool certified; /* set by the receiver of a hello: a certificate has proved the name */

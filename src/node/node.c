@@ -76,6 +76,7 @@ static const struct node_part parts[] = {
     {NULL, removal_note, NULL, NULL, NULL},
     {NULL, history_advance, history_deadline, history_busy, history_deinit},
     {storage_tick, storage_resume_apply, storage_deadline, NULL, storage_deinit},
+    {lineage_file_tick, NULL, lineage_file_deadline, lineage_file_busy, lineage_file_deinit},
     {streams_advance, NULL, streams_deadline, streams_busy, streams_deinit},
     {backups_tick, NULL, backups_deadline, backups_busy, backups_deinit},
     {staging_advance, NULL, staging_deadline, staging_busy, staging_deinit},
@@ -90,6 +91,7 @@ static const struct node_part parts[] = {
     {restored_tick, NULL, restored_deadline, NULL, NULL},
     {announce_tick, NULL, announce_deadline, NULL, NULL},
     {relocation_tick, relocation_flush, relocation_deadline, NULL, NULL},
+    {rollback_tick, NULL, rollback_deadline, NULL, NULL},
     {copies_tick, NULL, copies_deadline, NULL, NULL},
     {repair_tick, NULL, repair_deadline, NULL, NULL},
     {NULL, stop_advance, stop_deadline, NULL, NULL},
@@ -125,6 +127,7 @@ static void flush_requests(struct node *node) {
 void node_flush(struct node *node) {
     member_require_protocol(node->member, kv_protocol(node->state));
     slow_disk_check(node);
+    rollback_update(node);
     flush_requests(node);
     /* Telling the service may propose anew, which changes the member again: that is told the next
      * time. */

@@ -66,6 +66,7 @@ static void count_since_mark(struct node *node, const struct log_recovery *recov
 
 static int open_member(struct node *node, const struct node_options *options,
                        const struct log_recovery *recovery, struct failure *failure) {
+    _cleanup_(buffer_deinit) struct buffer lineage = lineage_file_read(node);
     struct member_options member = {
         .host = node->host,
         .effects = &node->effects,
@@ -78,6 +79,7 @@ static int open_member(struct node *node, const struct node_options *options,
         .mark = recovery->mark,
         .removed_index = node->directory.removed_index,
         .first_index = recovery->first_index,
+        .lineage = buffer_bytes(&lineage),
         .entries = recovery->entries,
         .entry_count = recovery->last_index + 1 - recovery->first_index,
     };
@@ -309,6 +311,7 @@ static struct node *allocate(struct host *host, const struct node_options *optio
         .load = storage_load,
         .snapshot_wanted = streams_want,
         .install = staging_install,
+        .save_lineage = lineage_file_save,
         .changed = note_changed,
         .submitting = wall_time_stamp,
     };

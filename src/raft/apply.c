@@ -141,6 +141,7 @@ void member_applied(struct member *member, const void *results, size_t result_si
         return;
     member->applied_index = first + batch.count - 1;
     member->applied_term = batch.entries[batch.count - 1].term;
+    divergence_save(member, member->applied_index);
     apply_note_readable(member);
     if (member_is_leader(member) && member->applied_term == member->raft.current_term)
         member->serving = true;

@@ -7,6 +7,7 @@
 #include "base/defect.h"
 #include "base/limits.h"
 #include "base/memory.h"
+#include "proto/bytes.h"
 #include "raft/configuration.h"
 
 /* What libraft 0.22.1 puts into its own messages (its src/message.h). The versions stand for fields
@@ -44,6 +45,7 @@ static uint8_t *encode_append(const struct raft_append_entries *args,
     append.leader_commit = args->leader_commit;
     append.access_revision = sender->access_revision;
     append.leader_last_index = sender->last_index;
+    append.lineage = bytes_field(sender->lineage.data, sender->lineage.size);
     if (args->n_entries > 0) {
         entries = xcalloc(args->n_entries, sizeof(*entries));
         pointers = xcalloc(args->n_entries, sizeof(*pointers));
@@ -75,7 +77,8 @@ static uint8_t *encode_append_result(const struct raft_append_entries_result *ar
                 ret_size);
 }
 
-static uint8_t *encode_vote(const struct raft_request_vote *args, size_t *ret_size) {
+static uint8_t *encode_vote(const struct raft_request_vote *args, const struct codec_sender *sender,
+                            size_t *ret_size) {
     Raftkv__V1__RequestVote vote = RAFTKV__V1__REQUEST_VOTE__INIT;
 
     vote.term = args->term;
@@ -83,6 +86,7 @@ static uint8_t *encode_vote(const struct raft_request_vote *args, size_t *ret_si
     vote.last_log_term = args->last_log_term;
     vote.disrupt_leader = args->disrupt_leader;
     vote.pre_vote = args->pre_vote;
+    vote.lineage = bytes_field(sender->lineage.data, sender->lineage.size);
     return pack(&PEER_MESSAGE_OF(REQUEST_VOTE, request_vote, &vote)->base, 0, ret_size);
 }
 
@@ -114,7 +118,7 @@ uint8_t *codec_encode(const struct raft_message *message, const struct codec_sen
     case RAFT_APPEND_ENTRIES_RESULT:
         return encode_append_result(&message->append_entries_result, sender, ret_size);
     case RAFT_REQUEST_VOTE:
-        return encode_vote(&message->request_vote, ret_size);
+        return encode_vote(&message->request_vote, sender, ret_size);
     case RAFT_REQUEST_VOTE_RESULT:
         return encode_vote_result(&message->request_vote_result, ret_size);
     case RAFT_TIMEOUT_NOW:

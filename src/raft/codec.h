@@ -27,6 +27,7 @@ struct condition {
 struct codec_sender {
     raft_index last_index;    /* last_log_index of a result is clamped to it (hazard L16) */
     uint64_t access_revision; /* in AppendEntries */
+    struct bytes lineage;     /* there, and in RequestVote */
     /* In its results: */
     uint16_t unusable_capacity;
     struct condition condition;

@@ -147,7 +147,7 @@ uint64_t confirm_deadline(const struct member *member) {
 void confirm_asked(struct member *member, uint64_t from, const Raftkv__V1__ConfirmTerm *confirm) {
     Raftkv__V1__TermConfirmed confirmed = RAFTKV__V1__TERM_CONFIRMED__INIT;
 
-    if (member->raft.current_term != confirm->term)
+    if (member->raft.current_term != confirm->term || member->divergence.contradicted != 0)
         return;
     confirmed.term = confirm->term;
     confirmed.round = confirm->round;

@@ -43,6 +43,9 @@ struct member_effects {
     /* Follower: makes the staged snapshot the state, durably, and the log empty behind it; then
      * calls member_installed(). */
     void (*install)(void *data, const struct log_mark *mark);
+    /* Stores these bytes for member_options.lineage, before any later change of the log. They
+     * are only borrowed. May be NULL. */
+    void (*save_lineage)(void *data, struct bytes lineage);
     /* Something of the view, the progress of others or the configuration changed. */
     void (*changed)(void *data);
     /* Leader: this command is the first of a submission, and its data may still be extended. May
@@ -59,13 +62,14 @@ struct member_options {
     uint64_t heartbeat;        /* ms */
     size_t cache_size;         /* bytes of recent entries kept in memory */
 
-    /* What was found on disk. Entries carry data for type CHANGE only; all of it is copied. */
+    /* What was found on disk. Commands carry no data; all of it is copied. */
     uint64_t term;
     uint64_t vote;
     struct log_mark mark;
     uint64_t first_index;
     const struct log_entry *entries;
     size_t entry_count;
+    struct bytes lineage;         /* as last saved; may be empty */
     uint64_t removed_index;       /* of the view in an earlier run; 0: none */
     uint64_t applied_index;       /* of the state */
     uint64_t configuration_index; /* applied in the state; 0: none */

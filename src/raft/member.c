@@ -35,6 +35,7 @@ void member_delay_election(struct member *member, uint64_t ms) {
 static void note_leader_known(struct member *member) {
     member->election_not_before = 0;
     member->withdrawal.election_deferred = false;
+    member->divergence.contradicted = 0;
 }
 
 /* ---- one step ---- */
@@ -90,6 +91,7 @@ static void follow_state(struct member *member) {
         member->serving = DEFECT(SKIP_BARRIER);
         member->propose.own_barrier_wanted = true;
         member->office_since = member_now(member);
+        divergence_begin_term(member);
         member->expelled_index = 0; /* 0.3.0 kept it after the node was added again */
         note_leader_known(member);
     }
@@ -242,6 +244,11 @@ int member_receive(struct member *member, uint64_t from, const Raftkv__V1__PeerM
 
     if (member->failed)
         return 0;
+    verdict = divergence_check(member, from, peer, ret_reason);
+    if (verdict != GUARD_PASS) {
+        say_dropped(member, from, *ret_reason);
+        return verdict == GUARD_CLOSE ? -EBADMSG : 0;
+    }
     if (peer->body_case == RAFTKV__V1__PEER_MESSAGE__BODY_REMOVED) {
         removing_receive(member, from, peer->removed);
         return 0;

@@ -128,6 +128,10 @@ struct member_view {
     uint64_t removed_index;
 };
 void member_get_view(const struct member *member, struct member_view *ret);
+/* Sets all fields except `refused`. */
+void member_get_standing(const struct member *member, struct standing *standing);
+/* The random id of the term that this member leads; 0 if it does not lead. */
+uint64_t member_term_id(const struct member *member);
 /* server_public_id() of this member, also after its removal. */
 uint64_t member_public_id(const struct member *member);
 /* member_view.removed, without computing the rest of the view. */
@@ -190,7 +194,7 @@ bool member_progress(const struct member *member, uint64_t id, uint64_t *ret_mat
  * A proposal whose leader lost its office waits until its index is applied, by this entry or
  * another.
  */
-enum { BARRIER_SIZE = 8 }; /* zero bytes: what libraft's own barriers carry */
+enum { BARRIER_SIZE = 8 }; /* as in libraft's own; zero, except for the term id in the first */
 
 struct proposal {
     uint8_t *data; /* malloc'd; taken by member_propose() */

@@ -4,6 +4,7 @@
 #include <raft.h>
 
 #include "base/check.h"
+#include "base/complaints.h"
 #include "base/journal.h"
 #include "base/memory.h"
 #include "base/without_const.h"
@@ -14,6 +15,7 @@
 #include "raft/group_commit.h"
 #include "raft/guard.h"
 #include "raft/libraft.h"
+#include "raft/lineage.h"
 
 enum {
     APPLY_ENTRIES_MAX = 1024,
@@ -135,6 +137,17 @@ struct lag {
     } samples[LAG_SAMPLES];   /* the oldest first */
     size_t count;
     bool lagging;
+};
+
+/* divergence.c */
+struct divergence {
+    struct lineage own;
+    struct lineage other;  /* of the message that is being handled */
+    struct buffer encoded; /* the last result of an encoding function */
+    uint64_t saved_term;   /* the newest that was given to save_lineage() */
+    uint64_t term_id;      /* while this member leads */
+    uint64_t contradicted; /* as in struct standing */
+    struct complaints complaints;
 };
 
 struct start_state {
@@ -284,6 +297,7 @@ struct member {
     struct removing_state removing;
     struct space_state space;
     struct lag lag;
+    struct divergence divergence;
     struct replacement replacement;
     struct failover failover;
     struct withdrawal withdrawal;
@@ -346,6 +360,23 @@ bool follower_can_catch_up(const struct member *member, uint64_t id);
 /* lag.c */
 /* For each AppendEntries of the current leader. */
 void lag_note_commit(struct member *member, uint64_t leader_commit);
+
+/* divergence.c */
+void divergence_load(struct member *member, const struct member_options *options);
+void divergence_deinit(struct member *member);
+void divergence_begin_term(struct member *member);
+/* Before the entry is appended. Writes the term id into the data of a leader's first barrier. */
+void divergence_add_entry(struct member *member, const struct log_entry *entry);
+/* Saves the lineage up to this committed entry, unless its term is saved already. */
+void divergence_save(struct member *member, uint64_t index);
+/* Adopts the lineage of the InstallSnapshot that is being handled. */
+void divergence_install(struct member *member, const struct log_mark *mark);
+/* The result of these two is valid until the next call of either. */
+struct bytes divergence_encode_until(struct member *member, uint64_t index);
+struct bytes divergence_encode_for(struct member *member, const struct raft_message *message);
+/* Like guard_receive(), for every message and before it has any effect. */
+enum guard_verdict divergence_check(struct member *member, uint64_t from,
+                                    const Raftkv__V1__PeerMessage *peer, const char **ret_reason);
 
 /* failover.c */
 /* When a follower gives up on its silent leader; 0: libraft's timer decides. */

@@ -141,11 +141,12 @@ void send_lost_office(struct member *member) {
     }
 }
 
-static uint8_t *encode(const struct member *member, const struct raft_message *message,
+static uint8_t *encode(struct member *member, const struct raft_message *message,
                        size_t *ret_size) {
     const struct codec_sender self = {
         .last_index = member->entries.last_index,
         .access_revision = member->access_revision,
+        .lineage = divergence_encode_for(member, message),
         .unusable_capacity = member->space.unusable_capacity,
         .condition = member->withdrawal.own,
     };

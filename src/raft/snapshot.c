@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "proto/bytes.h"
 #include "raft/codec.h"
 #include "raft/member_internal.h"
 
@@ -76,6 +77,7 @@ uint64_t member_compacted(struct member *member, const struct log_mark *mark,
     event.snapshot.trailing = (unsigned)(mark->index + 1 - keep_from);
     if (!member_step(member, &event))
         return 0;
+    divergence_save(member, mark->index);
     return keep_from;
 }
 
@@ -117,6 +119,7 @@ uint64_t member_log_wanted(struct member *member, uint64_t bytes) {
 bool member_send_install(struct member *member, uint64_t id, const struct log_mark *mark) {
     Raftkv__V1__InstallSnapshot install = RAFTKV__V1__INSTALL_SNAPSHOT__INIT;
     struct sender *sender = member_sender(member, id);
+    struct bytes lineage;
 
     if (!member_needs_snapshot(member, id) || !write_vote_durable(member) ||
         withdrawal_withholds_state(member))
@@ -129,6 +132,8 @@ bool member_send_install(struct member *member, uint64_t id, const struct log_ma
     install.configuration_index = mark->configuration_index;
     install.configuration.data = mark->configuration;
     install.configuration.len = mark->configuration_size;
+    lineage = divergence_encode_until(member, mark->index);
+    install.lineage = bytes_field(lineage.data, lineage.size);
     member_send(member, id, PEER_MESSAGE_OF(INSTALL_SNAPSHOT, install_snapshot, &install));
     return true;
 }
@@ -219,6 +224,7 @@ void snapshot_begin_install(struct member *member, struct raft_update *update) {
     member->snapshot.staged = (struct log_mark){0};
     write_forget_entries(member);
     entries_reset(&member->entries, metadata->index, metadata->term);
+    divergence_install(member, &member->snapshot.installing_mark);
     member_event(&event, member, NULL);
     journal_field(&event, "RAFTKV_INDEX=%llu", (unsigned long long)metadata->index);
     journal_with(LOG_NOTICE, event.fields, "Installing the state at index %llu from the leader.",

@@ -94,6 +94,7 @@ static int take_state(struct member *member, const struct member_options *option
     member->start.last_index = member->entries.last_index;
     member->durable_index = member->entries.last_index;
     member->start.last_term = entries_term(&member->entries, member->start.last_index);
+    divergence_load(member, options);
     apply_note_readable(member);
     if (options->configuration_index > 0) {
         result = decode(options, options->configuration, options->configuration_size,
@@ -251,6 +252,7 @@ struct member *member_free(struct member *member) {
     snapshot_deinit(member);
     propose_end_all(member);
     confirm_deinit(member);
+    divergence_deinit(member);
     membership_end_all(member);
     send_deinit(member);
     batch_deinit(&member->write.gathering.batch);

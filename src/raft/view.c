@@ -91,6 +91,16 @@ void member_get_view(const struct member *member, struct member_view *ret) {
     };
 }
 
+void member_get_standing(const struct member *member, struct standing *standing) {
+    const struct entries *entries = &member->entries;
+
+    standing->last_index = entries->last_index;
+    standing->last_term = entries_term(entries, entries->last_index);
+    standing->accepted = leader_of(member) != 0 &&
+                         entries_term(entries, member->applied_index) == member->raft.current_term;
+    standing->contradicted = member->divergence.contradicted;
+}
+
 uint64_t member_public_id(const struct member *member) {
     return member->reservation_id ?: member->id;
 }

@@ -54,6 +54,7 @@ static void truncate_log(struct member *member, uint64_t index) {
 
     check(index > member->applied_index);
     entries_truncate(&member->entries, index);
+    lineage_truncate(&member->divergence.own, index);
     if (member->durable_index >= index)
         member->durable_index = index - 1;
     if (member->write.in_flight && member->write.writing.valid_last >= index)
@@ -97,6 +98,7 @@ void write_entries(struct member *member, uint64_t first_index, struct raft_entr
             memory = entries[i].batch;
             blob = blob_new(memory);
         }
+        divergence_add_entry(member, &entry);
         entries_append(&member->entries, &entry, blob);
         batch_add(&gathering->batch, &entry, blob);
     }

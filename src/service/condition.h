@@ -18,6 +18,7 @@ struct service;
 enum obstacle {
     OBSTACLE_DUPLICATE,    /* membership: its directory is a copy, or has a second cluster */
     OBSTACLE_REMOVED,      /* membership: it was told so, in this run or an earlier one */
+    OBSTACLE_ROLLED_BACK,  /* membership: it is suspect; see docs/internals/rollbacks.md */
     OBSTACLE_DATA_DIFFERS, /* it has the alarm data-differs */
     OBSTACLE_DISK_DEAD,    /* a disk operation has run for so long that only a restart helps */
     OBSTACLE_DISK_HANGS,   /* one that requests wait for has run for DUE_MS */

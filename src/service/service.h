@@ -236,6 +236,7 @@ void service_set_verify_interval(struct service *service, uint64_t milliseconds)
 /* What only the node knows about its condition (condition.h). */
 struct node_facts {
     bool duplicate;   /* its directory is a copy, or it has created a second cluster */
+    bool rolled_back; /* it contradicts a leader, or is refused for an older data directory */
     bool in_repair;   /* from the request for a repair until its end */
     bool listed;      /* a configuration names it, even if that is not applied yet */
     bool turned_away; /* a cluster has refused it, or expects another node at its address */

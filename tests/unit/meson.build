@@ -121,7 +121,7 @@ unit_tests = [
 
   {
     'folder': 'raft',
-    'names': ['codec', 'configuration', 'group_commit', 'guard', 'hazards', 'hazards_office'],
+    'names': ['codec', 'configuration', 'group_commit', 'guard', 'hazards', 'hazards_office', 'lineage'],
     'link': [support['raft_driver'], lib_raft, proto_libraries],
   },
   {

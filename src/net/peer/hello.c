@@ -86,6 +86,28 @@ static void get_repair(const Raftkv__V1__Identity *message, struct repair_reques
     repair_set_text(ret->obstacle, message->repair_obstacle);
 }
 
+static void put_standing(Raftkv__V1__Identity *message, const struct standing *standing) {
+    message->last_term = standing->last_term;
+    message->last_index = standing->last_index;
+    message->accepted = standing->accepted;
+    message->contradicted = standing->contradicted;
+    message->refused_runs = numbers(standing->refused);
+    for (size_t i = 0; i < MEMBERS_MAX; i++)
+        if (standing->refused[i] != 0)
+            message->n_refused_runs = i + 1;
+}
+
+static void get_standing(const Raftkv__V1__Identity *message, struct standing *ret) {
+    *ret = (struct standing){
+        .last_term = message->last_term,
+        .last_index = message->last_index,
+        .accepted = message->accepted,
+        .contradicted = message->contradicted,
+    };
+    for (size_t i = 0; i < message->n_refused_runs && i < MEMBERS_MAX; i++)
+        ret->refused[i] = message->refused_runs[i];
+}
+
 void hello_put_identity(Raftkv__V1__Identity *message, const struct identity *identity) {
     raftkv__v1__identity__init(message);
     message->cluster_id = identity->cluster_id;
@@ -102,6 +124,7 @@ void hello_put_identity(Raftkv__V1__Identity *message, const struct identity *id
     message->n_runs = RUNS_KEPT;
     while (message->n_runs > 0 && identity->runs[message->n_runs - 1] == 0)
         message->n_runs--;
+    put_standing(message, &identity->standing);
     put_formation(message, &identity->formation);
     put_repair(message, &identity->repair);
 }
@@ -155,6 +178,7 @@ int hello_get_identity(const Raftkv__V1__Identity *message, struct identity *ret
     strcpy(ret->client_address, message->client_address);
     for (size_t i = 0; i < message->n_runs && i < RUNS_KEPT; i++)
         ret->runs[i] = message->runs[i];
+    get_standing(message, &ret->standing);
     get_formation(message, &ret->formation);
     get_repair(message, &ret->repair);
     return 0;

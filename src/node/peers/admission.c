@@ -57,6 +57,7 @@ int admission_check_identity(struct node *node, const struct identity *from,
             failure, ERROR_UNSUPPORTED,
             "Member %s runs an older raftkv that cannot read this cluster's log; upgrade it.",
             from->name);
+    rollback_note_hello(node, from);
     result = copies_check(node, from, failure);
     return result == 0 ? check_against_configuration(node, from, failure) : result;
 }
@@ -94,6 +95,7 @@ static void remember(struct node *node, const struct identity *from) {
     if (node->identity.formation.token == 0 && from->cluster_id != 0)
         node->identity.formation.token = from->formation.token;
     known_remember(node, from);
+    rollback_note_admitted(node, from);
     relocation_note_hello(node, from);
     incarnations_save(node);
 }

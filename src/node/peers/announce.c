@@ -58,7 +58,7 @@ static uint64_t wanted_from(const struct node *node) {
     member_get_view(node->member, &view);
     if (node->stopping || view.removed)
         return UINT64_MAX;
-    if (is_joining(node) || node->peers->announcement.misplaced)
+    if (is_joining(node) || node->peers->announcement.misplaced || rollback_is_suspected(node))
         return 0;
     return lonely_from(node, &view);
 }

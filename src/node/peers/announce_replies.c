@@ -148,22 +148,27 @@ static void confirm(struct node *node, const struct identity *from, uint64_t ter
     member_propose(node->member, &replies->barrier);
 }
 
-static void answer_removed(struct node *node, const struct identity *from, uint64_t term,
-                           struct announce_reply *ret) {
+/* Whether a barrier has committed since an earlier announcement of this incarnation. If not, this
+ * proposes one when it is that node's turn. */
+static bool confirm_for(struct node *node, const struct identity *from, uint64_t term) {
     const struct announce_replies *replies = &node->peers->replies;
     bool is_confirmed =
         node->host->now(node->host) < replies->confirmed_until && replies->term == term;
 
-    announce_reply_set(ret, ERROR_OK, "The leader is checking whether %s is a member.", from->name);
-    if (member_is_peer(node->member, from->member_id) || member_is_adding(node->member, from->name))
-        return;
-    if (is_confirmed && replies->member_id == from->member_id &&
-        replies->incarnation == from->incarnation) {
-        announce_reply_set(ret, ERROR_NOT_FOUND, "%s is not a member of the cluster.", from->name);
-        ret->configuration_index = member_configuration(node->member)->index;
-    } else if (!is_confirmed && !replies->confirming) {
+    if (!is_confirmed && !replies->confirming)
         confirm(node, from, term);
-    }
+    return is_confirmed && replies->member_id == from->member_id &&
+           replies->incarnation == from->incarnation;
+}
+
+static void answer_removed(struct node *node, const struct identity *from, uint64_t term,
+                           struct announce_reply *ret) {
+    announce_reply_set(ret, ERROR_OK, "The leader is checking whether %s is a member.", from->name);
+    if (member_is_peer(node->member, from->member_id) ||
+        member_is_adding(node->member, from->name) || !confirm_for(node, from, term))
+        return;
+    announce_reply_set(ret, ERROR_NOT_FOUND, "%s is not a member of the cluster.", from->name);
+    ret->configuration_index = member_configuration(node->member)->index;
 }
 
 /* ---- names ---- */
@@ -251,6 +256,10 @@ void node_announced(struct node *node, const struct identity *from, struct annou
         announce_reply_set(ret, ERROR_OK, "The configuration already has this address.");
     else
         answer_moved(node, from, ret);
+    /* While its last incarnation counts as answering, it would exit instead of being repaired. */
+    if (ret->copy && rollback_needs_majority(node, from))
+        ret->copy = confirm_for(node, from, view.term) &&
+                    !member_is_answering(node->member, from->member_id);
     ret->outdated =
         (ret->copy || ret->configuration_index != 0) && repair_replies_is_outdated(node, from);
 }

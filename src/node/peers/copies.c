@@ -15,8 +15,9 @@
  * (incarnations.c). They admit a later one once the links to and from the previous one have closed.
  * While those are up, they probe the previous one: if it replies, the later one is a copy and stays
  * refused. An incarnation that does not descend from the previous one lacks what that has
- * acknowledged, and is always refused. So is one whose log ends before an entry that an earlier
+ * acknowledged, and is refused. So is one whose log ends before an entry that an earlier
  * incarnation acknowledged to this leader. The leader notifies the copy (announce_replies.c).
+ * rollback.c has the exceptions for a cluster that was restored from disk images.
  *
  * A copy records durably that it is one. The original continues to acknowledge writes, so the copy
  * must not replace it later either.
@@ -108,7 +109,8 @@ static int say_outdated(const struct known_member *known, const struct identity 
         return failure_set(
             failure, ERROR_ALREADY_EXISTS,
             "Member %s has an outdated copy of its data directory, which may lack writes that it "
-            "acknowledged. Remove the member, and add it again with an empty directory.",
+            "acknowledged. If it does not recover while all others run, remove the member, and "
+            "add it again with an empty directory.",
             from->name);
     return failure_set(failure, ERROR_ALREADY_EXISTS,
                        "This data directory is outdated: member %s has since run on a copy of it "
@@ -139,12 +141,19 @@ int copies_check(struct node *node, const struct identity *from, struct failure 
     const struct known_member *known = find_last_incarnation(node, from->member_id, &past);
     enum succession succession = known ? compare(known, from) : SAME_INCARNATION;
 
+    if (rollback_contradicts(node, from))
+        return failure_set(
+            failure, ERROR_ALREADY_EXISTS,
+            "Member %s has writes that the majority lost when it was restored from disk images. "
+            "Remove the member, and add it again with an empty directory.",
+            from->name);
     if (!known || DEFECT(WIPED_UNDER_OLD_ID) || DEFECT(COPY_TAKES_PART))
         return 0;
     if (is_known_copy(known, from))
         return say_copy(from->name, known->peer_address, failure);
-    if (succession == ANOTHER_HISTORY ||
-        (succession == LATER_INCARNATION && was_set_back(node, from)))
+    if ((succession == ANOTHER_HISTORY ||
+         (succession == LATER_INCARNATION && was_set_back(node, from))) &&
+        !rollback_allows(node, from))
         return say_outdated(known, from, failure);
     if (succession == SAME_INCARNATION || known->ended ||
         (!node->host->hears(node->host, known->id) && !node->host->linked(node->host, known->id)))

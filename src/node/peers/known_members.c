@@ -20,7 +20,8 @@ struct known_member *known_find(struct node *node, uint64_t id) {
 void known_remember(struct node *node, const struct identity *from) {
     const struct known_member *found = find(node, from->member_id);
     struct known_member *known = &node->peers->known[0];
-    bool same_incarnation = found && found->incarnation == from->incarnation;
+    bool same_incarnation =
+        found && found->incarnation == from->incarnation && found->nonce == from->runs[0];
     bool replaced = !found && node->peers->known_count == KNOWN_MEMBERS_MAX;
 
     if (found)

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "base/cluster/attempts.h"
+#include "base/complaints.h"
 #include "node/core/core.h"
 #include "node/peers/handshake.h"
 
@@ -73,7 +74,7 @@ struct announce_replies {
     bool moving;
     struct failed_move failed[MEMBERS_MAX];
 
-    /* The removed member that announced itself last, and the barrier that confirms this term. */
+    /* The refused node that announced itself last, and the barrier that confirms this term. */
     uint64_t member_id, incarnation, term;
     bool confirming;
     struct proposal barrier;
@@ -100,6 +101,32 @@ struct copies {
     bool examining;
     uint64_t examine_at;
     uint64_t examined_id, examined_nonce;
+};
+
+/* An incarnation of another member, at that member's address, with an older data directory. */
+struct outdated_member {
+    uint64_t id, nonce;
+    enum { OUTDATED_UNUSED, OUTDATED_REFUSED, OUTDATED_ALLOWED, OUTDATED_ADMITTED } state;
+};
+
+/* A member without a leader asks one voter after the other for its identity. */
+struct survey {
+    uint64_t start_at; /* UINT64_MAX: it is in progress */
+    uint64_t version;  /* member_peers_version() at its start */
+    size_t next;       /* a position in member_peers() */
+    struct server asked;
+    struct surveyed_voter {
+        uint64_t id, nonce;
+        struct standing standing;
+    } voters[MEMBERS_MAX];
+    size_t count;
+};
+
+struct rollback {
+    bool is_refused; /* as outdated, and no leader has accepted this node since */
+    struct outdated_member others[MEMBERS_MAX];
+    struct survey survey;
+    struct complaints complaints;
 };
 
 /* Where to dial a member while the configuration has that address for it. */
@@ -184,6 +211,7 @@ struct peers {
     struct announce_replies replies;
     struct removal removal;
     struct copies copies;
+    struct rollback rollback;
     struct relocation relocation;
     struct second_cluster second;
     struct repair_replies repairs;
@@ -285,6 +313,24 @@ uint64_t copies_deadline(const struct node *node);
 int copies_check(struct node *node, const struct identity *from, struct failure *failure);
 /* Stops this node because it runs on a copy. `why` is a sentence for the journal. */
 void copies_found(struct node *node, const char *why);
+
+/* rollback.c */
+/* Whether this node contradicts a leader, or is refused as outdated. It must serve nothing. */
+bool rollback_is_suspected(const struct node *node);
+/* Updates the standing in this node's identity. */
+void rollback_update(struct node *node);
+/* For each identity of a member of this cluster, and again if its link is admitted. */
+void rollback_note_hello(struct node *node, const struct identity *from);
+void rollback_note_admitted(struct node *node, const struct identity *from);
+/* Whether to admit an outdated incarnation nevertheless. Otherwise records the refusal. */
+bool rollback_allows(struct node *node, const struct identity *from);
+/* Whether this node leads, and the other one reports that its log contradicts this one's. */
+bool rollback_contradicts(const struct node *node, const struct identity *from);
+/* Whether a majority may have been rolled back with that node, or without it. The leader must then
+ * confirm its leadership before it tells the node to give up its data. */
+bool rollback_needs_majority(const struct node *node, const struct identity *from);
+void rollback_tick(struct node *node);
+uint64_t rollback_deadline(const struct node *node);
 
 /* second_cluster.c */
 /* This node has just created its cluster. */

@@ -64,8 +64,9 @@ const char *repair_replies_damage_of(void *data, uint64_t member_id) {
 
 /* ---- whether the node is that member ---- */
 
+/* The node has the later id if the others were restored from images taken before its repair. */
 static bool continues(const struct server *server, uint64_t id) {
-    return server->id == id || is_successor_of(server->id, id);
+    return server->id == id || is_successor_of(server->id, id) || is_successor_of(id, server->id);
 }
 
 bool repair_replies_is_outdated(struct node *node, const struct identity *from) {

@@ -138,6 +138,12 @@ struct measure {
     struct histogram write_latency; /* us, of a write to the log */
 };
 
+struct lineage_file {
+    unsigned writes; /* in flight */
+    char *unwritten; /* the text of the last one, if that has failed */
+    uint64_t retry_at;
+};
+
 struct storage {
     struct node *node;
     struct job persist_job, apply_job;
@@ -173,6 +179,7 @@ struct storage {
     struct merge merge;
     struct compaction compaction;
     struct install install;
+    struct lineage_file lineage;
     struct space space;
     struct slow_disk slow_disk;
     struct scrubbing scrubbing;
@@ -227,6 +234,16 @@ void compaction_tick(struct node *node);
 uint64_t compaction_deadline(const struct node *node);
 bool compaction_busy(const struct node *node);
 void compaction_deinit(struct node *node);
+
+/* lineage_file.c */
+/* The caller frees the result. It is empty if the file is missing or unusable. */
+struct buffer lineage_file_read(const struct node *node);
+/* Implements member_effects.save_lineage(). */
+void lineage_file_save(void *data, struct bytes lineage);
+void lineage_file_tick(struct node *node);
+uint64_t lineage_file_deadline(const struct node *node);
+bool lineage_file_busy(const struct node *node);
+void lineage_file_deinit(struct node *node);
 
 /* install.c */
 /* Takes over the complete stage that the stream `number` has brought. */

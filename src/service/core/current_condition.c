@@ -20,6 +20,7 @@ static uint64_t of_membership(const struct service *service, const struct member
     /* clang-format off */
     return WHEN(facts->duplicate, DUPLICATE)
         ?: WHEN(view->removed || view->awaits_adding, REMOVED)
+        ?: WHEN(facts->rolled_back, ROLLED_BACK)
         ?: WHEN(facts->in_repair && lacks_data(view), REPAIRING)
         ?: WHEN(is_unlisted && is_empty && !service->asks_to_join, NEW)
         ?: WHEN(facts->stranded && facts->turned_away, LEFT_BEHIND)

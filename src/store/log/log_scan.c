@@ -49,7 +49,7 @@ static int scan_batch(struct log_content *content, struct log_scan *scan, struct
 
         if (r == 0)
             r = record_read_entry(reader, &entry);
-        entry.data = r == 0 && entry.type == ENTRY_CHANGE ? xmemdup(entry.data, entry.size) : NULL;
+        entry.data = r == 0 && entry.type != ENTRY_COMMAND ? xmemdup(entry.data, entry.size) : NULL;
         scan->entries[i - index->first_index] = entry;
     }
     return r;

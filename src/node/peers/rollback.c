@@ -1,0 +1,248 @@
+/*
+ * rollback: members that run at their own address with an older data directory
+ * (docs/internals/rollbacks.md#members-that-have-forgotten). copies.c finds and refuses them. This
+ * file lets them know, and admits them again where no leader could repair them.
+ */
+#include <string.h>
+
+#include "base/defect.h"
+#include "node/peers/peers.h"
+
+enum { ANSWER_MS = 1500, SURVEY_PAUSE_MS = 250 };
+
+static bool has_leader(const struct node *node) {
+    struct member_view view;
+
+    member_get_view(node->member, &view);
+    return view.leader != 0;
+}
+
+static bool refuses(const struct standing *standing, uint64_t nonce) {
+    for (size_t i = 0; i < MEMBERS_MAX && nonce != 0; i++)
+        if (standing->refused[i] == nonce)
+            return true;
+    return false;
+}
+
+/* ---- this node ---- */
+
+bool rollback_is_suspected(const struct node *node) {
+    return node->peers->rollback.is_refused || node->peers->outdated ||
+           node->identity.standing.contradicted != 0;
+}
+
+void rollback_note_hello(struct node *node, const struct identity *from) {
+    if (refuses(&from->standing, node->identity.runs[0]) && !has_leader(node))
+        node->changed = node->peers->rollback.is_refused = true;
+}
+
+/* An admitted member stays in the list until there is a leader, so that all voters' surveys have
+ * the same result. */
+void rollback_update(struct node *node) {
+    struct rollback *rollback = &node->peers->rollback;
+    struct standing *standing = &node->identity.standing;
+
+    member_get_standing(node->member, standing);
+    if (rollback->is_refused && standing->accepted)
+        rollback->is_refused = false;
+    for (size_t i = 0; i < MEMBERS_MAX; i++) {
+        struct outdated_member *other = &rollback->others[i];
+
+        if (other->id != 0 && (!member_is_peer(node->member, other->id) ||
+                               (other->state == OUTDATED_ADMITTED && standing->accepted)))
+            *other = (struct outdated_member){0};
+        standing->refused[i] = other->nonce;
+    }
+}
+
+/* ---- other members ---- */
+
+static struct outdated_member *find(const struct node *node, uint64_t id) {
+    for (size_t i = 0; i < MEMBERS_MAX; i++)
+        if (node->peers->rollback.others[i].id == id)
+            return &node->peers->rollback.others[i];
+    return NULL;
+}
+
+static bool is_at_own_address(struct node *node, const struct identity *from) {
+    const struct known_member *known = known_find(node, from->member_id);
+    struct configuration members;
+    const struct server *server;
+
+    member_peers(node->member, &members);
+    server = configuration_find(&members, from->member_id);
+    return server && strcmp(server->peer_address, from->peer_address) == 0 &&
+           (!known || strcmp(known->peer_address, from->peer_address) == 0);
+}
+
+bool rollback_allows(struct node *node, const struct identity *from) {
+    struct outdated_member *other = find(node, from->member_id) ?: find(node, 0);
+
+    if (!other || !is_at_own_address(node, from))
+        return false;
+    if (from->standing.accepted && !member_is_leader(node->member))
+        return true;
+    if (other->state == OUTDATED_ALLOWED && other->nonce == from->runs[0])
+        return true;
+    *other = (struct outdated_member){from->member_id, from->runs[0], OUTDATED_REFUSED};
+    rollback_update(node);
+    return false;
+}
+
+void rollback_note_admitted(struct node *node, const struct identity *from) {
+    struct outdated_member *other = find(node, from->member_id);
+
+    if (other)
+        other->state = OUTDATED_ADMITTED;
+}
+
+bool rollback_contradicts(const struct node *node, const struct identity *from) {
+    return from->standing.contradicted != 0 &&
+           from->standing.contradicted == member_term_id(node->member);
+}
+
+bool rollback_needs_majority(const struct node *node, const struct identity *from) {
+    return rollback_contradicts(node, from) || refuses(&node->identity.standing, from->runs[0]);
+}
+
+/* ---- the survey of all voters ---- */
+
+static bool is_refused_by_any(const struct survey *survey, uint64_t nonce) {
+    for (size_t i = 0; i < survey->count; i++)
+        if (refuses(&survey->voters[i].standing, nonce))
+            return true;
+    return false;
+}
+
+static bool has_newest_log(const struct survey *survey, const struct standing *standing) {
+    for (size_t i = 0; i < survey->count && !DEFECT(OLDER_IMAGE_ELECTED); i++) {
+        const struct standing *other = &survey->voters[i].standing;
+
+        if (other->last_term > standing->last_term ||
+            (other->last_term == standing->last_term && other->last_index > standing->last_index))
+            return false;
+    }
+    return true;
+}
+
+static void allow(struct node *node, const struct surveyed_voter *voter, const char *name) {
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_ROLLBACK_ACCEPTED);
+    struct outdated_member *other = find(node, voter->id);
+
+    if (!other || other->nonce != voter->nonce || other->state != OUTDATED_REFUSED)
+        return;
+    other->state = OUTDATED_ALLOWED;
+    member_event(&event, node->member, name);
+    journal_with(LOG_WARNING, event.fields,
+                 "Admitting member %s with its older data directory, because too few voters have a "
+                 "current one. The cluster continues with the newest log of any voter.",
+                 name);
+}
+
+static void add_voter(struct survey *survey, const struct identity *voter) {
+    check(survey->count < MEMBERS_MAX);
+    survey->voters[survey->count++] =
+        (struct surveyed_voter){voter->member_id, voter->runs[0], voter->standing};
+}
+
+static void conclude(struct node *node, const struct configuration *members) {
+    const struct server *self = configuration_find(members, node->identity.member_id);
+    struct survey *survey = &node->peers->rollback.survey;
+    size_t current = 0;
+
+    if (!self || self->role != MEMBER_VOTER || DEFECT(IMAGES_REFUSE_EACH_OTHER))
+        return;
+    add_voter(survey, &node->identity);
+    for (size_t i = 0; i < survey->count; i++)
+        current += !is_refused_by_any(survey, survey->voters[i].nonce);
+    if (current > configuration_voters(members) / 2)
+        return;
+    for (size_t i = 0; i < survey->count; i++) {
+        const struct surveyed_voter *voter = &survey->voters[i];
+
+        if (has_newest_log(survey, &node->identity.standing) ||
+            has_newest_log(survey, &voter->standing))
+            allow(node, voter, configuration_name_of(members, voter->id));
+    }
+}
+
+static void end_survey(struct node *node) {
+    node->peers->rollback.survey = (struct survey){.start_at = node_now(node) + SURVEY_PAUSE_MS};
+}
+
+static void log_missing(struct node *node, const char *name) {
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_ROLLBACK_WAITS);
+
+    member_event(&event, node->member, name);
+    complain(&node->peers->rollback.complaints, node_now(node), &event,
+             "A member has an older data directory, and %s may have newer writes. Start %s with "
+             "raftkv 0.5.0 or later. If its data is lost and no leader is elected, stop all "
+             "members, and use raftkvd --recover on the one with the newest log.",
+             name, name);
+}
+
+static void ask_next(struct node *node);
+
+static void answered(void *data, const struct identity *there, const struct failure *failure) {
+    struct node *node = data;
+    struct survey *survey = &node->peers->rollback.survey;
+    struct failure ignored;
+
+    (void)failure;
+    if (node->stopping || has_leader(node) || (there && there->standing.accepted) ||
+        survey->version != member_peers_version(node->member)) {
+        end_survey(node);
+    } else if (there && there->member_id == survey->asked.id &&
+               there->cluster_id == node->identity.cluster_id && there->protocol >= PROTOCOL_V8) {
+        (void)admission_check_identity(node, there, &ignored); /* it may be outdated too */
+        add_voter(survey, there);
+        ask_next(node);
+    } else if (DEFECT(MISSING_VOTER_IGNORED)) {
+        ask_next(node);
+    } else {
+        log_missing(node, survey->asked.name);
+        end_survey(node);
+    }
+}
+
+static void ask_next(struct node *node) {
+    struct survey *survey = &node->peers->rollback.survey;
+    struct configuration members;
+
+    member_peers(node->member, &members);
+    while (survey->next < members.count) {
+        const struct server *server = &members.servers[survey->next++];
+        const char *address = relocation_address(node, server);
+
+        if (server->role != MEMBER_VOTER || server_is_vacant(server) ||
+            server->id == node->identity.member_id)
+            continue;
+        survey->asked = *server;
+        if (address[0])
+            node->host->identify(node->host, address, ANSWER_MS, answered, node);
+        else
+            answered(node, NULL, NULL);
+        return;
+    }
+    conclude(node, &members);
+    end_survey(node);
+}
+
+uint64_t rollback_deadline(const struct node *node) {
+    const struct rollback *rollback = &node->peers->rollback;
+
+    for (size_t i = 0; i < MEMBERS_MAX; i++)
+        if (rollback->others[i].state == OUTDATED_REFUSED && !node->stopping && !has_leader(node))
+            return rollback->survey.start_at;
+    return UINT64_MAX;
+}
+
+void rollback_tick(struct node *node) {
+    struct survey *survey = &node->peers->rollback.survey;
+
+    if (node_now(node) < rollback_deadline(node))
+        return;
+    survey->start_at = UINT64_MAX;
+    survey->version = member_peers_version(node->member);
+    ask_next(node);
+}

@@ -1,0 +1,107 @@
+/*
+ * lineage_file: keeps the member's lineage when the log is compacted (docs/internals/rollbacks.md).
+ * A node runs without the file, and then knows only the terms in its log.
+ */
+#include <errno.h>
+#include <inttypes.h>
+
+#include "base/base64.h"
+#include "node/storage/storage.h"
+#include "store/fs/space.h"
+#include "store/fs/sync.h"
+
+#define LINEAGE_FILE "lineage"
+
+enum { RETRY_MS = 5000 };
+
+struct lineage_write {
+    struct job job;
+    struct node *node;
+    char *text;
+    int result;
+};
+
+/* A file that is left from before a recovery or a repair describes another log. */
+static char *format_header(const struct node *node) {
+    return xasprintf("cluster=%016" PRIx64 "\nmember=%016" PRIx64 "\nterms=",
+                     node->identity.cluster_id, node->identity.member_id);
+}
+
+struct buffer lineage_file_read(const struct node *node) {
+    _cleanup_free_ char *header = format_header(node), *text = NULL;
+    struct buffer lineage = BUFFER_NULL;
+    struct bytes encoded;
+
+    if (store_read_file(node->directory.path, LINEAGE_FILE, &text) < 0 ||
+        strncmp(text, header, strlen(header)) != 0)
+        return lineage;
+    encoded = text_bytes(text + strlen(header));
+    if (!base64_decode_strict(encoded, buffer_reserve(&lineage, base64_decoded_max(encoded.size)),
+                              &lineage.size))
+        lineage.size = 0;
+    return lineage;
+}
+
+static void write_work(struct job *job) {
+    struct lineage_write *write = container_of(job, struct lineage_write, job);
+
+    write->result = store_space_error(
+        store_replace_file(write->node->directory.path, LINEAGE_FILE, write->text));
+}
+
+static void write_done(struct job *job) {
+    struct lineage_write *write = container_of(job, struct lineage_write, job);
+    struct lineage_file *file = &write->node->storage->lineage;
+
+    file->writes--;
+    /* The scrub reports a directory that was deleted. */
+    if (write->result < 0 && write->result != -ENOSPC && write->result != -ENOENT) {
+        node_fatal(write->node, "Cannot write the file `" LINEAGE_FILE "`", write->result);
+    } else if (write->result < 0 && file->writes == 0) {
+        file->unwritten = TAKE(write->text);
+        file->retry_at = node_now(write->node) + RETRY_MS;
+    }
+    free(write->text);
+    free(write);
+}
+
+/* The log lane is serial, so the file is durable before the log loses what it describes. */
+static void start_write(struct node *node, char *text) {
+    struct lineage_write *write = xmalloc(sizeof *write);
+
+    *write = (struct lineage_write){
+        .job = {.run = write_work, .done = write_done},
+        .node = node,
+        .text = text,
+    };
+    free(TAKE(node->storage->lineage.unwritten));
+    node->storage->lineage.writes++;
+    node->host->submit(node->host, LANE_LOG, &write->job);
+}
+
+void lineage_file_save(void *data, struct bytes lineage) {
+    _cleanup_free_ char *header = format_header(data);
+    _cleanup_free_ char *encoded = xcalloc(1, base64_encoded_size(lineage.size) + 1);
+
+    base64_encode(lineage, encoded);
+    start_write(data, xasprintf("%s%s\n", header, encoded));
+}
+
+uint64_t lineage_file_deadline(const struct node *node) {
+    const struct lineage_file *file = &node->storage->lineage;
+
+    return file->unwritten && !node->stopping ? file->retry_at : UINT64_MAX;
+}
+
+void lineage_file_tick(struct node *node) {
+    if (node_now(node) >= lineage_file_deadline(node))
+        start_write(node, TAKE(node->storage->lineage.unwritten));
+}
+
+bool lineage_file_busy(const struct node *node) {
+    return node->storage->lineage.writes > 0;
+}
+
+void lineage_file_deinit(struct node *node) {
+    free(TAKE(node->storage->lineage.unwritten));
+}
