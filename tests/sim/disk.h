@@ -14,7 +14,8 @@
 #include <sys/types.h>
 
 #define DISK_PREFIX "/raftkv-sim/"
-enum { DISKS_MAX = 10, SECTOR_SIZE = 512 };
+/* Paths reach only the first ten disks. The others hold images. */
+enum { DISKS_MAX = 20, SECTOR_SIZE = 512 };
 
 struct disk;
 

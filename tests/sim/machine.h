@@ -61,6 +61,7 @@ struct machine {
     enum join_policy allow_join;
     bool etcd_access_rules;
     enum repair_policy repair; /* also makes it scrub often */
+    bool never_scrubs;
     bool damaged;              /* its files may be, so its reads may fail */
     uint32_t log_file_size, state_file_size;
     size_t log_batch_bytes; /* 0: the default, about as much as is written at a time */

@@ -57,6 +57,7 @@ foreach name : [
   'kv/access/access_write', 'kv/write/delete_range', 'kv/mvcc/gaps', 'kv/mvcc/interests', 'kv/core/range', 'kv/mvcc/times',
   'kv/invitation_records', 'kv/transaction/compare', 'kv/transaction/transaction', 'kv/write/write',
   'net/frame',
+  'node/peers/rollback', 'raft/divergence', 'raft/lineage',
   'node/core/random_id', 'node/forming/agreement', 'node/forming/formation', 'node/forming/restored',
   'node/messages', 'node/peers/admission', 'node/peers/copies', 'node/peers/incarnations',
   'node/peers/second_cluster', 'node/storage/compaction', 'node/storage/history', 'node/storage/storage', 'node/transfer/snapshot_streams',
@@ -352,9 +353,12 @@ test(
 
 test_repairs = executable(
   'test_repairs',
-  ['scenario_main.c', 'scenario.c', 'repairs.c', 'damage.c', 'defects.c'],
+  ['scenario_main.c', 'scenario.c', 'repairs.c', 'rollbacks.c', 'damage.c', 'defects.c'],
   objects: lib_defects.extract_objects(
     '../../src/node/peers/repair_replies.c',
+    '../../src/node/peers/rollback.c',
+    '../../src/raft/divergence.c',
+    '../../src/raft/lineage.c',
     '../../src/node/repair/start.c',
     '../../src/raft/promotion.c',
     '../../src/raft/repairing.c',
@@ -372,6 +376,17 @@ test('repairs', test_repairs, args: ['1', '20'], suite: 'sim', timeout: 300)
 foreach defect : [
   # A member starts with a new log under its old id. Symptom: it can vote without entries that it has acknowledged.
   'vote-after-lost-log',
+  # Only the numbers of terms are compared, or a start ignores the file `lineage`, or the lineage of a leader or of a candidate is
+  # not checked. Symptom of each: after a restore of images, members disagree, or miss a write that was acknowledged since.
+  'term-ids-ignored',
+  'lineage-forgotten',
+  'diverged-leader-followed',
+  'diverged-candidate-elected',
+  # Outdated members are admitted without regard to the newest log, or to a voter that is down. Symptom: a write in an image is lost.
+  'older-image-elected',
+  'missing-voter-ignored',
+  # They are never admitted. Symptom: images of stopped members elect no leader.
+  'images-refuse-each-other',
   # The repair of a state discards the log too. The symptom is the same.
   'repair-drops-log',
   # The leader does not count the healthy voters. Symptom: a member gives up its data although most are damaged.

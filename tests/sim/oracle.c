@@ -68,6 +68,7 @@ static struct {
     uint64_t *state_hashes; /* by applied index; 0: not seen */
     size_t state_hash_capacity;
     struct oracle_figures figures;
+    bool stopped;
 } oracle;
 
 /* ---- terms ---- */
@@ -465,6 +466,9 @@ void oracle_look(struct machine *machine) {
     struct seen *seen = &oracle.seen[machine->number];
     bool changed;
 
+    if (oracle.stopped)
+        return;
+    must(member->divergence.complaints.count == 0, "%s finds a second history", machine->name);
     if (member->entries.first_index > seen->first_index && !member->snapshot.installing) {
         record("%s has entries from %" PRIu64 " on", machine->name, member->entries.first_index);
         oracle.figures.cuts++;
@@ -608,6 +612,8 @@ void oracle_ran(struct machine *machine, struct job *job) {
     struct node *node = machine->node;
     uint64_t applied, term;
 
+    if (oracle.stopped)
+        return;
     if (job == &node->storage->persist_job)
         look_at_write(machine);
     if (job == &node->forming->creation.job && node->forming->creation.result == 0)
@@ -662,6 +668,8 @@ void oracle_started(struct machine *machine) {
     const struct member *member = node_member(machine->node);
     uint64_t applied, term;
 
+    if (oracle.stopped)
+        return;
     seen->id = node_identity(machine->node)->member_id;
     seen->first_index = member->entries.first_index;
     begin_behind(&seen->durable, seen->first_index - 1);
@@ -702,6 +710,10 @@ void oracle_refused(const struct machine *from, const struct machine *to, const 
 
 void oracle_init(void) {
     grow_facts();
+}
+
+void oracle_stop(void) {
+    oracle.stopped = true;
 }
 
 /* ---- the whole ---- */

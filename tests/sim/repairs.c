@@ -12,6 +12,7 @@
 #include "node/parts.h"
 #include "oracle.h"
 #include "proto/health.h"
+#include "rollbacks.h"
 #include "scenario.h"
 #include "store/fs/files.h"
 #include "store/log/log_files.h"
@@ -24,6 +25,7 @@ static struct patient {
 } patients[MACHINES_MAX + 1];
 
 static struct machine *subject; /* of the special case */
+static bool rolls_back;         /* this seed belongs to rollbacks.c */
 
 static struct member_view view_of(const struct machine *machine) {
     struct member_view view;
@@ -41,6 +43,8 @@ static bool has_alarm(const struct machine *machine, enum alarm alarm) {
 }
 
 void scenario_check(void) {
+    if (rolls_back)
+        return;
     for (unsigned i = 1; i <= machine_count; i++) {
         struct patient *patient = &patients[i];
         struct member_view view;
@@ -418,6 +422,11 @@ void scenario_run(void) {
         power_fails_everywhere,
     };
 
+    rolls_back = rollbacks_choose();
+    if (rolls_back) {
+        rollbacks_run();
+        return;
+    }
     form_cluster();
     clients_start(&(struct clients_options){
         .count = (unsigned)chance_between(1, 4),

@@ -18,6 +18,8 @@ static struct {
 } rot;
 
 void rot_configure(const struct machine *machine, struct node_options *options) {
+    if (machine->never_scrubs)
+        return;
     options->scrub_ms = rot.active || machine->repair != REPAIR_NO ? INTERVAL_MS : 0;
     options->scrub_step_bytes = 8 * (size_t)machine->state_file_size;
 }

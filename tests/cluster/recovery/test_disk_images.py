@@ -1,0 +1,148 @@
+"""Machines are restored from disk images that were taken at different times."""
+
+import shutil
+
+import pytest
+
+from lib.cluster import RAFTKVD, run
+from lib.damage import wait_until_flushed
+from lib.releases import LATEST, build_release
+from lib.scraping import ctl
+from lib.secured import says
+from lib.waiting import wait_until
+
+EXIT_STATUS_COPY = 4
+
+
+def image_of(node):
+    return node.data.with_name(f"image-of-{node.name}")
+
+
+def take_image(node):
+    shutil.copytree(node.data, image_of(node), ignore=shutil.ignore_patterns("ballast"))
+
+
+def take_image_while_running(node):
+    node.pause()
+    take_image(node)
+    node.resume()
+
+
+def restore(cluster, nodes):
+    cluster.kill_all_at_once()
+    for node in nodes:
+        shutil.rmtree(node.data)
+        image_of(node).rename(node.data)
+
+
+def start(*nodes):
+    for node in nodes:
+        node.launch()
+    for node in nodes:
+        node.wait_until_it_answers()
+
+
+def write(cluster, value, times=1):
+    for _ in range(times):
+        cluster.put(cluster.leader(), b"owner", value)
+    cluster.wait_until_all_are_equal()
+
+
+def read(node):
+    with node.client() as client:
+        return client.get(b"owner")
+
+
+def assert_all_have(cluster, value):
+    for node in cluster.nodes:
+        assert wait_until(f"{node.name} serves", lambda node=node: read(node)) == value
+
+
+def restore_with_one_later_image(cluster, elections=1, writes=5):
+    """The last member's image has writes and terms that the others lack."""
+    *older, newer = cluster.nodes
+    write(cluster, b"first")
+    for node in older:
+        take_image_while_running(node)
+    for _ in range(elections):
+        cluster.change("transfer_leadership", name=cluster.followers()[0].name)
+        write(cluster, b"lost", writes)
+    wait_until_flushed(newer)
+    take_image_while_running(newer)
+    restore(cluster, cluster.nodes)
+    return older, newer
+
+
+def assert_the_majority_prevails(cluster, older, newer):
+    start(*older)
+    write(cluster, b"restored", 20)
+    newer.launch()
+    assert_all_have(cluster, b"restored")
+    says(newer, "The repair has finished")
+    assert "have different writes" in newer.said()
+    assert not any("needs a repair" in node.said() for node in older)
+    assert newer.contents() == older[0].contents()
+
+
+@pytest.mark.parametrize("elections, writes", [(1, 5), (3, 15)], ids=["same term", "later and longer"])
+def test_a_member_that_contradicts_the_majority_is_repaired(make_cluster, elections, writes):
+    cluster = make_cluster()
+    assert_the_majority_prevails(cluster, *restore_with_one_later_image(cluster, elections, writes))
+
+
+def test_the_images_may_be_from_the_last_release(make_cluster):
+    cluster = make_cluster(0)
+    cluster.program = build_release(LATEST) / "src/daemon/raftkvd"
+    older, newer = restore_with_one_later_image(cluster.start())
+    for node in cluster.nodes:
+        node.program = RAFTKVD
+    assert_the_majority_prevails(cluster, older, newer)
+
+
+def test_without_repairs_it_exits_with_advice_that_works(make_cluster):
+    cluster = make_cluster(settings=("Repair=no",))
+    older, newer = restore_with_one_later_image(cluster)
+    start(*older)
+    write(cluster, b"restored", 20)
+    newer.launch()
+    assert newer.wait_for_exit() == EXIT_STATUS_COPY
+    assert "Remove the member, and add it again with an empty directory" in newer.said()
+    cluster.change("remove_server", name=newer.name)
+    newer.wipe()
+    newer.start()
+    cluster.add(newer)
+    assert_all_have(cluster, b"restored")
+
+
+def restore_images_of_stopped_members(cluster):
+    for node in cluster.nodes:
+        write(cluster, b"before " + node.name.encode())
+        node.stop()
+        take_image(node)
+        node.start()
+        cluster.wait_until_all_have_met()
+    write(cluster, b"lost")
+    restore(cluster, cluster.nodes)
+    return cluster.nodes
+
+
+def test_images_of_members_that_were_stopped_in_turn_continue_with_the_newest(make_cluster):
+    cluster = make_cluster()
+    first, second, third = restore_images_of_stopped_members(cluster)
+    start(first, second)
+    says(second, f"Start {third.name}")
+    wait_until("it serves nothing", lambda: "disk image" in ctl(first, "get", "--stale", "owner").stderr)
+    third.launch()
+    assert_all_have(cluster, b"before " + third.name.encode())
+    wait_until("all are well", lambda: ctl(first, "health", "--strict").returncode == 0)
+
+
+def test_if_one_of_these_images_is_lost_the_advice_works(make_cluster):
+    first, second, _ = restore_images_of_stopped_members(make_cluster())
+    start(first, second)
+    says(second, "raftkvd --recover")
+    first.stop()
+    second.stop()
+    assert run(RAFTKVD, f"--config={second.configuration}", "--recover", "--yes", second.name).returncode == 0
+    second.start()
+    assert read(second) == b"before " + second.name.encode()
