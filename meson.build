@@ -7,7 +7,6 @@ project(
   default_options: [
     'c_std=gnu11',
     'warning_level=2',
-    'werror=true',
     'buildtype=debugoptimized',
     'b_ndebug=false',
   ],
@@ -42,7 +41,8 @@ if get_option('fuzz')
 endif
 
 # src/raft/libraft.h depends on its internals. docs/internals/libraft.md describes how to accept another version.
-libraft = dependency('raft', version: '== 0.22.1', required: false, static: get_option('static_libraft'))
+# It is linked statically, because upstream has changed who owns memory without changing the version or the soname.
+libraft = dependency('raft', version: '== 0.22.1', required: false, static: true)
 if not libraft.found()
   error(
     'raftkv needs libraft 0.22.1 (package libraft-dev, from Debian 13 or from bookworm-backports on Debian 12).',

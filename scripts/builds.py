@@ -81,11 +81,12 @@ def build(name: str, *targets: str) -> Path:
     directory = BUILD_ROOT / name
     record = directory / "options"
     settings = settings_of(name)
-    wanted = repr([OPTIONS[name], settings])
+    options = ["-Dwerror=true", *OPTIONS[name]]
+    wanted = repr([options, settings])
     with locked(LOGS / name):
         if not record.exists() or record.read_text() != wanted:
             shutil.rmtree(directory, ignore_errors=True)  # meson cannot change the compiler of a directory
-            command = ["meson", "setup", str(directory), str(REPOSITORY), *OPTIONS[name]]
+            command = ["meson", "setup", str(directory), str(REPOSITORY), *options]
             subprocess.run(command, env={**os.environ, **settings}, check=True)
             record.write_text(wanted)
         subprocess.run(["ninja", "-C", str(directory), f"-j{os.cpu_count()}", *targets], check=True)

@@ -184,7 +184,10 @@ def run_lint(run: Run) -> None:
 
 
 def run_simulator(run: Run) -> None:
-    run_meson(run, build("build-test"), "sim", LD_LIBRARY_PATH=str(build_libraft("libraft-asserts")))
+    directory = build("build-test")
+    if b"libraft.so" not in subprocess.check_output(["ldd", directory / "tests/sim/raftkv-sim"]):
+        run.counts.fail("the simulator has libraft built in, so it would run without its assertions")
+    run_meson(run, directory, "sim", LD_LIBRARY_PATH=str(build_libraft("libraft-asserts")))
 
 
 def run_long(run: Run) -> None:

@@ -82,7 +82,8 @@ def test_the_example_builds_and_prints_what_is_shown(make_cluster, directory):
     copy_tracked_files(tree)
     apply_steps(tree)
     building, using = map(commands, blocks(EXAMPLE, "console"))
-    execute("meson", "setup", "build", "-Doptimization=0", "-Ddebug=false", "-Dtests=false", cwd=tree)
+    options = ["-Dwerror=true", "-Doptimization=0", "-Ddebug=false", "-Dtests=false"]
+    execute("meson", "setup", "build", *options, cwd=tree)
     for _, command, _ in building:
         execute("sh", "-c", command, cwd=tree)
 
