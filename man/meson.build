@@ -1,7 +1,5 @@
 # The manual pages, in scdoc's form; tests/unit/project/test_pages.py compares them with what the programs say of themselves.
 pages = {
-  'libraftkv.3': files('libraftkv.3.scd'),
-  'raftkv-bench.1': files('raftkv-bench.1.scd'),
   'raftkv-client.conf.5': files('raftkv-client.conf.5.scd'),
   'raftkv-etcd.8': files('raftkv-etcd.8.scd'),
   'raftkv.7': files('raftkv.7.scd'),
@@ -9,6 +7,9 @@ pages = {
   'raftkvctl.1': files('raftkvctl.1.scd'),
   'raftkvd.8': files('raftkvd.8.scd'),
 }
+if not portable
+  pages += {'libraftkv.3': files('libraftkv.3.scd'), 'raftkv-bench.1': files('raftkv-bench.1.scd')}
+endif
 
 scdoc = find_program('scdoc', native: true, required: get_option('man'))
 if scdoc.found()

@@ -191,7 +191,14 @@ def run_simulator(run: Run) -> None:
 
 
 def run_long(run: Run) -> None:
+    from lib import other_systems
+
     directory = build("build-long")
+    try:
+        if not run.arguments or "other_systems" in " ".join(run.arguments):
+            other_systems.prepare(directory)  # here, because the tests have no network
+    except subprocess.CalledProcessError as error:
+        run.counts.fail(f"the preparation of other systems: {error}")
     for folder in LONG_FOLDERS:
         run_pytest(run, folder, ["-m", "long"], own_network(), RAFTKV_BUILD=str(directory))
     run_system(run, "long")

@@ -34,6 +34,11 @@ lib_library = static_library(
   include_directories: includes,
 )
 
+# Debian's static libprotobuf-c cannot be part of a shared library.
+if portable
+  subdir_done()
+endif
+
 libraftkv = shared_library(
   'raftkv',
   link_whole: lib_library,

@@ -27,8 +27,12 @@ def in_directory(directory):
     return Packages(files, next(directory.glob("raftkv-etcd_*.deb"), None))
 
 
-def build(directory):
+def quick_build(script, *words):
     """Without optimization and debug information, which is much faster. The other suites test optimized code."""
     variables = {**os.environ, "DEB_BUILD_OPTIONS": "noautodbgsym noopt", "DEB_CFLAGS_APPEND": "-g0"}
-    subprocess.run([REPOSITORY / "scripts/package", directory], env=variables, check=True, stdout=subprocess.DEVNULL)
+    subprocess.run([REPOSITORY / script, *words], env=variables, check=True, stdout=subprocess.DEVNULL)
+
+
+def build(directory):
+    quick_build("scripts/package", directory)
     return in_directory(directory)

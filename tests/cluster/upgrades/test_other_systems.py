@@ -1,0 +1,119 @@
+"""The archives on arm64 and on the oldest libraries that they allow, and the source on Debian testing."""
+
+import re
+import shlex
+import shutil
+import tarfile
+
+import pytest
+
+from lib import other_systems
+from lib.cache import CACHE
+from lib.cluster import RAFTKVD, run
+from lib.etcd_command import RAFTKV_ETCD
+from lib.waiting import BUILD, PATIENT, wait_until
+
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.skipif(bool(other_systems.why_not()), reason=other_systems.why_not() or ""),
+]
+
+PLACE = other_systems.place(BUILD)
+BUILD_SECONDS = 3600
+
+
+def succeed(*command, **options):
+    result = run(*command, **options)
+    assert result.returncode == 0, result.stdout[-4000:] + result.stderr[-4000:]
+    return result.stdout
+
+
+def launcher(system):
+    """The archive's architecture, and the words that precede one of its programs."""
+    if system == "arm64":
+        return "arm64", ["qemu-aarch64", "-L", PLACE / "arm64"]
+    if not shutil.which("micromamba"):
+        pytest.skip("needs micromamba, for glibc 2.34")
+    glibc = PLACE / "oldest/x86_64-conda-linux-gnu/sysroot/lib64"
+    return "amd64", [glibc / "ld-linux-x86-64.so.2", "--library-path", f"{glibc}:{PLACE}/oldest/lib"]
+
+
+@pytest.fixture(params=["arm64", "oldest"])
+def foreign(request, directory):
+    """A directory with scripts that run the archive's programs on that system."""
+    architecture, words = launcher(request.param)
+    for program in PLACE.glob(f"raftkv-*-{architecture}/files/usr/local/*bin/*"):
+        command = shlex.join(map(str, [*words, program]))
+        (directory / program.name).write_text(f'#!/bin/sh\nLD_BIND_NOW=1 exec {command} "$@"\n')
+        (directory / program.name).chmod(0o755)
+    return directory
+
+
+def test_a_node_of_the_archive_is_a_full_member(make_cluster, foreign):
+    cluster = make_cluster(2, (*PATIENT, "SnapshotEntries=64", "TrailingEntries=16"))
+
+    def ctl(node, *words):
+        return succeed(foreign / "raftkvctl", f"--endpoints={node.client_address}", "--timeout=120", *words)
+
+    def write(node, prefix):
+        with node.client() as client:
+            for number in range(256):
+                client.call("put", key=prefix + bytes([number]), value=bytes(range(256)) * number)
+        ctl(node, "snapshot")
+
+    write(cluster.leader(), b"before/")
+    cluster.program = foreign / "raftkvd"
+    node = cluster.make_node()
+    node.start()
+    with open(f"/proc/{node.process.pid}/maps") as maps:
+        loaded = [line for line in maps if str(PLACE) in line]
+    assert all(name in "".join(loaded) for name in ("/libc.so", "/libsystemd.so"))
+    cluster.add(node)
+    assert "is installed" in node.said()  # a snapshot
+    cluster.change("transfer_leadership", name=node.name)
+    assert cluster.leader() is node
+    write(node, b"\xffafter/")
+    succeed(foreign / "raftkvctl", f"--bus={cluster.bus.address}", f"--node={node.name}", "put", "bus", "1")
+
+    ctl(node, "backup", foreign / "backup")
+    for name, program in ("theirs", foreign / "raftkv-etcd"), ("ours", RAFTKV_ETCD):
+        succeed(program, "snapshot", "export", foreign / "backup", foreign / name)
+    assert (foreign / "theirs").read_bytes() == (foreign / "ours").read_bytes()
+
+    for node.program in foreign / "raftkvd", RAFTKVD:
+        node.kill()
+        node.start()
+        cluster.wait_until_all_are_equal()
+        ctl(node, "verify")
+        assert len(node.contents()) == 513 and "damage" not in node.said()
+
+
+@pytest.mark.parametrize("architecture", ["amd64", "arm64"])
+def test_the_source_of_each_library_is_offered_or_reported_as_missing(architecture):
+    [notice] = PLACE.glob(f"raftkv-*-{architecture}/NOTICE")
+    file, *libraries = [line.strip() for line in notice.read_text().splitlines() if line.startswith("    ")]
+    with tarfile.open(PLACE / file) as sources:
+        files = {member.name.split("/")[-1]: member for member in sources}
+        missing = sources.extractfile(files["MISSING"]).read().decode().split() if "MISSING" in files else []
+    for library in set(libraries) - set(missing):
+        assert re.sub(r"=(\d+:)?", "_", library) + ".dsc" in files
+    assert {"db5.3", "libxcrypt", "raft"} <= {name.split("_")[0] for name in files if ".orig.tar" in name}
+
+
+def test_the_source_builds_and_runs_on_debian_testing(make_node):
+    root, node = PLACE / "testing", make_node(bootstrap=True)
+    (CACHE / "ccache").mkdir(parents=True, exist_ok=True)
+    shared = {"/proc": "/proc", "/dev": "/dev", "/ccache": CACHE / "ccache"}
+    shared |= {"/source": other_systems.REPOSITORY, node.data.parent: node.data.parent}
+    mounts = [shlex.join(["mount", "--mkdir", "--bind", str(shared[to]), f"{root}{to}"]) for to in shared]
+    inside = ["unshare", "--mount", "sh", "-ec", "\n".join([*mounts, 'exec "$@"']), "sh"]
+    inside += ["chroot", str(root), "env", "-i", "PATH=/usr/bin", "CCACHE_DIR=/ccache", "CCACHE_DEPEND=1"]
+    succeed(*inside, "meson", "setup", "--buildtype=plain", "-Dtests=false", "/build", "/source")
+    print(succeed(*inside, "ninja", "--quiet", "-C", "/build", timeout=BUILD_SECONDS))  # any new warnings
+
+    node.program = "/build/src/daemon/raftkvd"
+    node.launch(inside)
+    node.wait_until_it_answers()
+    put = ["/build/src/client/raftkvctl", f"--endpoints={node.client_address}", "put", "greeting", "hello"]
+    wait_until("a write succeeds", lambda: run(*inside, *put).returncode == 0)
+    assert node.contents()[b"greeting"][0] == b"hello"

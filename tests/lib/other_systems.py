@@ -1,0 +1,61 @@
+"""What the long tests of other systems need from the network. scripts/test calls prepare() before it takes
+the network away. Everything is made anew each time, because Debian testing changes daily."""
+
+import os
+import platform
+import shutil
+import subprocess
+from pathlib import Path
+
+REPOSITORY = Path(__file__).resolve().parents[2]
+OLDEST_LIBRARIES = ("sysroot_linux-64=2.34", "libsystemd0=249")
+
+
+def why_not():
+    release = platform.freedesktop_os_release().get("VERSION_CODENAME")
+    if os.geteuid() != 0 or (release, platform.machine()) != ("bookworm", "x86_64"):
+        return "needs root on Debian 12 for amd64"
+    return None
+
+
+def place(build):
+    return build / "other-systems"
+
+
+def _script(name, *words, **options):
+    return subprocess.check_output([REPOSITORY / "scripts" / name, *words], text=True, **options).split()
+
+
+def _bootstrap(suite, root, packages, *options):
+    """Uses this machine's mirror, and its rule for that mirror's age, which mmdebstrap does not read."""
+    rule = subprocess.check_output(["apt-config", "dump", "Acquire::Check-Valid-Until"], text=True)
+    command = ["unshare", "--mount", "mmdebstrap", "--quiet", "--mode=root", *options]
+    command += [f"--aptopt={line}" for line in rule.splitlines()]
+    command += [f"--include={','.join(packages)}", suite, root, *_script("debian-mirror")]
+    subprocess.run(command, check=True)
+
+
+def build_archives(directory):
+    for archive in _script("tarball", directory):
+        subprocess.run(["tar", "--extract", "--file", archive], cwd=directory, check=True)
+
+
+def fetch_libraries(directory):
+    options = ["--variant=extract", "--architectures=arm64"]
+    _bootstrap("bookworm", directory / "arm64", ["libssl3", "libsystemd0"], *options)
+    if shutil.which("micromamba"):
+        command = ["micromamba", "create", "--quiet", "--yes", "--prefix", directory / "oldest"]
+        subprocess.run([*command, "--override-channels", "-c", "conda-forge", *OLDEST_LIBRARIES], check=True)
+
+
+def fetch_debian_testing(directory):
+    packages = [*_script("deps", "--list", "build"), "ccache"]
+    _bootstrap("testing", directory / "testing", packages, "--variant=apt")
+
+
+def prepare(build):
+    if why_not():
+        return
+    shutil.rmtree(place(build), ignore_errors=True)
+    for step in build_archives, fetch_libraries, fetch_debian_testing:
+        step(place(build))

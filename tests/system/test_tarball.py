@@ -1,0 +1,119 @@
+"""Follows docs/guide/other-systems.md on a host that lacks the libraries which the archive contains."""
+
+import re
+import subprocess
+import tarfile
+
+import pytest
+from documents import blocks, section
+
+from hosts import Host, wait_until
+from packages import REPOSITORY, quick_build
+from roots import codename
+
+pytestmark = pytest.mark.skipif(codename() != "bookworm", reason="needs Debian 12, to build the archive")
+
+GUIDE = "docs/guide/other-systems.md"
+# The archive also contains libcrypt and zlib, without which the host does not work.
+ABSENT = ("db-5", "raft", "uv", "protobuf-c", "json-c", "nghttp2", "http_parser", "yaml")
+UNIT = "raftkv@first.service"
+OWN = "/usr/local/lib/raftkv"
+
+
+@pytest.fixture(scope="module")
+def archive(work):
+    architecture = subprocess.check_output(["dpkg", "--print-architecture"], text=True).strip()
+    quick_build("scripts/tarball", "--no-sources", work / "tarball", architecture)
+    return next((work / "tarball").glob("*.tar.gz"))
+
+
+@pytest.fixture
+def host(work, root, bare_hosts, archive):
+    host = Host(work, root, 61)
+    for name in ABSENT:
+        for library in (host.directory / "root/usr/lib").glob(f"*/lib{name}[.-]*"):
+            library.unlink()
+    host.boot()
+    for file in archive.parent.iterdir():
+        host.copy_in(file, f"/root/{file.name}")
+    yield host
+    host.scrap()
+
+
+def shell(host, script, **options):
+    return host.run("sh", "-ec", f"exec 2>&1; cd /root; umask 077; {script}", **options)
+
+
+def follow(host, heading):
+    return shell(host, *blocks(section(GUIDE, heading), "sh"))
+
+
+def assert_has_the_key(host):
+    assert wait_until("the node serves", lambda: host.run("raftkvctl", "get", "greeting")) == "hello\n"
+
+
+def use_the_installation(host):
+    host.run("raftkvctl", "init", "--name=first")
+    host.run("raftkvctl", "put", "greeting", "hello")
+    assert "org.raftkv1.KV" in host.run("busctl", "introspect", "org.raftkv1.first", "/org/raftkv1")
+    assert "org.raftkv1." in host.run("pkaction")
+    assert "raftkv" in host.run("journalctl", "--list-catalog")
+    assert "raftkv" in host.run("/usr/local/bin/raftkv-etcd", "--version", user="nobody")
+    assert not re.search(r"lib(crypt|z)\.so", shell(host, "ldd /usr/local/*bin/raftkv*"))
+    host.run("systemctl", "start", "raftkv-backup@first.service")
+    host.run("test", "-s", "/usr/local/share/man/man8/raftkvd.8")
+
+
+def refuse_bad_upgrades(host):
+    installed = "find /usr/local /usr/share/polkit-1 /etc/dbus-1 -type f -printf '%p %i\n' | sort"
+    before, actions = shell(host, installed), "/usr/share/polkit-1/actions"
+    for cause, remedy, words in [
+        ("touch /usr/sbin/raftkvd", "rm /usr/sbin/raftkvd", "remove that package"),
+        (f"mount --bind -o ro {actions} {actions}", f"umount {actions}", "no file was replaced"),
+        ("truncate -s -1 raftkv-*/files/usr/local/sbin/raftkvd", "rm -r raftkv-*/", "is damaged"),
+    ]:
+        assert words in shell(host, f"{cause}; raftkv-*/install", ok=(1,))
+        assert shell(host, f"{remedy}; {installed}") == before
+
+
+def upgrade(host):
+    before, obsolete = host.show(UNIT, "MainPID"), "/usr/local/bin/of-the-old-release"
+    shell(host, f"touch {obsolete}; echo {obsolete} >> {OWN}/installed-files")
+    follow(host, "## Install or upgrade")
+    assert host.show(UNIT, "MainPID") not in (before, "0")
+    host.fails("test", "-e", obsolete)
+    assert_has_the_key(host)
+
+
+def test_the_archive_installs_upgrades_and_leaves_the_data(host):
+    follow(host, "## Install or upgrade")
+    use_the_installation(host)
+    refuse_bad_upgrades(host)
+    upgrade(host)
+
+    follow(host, "## Remove")
+    host.fails("pgrep", "raftkv")
+    assert host.run("find", "/usr", "/etc/dbus-1", "-path", "*raftkv*") == ""
+    assert host.run("ls", "/var/backups/raftkv/first")
+    follow(host, "## Install or upgrade")
+    host.run("systemctl", "start", "raftkv.target")
+    assert_has_the_key(host)
+    token = host.run("raftkvctl", "invite", "second").strip()
+    assert "is a voter" in host.run("raftkvctl", "join", "--port=4721", token)
+
+
+def test_the_archive_has_the_licenses_and_its_own_source(archive):
+    top = archive.name.removesuffix(".tar.gz")
+    with tarfile.open(archive) as contents:
+
+        def document(name):
+            return contents.extractfile(f"{top}/files/usr/local/share/doc/raftkv/{name}")
+
+        notice = document("NOTICE").read().decode()
+        licenses = {name: document(f"licenses/{name}").read() for name in re.findall(r"\n    (\S+)=", notice)}
+        assert len(licenses) == len(ABSENT) + 2 and b"Sleepycat" in licenses["db5.3"]
+        for name in set(re.findall(rb"common-licenses/([\w.-]*\w)", b"".join(licenses.values()))):
+            assert document(f"licenses/{name.decode()}")
+        with tarfile.open(fileobj=document("raftkv-source.tar.gz")) as source:
+            main = "src/daemon/main.c"
+            assert source.extractfile(f"raftkv/{main}").read() == (REPOSITORY / main).read_bytes()
