@@ -152,9 +152,11 @@ def test_open_streams_count_for_their_user(node, tokens, open_socket, connect, u
 def test_large_requests_that_complete_together_take_turns(node, open_socket):
     body = b'{"key":"aw==","value":"%s"}' % (b"A" * 4_000_000)
     uploads = [open_socket() for _ in range(24)]
-    for upload in uploads:
-        upload.sendall(put_head(len(body)) + body[:-1])
+    most, piece = put_head(len(body)) + body[:-1], 64 * 1024
+    for start in range(0, len(most), piece):  # side by side, because the node ends an upload that pauses
+        for upload in uploads:
+            upload.sendall(most[start:start + piece])
     for upload in uploads:
         upload.sendall(body[-1:])
-    assert all("header" in response_of(upload) for upload in uploads)
+    assert [response for response in map(response_of, uploads) if "header" not in response] == []
     assert_peak_below(node, 200)

@@ -5,7 +5,12 @@
 #include "api/rpc/private.h"
 #include "net/accounts.h"
 
-enum { EXECUTING_MAX = 16 * 1024 * 1024 };
+enum {
+    EXECUTING_MAX = 16 * 1024 * 1024,
+    /* Decoding JSON occupies the event loop for far longer than decoding protobuf, and the timeouts
+     * of the requests that are executing run meanwhile. */
+    JSON_WEIGHT = 8,
+};
 
 static void grant_turns(struct account *account) {
     struct list *link;
@@ -22,7 +27,7 @@ bool rpc_take_turn(struct rpc_call *call, size_t size) {
     if (call->turn_bytes > 0)
         return list_empty(&call->turn_link);
     /* Never at once: a single read can hold several compressed requests of the largest size. */
-    call->turn_bytes = size;
+    call->turn_bytes = rpc_is_json(call) ? JSON_WEIGHT * size : size;
     list_append(&call->account->waiting, &call->turn_link);
     grant_turns(call->account);
     return false;
