@@ -467,19 +467,6 @@ uint64_t connection_round_trip(const struct connection *c, uint64_t age_ms) {
     return get_tcp_info(c, &info) && info.tcpi_last_data_sent <= age_ms ? info.tcpi_rtt : 0;
 }
 
-/* The kernel resets an algorithm only when it replaces another. Every process may choose Reno. */
-void connection_forget_round_trip(const struct connection *c) {
-    char name[16] = "";
-    socklen_t size = sizeof name - 1;
-    uv_os_fd_t fd;
-
-    if (c->closing || uv_fileno((const uv_handle_t *)&c->tcp, &fd) < 0 ||
-        getsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, name, &size) < 0 || strcmp(name, "cubic") != 0)
-        return;
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, "reno", sizeof "reno");
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, name, size);
-}
-
 /* TCP sends one congestion window per round trip. No more than one is allowed, because the round
  * trip of an idle link says nothing about its bandwidth. */
 size_t connection_room(const struct connection *c, unsigned ms) {

@@ -108,8 +108,6 @@ bool connection_unanswered(const struct connection *connection);
 /* The kernel's smoothed round-trip time in microseconds. It is only measured while data is sent, so
  * this returns 0 if none was in the last `age_ms`. */
 uint64_t connection_round_trip(const struct connection *c, uint64_t age_ms);
-/* Makes TCP's CUBIC forget the shortest round trip that it has seen. It keeps its window. */
-void connection_forget_round_trip(const struct connection *c);
 /* How many more bytes the kernel can be given, so that what it has not sent yet leaves within about
  * `ms`. With nothing unsent, that is at least 4 KiB. */
 size_t connection_room(const struct connection *c, unsigned ms);

@@ -21,8 +21,6 @@ enum {
     BATCH_SIZE = 256 * 1024, /* handed to the kernel at a time, at most */
     UNSENT_MS = 25,          /* for which bulk messages in the kernel may delay an urgent one */
     REFILL_MS = 1,
-    DRAINED_MS = 5000,       /* after a backlog, until it no longer affects the round trip */
-    ROUTE_CHANGE_US = 4000,  /* the smallest delay that ends CUBIC's slow start */
     HEADERS_SIZE = 4 * 1024, /* ample for the frames of a batch */
 };
 
@@ -244,10 +242,8 @@ static void on_turn(void *data, struct connection *connection) {
     }
     if (MIN(queue->bulk.size, link->room) > FRAGMENT_SIZE_MAX)
         connection_reserve(connection, MIN(queue->bulk.size, link->room) + HEADERS_SIZE);
-    if (link->room == 0 && queue->bulk.count > 0) {
-        link->backlog_at = uv_now(link->links->network.loop);
+    if (link->room == 0 && queue->bulk.count > 0)
         deadline_start(&link->links->network, &link->refill, REFILL_MS);
-    }
     while (link_queue_peek(queue, link->room, &fragment)) {
         send_fragment(connection, &fragment);
         link->room -= fragment.urgent ? 0 : fragment.size;
@@ -351,19 +347,6 @@ void link_out_certificate_changed(struct link_out *link) {
         start_probe(link);
 }
 
-/* CUBIC takes every delay above the shortest round trip for congestion, and ends its slow start.
- * On a longer route, large values would therefore start slowly for as long as the link lasts. */
-static void follow_route(struct link_out *link, uint64_t round_trip) {
-    bool is_idle = link->queue.bulk.count == 0 &&
-                   uv_now(link->links->network.loop) - link->backlog_at >= DRAINED_MS;
-
-    if (is_idle && round_trip > 2 * link->shortest_round_trip + ROUTE_CHANGE_US) {
-        connection_forget_round_trip(dial_connection(link->dial));
-        link->shortest_round_trip = round_trip;
-    }
-    link->shortest_round_trip = MIN(link->shortest_round_trip, round_trip);
-}
-
 static void measure_round_trip(struct link_out *link) {
     uint64_t microseconds = connection_round_trip(dial_connection(link->dial), WATCH_MS);
 
@@ -372,7 +355,6 @@ static void measure_round_trip(struct link_out *link) {
     if (!link->round_trips)
         link->round_trips = xcalloc(1, sizeof *link->round_trips);
     histogram_add(link->round_trips, microseconds);
-    follow_route(link, microseconds);
 }
 
 /*

@@ -53,8 +53,6 @@ struct link_out {
     enum error_code last_code; /* why the last attempt failed */
     char last_failure[512];    /* since it was linked last */
     uint64_t failures_ever;
-    uint64_t shortest_round_trip;  /* on the current route, in microseconds */
-    uint64_t backlog_at;           /* when bulk messages last had to wait for the kernel */
     struct histogram *round_trips; /* in microseconds; NULL until the first is measured */
 };
 
