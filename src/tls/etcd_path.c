@@ -8,7 +8,6 @@
 #include <time.h>
 
 #include "base/check.h"
-#include "tls/certificates/recent.h"
 #include "tls/etcd_names.h"
 
 enum {
@@ -327,7 +326,7 @@ static int try_issuer(struct search *search, X509 *candidate, bool is_trusted) {
         return TRUST_UNKNOWN_ISSUER;
     if (!has_supported_key(candidate))
         return PATH_UNSUPPORTED_KEY;
-    if (!recent_is_signed_by(last, candidate))
+    if (X509_verify(last, X509_get0_pubkey(candidate)) != 1)
         return TRUST_UNKNOWN_ISSUER;
     if (!has_supported_signature(last))
         return PATH_UNSUPPORTED_SIGNATURE;

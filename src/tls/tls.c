@@ -7,7 +7,6 @@
 
 #include "base/check.h"
 #include "base/without_const.h"
-#include "tls/certificates/recent.h"
 #include "tls/etcd_names.h"
 #include "tls/private.h"
 
@@ -297,7 +296,6 @@ static void note_peer(struct tls *tls) {
 }
 
 enum tls_result tls_receive(struct tls *tls, const uint8_t *data, size_t size, struct buffer *ret) {
-    bool awaits_client = tls->role == TLS_ACCEPTS_CLIENT && !tls->greeted;
     size_t count = 0;
     int r;
 
@@ -305,8 +303,6 @@ enum tls_result tls_receive(struct tls *tls, const uint8_t *data, size_t size, s
         return TLS_FAILED;
     tls->input = (struct bytes){data, size};
     ERR_clear_error();
-    if (awaits_client)
-        recent_begin();
     do {
         uint8_t *target = buffer_reserve(ret, RECORD_SIZE);
 
@@ -315,8 +311,6 @@ enum tls_result tls_receive(struct tls *tls, const uint8_t *data, size_t size, s
             ret->size += count;
         note_peer(tls);
     } while (r == 1);
-    if (awaits_client)
-        recent_end();
     tls->input = (struct bytes){0};
     switch (SSL_get_error(tls->ssl, r)) {
     case SSL_ERROR_WANT_READ:

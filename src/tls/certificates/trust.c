@@ -1,11 +1,9 @@
 #include "tls/certificates/trust.h"
 
 #include <openssl/err.h>
-#include <openssl/x509v3.h>
 
 #include "base/check.h"
 #include "tls/certificates/crl.h"
-#include "tls/certificates/recent.h"
 
 struct trust trust_copy(const struct trust *trust) {
     struct trust copy = {X509_chain_up_ref(trust->authorities), sk_X509_CRL_dup(trust->crls)};
@@ -39,38 +37,10 @@ static int error_of(const X509_STORE_CTX *context) {
     }
 }
 
-static bool is_in_date(const X509 *certificate) {
-    return X509_cmp_current_time(X509_get0_notBefore(certificate)) < 0 &&
-           X509_cmp_current_time(X509_get0_notAfter(certificate)) > 0;
-}
-
-/* Starts at the CA, so that no key is used before it is known to be genuine. */
-static bool is_signed_and_in_date(STACK_OF(X509) * path) {
-    for (int i = sk_X509_num(path) - 1; i >= 0; i--) {
-        X509 *certificate = sk_X509_value(path, i), *issuer = sk_X509_value(path, i + 1);
-
-        if (!is_in_date(certificate))
-            return false;
-        if (issuer && (X509_check_issued(issuer, certificate) != X509_V_OK ||
-                       !recent_is_signed_by(certificate, issuer)))
-            return false;
-    }
-    return sk_X509_num(path) > 1;
-}
-
-/* Replaces the step in which OpenSSL checks the signatures and dates of a path, to use the cache.
- * The original step decides all cases but the plainly valid one, and finds the reason. */
-static int verify_recent(X509_STORE_CTX *context) {
-    const X509_STORE_CTX_verify_fn *original = X509_STORE_CTX_get_app_data(context);
-
-    return is_signed_and_in_date(X509_STORE_CTX_get0_chain(context)) ? 1 : (*original)(context);
-}
-
 static int build_path(const struct trust *trust, X509 *certificate, STACK_OF(X509) * intermediates,
                       const X509_VERIFY_PARAM *parameters, unsigned long flags,
                       STACK_OF(X509) * *ret_path) {
     X509_STORE_CTX *context = X509_STORE_CTX_new();
-    X509_STORE_CTX_verify_fn original;
     int error;
 
     check(context && X509_STORE_CTX_init(context, NULL, certificate, intermediates));
@@ -78,11 +48,6 @@ static int build_path(const struct trust *trust, X509 *certificate, STACK_OF(X50
     if (parameters)
         check(X509_VERIFY_PARAM_set1(X509_STORE_CTX_get0_param(context), parameters));
     X509_STORE_CTX_set_flags(context, flags);
-    if (recent_contains(certificate)) {
-        original = X509_STORE_CTX_get_verify(context);
-        check(X509_STORE_CTX_set_app_data(context, &original) == 1);
-        X509_STORE_CTX_set_verify(context, verify_recent);
-    }
     error = X509_verify_cert(context) == 1 ? X509_V_OK : error_of(context);
     *ret_path = X509_STORE_CTX_get1_chain(context);
     X509_STORE_CTX_free(context);

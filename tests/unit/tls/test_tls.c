@@ -4,13 +4,11 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 
 #include <cmocka.h>
 
 #include "tests/support/certificates.h"
 #include "tests/support/directories.h"
-#include "tls/certificates/recent.h"
 #include "tls/expiry.h"
 #include "tls/private.h"
 #include "tls/tls.h"
@@ -434,135 +432,6 @@ static void a_guest_trusts_only_a_valid_node_certificate_of_its_ca(void **state)
     }
 }
 
-/* ---- clients that connect again ---- */
-
-#define ACCEPTED "nothing is wrong"
-
-static time_t clock_offset;
-
-/* OpenSSL calls this one too. */
-time_t time(time_t *ret) {
-    struct timespec now;
-
-    clock_gettime(CLOCK_REALTIME, &now);
-    if (ret)
-        *ret = now.tv_sec + clock_offset;
-    return now.tv_sec + clock_offset;
-}
-
-/* Returns a reference to the certificate that the server has accepted, or NULL. The server's clock
- * is ahead by `seconds`. */
-static X509 *present(struct tls_credentials *client, struct tls_credentials *server, time_t seconds,
-                     const char *reason) {
-    const struct tls_options accepts = {.role = TLS_ACCEPTS_CLIENT,
-                                        .demand = TLS_REQUIRES_CERTIFICATE};
-    struct side a = {.tls = tls_new(client, &(struct tls_options){.role = TLS_DIALS_NODE})};
-    struct side b = {.tls = tls_new(server, &accepts)};
-    X509 *accepted;
-
-    carry(&a, &b, 1000);
-    carry(&b, &a, 1000);
-    clock_offset = seconds;
-    talk(&a, &b, 1000);
-    clock_offset = 0;
-    if (!strstr(tls_reason(b.tls), reason))
-        fail_msg("'%s' lacks '%s'", tls_reason(b.tls), reason);
-    assert_int_equal(tls_is_open(b.tls), strcmp(reason, ACCEPTED) == 0);
-    accepted = tls_is_open(b.tls) ? tls_peer_certificate(b.tls) : NULL;
-    if (accepted)
-        X509_up_ref(accepted);
-    close_side(&a);
-    close_side(&b);
-    return accepted;
-}
-
-#define CREDENTIALS(name, authority, wanted)                          \
-    _cleanup_(tls_credentials_freep) struct tls_credentials *(name) = \
-        authority_credentials(authority, wanted)
-
-static bool is_decoded_once(const struct wanted *wanted, size_t others_between) {
-    CREDENTIALS(server, ours, &node_a);
-    CREDENTIALS(client, ours, wanted);
-    X509 *first = present(client, server, 0, ACCEPTED), *second;
-    bool is_shared;
-
-    for (size_t i = 0; i < others_between; i++) {
-        CREDENTIALS(other, ours, wanted);
-        X509 *seen = present(other, server, 0, ACCEPTED);
-
-        assert_int_equal(X509_cmp(seen, sk_X509_value(other->chain, 0)), 0);
-        X509_free(seen);
-    }
-    second = present(client, server, 0, ACCEPTED);
-    is_shared = first == second;
-    X509_free(first);
-    X509_free(second);
-    return is_shared;
-}
-
-static void a_recent_certificate_is_decoded_once_within_the_limits(void **state) {
-    _cleanup_free_ char *long_name = xasprintf("DNS:%0*d", RECENT_SIZE_MAX, 0);
-
-    (void)state;
-    assert_true(is_decoded_once(&user, 2));
-    assert_false(is_decoded_once(&user, RECENT_CERTIFICATES_MAX));
-    assert_false(is_decoded_once(&(struct wanted){"alice", USAGE_USER, long_name, 0, 0}, 0));
-}
-
-static void a_recent_certificate_and_its_ca_still_expire(void **state) {
-    const struct wanted brief = {"alice", USAGE_USER, NULL, -1000, 1000};
-    const struct wanted outliving_ca = {"alice", USAGE_USER, NULL, -9000, 9000};
-    CREDENTIALS(server, ours, &node_a);
-    CREDENTIALS(first, ours, &brief);
-    CREDENTIALS(second, ours, &outliving_ca);
-
-    (void)state;
-    for (int like_etcd = 0; like_etcd <= 1; like_etcd++) {
-        server->checks.like_etcd = like_etcd;
-        X509_free(present(first, server, 0, ACCEPTED));
-        present(first, server, 2000, "expired");
-        present(first, server, -2000, "not valid yet");
-        X509_free(present(second, server, 0, ACCEPTED));
-        present(second, server, 5000, "expired");
-    }
-}
-
-static void a_recent_signature_counts_only_for_the_key_that_made_it(void **state) {
-    struct authority *namesake = authority_new("ours");
-    CREDENTIALS(other, namesake, &node_a);
-    CREDENTIALS(server, ours, &node_a);
-    CREDENTIALS(client, ours, &user);
-    struct tls_credentials reloaded = *server;
-
-    (void)state;
-    reloaded.trust = other->trust;
-    for (int like_etcd = 0; like_etcd <= 1; like_etcd++) {
-        server->checks.like_etcd = reloaded.checks.like_etcd = like_etcd;
-        X509_free(present(client, server, 0, ACCEPTED));
-        present(client, &reloaded, 0, "untrusted CA");
-        present(client, &reloaded, 0, "untrusted CA");
-    }
-    authority_free(namesake);
-}
-
-static void a_certificate_inherits_nothing_from_the_one_that_it_evicts(void **state) {
-    struct authority *namesake = authority_new("ours");
-    CREDENTIALS(server, ours, &node_a);
-    CREDENTIALS(forged, namesake, &user);
-
-    (void)state;
-    for (size_t i = 0; i < RECENT_CERTIFICATES_MAX; i++) {
-        CREDENTIALS(client, ours, &user);
-
-        SSL_CTX_set_mode(client->context, SSL_MODE_NO_AUTO_CHAIN);
-        X509_free(present(client, server, 0, ACCEPTED));
-    }
-    trust_deinit(&forged->trust);
-    forged->trust = trust_copy(&server->trust);
-    present(forged, server, 0, "untrusted CA");
-    authority_free(namesake);
-}
-
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(two_nodes_know_each_other),
@@ -578,10 +447,6 @@ int main(void) {
         cmocka_unit_test(a_guest_needs_no_certificate_where_guests_are_admitted),
         cmocka_unit_test(a_guest_stays_one_whatever_its_second_hello_says),
         cmocka_unit_test(a_guest_trusts_only_a_valid_node_certificate_of_its_ca),
-        cmocka_unit_test(a_recent_certificate_is_decoded_once_within_the_limits),
-        cmocka_unit_test(a_recent_certificate_and_its_ca_still_expire),
-        cmocka_unit_test(a_recent_signature_counts_only_for_the_key_that_made_it),
-        cmocka_unit_test(a_certificate_inherits_nothing_from_the_one_that_it_evicts),
     };
 
     return cmocka_run_group_tests(tests, set_up, tear_down);
