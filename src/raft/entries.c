@@ -189,6 +189,26 @@ uint64_t entries_within(const struct entries *entries, uint64_t last, uint64_t b
     return i < entries->weight_count ? entries->weights[i].index : entries->last_index + 1;
 }
 
+static uint64_t bytes_before(const struct entries *entries, uint64_t index) {
+    size_t low = 0, high = entries->weight_count;
+
+    if (high == 0 || index > entries->last_index)
+        return entries->total_bytes;
+    while (high - low > 1) {
+        size_t middle = low + (high - low) / 2;
+
+        if (entries->weights[middle].index <= index)
+            low = middle;
+        else
+            high = middle;
+    }
+    return entries->weights[low].bytes;
+}
+
+uint64_t entries_bytes(const struct entries *entries, uint64_t first, uint64_t end) {
+    return first < end ? bytes_before(entries, end) - bytes_before(entries, first) : 0;
+}
+
 uint64_t entries_term(const struct entries *entries, uint64_t index) {
     size_t low = 0, high = entries->run_count;
 

@@ -79,6 +79,8 @@ void entries_reset(struct entries *entries, uint64_t index, uint64_t term);
 /* The lowest index from which on to `last` the entries weigh no more than this (to a granularity of
  * some hundred entries). */
 uint64_t entries_within(const struct entries *entries, uint64_t last, uint64_t bytes);
+/* The size of the entries from `first` up to, but without, `end`; to within about 1 MiB. */
+uint64_t entries_bytes(const struct entries *entries, uint64_t first, uint64_t end);
 /* 0: not in the log. first_index - 1 is answered too when it is known. */
 uint64_t entries_term(const struct entries *entries, uint64_t index);
 /* NULL: not in memory. */

@@ -18,6 +18,7 @@ enum {
     COMMIT_NEWS_MS = 3,
     LINK_BACKLOG_MAX = 4 * 1024 * 1024,
     UNCONFIRMED_MAX = 4096, /* entries; a follower keeps them in memory until its disk has them */
+    UNCONFIRMED_BYTES_MAX = 32 * 1024 * 1024,
     DELETION_MAX = KEY_SIZE_MAX + 1024, /* bytes of an entry; a larger one makes the state grow */
 };
 
@@ -324,6 +325,12 @@ static uint64_t end_of_sendable(const struct member *member, const struct pipeli
     return first && first->entry.type == ENTRY_BARRIER ? pipeline->start + 1 : 0;
 }
 
+static bool window_is_full(const struct member *member, const struct pipeline *pipeline,
+                           uint64_t match) {
+    return pipeline->state == PIPELINE_OPEN &&
+           entries_bytes(&member->entries, match + 1, pipeline->next) >= UNCONFIRMED_BYTES_MAX;
+}
+
 static void advance_pipeline(struct member *member, struct sender *sender, uint64_t match) {
     struct host *host = member->host;
     struct pipeline *pipeline = &sender->pipeline;
@@ -332,7 +339,8 @@ static void advance_pipeline(struct member *member, struct sender *sender, uint6
     if (pipeline->large_at != 0 && !space_holds_values(member, sender))
         pipeline->large_at = 0;
     while (pipeline->next < end && pipeline->next != pipeline->large_at && !pipeline->loading &&
-           host->linked(host, sender->id) && host->backlog(host, sender->id) < LINK_BACKLOG_MAX) {
+           host->linked(host, sender->id) && host->backlog(host, sender->id) < LINK_BACKLOG_MAX &&
+           !window_is_full(member, pipeline, match)) {
         if (send_from_memory(member, sender, end))
             continue;
         pipeline->loading = true;

@@ -8,6 +8,8 @@
 
 #include "tests/support/worlds/member_world.h"
 
+enum { MIB = 1024 * 1024 };
+
 static struct world_proposal proposals[4];
 static struct world_change change;
 static uint64_t was_leader;
@@ -114,6 +116,22 @@ static void a_full_follower_hears_its_leader_while_large_values_are_withheld(voi
         assert_true(proposals[2].done && proposals[2].applied);
         assert_int_equal(full->raft.state, RAFT_FOLLOWER);
     }
+}
+
+static void a_follower_with_a_slow_disk_holds_a_bounded_number_of_bytes(void **state) {
+    struct world_node *slow = world_node(other(1));
+
+    (void)state;
+    slow->hold_writes = true;
+    for (unsigned i = 0; i < 48; i++) {
+        world_propose_large(was_leader, &proposals[2], MIB);
+        world_pass(10);
+        assert_true(proposals[2].applied);
+    }
+    assert_in_range(slow->member->entries.bytes, 16 * MIB, 36 * MIB);
+    slow->hold_writes = false;
+    world_pass(500);
+    assert_int_equal(slow->applied, world_node(was_leader)->applied);
 }
 
 static void growth_is_refused_while_a_majority_has_no_room(void **state) {
@@ -308,6 +326,7 @@ int main(void) {
         WITH(three, a_full_follower_does_not_stop_growth),
         WITH(three, a_full_follower_gets_no_large_value_unless_a_majority_needs_it),
         WITH(three, a_full_follower_hears_its_leader_while_large_values_are_withheld),
+        WITH(three, a_follower_with_a_slow_disk_holds_a_bounded_number_of_bytes),
         WITH(three, growth_is_refused_while_a_majority_has_no_room),
         WITH(three, a_write_is_refused_before_it_takes_the_last_room),
         WITH(three, members_can_be_changed_while_growth_is_refused),
