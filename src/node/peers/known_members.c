@@ -17,6 +17,20 @@ struct known_member *known_find(struct node *node, uint64_t id) {
     return known ? &node->peers->known[known - node->peers->known] : NULL;
 }
 
+/* A member with stable links has the oldest hello of all, but its entry is still needed. */
+static struct known_member *oldest_outsider(struct node *node) {
+    struct known_member *oldest = NULL;
+
+    for (size_t i = 0; i < node->peers->known_count; i++) {
+        struct known_member *known = &node->peers->known[i];
+
+        if ((!oldest || known->used < oldest->used) && !member_is_peer(node->member, known->id))
+            oldest = known;
+    }
+    check(oldest);
+    return oldest;
+}
+
 void known_remember(struct node *node, const struct identity *from) {
     const struct known_member *found = find(node, from->member_id);
     struct known_member *known = &node->peers->known[0];
@@ -29,9 +43,7 @@ void known_remember(struct node *node, const struct identity *from) {
     else if (!replaced)
         known = &node->peers->known[node->peers->known_count++];
     else
-        for (size_t i = 1; i < node->peers->known_count; i++)
-            if (node->peers->known[i].used < known->used)
-                known = &node->peers->known[i];
+        known = oldest_outsider(node);
     if (!found)
         *known = (struct known_member){.id = from->member_id, .forwards_forgotten = replaced};
     if (found && !same_incarnation)

@@ -230,11 +230,22 @@ static void a_copy_elects_nobody_before_a_leader_has_moved_it(void **state) {
     }
 }
 
+static void a_member_stays_known_however_many_other_nodes_come_and_go(void **state) {
+    struct identity other = {.incarnation = 1, .protocol = PROTOCOL_MAX};
+
+    (void)state;
+    world_pass(1000);
+    for (other.member_id = 1; other.member_id <= KNOWN_MEMBERS_MAX; other.member_id++)
+        known_remember(world_node(1), &other);
+    assert_int_equal(known_common_protocol(world_node(1)), PROTOCOL_MAX);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, start_three, world_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(an_old_copy_is_refused_by_nodes_that_were_restarted_since),
+        TEST(a_member_stays_known_however_many_other_nodes_come_and_go),
         TEST(an_original_is_told_where_a_copy_has_taken_its_place),
         TEST(a_copy_beside_the_original_ends_before_it_takes_part),
         TEST(a_copy_ends_when_the_original_comes_back_to_its_address),
