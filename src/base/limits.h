@@ -23,6 +23,7 @@ enum {
     RANGE_DELETE_BYTES_MAX = 16 * 1024 * 1024, /* of those keys and their values */
     LEASE_KEYS_V5_MAX = 100000, /* replaces LEASE_KEYS_MAX once all members speak protocol 5 */
     TRANSACTION_DEPTH_MAX = 16,
+    TRANSACTION_TEXT_MAX = 32 * 1024 * 1024, /* of raftkvctl txn; an escaped byte takes up to 6 */
     TRANSACTION_PARTS_MAX = 2048,                   /* comparisons and operations on all levels */
     TRANSACTION_SCAN_KEYS_MAX = 1000000,            /* that a transaction with writes may read, */
     TRANSACTION_SCAN_BYTES_MAX = 256 * 1024 * 1024, /* and the bytes of those that it compares */

@@ -20,6 +20,10 @@ int source_peek(struct source *source) {
     while (source->at == source->buffer.size && !source->ended) {
         ssize_t n;
 
+        if (source->limit > 0 && source->offset > source->limit) {
+            source->error = EFBIG;
+            return SOURCE_BROKEN;
+        }
         source->at = source->buffer.size = 0;
         n = read(source->fd, buffer_reserve(&source->buffer, CHUNK_SIZE), CHUNK_SIZE);
         if (n < 0 && errno == EINTR)

@@ -26,6 +26,7 @@ struct source {
     bool ended;
     struct place place; /* of the next byte */
     uint64_t offset;    /* the same in bytes, from 0 */
+    uint64_t limit;     /* reading on after about this many bytes fails with EFBIG; 0: no limit */
     struct buffer buffer;
     size_t at; /* the next byte in the buffer */
 };

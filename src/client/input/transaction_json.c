@@ -1,7 +1,9 @@
 /* Parses a transaction in JSON, with the protocol's field names. */
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/limits.h"
 #include "client/input/json_read.h"
 #include "client/input/transaction_input.h"
 #include "client/input/transaction_parts.h"
@@ -98,6 +100,8 @@ static int take(void *data, struct place place, const char *member, bool is_elem
             member);
     if (!is_element)
         return fail_type(place, member, "an array", failure);
+    if (transaction_check_parts(transaction, failure) != 0)
+        return ERROR_TOO_LARGE;
     if (is_compare) {
         part = transaction_add_compare(transaction, place);
         return fill(&part, value, failure);
@@ -131,9 +135,14 @@ int transaction_read(struct source *source, Raftkv__V1__TransactionRequest **ret
         return r;
     transaction = xcalloc(1, sizeof *transaction);
     raftkv__v1__transaction_request__init(transaction);
+    source->limit = TRANSACTION_TEXT_MAX;
     r = source_skip_blanks(source, true) == '{'
             ? transaction_read_json(source, transaction, failure)
             : transaction_read_text(source, transaction, failure);
+    if (source->error == EFBIG)
+        r = failure_set(failure, ERROR_TOO_LARGE,
+                        "The input has more than %d bytes, which is too much for a transaction.",
+                        TRANSACTION_TEXT_MAX);
     if (r == 0)
         *ret = transaction;
     else

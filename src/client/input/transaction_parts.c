@@ -3,6 +3,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/limits.h"
 #include "base/check.h"
 #include "base/moment.h"
 #include "client/input/transaction_input.h"
@@ -55,6 +56,16 @@ static ProtobufCMessage *message_new(const ProtobufCMessageDescriptor *descripto
 
     protobuf_c_message_init(descriptor, message);
     return message;
+}
+
+int transaction_check_parts(const Transaction *transaction, struct failure *failure) {
+    if (transaction->n_compares + transaction->n_operations + transaction->n_otherwise <=
+        3 * LIST_ITEMS_MAX)
+        return 0;
+    return failure_set(failure, ERROR_TOO_LARGE,
+                       "The input has too many comparisons and operations. A transaction can have "
+                       "%d comparisons, and as many operations in each branch.",
+                       OPERATIONS_OF_TRANSACTION_MAX);
 }
 
 struct part transaction_add_compare(Transaction *transaction, struct place place) {

@@ -58,3 +58,8 @@ bool member_set_relation(const struct member *member, const char *text);
 
 /* Call after the last member. Checks that the required ones are present. */
 int part_finish(const struct part *part, struct failure *failure);
+
+/* ERROR_TOO_LARGE once the lists are longer than a node would decode. The node checks the exact
+ * limits; this only keeps endless input from filling the memory. */
+int transaction_check_parts(const Raftkv__V1__TransactionRequest *transaction,
+                            struct failure *failure);

@@ -359,7 +359,8 @@ int transaction_read_text(struct source *source, Raftkv__V1__TransactionRequest 
         warn_of_carriage_return(&line);
         if (first == '#')
             continue;
-        r = take_line(&line, transaction, &otherwise, failure);
+        r = transaction_check_parts(transaction, failure)
+                ?: take_line(&line, transaction, &otherwise, failure);
         if (r != 0)
             return r;
         follow_etcd_layout(&layout, &line, first == SOURCE_END, transaction);

@@ -305,3 +305,14 @@ def test_tables_escape_control_characters(command):
     with closing(NodeWithControlCharacters("answer")) as node:
         result = run(RAFTKVCTL, f"--endpoints={node.address}", command)
     assert result.returncode == 0 and is_safe(result.stdout + result.stderr)
+
+
+@pytest.mark.parametrize(
+    ("start", "part"),
+    [("", "x" * 900), ("", "get key\n"), ('{"operations":[', '{"get":{"key":"k"}},')],
+    ids=["one line", "lines", "JSON"],
+)
+def test_the_input_of_a_transaction_is_limited(cluster, start, part):
+    text = start + part * 40_000
+    result = run(RAFTKVCTL, f"--endpoints={cluster.nodes[0].client_address}", "txn", input=text)
+    assert result.returncode == 18 and "The input has" in result.stderr
