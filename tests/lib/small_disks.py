@@ -35,6 +35,7 @@ class Disk:
     def __init__(self, process, directory):
         self.path = Path(f"/proc/{process.pid}/root{directory}")
         self.filler = self.path / "filler"
+        self.inside = ["nsenter", f"--mount=/proc/{process.pid}/ns/mnt"]  # precedes a command
 
     def fill(self, leave):
         """Leaves so many bytes free."""
@@ -73,6 +74,6 @@ def own_disk(node, size=DISK):
     command = [*own_mounts(node.data, size), "sh", "-c", "echo; exec cat"]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
         holder.stdout.readline()
-        launch, inside = node.launch, ["nsenter", f"--mount=/proc/{holder.pid}/ns/mnt"]
-        node.launch = lambda wrapper=(), **variables: launch([*inside, *wrapper], **variables)
-        yield Disk(holder, node.data)
+        launch, disk = node.launch, Disk(holder, node.data)
+        node.launch = lambda wrapper=(), **variables: launch([*disk.inside, *wrapper], **variables)
+        yield disk

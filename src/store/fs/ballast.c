@@ -2,10 +2,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
@@ -19,6 +22,9 @@ struct ballast {
     char *path;
     dev_t device;
     uint64_t size, kept;
+    /* btrfs frees an extent only as a whole, so each portion has to be one of its own. */
+    bool needs_portions;
+    bool is_inherited; /* the file was there at the start, so its extents are unknown */
     struct ballast *next;
 };
 
@@ -42,12 +48,16 @@ static void look(struct ballast *ballast) {
 
 struct ballast *ballast_open(const char *directory) {
     struct ballast *ballast = xcalloc(1, sizeof *ballast);
+    struct statfs file_system;
     struct stat status;
 
     ballast->path = xasprintf("%s/ballast", directory);
     if (stat(directory, &status) == 0)
         ballast->device = status.st_dev;
+    ballast->needs_portions =
+        statfs(directory, &file_system) == 0 && (uint32_t)file_system.f_type == BTRFS_SUPER_MAGIC;
     look(ballast);
+    ballast->is_inherited = ballast->size > 0;
     pthread_mutex_lock(&lock);
     ballast->next = all;
     all = ballast;
@@ -70,7 +80,31 @@ struct ballast *ballast_close(struct ballast *ballast) {
     return NULL;
 }
 
+static bool cut(struct ballast *ballast, uint64_t size) {
+    _cleanup_close_ int fd = open(ballast->path, O_WRONLY | O_CLOEXEC);
+
+    if (fd < 0 || ftruncate(fd, (off_t)size) < 0)
+        return false;
+    ballast->size = size;
+    return true;
+}
+
 /* ---- building ---- */
+
+static bool allocate_extents(int fd, uint64_t size, uint64_t extent) {
+    for (uint64_t at = 0; at < size; at += extent)
+        if (fallocate(fd, 0, (off_t)at, (off_t)MIN(extent, size - at)) < 0)
+            return false;
+    return true;
+}
+
+/* An inherited file may be one large extent. It is replaced only while a new one is sure to fit. */
+static bool should_replace(const struct ballast *ballast, uint64_t size) {
+    uint64_t free;
+
+    return ballast->needs_portions && ballast->is_inherited && size >= ballast->size &&
+           store_free_space(ballast->path, &free) == 0 && free > 2 * size;
+}
 
 /* Also fills the holes of a copied file. After a failure, truncates it to its previous size. */
 static int allocate(const struct ballast *ballast, uint64_t size) {
@@ -79,7 +113,7 @@ static int allocate(const struct ballast *ballast, uint64_t size) {
 
     if (fd < 0)
         return -errno;
-    if (fallocate(fd, 0, 0, (off_t)size) == 0) {
+    if (allocate_extents(fd, size, ballast->needs_portions ? PORTION : size)) {
         (void)fdatasync(fd); /* if this fails, a power failure loses only the reservation */
         return 0;
     }
@@ -94,6 +128,8 @@ int ballast_build(struct ballast *ballast, uint64_t size) {
 
     pthread_mutex_lock(&lock);
     look(ballast); /* an administrator may have removed the file to free space */
+    if (should_replace(ballast, size) && cut(ballast, 0))
+        ballast->is_inherited = false;
     if (size > ballast->size) {
         r = allocate(ballast, size);
         if (r == 0)
@@ -134,15 +170,6 @@ uint64_t ballast_available(const struct ballast *ballast) {
 }
 
 /* ---- shrinking ---- */
-
-static bool cut(struct ballast *ballast, uint64_t size) {
-    _cleanup_close_ int fd = open(ballast->path, O_WRONLY | O_CLOEXEC);
-
-    if (fd < 0 || ftruncate(fd, (off_t)size) < 0)
-        return false;
-    ballast->size = size;
-    return true;
-}
 
 static bool give(dev_t device) {
     bool given = false;
