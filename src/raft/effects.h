@@ -101,6 +101,9 @@ struct member *member_free(struct member *member);
 void member_set_capacity(struct member *member, uint16_t capacity);
 /* The capacity that it would have if it could write, while that is 0 although space is free. */
 void member_set_unusable_capacity(struct member *member, uint16_t capacity);
+/* Leader: lets followers with full disks catch up if deletes have made that possible. Call it about
+ * once a second, with the size of a snapshot and the bytes that a full member keeps in reserve. */
+void member_relieve_full_followers(struct member *member, uint64_t state_bytes, uint64_t reserve);
 /* Bytes of free disk space, usable or not; UINT64_MAX: plenty, or not known. A member that does not
  * lead knows only its own. */
 struct member_room {

@@ -64,6 +64,13 @@ struct pipeline {
     uint64_t start, next;
     uint64_t link_epoch; /* in which that was sent */
     uint64_t large_at;   /* index of a value that the server has no room for; 0: none */
+    uint64_t released_until; /* values up to this index are sent although it has no room */
+    struct withholding {     /* space.c; valid while `index` is large_at */
+        uint64_t index;
+        uint64_t peak_bytes; /* of the leader's state since then */
+        uint64_t offer_at;   /* host time */
+        bool offers_state;
+    } withholding;
     bool loading;
     uint64_t cookie; /* of the load under way */
 };
@@ -563,6 +570,8 @@ bool space_is_there(const struct member *member, uint64_t id);
 /* Leader: whether a server is to get no large values, as its disk has no room, and enough others
  * have. */
 bool space_holds_values(const struct member *member, const struct sender *sender);
+/* Leader: whether such a server is to get the state in place of the withheld entries. */
+bool space_offers_state(const struct member *member, uint64_t id);
 /* Leader: whether a majority has room for an entry of that size that makes the state grow. */
 bool space_accepts(const struct member *member, size_t size);
 const char *space_explain_refusal(const struct member *member);

@@ -149,7 +149,8 @@ bool space_holds_values(const struct member *member, const struct sender *sender
     const struct raft_configuration *newest = &member->raft.configuration;
     size_t voters = 0, roomy = 0;
 
-    if (sender->capacity > 0 || !follower_is_live(member, sender->id))
+    if (sender->capacity > 0 || !follower_is_live(member, sender->id) ||
+        sender->pipeline.next <= sender->pipeline.released_until)
         return false;
     for (unsigned i = 0; i < newest->n; i++) {
         bool votes = newest->servers[i].role == RAFT_VOTER;
@@ -158,6 +159,53 @@ bool space_holds_values(const struct member *member, const struct sender *sender
         roomy += votes && space_is_there(member, newest->servers[i].id);
     }
     return roomy > voters / 2;
+}
+
+/* A shortage often ends by itself within this time, when the follower compacts its log. */
+enum { OFFER_MS = 5000 };
+
+bool space_offers_state(const struct member *member, uint64_t id) {
+    const struct sender *sender = member_sender(member, id);
+
+    return sender && sender->pipeline.withholding.offers_state &&
+           sender->pipeline.withholding.index == sender->pipeline.large_at;
+}
+
+/*
+ * The deletes that would free a follower's disk come after the withheld values. It gets the state
+ * if that fits into its reserve. Otherwise it gets the entries after all, if they fit and free more
+ * than they take.
+ */
+static void relieve(struct member *member, struct sender *sender, uint64_t state_bytes,
+                    uint64_t reserve) {
+    struct pipeline *pipeline = &sender->pipeline;
+    struct withholding *withholding = &pipeline->withholding;
+    uint64_t now = member_now(member);
+    uint64_t withheld =
+        entries_bytes(&member->entries, pipeline->large_at, member->applied_index + 1);
+
+    if (withholding->index != pipeline->large_at)
+        *withholding = (struct withholding){pipeline->large_at, .offer_at = now + OFFER_MS};
+    if (state_bytes > withholding->peak_bytes)
+        withholding->peak_bytes = state_bytes;
+    if (now < withholding->offer_at)
+        return;
+    withholding->offer_at = now + OFFER_MS;
+    if (state_bytes <= reserve && !withdrawal_withholds_state(member)) {
+        withholding->offers_state = true;
+        member->effects->snapshot_wanted(member->effects->data, sender->id);
+    } else if (withheld <= reserve / 4 * 3 && withholding->peak_bytes - state_bytes > withheld) {
+        pipeline->released_until = member->applied_index;
+    }
+}
+
+void member_relieve_full_followers(struct member *member, uint64_t state_bytes, uint64_t reserve) {
+    for (size_t i = 0; member_is_leader(member) && i < member->send.sender_count; i++) {
+        struct sender *sender = &member->send.senders[i];
+
+        if (sender->pipeline.large_at != 0 && sender->pipeline.large_at <= member->applied_index)
+            relieve(member, sender, state_bytes, reserve);
+    }
 }
 
 void space_advance(struct member *member) {

@@ -291,8 +291,11 @@ static void run_look(struct job *job) {
 static void look_done(struct job *job) {
     struct node *node = container_of(job, struct storage, space.job)->node;
     struct space *space = &node->storage->space;
+    struct state_room room = state_get_room(node->state);
 
     space_seen(node, space->found);
+    member_relieve_full_followers(node->member, room.live_bytes + room.history_bytes,
+                                  space->reserve);
     say_ballast(node);
     snapshot_space_check(node);
     space->under_way = false;

@@ -41,7 +41,7 @@ static void say_sending(const struct stream *stream) {
                  (unsigned long long)stream->mark.index, receiver_of(stream),
                  member_impairments_of(stream->node->member, stream->to) & IMPAIRMENT_NO_STATE
                      ? "has lost its own"
-                     : "needs entries that were compacted");
+                     : "cannot catch up from the log");
 }
 
 static void say_sent(const struct stream *stream) {

@@ -158,6 +158,7 @@ struct state_room {
     uint64_t reclaimable;  /* of those, about what merges could free */
     uint64_t shared_names; /* bytes of the names of shared records */
     uint64_t key_bytes;    /* of the key files */
+    uint64_t live_bytes, history_bytes; /* as in struct state_stats */
 };
 /* On any thread. */
 struct state_room state_get_room(const struct state *state);

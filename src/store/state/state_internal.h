@@ -87,6 +87,7 @@ struct state {
     struct maintenance maintenance;
     struct state_stats stats; /* the members that change only with a step */
     _Atomic uint64_t file_bytes, table_bytes, garbage_bytes, shared_names, key_bytes;
+    _Atomic uint64_t live_bytes, history_bytes;
 };
 
 /* A state has no layout after its replacement has failed; jobs that were queued still run. */

@@ -11,6 +11,8 @@ void state_measure_tables(struct state *state) {
     const struct table *frozen = state->tables[STATE_FROZEN];
 
     state->shared_names = state->header.shared_names;
+    state->live_bytes = state->header.live_bytes;
+    state->history_bytes = state->header.history_bytes;
     state->table_bytes = state_weight(state) + (frozen ? table_bytes(frozen) : 0);
 }
 
@@ -55,6 +57,8 @@ int state_get_stats(struct state *state, struct state_stats *ret) {
 struct state_room state_get_room(const struct state *state) {
     uint64_t unwritten = state->table_bytes;
 
-    return (struct state_room){state->file_bytes + unwritten, unwritten, state->garbage_bytes,
-                               state->shared_names, state->key_bytes};
+    return (struct state_room){
+        state->file_bytes + unwritten, unwritten,        state->garbage_bytes,
+        state->shared_names,           state->key_bytes, state->live_bytes,
+        state->history_bytes};
 }

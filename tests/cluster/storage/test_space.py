@@ -162,18 +162,31 @@ def test_a_disk_that_is_full_of_values_can_be_emptied_by_deleting_them(small_dis
         with cluster.leader().client() as client:
             client.delete(key)
     wait_until("puts pass again", lambda: not is_refused(cluster.leader()))
+    cluster.wait_until_all_are_equal()
 
-    def have_caught_up():
-        """A member that was full before the others waits until its next value has left the leader's log."""
-        if all(node.status().applied_index >= deleted for node in cluster.nodes):
-            return True
-        with cluster.leader().client() as client:
-            client.call("compact", revision=client.put(b"more", bytes(MIB)).revision)
+
+@pytest.mark.parametrize("kept", [0, 40], ids=["by the state", "by the log"])
+def test_a_member_that_was_full_first_gets_the_deletes(small_disks, kept):
+    cluster, disks = small_disks
+    leader, full = cluster.leader(), cluster.followers()[0]
+    for prefix, count in (b"kept", kept), (b"junk", 48):
+        for number in range(count):
+            put(leader, b"%s/%d" % (prefix, number), bytes(MIB))
+    cluster.wait_until_all_are_equal()
+    for node in leader, full:
+        with node.client() as client:
             client.call("snapshot")
 
-    deleted = cluster.leader().status().applied_index
-    wait_until("all members have the deletes", have_caught_up)
+    def is_withheld():
+        disks[full.name].fill(leave=RESERVE - 2 * MIB)
+        revision = put(leader, b"junk/more", bytes(8192)).revision
+        return full.status().alarm == "no-space" and full.status().applied_index < revision - 60
+
+    wait_until("it falls behind", is_withheld)
+    assert run(RAFTKVCTL, f"--endpoints={leader.client_address}", "delete", "--prefix=junk/").returncode == 0
     cluster.wait_until_all_are_equal()
+    wait_until("its disk has space", lambda: full.status().alarm != "no-space")
+    assert ("Installing the state" in full.said()) == (kept == 0)
 
 
 def test_a_node_whose_disk_others_have_filled_deletes_reads_and_starts_again(make_cluster):
