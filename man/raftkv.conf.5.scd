@@ -279,7 +279,9 @@ To change a member's addresses, see *Members* in *raftkv*(7).
 
 *HistoryBytes*=
 	The maximum total size of the old versions of keys. Beyond it, or when disk space is low, the oldest revisions are
-	discarded early. Only the leader's setting applies. Takes a size from 1K to 1T. Default: _1G_.
+	discarded early. Unless this key is set, changes still stay for _HistorySec_= (15 minutes if that is _infinity_), as long as
+	the history is smaller than the free space of every member. With _EtcdLifecycle_=yes, the default is doubled.
+	Only the leader's setting applies. Takes a size from 1K to 1T. Default: _1G_.
 	Changes take effect on reload.
 
 *AutoPromote*=

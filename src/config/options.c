@@ -481,6 +481,9 @@ int options_load_from(struct options *ret, const char *name, const char *file,
     settle_initial_cluster(&loading, file);
     settle_heartbeat(&loading, file);
     settle_auto_promote(&loading, file);
+    loading.options.history_bytes_is_set = loading.parser.places[KEY_HISTORY_BYTES].file;
+    if (!loading.options.history_bytes_is_set && loading.options.etcd_lifecycle)
+        loading.options.history_bytes = UINT64_C(2) << 30; /* etcd's default quota */
     loading.options.history_changes =
         loading.parser.places[KEY_HISTORY].file ? 0 : HISTORY_CHANGES_DEFAULT;
     if (loading.parser.failed)

@@ -74,6 +74,7 @@ struct options {
     uint64_t history_changes;   /* that outlast history_ms; 0 if HistorySec= is set */
     uint64_t history_revisions; /* that outlast it too */
     uint64_t history_bytes;
+    bool history_bytes_is_set;
     uint64_t auto_promote;       /* voters; 0: off */
     uint64_t auto_promote_after; /* ms */
     uint64_t verify_interval;    /* ms; 0: never */

@@ -59,4 +59,5 @@ void options_take_over(struct options *options, const struct options *newer,
             *(uint64_t *)(void *)((char *)options + key->offset) = number_of(newer, key);
     }
     options->history_changes = newer->history_changes;
+    options->history_bytes_is_set = newer->history_bytes_is_set;
 }

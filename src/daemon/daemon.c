@@ -371,6 +371,7 @@ static struct node_options node_options(const struct options *options) {
         .history_changes = options->history_changes,
         .history_revisions = options->history_revisions,
         .history_bytes = options->history_bytes,
+        .history_keeps_recent = !options->history_bytes_is_set,
         .reserve_bytes = options->reserve_bytes,
         .scrub_ms = options->scrub_interval,
         .auto_promote_voters = (unsigned)options->auto_promote,

@@ -52,6 +52,7 @@ struct node_options {
     uint64_t history_changes;     /* the newest changes, which do not expire by age */
     uint64_t history_revisions;   /* before the last change, which do not either */
     uint64_t history_bytes;       /* HistoryBytes=; 0: the default */
+    bool history_keeps_recent;    /* recent changes may exceed that, while disk space is ample */
     unsigned auto_promote_voters; /* how many voters are to answer; 0: any number */
     uint64_t auto_promote_after;  /* ms of silence after which a voter is replaced */
     bool avoids_leadership;       /* Leadership=avoid */

@@ -157,6 +157,19 @@ static struct retention retention_within(struct retention configured, struct mem
     };
 }
 
+/* A large mistake must not push itself out of the history. So beyond the default size, changes
+ * still stay for their time, while they take no more than is free on any disk. */
+static struct retention retention_keeping_recent(struct retention configured,
+                                                 struct member_room space) {
+    configured.old_bytes = configured.bytes - configured.bytes / STEP_FRACTION;
+    configured.bytes = MAX(configured.bytes, space.least);
+    if (configured.age > LONGEST_FINITE_MS) {
+        configured.age = HISTORY_MS_DEFAULT;
+        configured.revisions = UINT64_MAX - 1;
+    }
+    return configured;
+}
+
 /* Leaves compaction to the leader, which only fails to do it if it lacks a member's hello. */
 static struct retention retention_as_fallback(struct retention configured) {
     configured.age = 2 * MAX(configured.age, HISTORY_MS_DEFAULT);
@@ -180,6 +193,9 @@ static int find_floor(struct state *state, const struct floor_limits *limits,
     if (retention->revisions > 0)
         floor = MIN(floor, last - MIN(last, retention->revisions + 1));
     (void)kv_keep_tail(state, retention->tail, &floor);
+    if (retention->old_bytes > 0 &&
+        state_floor_for_bytes(state, retention->old_bytes, &by_size) == 0)
+        floor = MAX(floor, MIN(by_size, expired));
     /* 3. Remove what exceeds the size. */
     r = state_floor_for_bytes(state, retention->bytes, &by_size);
     *ret = (struct history_floor){MAX(floor, by_size), .keeps_expired = floor < expired};
@@ -312,7 +328,7 @@ static enum compactor compactor_of(struct node *node) {
 
 static struct retention find_retention(struct node *node, enum compactor compactor) {
     const struct node_history *history = &node->storage->history;
-    const struct retention configured = {
+    struct retention configured = {
         .age = DEFECT(INFINITE_HISTORY_EXPIRES) ? MIN(history->max_age, LONGEST_FINITE_MS)
                                                 : history->max_age,
         .bytes = history->max_bytes,
@@ -324,6 +340,8 @@ static struct retention find_retention(struct node *node, enum compactor compact
 
     if (compactor == COMPACTOR_FALLBACK)
         return retention_as_fallback(configured);
+    if (history->keeps_recent && history->extent.state.bytes > configured.bytes)
+        configured = retention_keeping_recent(configured, space);
     /* The tail of a full disk must not protect changes that have expired anyway. */
     if (disks_are_full && configured.tail.changes == 0 && configured.revisions == 0 &&
         now_of(node) >= overdue_at(node, configured.age))
@@ -342,7 +360,7 @@ static int64_t expiry_due_at(const struct node *node, const struct retention *re
     int64_t due = overdue_at(node, retention->age);
 
     if (before->age != retention->age || before->tail.changes != retention->tail.changes ||
-        before->revisions != retention->revisions)
+        before->revisions != retention->revisions || before->old_bytes != retention->old_bytes)
         return due;
     return history->postponed.revision == last_change(history) ? INT64_MAX
                                                                : MAX(due, history->postponed.until);

@@ -24,6 +24,7 @@ struct retention {
     uint64_t age, bytes;
     struct kv_tail tail; /* does not expire by age */
     uint64_t revisions;  /* before the last change; they do not either */
+    uint64_t old_bytes;  /* above this size, those two protect nothing; 0: no such limit */
 };
 
 /* Everything that decides a new floor, with the clocks already read. */
@@ -42,6 +43,7 @@ struct history_floor {
 
 struct node_history {
     uint64_t max_age, max_bytes, min_changes, min_revisions;
+    bool keeps_recent;             /* as in struct node_options */
     struct history_extent extent;  /* as last reported by the state lane */
     struct history_extent on_lane; /* belongs to the state lane */
     struct timeline timeline;

@@ -445,10 +445,42 @@ static void a_lagging_follower_calls_only_future_revisions_invalid(void **state)
         assert_int_equal(watch_from(node, last + 2), ERROR_INVALID_ARGUMENT);
 }
 
+static void delete_more_than_the_default_size(uint64_t max_age, uint64_t kept_for) {
+    struct node_history *history;
+    uint64_t before;
+
+    start(1);
+    history = &world_node(1)->storage->history;
+    history->max_age = max_age;
+    history->max_bytes = 5000;
+    history->min_changes = HISTORY_CHANGES_DEFAULT;
+    history->keeps_recent = true;
+    before = put(10000);
+    assert_int_equal(world_delete(1, "key"), ERROR_OK);
+    put(100);
+    world_pass(kept_for - 2000);
+    assert_int_equal(kv_check_revision(world_node(1)->state, before, false), 0);
+    world_pass(kept_for / 4);
+    assert_int_equal(floor_of(1), before + 1);
+}
+
+static void a_large_delete_stays_for_its_time_and_no_longer(void **state) {
+    (void)state;
+    delete_more_than_the_default_size(MINUTE, MINUTE);
+}
+
+static void a_large_delete_stays_for_the_default_time_if_nothing_expires(void **state) {
+    (void)state;
+    delete_more_than_the_default_size(UINT64_C(36500) * DAY, HISTORY_MS_DEFAULT);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(an_idle_cluster_compacts_once_and_then_writes_nothing,
                                   world_teardown),
+        cmocka_unit_test_teardown(a_large_delete_stays_for_the_default_time_if_nothing_expires,
+                                  world_teardown),
+        cmocka_unit_test_teardown(a_large_delete_stays_for_its_time_and_no_longer, world_teardown),
         cmocka_unit_test_teardown(a_new_leader_knows_the_age_of_the_history, world_teardown),
         cmocka_unit_test_teardown(a_restarted_node_continues_with_the_stored_ages, world_teardown),
         cmocka_unit_test_teardown(the_history_expires_despite_frequent_restarts, world_teardown),
