@@ -304,7 +304,7 @@ Most of these become a key of *raftkv.conf*(5). A number outside the key's range
 	EtcdMaxStreams=.
 
 *--quota-backend-bytes*
-	HistoryBytes=; writes fail only when the disk is full. Default: _2147483648_.
+	QuotaBytes= and HistoryBytes=; 0 sets no quota.
 
 *--auto-compaction-mode*=periodic|revision
 	HistorySec= if periodic, HistoryRevisions= if revision. Default: _periodic_.

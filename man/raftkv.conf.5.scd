@@ -284,6 +284,13 @@ To change a member's addresses, see *Members* in *raftkv*(7).
 	Only the leader's setting applies. Takes a size from 1K to 1T. Default: _1G_.
 	Changes take effect on reload.
 
+*QuotaBytes*=
+	The maximum total size of the current keys and values, without their history; 0 sets no limit. A write that would grow the
+	data beyond it fails with NoSpace. The alarm _quota-near_ is raised at 80%. With _EtcdLifecycle_=yes, the quota is not
+	enforced while the data is already larger. The leader's setting decides about writes, so use the same value on all nodes.
+	Takes a size from 0 to 1T. Default: _0_.
+	Changes take effect on reload.
+
 *AutoPromote*=
 	The number of responsive voters to maintain, preferably odd; 0 disables the feature. If there are fewer, the leader
 	replaces a voter that has not responded for *AutoPromoteAfterSec*=. It first promotes an up-to-date non-voter, and then

@@ -503,6 +503,9 @@ _74c1e0b95a3d4f28b6e7d2019c58af43_
 _47fe0320c9c540dda070381378c7d641_
 	The node has space for a snapshot again.
 
+_5d0b7c3e91a84f62b7c41e08a36f92d5_
+	The data has come close to _QuotaBytes_=, has reached it, or is well below it again.
+
 _3f9a1d6c72e04b8fa45c80e7d1b2693a_
 	A file of the node is damaged or missing. RAFTKV_PATH, RAFTKV_ALARM.
 

@@ -207,6 +207,25 @@ groups:
             files, or delete keys; "raftkvctl usage" shows what takes the space. The alarm clears
             automatically.
 
+      - alert: RaftkvQuotaReached
+        expr: raftkv_alarm{alarm="quota-reached"} == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The data of {{ $labels.instance }} has reached its quota'
+          description: >-
+            Writes that grow the data fail. Delete keys, or raise QuotaBytes= on all members; "raftkvctl
+            usage" shows what takes the space. The alarm clears automatically.
+
+      - alert: RaftkvQuotaNear
+        expr: raftkv_alarm{alarm="quota-near"} == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The data of {{ $labels.instance }} is close to its quota'
+          description: >-
+            Find out with "raftkvctl usage" which keys grow. Delete keys, or raise QuotaBytes= on all members.
+
       - alert: RaftkvNoSpaceForSnapshot
         expr: raftkv_alarm{alarm="no-space-for-snapshot"} == 1
         for: 10m

@@ -207,17 +207,20 @@ static void add_outage(Raftkv__V1__Health *health, const Raftkv__V1__StatusRespo
         health_add_problem(health, "writes are refused, because too few voters have disk space");
 }
 
-/* A finished repair must not hold up a rolling restart for a day. */
+/* Neither a finished repair nor data near its quota may hold up a rolling restart. */
 static void add_alarm(Raftkv__V1__Health *health, const char *name,
                       const Raftkv__V1__Alarm *alarm) {
-    if (strcmp(alarm->name, alarm_name(ALARM_REPAIRED)) != 0) {
+    bool repaired = strcmp(alarm->name, alarm_name(ALARM_REPAIRED)) == 0;
+
+    if (!repaired && strcmp(alarm->name, alarm_name(ALARM_QUOTA_NEAR)) != 0) {
         health_add_problem(health, "%s has the alarm %s (%s)", name, alarm->name, alarm->message);
         return;
     }
     health->warnings =
         xrealloc(health->warnings, (health->n_warnings + 1) * sizeof *health->warnings);
     health->warnings[health->n_warnings++] =
-        xasprintf("%s was repaired (%s)", name, alarm->message);
+        repaired ? xasprintf("%s was repaired (%s)", name, alarm->message)
+                 : xasprintf("%s has the alarm %s (%s)", name, alarm->name, alarm->message);
 }
 
 static void add_member_problems(Raftkv__V1__Health *health, const struct survey *survey,

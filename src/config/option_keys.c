@@ -203,6 +203,10 @@ const struct option_key option_keys[KEY_COUNT] = {
     [KEY_HISTORY_BYTES] = {"Raft", "HistoryBytes", OPTION_SIZE, AT(history_bytes), "1G", 1024,
                            1024ULL * 1024 * MIB, "Maximum size of the old versions of keys.",
                            .reloads = true},
+    [KEY_QUOTA_BYTES] = {"Raft", "QuotaBytes", OPTION_SIZE, AT(quota_bytes), "0", 0,
+                         1024ULL * 1024 * MIB,
+                         "Maximum size of all current keys and values. 0 disables.",
+                         .reloads = true},
     [KEY_AUTO_PROMOTE] =
         {"Raft", "AutoPromote", OPTION_COUNT, AT(auto_promote), "0", 0, MEMBERS_MAX,
          "Desired number of responding voters; non-voters replace unresponsive ones. 0 disables.",

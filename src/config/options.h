@@ -75,6 +75,7 @@ struct options {
     uint64_t history_revisions; /* that outlast it too */
     uint64_t history_bytes;
     bool history_bytes_is_set;
+    uint64_t quota_bytes;        /* 0: none */
     uint64_t auto_promote;       /* voters; 0: off */
     uint64_t auto_promote_after; /* ms */
     uint64_t verify_interval;    /* ms; 0: never */
@@ -172,6 +173,7 @@ enum {
     KEY_HISTORY,
     KEY_HISTORY_REVISIONS,
     KEY_HISTORY_BYTES,
+    KEY_QUOTA_BYTES,
     KEY_AUTO_PROMOTE,
     KEY_AUTO_PROMOTE_AFTER,
     KEY_VERIFY,

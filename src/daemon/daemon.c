@@ -372,6 +372,8 @@ static struct node_options node_options(const struct options *options) {
         .history_revisions = options->history_revisions,
         .history_bytes = options->history_bytes,
         .history_keeps_recent = !options->history_bytes_is_set,
+        .quota_bytes = options->quota_bytes,
+        .quota_spares_larger = options->etcd_lifecycle,
         .reserve_bytes = options->reserve_bytes,
         .scrub_ms = options->scrub_interval,
         .auto_promote_voters = (unsigned)options->auto_promote,

@@ -24,7 +24,6 @@ static const struct number {
     {"max-request-bytes", KEY_ETCD_MAX_REQUEST_BYTES, 1},
     {"max-txn-ops", KEY_ETCD_MAX_TXN_OPS, 1},
     {"max-concurrent-streams", KEY_ETCD_MAX_STREAMS, 1},
-    {"quota-backend-bytes", KEY_HISTORY_BYTES, 1},
     {"watch-progress-notify-interval", KEY_ETCD_PROGRESS, 1},
     {"corrupt-check-time", KEY_VERIFY, 1},
     {"warning-unary-request-duration", KEY_SLOW_REQUEST, 1},
@@ -67,13 +66,24 @@ static void translate_number(struct settings *settings, const struct number *row
     int64_t number = settings_number(settings, row->name);
     bool is_duration = setting_find(row->name, NULL)->type == SETTING_DURATION;
 
-    if (number < 0 && !is_duration) /* no quota */
-        number = (int64_t)option_keys[row->key].maximum;
     if (number <= 0)
         number = settings_number(&defaults, row->name);
     if (number > 0)
         set_number(settings, row->name, row->key,
                    is_duration ? milliseconds(number) : multiply((uint64_t)number, row->factor),
+                   translation);
+}
+
+/* etcd's quota covers the data and its history. Without the setting, no write is refused. */
+static void translate_quota(struct settings *settings, struct translation *translation) {
+    const char *name = "quota-backend-bytes";
+    int64_t bytes = settings_number(settings, name);
+
+    if (bytes > 0)
+        set_number(settings, name, KEY_QUOTA_BYTES, (uint64_t)bytes, translation);
+    if (bytes != 0)
+        set_number(settings, name, KEY_HISTORY_BYTES,
+                   bytes > 0 ? (uint64_t)bytes : option_keys[KEY_HISTORY_BYTES].maximum,
                    translation);
 }
 
@@ -173,9 +183,7 @@ int translate_limits(struct settings *settings, struct translation *translation,
     if (settings_number(settings, "max-request-bytes") > VALUE_SIZE_MAX)
         settings_remark(settings, "max-request-bytes", "one value still has at most %d bytes.",
                         VALUE_SIZE_MAX);
-    if (settings_has(settings, "quota-backend-bytes"))
-        settings_remark(settings, "quota-backend-bytes",
-                        "this limits the history. Writes fail only when the disk is full.");
+    translate_quota(settings, translation);
     translate_log_level(settings, translation);
     return translate_token(settings, translation, failure)
                ?: translate_retention(settings, translation, failure);

@@ -4,6 +4,7 @@
 #include <errno.h>
 
 #include "base/check.h"
+#include "base/defect.h"
 #include "base/limits.h"
 #include "base/memory.h"
 #include "kv/access/access_edit.h"
@@ -97,16 +98,23 @@ static int record_shared(const struct writer *writer) {
     return r;
 }
 
+static bool exceeds_quota(uint64_t quota, uint64_t before, uint64_t after) {
+    return quota > 0 && after > quota && (after > before || DEFECT(QUOTA_REFUSES_SHRINKING));
+}
+
 /* What it wrote is undone when it ends with an error, which is its result then. */
 static int apply_in_part(const struct writer *writer, const Raftkv__V1__Command *command,
                          struct kv_result *result) {
     struct state *state = writer->state;
+    uint64_t live_bytes = state_live_bytes(state);
     int r;
 
     state_begin_part(state);
     recorder_begin_part(writer->recorder);
     writer->records->size = 0;
     r = apply_body(writer, command, result) ?: record_shared(writer);
+    if (r == 0 && exceeds_quota(command->quota, live_bytes, state_live_bytes(state)))
+        r = ERROR_NO_SPACE;
     if (r == 0 && command->session && !session_can_remember(result))
         r = KV_LIMIT_SESSION_ANSWER;
     if (writer->recorder->last.revision == writer->revision)
@@ -136,7 +144,7 @@ static int apply_in_part(const struct writer *writer, const Raftkv__V1__Command 
 
 /* Most of all commands: they can't fail halfway, and every version knows them. */
 static bool is_plain(const Raftkv__V1__Command *command) {
-    return command->body_case == RAFTKV__V1__COMMAND__BODY_PUT ||
+    return (command->body_case == RAFTKV__V1__COMMAND__BODY_PUT && command->quota == 0) ||
            command->body_case == RAFTKV__V1__COMMAND__BODY_DELETE;
 }
 
@@ -148,6 +156,8 @@ static uint32_t protocol_of_user(const Raftkv__V1__SetUserCommand *command) {
 
 /* The version of the peers' protocol that came with a command that is not plain. */
 static uint32_t protocol_of(const Raftkv__V1__Command *command) {
+    if (command->quota > 0)
+        return PROTOCOL_V8;
     if (command->shares_leases)
         return PROTOCOL_V6;
     switch (command->body_case) {

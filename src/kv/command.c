@@ -144,6 +144,10 @@ void kv_encode_sharing(uint8_t **data, size_t *size) {
     append_fields(COMMAND(.shares_leases = true), data, size);
 }
 
+void kv_encode_quota(uint64_t quota, uint8_t **data, size_t *size) {
+    append_fields(COMMAND(.quota = quota), data, size);
+}
+
 void kv_encode_rules(uint32_t protocol, uint32_t response_limit, uint8_t **data, size_t *size) {
     append_fields(COMMAND(.protocol = protocol, .response_limit = response_limit), data, size);
 }

@@ -87,6 +87,8 @@ void kv_encode_session(const struct kv_session_write *write, uint8_t **data, siz
 void kv_encode_asker(uint64_t user, uint64_t access, uint8_t **data, size_t *size);
 /* Appends Command.shares_leases, which needs protocol 6. */
 void kv_encode_sharing(uint8_t **data, size_t *size);
+/* Appends Command.quota, which needs protocol 8. */
+void kv_encode_quota(uint64_t quota, uint8_t **data, size_t *size);
 
 void kv_encode_compact(const Raftkv__V1__CompactCommand *compact, uint8_t **ret_data,
                        size_t *ret_size);

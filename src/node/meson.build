@@ -37,6 +37,7 @@ lib_node = static_library(
     'storage/lineage_file.c',
     'storage/measure.c',
     'storage/merge.c',
+    'storage/quota.c',
     'storage/scrubbing.c',
     'storage/slow_disk.c',
     'storage/snapshot_space.c',

@@ -84,6 +84,7 @@ static const struct node_part parts[] = {
     {compaction_tick, compaction_resume, compaction_deadline, compaction_busy, compaction_deinit},
     {NULL, merge_advance, merge_deadline, merge_busy, NULL},
     {space_tick, NULL, space_deadline, space_busy, NULL},
+    {NULL, data_quota_update, NULL, NULL, NULL},
     {scrubbing_tick, NULL, scrubbing_deadline, scrubbing_busy, scrubbing_deinit},
     {NULL, NULL, slow_disk_deadline, NULL, NULL},
     {NULL, NULL, NULL, measure_busy, NULL},

@@ -53,6 +53,8 @@ struct node_options {
     uint64_t history_revisions;   /* before the last change, which do not either */
     uint64_t history_bytes;       /* HistoryBytes=; 0: the default */
     bool history_keeps_recent;    /* recent changes may exceed that, while disk space is ample */
+    uint64_t quota_bytes;         /* QuotaBytes=; 0: none */
+    bool quota_spares_larger;     /* it is not enforced while the data already exceeds it */
     unsigned auto_promote_voters; /* how many voters are to answer; 0: any number */
     uint64_t auto_promote_after;  /* ms of silence after which a voter is replaced */
     bool avoids_leadership;       /* Leadership=avoid */

@@ -246,6 +246,7 @@ void node_set_limits(struct node *node, const struct node_options *options) {
     node->storage->history.max_bytes = options->history_bytes ?: HISTORY_BYTES_DEFAULT;
     node->storage->history.keeps_recent = options->history_keeps_recent;
     node->storage->space.reserve = reserve_of(options);
+    data_quota_configure(node, options->quota_bytes, options->quota_spares_larger);
     node->storage->scrubbing.interval = options->scrub_ms;
     space_set_ballast(node, node->identity.repair.stands_in ? 0 : ballast_of(options));
     node->repair_policy = options->repair;

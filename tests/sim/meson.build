@@ -55,7 +55,7 @@ raftkv_sim = executable(
 defect_sources = []
 foreach name : [
   'kv/access/access_write', 'kv/write/delete_range', 'kv/mvcc/gaps', 'kv/mvcc/interests', 'kv/core/range', 'kv/mvcc/times',
-  'kv/invitation_records', 'kv/transaction/compare', 'kv/transaction/transaction', 'kv/write/write',
+  'kv/apply', 'kv/invitation_records', 'kv/transaction/compare', 'kv/transaction/transaction', 'kv/write/write',
   'net/frame',
   'node/peers/rollback', 'raft/divergence', 'raft/lineage',
   'node/core/random_id', 'node/forming/agreement', 'node/forming/formation', 'node/forming/restored',
@@ -455,6 +455,21 @@ test('clocks', test_clocks, args: ['1', '10'], suite: 'sim', timeout: 300)
 test('finds-clock-ahead-unnoticed', test_clocks, args: ['1', '30', 'clock-ahead-unnoticed'], suite: ['sim', 'without-sanitizers'], timeout: 300)
 # A follower ignores that NTP corrects its clock. Symptom: as the leader, it refuses times that were right.
 test('finds-clock-gain-ignored', test_clocks, args: ['1', '30', 'clock-gain-ignored'], suite: ['sim', 'without-sanitizers'], timeout: 300)
+
+test_quotas = executable(
+  'test_quotas',
+  ['scenario_main.c', 'scenario.c', 'quotas.c', 'defects.c'],
+  objects: lib_defects.extract_objects('../../src/kv/apply.c'),
+  c_args: ['-DRAFTKV_DEFECTS'],
+  link_whole: lib_sim,
+  link_args: sim_link_args,
+  link_with: [node_libraries, lib_peer],
+  dependencies: [dep_proto, node_dependencies],
+  include_directories: includes,
+)
+test('quotas', test_quotas, args: ['1', '10'], suite: 'sim', timeout: 300)
+# Above the quota, a put of a shorter value is refused too. Symptom: the state differs from the model.
+test('finds-quota-refuses-shrinking', test_quotas, args: ['1', '30', 'quota-refuses-shrinking'], suite: ['sim', 'without-sanitizers'], timeout: 300)
 
 test_retention = executable(
   'test_retention',

@@ -407,6 +407,21 @@ static void continue_delete(uint64_t index, const Raftkv__V1__ContinueDeleteComm
         command->revision, (struct removal_limits){command->keys, command->bytes});
 }
 
+/* The scenario with a quota uses only single puts. */
+static bool exceeds_quota(uint64_t index, const Raftkv__V1__Command *command) {
+    const Raftkv__V1__PutCommand *put = command->put;
+    uint64_t before = 0, after = put->key.len + put->value.len;
+
+    for (unsigned key = 0; key < MODEL_KEYS_MAX; key++) {
+        const struct version *version = model_at(key, index - 1);
+        uint64_t bytes = version->exists ? put->key.len + version->value.len : 0;
+
+        before += bytes;
+        after += key == model_key_of(&put->key) ? 0 : bytes;
+    }
+    return after > before && after > command->quota;
+}
+
 static void run_command(uint64_t index, const Raftkv__V1__Command *command) {
     model.entries[index].is_command = true;
     if (!model_leases_first(command))
@@ -423,6 +438,8 @@ static void run_command(uint64_t index, const Raftkv__V1__Command *command) {
             end_lease(index, command->end_lease->lease);
         return;
     case RAFTKV__V1__COMMAND__BODY_PUT:
+        if (command->quota > 0 && exceeds_quota(index, command))
+            return;
         put(index, model_key_of(&command->put->key), command->put->value, 0);
         break;
     case RAFTKV__V1__COMMAND__BODY_DELETE:

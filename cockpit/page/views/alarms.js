@@ -9,6 +9,8 @@ const ADVICE = {
     "disk-slow": "The disk is slow or hangs. Check the storage, and the kernel log.",
     "file-damaged": "A file in the data directory is damaged or missing. Unless the member repairs itself, replace it.",
     "no-space": "The disk is full. Free some space, or delete keys.",
+    "quota-reached": "The data has reached its quota. Delete keys, or raise QuotaBytes=.",
+    "quota-near": "The data is close to its quota. Delete keys, or raise QuotaBytes=.",
     "no-space-for-snapshot": "The disk has no room to receive a snapshot. Free some space.",
     overloaded: "Clients ask for more large reads than this member can serve. Run raftkvctl clients.",
     "repair-blocked": "This member is damaged, and its repair cannot go on. Run raftkvctl status.",

@@ -7,10 +7,12 @@ const char *alarm_name(enum alarm alarm) {
         [ALARM_REPAIR_BLOCKED] = "repair-blocked",
         [ALARM_DISK_SLOW] = "disk-slow",
         [ALARM_NO_SPACE] = "no-space",
+        [ALARM_QUOTA_REACHED] = "quota-reached",
         [ALARM_REPAIRING] = "repairing",
         [ALARM_CERTIFICATE_ENDS] = "certificate-ends",
         [ALARM_NO_SPACE_FOR_SNAPSHOT] = "no-space-for-snapshot",
         [ALARM_OVERLOADED] = "overloaded",
+        [ALARM_QUOTA_NEAR] = "quota-near",
         [ALARM_REPAIRED] = "repaired",
     };
 

@@ -52,6 +52,8 @@ static const struct hint of_errors[] = {
      "Start the voters that do not answer in \"raftkvctl status\", or remove those first."},
     {ERROR_CONFIGURATION_CONFLICT, "",
      "The members have changed. Check \"raftkvctl member list\", and use its configuration index."},
+    {ERROR_NO_SPACE, "exceed the quota",
+     "Delete keys, or raise QuotaBytes=. \"raftkvctl usage\" shows which keys are large."},
     {ERROR_NO_SPACE, "",
      "\"raftkvctl status\" shows whose disk is full, and \"raftkvctl usage\" which keys are "
      "large."},
@@ -103,6 +105,8 @@ static const char *const of_alarms[ALARM_COUNT] = {
     [ALARM_REPAIRED] =
         "Check the member's disk, memory and kernel log. The alarm ends after a day.",
     [ALARM_DISK_SLOW] = "Check the member's storage and its kernel log.",
+    [ALARM_QUOTA_REACHED] = "Delete keys, or raise QuotaBytes=; see \"raftkvctl usage\".",
+    [ALARM_QUOTA_NEAR] = "Find out which keys grow with \"raftkvctl usage\", or raise QuotaBytes=.",
     [ALARM_NO_SPACE] =
         "Free some space on the member's disk, or delete keys; see \"raftkvctl usage\".",
     [ALARM_CERTIFICATE_ENDS] = "Run \"raftkvctl certificate renew NAME\", and reload the node. Its "

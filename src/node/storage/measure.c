@@ -2,6 +2,8 @@
  * measure: what the node knows of its log and state in numbers. What only a lane may read is read
  * there when somebody asks, the log first; what is counted all the time is counted on the loop.
  */
+#include <sys/param.h>
+
 #include "metrics/statistics.h"
 #include "node/storage/storage.h"
 #include "store/fs/ballast.h"
@@ -49,6 +51,7 @@ void measure_start(void *data) {
 static void add_measured(const struct node *node, struct statistics *statistics) {
     const struct log_store_stats *log = &node->storage->measure.last.log;
     const struct state_stats *state = &node->storage->measure.last.state;
+    uint64_t room = space_room(node), quota = node->storage->quota.bytes;
 
     statistics_add(statistics, STATISTIC_LOG_ENTRIES, NULL, log->entries);
     statistics_add(statistics, STATISTIC_LOG_BYTES, NULL, log->bytes);
@@ -56,9 +59,11 @@ static void add_measured(const struct node *node, struct statistics *statistics)
     statistics_add(statistics, STATISTIC_LOG_FLUSHES, NULL, log->flushes);
     statistics_add(statistics, STATISTIC_STATE_KEYS, NULL, state->keys);
     statistics_add(statistics, STATISTIC_STATE_BYTES, NULL, state_get_room(node->state).bytes);
-    if (space_room(node) != UINT64_MAX)
+    if (quota > 0)
+        room = MIN(room, quota - MIN(quota, state->live_bytes));
+    if (room != UINT64_MAX)
         statistics_add(statistics, STATISTIC_STATE_BYTES_MAX, NULL,
-                       state_get_room(node->state).bytes + space_room(node));
+                       state_get_room(node->state).bytes + room);
     statistics_add(statistics, STATISTIC_STATE_FILES, NULL, state->files);
     statistics_add(statistics, STATISTIC_MERGES_COUNT, NULL, state->flushes + state->merges);
     statistics_add(statistics, STATISTIC_MERGES_BYTES, NULL,

@@ -143,6 +143,7 @@ static void tell_changes(struct node *node) {
     };
 
     history_applied(node, &batch, storage->apply_history);
+    data_quota_applied(node, &batch);
     service_applied(node->service, &batch);
     kv_changes_deinit(&storage->apply_changes);
 }

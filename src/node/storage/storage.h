@@ -9,6 +9,7 @@
 #include "node/core/core.h"
 #include "node/core/retry.h"
 #include "node/storage/history.h"
+#include "node/storage/quota.h"
 #include "node/storage/scrubbing.h"
 #include "node/storage/wall_time.h"
 #include "service/watch/watcher.h"
@@ -181,6 +182,7 @@ struct storage {
     struct install install;
     struct lineage_file lineage;
     struct space space;
+    struct data_quota quota;
     struct slow_disk slow_disk;
     struct scrubbing scrubbing;
     struct measure measure;

@@ -33,6 +33,7 @@ struct service {
     struct known_roles roles;
     struct tenants tenants;
     struct quotas quotas;
+    uint64_t data_quota; /* see service_set_data_quota() */
     const struct identity *identity;
     const struct service_node *node;
     const struct signer *signer; /* NULL: this node cannot sign; a reload replaces it */

@@ -17,6 +17,12 @@ void write_fail(struct call *call, const struct kv_result *result) {
                        "at the same write may have succeeded.",
                        (unsigned long long)request->session);
         break;
+    case ERROR_NO_SPACE:
+        call_fail_with(
+            call, ERROR_NO_SPACE,
+            "The keys and values would exceed the quota of %llu bytes; nothing happened.",
+            (unsigned long long)call->service->data_quota);
+        break;
     case ERROR_INVALID_ARGUMENT:
         call_fail_with(
             call, ERROR_INVALID_ARGUMENT,
@@ -102,6 +108,10 @@ static const struct phase phase_proposed = {
     .activity = proposal_activity,
 };
 
+void service_set_data_quota(struct service *service, uint64_t bytes) {
+    service->data_quota = bytes;
+}
+
 void write_propose(struct call *call, uint8_t *data, size_t size) {
     const struct kv_session_write write = {
         .session = call->request->session,
@@ -122,6 +132,16 @@ void write_propose(struct call *call, uint8_t *data, size_t size) {
         kv_encode_session(&write, &data, &size);
     if (access > 0)
         encode_asker(call, access, &data, &size);
+    if (call->grows && call->service->data_quota > 0 &&
+        service_members_speak(call->service, PROTOCOL_V8))
+        kv_encode_quota(call->service->data_quota, &data, &size);
+    if (size > ENTRY_SIZE_MAX) {
+        free(data);
+        call_fail_with(call, ERROR_TOO_LARGE,
+                       "The write needs a log entry of %zu bytes; the limit is %d.", size,
+                       ENTRY_SIZE_MAX);
+        return;
+    }
     call->proposal = (struct proposal){
         .data = data,
         .size = size,

@@ -136,6 +136,9 @@ int state_walk(struct state *state, const void *from, size_t from_size, state_vi
 /* Bytes of memory in the table that transactions change. Its flush writes about as many. */
 uint64_t state_weight(const struct state *state);
 
+/* Bytes of the current keys and values, including the open transaction. */
+uint64_t state_live_bytes(const struct state *state);
+
 /* Counters start when the state is opened. */
 struct state_stats {
     uint64_t keys;

@@ -7,6 +7,10 @@ uint64_t state_weight(const struct state *state) {
     return state->layout ? table_bytes(state->tables[STATE_ACTIVE]) : 0;
 }
 
+uint64_t state_live_bytes(const struct state *state) {
+    return state->header.live_bytes;
+}
+
 void state_measure_tables(struct state *state) {
     const struct table *frozen = state->tables[STATE_FROZEN];
 

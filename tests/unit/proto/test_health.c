@@ -65,9 +65,9 @@ static void every_alarm_degrades_and_the_severe_ones_cost_a_voter(void **state) 
     (void)state;
     for (enum alarm alarm = 0; alarm < ALARM_COUNT; alarm++) {
         bool warns = alarm == ALARM_CERTIFICATE_ENDS || alarm == ALARM_NO_SPACE_FOR_SNAPSHOT ||
-                     alarm == ALARM_OVERLOADED;
+                     alarm == ALARM_OVERLOADED || alarm == ALARM_QUOTA_REACHED;
 
-        if (alarm == ALARM_REPAIRED) /* only a warning; see test_repair.py */
+        if (alarm == ALARM_REPAIRED || alarm == ALARM_QUOTA_NEAR) /* only warnings */
             continue;
         members[1].alarm = without_const(alarm_name(alarm));
         assert_health("degraded", warns ? 2 : 1, alarm_name(alarm));

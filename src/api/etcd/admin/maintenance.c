@@ -24,7 +24,10 @@ static bool contains(char *const *names, size_t count, const char *name) {
 }
 
 bool etcd_has_alarm(const Raftkv__V1__MemberStatus *member, Etcd__AlarmType alarm) {
-    return health_has_alarm(member, alarm == NOSPACE ? ALARM_NO_SPACE : ALARM_DATA_DIFFERS);
+    if (alarm != NOSPACE)
+        return health_has_alarm(member, ALARM_DATA_DIFFERS);
+    return health_has_alarm(member, ALARM_NO_SPACE) ||
+           health_has_alarm(member, ALARM_QUOTA_REACHED);
 }
 
 const char *etcd_alarm_name(Etcd__AlarmType alarm) {
@@ -80,7 +83,8 @@ static bool is_raised(const Raftkv__V1__StatusResponse *status,
     const Raftkv__V1__MemberStatus *newest = status->self;
 
     if (alarm != CORRUPT)
-        return etcd_has_alarm(member, alarm) && health_lacks_space(status);
+        return health_has_alarm(member, ALARM_QUOTA_REACHED) ||
+               (etcd_has_alarm(member, alarm) && health_lacks_space(status));
     for (size_t i = 0; i < status->n_members; i++)
         if (status->members[i]->applied_index > newest->applied_index)
             newest = status->members[i];
@@ -130,7 +134,7 @@ static void disarm(struct etcd_call *call, const Etcd__AlarmResponse *raised,
         if (raised->alarms[i]->alarm == NOSPACE) {
             etcd_fail(
                 call, RPC_FAILED_PRECONDITION,
-                "raftkv: NOSPACE ends by itself once the disk has space; see \"raftkvctl usage\"");
+                "raftkv: NOSPACE ends by itself once there is space; see \"raftkvctl usage\"");
             return;
         }
         body.updates[i] = etcd_alloc(call, sizeof **body.updates);

@@ -64,6 +64,22 @@ tests:
         exp_samples: *bad
   - interval: 1m
     input_series:
+      - {series: 'raftkv_alarm{job="bad",alarm="quota-reached"}', values: '1x15'}
+      - {series: 'raftkv_alarm{job="good",alarm="quota-reached"}', values: '0x15'}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="RaftkvQuotaReached", alertstate="firing"})
+        eval_time: 15m
+        exp_samples: *bad
+  - interval: 1m
+    input_series:
+      - {series: 'raftkv_alarm{job="bad",alarm="quota-near"}', values: '1x15'}
+      - {series: 'raftkv_alarm{job="good",alarm="quota-near"}', values: '0x15'}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="RaftkvQuotaNear", alertstate="firing"})
+        eval_time: 15m
+        exp_samples: *bad
+  - interval: 1m
+    input_series:
       - {series: 'raftkv_alarm{job="bad",alarm="no-space-for-snapshot"}', values: '1x15'}
       - {series: 'raftkv_alarm{job="good",alarm="no-space-for-snapshot"}', values: '0x15'}
     promql_expr_test:

@@ -1,0 +1,26 @@
+/*
+ * quota: QuotaBytes=, the limit on the size of all keys and values. The leader puts it into its
+ * commands, and the state machine enforces it. This part decides whether it is in force, and raises
+ * the alarms.
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct node;
+struct service_batch;
+
+enum quota_level { QUOTA_AMPLE, QUOTA_NEAR, QUOTA_REACHED, QUOTA_SUSPENDED };
+
+struct data_quota {
+    uint64_t bytes;         /* 0: none */
+    bool spares_larger;     /* as in struct node_options */
+    uint64_t refused_bytes; /* the size of the data when a write was last refused; 0: none was */
+    enum quota_level level;
+};
+
+void data_quota_configure(struct node *node, uint64_t bytes, bool spares_larger);
+void data_quota_applied(struct node *node, const struct service_batch *batch);
+/* At the end of each turn of the loop. */
+void data_quota_update(struct node *node);

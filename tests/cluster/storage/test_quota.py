@@ -1,0 +1,88 @@
+"""QuotaBytes= and --quota-backend-bytes."""
+
+from signal import SIGHUP
+
+import pytest
+
+from lib.client import Refused
+from lib.cluster import RAFTKVCTL, run
+from lib.etcd_command import Member
+from lib.waiting import wait_until
+
+VALUE = bytes(9998)  # 10,000 bytes with its key
+
+
+def fill(client, first, end):
+    for number in range(first, end):
+        client.put(b"%02d" % number, VALUE)
+
+
+def assert_is_full(client):
+    with pytest.raises(Refused, match="NO_SPACE.*quota"):
+        client.put(b"one more", b"")
+
+
+def wait_for_alarm(cluster, name):
+    wait_until(f"the alarm is '{name}'", lambda: {node.status().alarm for node in cluster.nodes} == {name})
+
+
+def test_only_growth_is_refused_and_only_until_keys_are_deleted(make_cluster):
+    cluster = make_cluster(3, ["[Raft]", "QuotaBytes=100000"])
+    ctl = [RAFTKVCTL, f"--endpoints={cluster.nodes[0].client_address}"]
+    with cluster.followers()[0].client() as client:
+        fill(client, 0, 8)
+        wait_for_alarm(cluster, "quota-near")
+        wait_until("it is only a warning", lambda: run(*ctl, "health", "--strict").returncode == 0)
+        fill(client, 8, 10)
+        assert_is_full(client)
+        wait_for_alarm(cluster, "quota-reached")
+        lease = client.call("grant_lease", ttl_ms=600000).lease
+        client.put(b"00", VALUE, lease=lease)
+        assert not client.call("renew_leases", leases=[lease]).ended
+    assert run(*ctl, "txn", input="put new value\nput other value").returncode == 20
+    cluster.kill_all_at_once()
+    cluster.start_all()
+    with cluster.leader().client() as client:
+        assert_is_full(client)
+    assert run(*ctl, "txn", input="put new value\ndelete 01\ndelete 02\ndelete 03").returncode == 0
+    wait_for_alarm(cluster, "")
+    cluster.wait_until_all_are_equal()
+
+
+def test_a_reload_stops_a_client_and_lets_it_go_on(make_cluster):
+    cluster = make_cluster(1)
+    node = cluster.leader()
+
+    def reload(quota, alarm):
+        node.settings = ["[Raft]", f"QuotaBytes={quota}"]
+        node.write_configuration()
+        node.send_signal(SIGHUP)
+        wait_for_alarm(cluster, alarm)
+
+    with node.client() as client:
+        fill(client, 0, 5)
+        reload(1000, "quota-reached")
+        assert_is_full(client)
+        client.put(b"00", b"shorter")
+        reload(0, "")
+        fill(client, 5, 6)
+
+
+def test_the_flag_of_etcd_spares_data_that_is_already_larger(make_cluster):
+    cluster = make_cluster(0)
+    node = Member(cluster.directory, "default")
+    cluster.nodes.append(node)
+    node.start()
+    with node.client() as client:
+        fill(client, 0, 11)
+    node.stop()
+    node.settings["quota-backend-bytes"] = 100000
+    node.start()
+    with node.client() as client:
+        fill(client, 11, 12)
+        wait_for_alarm(cluster, "quota-near")
+        client.delete(b"00")
+        client.delete(b"01")
+        assert_is_full(client)
+    wait_for_alarm(cluster, "quota-reached")
+    assert "NOSPACE" in run("etcdctl", f"--endpoints={node.client_address}", "alarm", "list").stdout
