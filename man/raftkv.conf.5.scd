@@ -136,7 +136,7 @@ Changes require a restart, unless the description of the key mentions a reload (
 
 *MaxConnections*=
 	The maximum number of concurrent client connections. The etcd port may have as many again.
-	Takes a whole number from 1 to 10000. Default: _10000_.
+	Takes a whole number from 1 to 100000. Default: _15000_.
 	Changes take effect on reload.
 
 *MaxInFlight*=

@@ -30,7 +30,7 @@ const struct unpack_limits unpack_client_limits = {
 const struct unpack_limits unpack_peer_limits = {
     .size = PEER_MESSAGE_SIZE_MAX,
     .repeated = LIST_ITEMS_MAX,
-    .fields = LIST_ITEMS_MAX * FIELDS_OF_ITEM + FIELDS_AROUND,
+    .fields = ACCESS_BYTES_MAX / 2 + FIELDS_AROUND, /* the list of users and roles has the most */
     .depth = DEPTH_MAX,
 };
 

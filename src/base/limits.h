@@ -44,13 +44,15 @@ enum {
     LEASE_KEYS_LISTED = 1000,           /* with one lease */
     SESSION_WRITES_MAX = 1024,          /* of one session whose answers the client has not got */
     SESSION_ANSWER_MAX = 64 * 1024,     /* bytes of the answer of a write of a session */
-    ROLES_MAX = 1000,
+    ROLES_MAX = 10000,
+    ROLES_V7_MAX = 1000, /* these two apply until all members speak protocol 8 */
+    ACCESS_BYTES_V7_MAX = 2 * 1024 * 1024,
     USERS_MAX = 10000,
     USER_NAME_MAX = 64, /* characters; of a role's name, too */
     ROLES_OF_USER_MAX = 32,
     PERMISSIONS_MAX = 64,               /* of one role */
     PASSWORD_MAX = 1024,                /* bytes */
-    ACCESS_BYTES_MAX = 2 * 1024 * 1024, /* of all roles and users */
+    ACCESS_BYTES_MAX = 4 * 1024 * 1024, /* of all roles and users */
     ACCESS_RECORD_MAX = 1024 * 1024,    /* of one of them */
     PASSWORDS_WAITING_MAX = 64,         /* to be checked or hashed on one node */
     INVITATIONS_MAX = 1000,             /* that a cluster stores */
@@ -62,17 +64,17 @@ enum {
     GUESTS_MAX = 128,                        /* connections that can only present a token */
     GUEST_FRAME_SIZE_MAX = 8 * 1024,         /* bytes of the request on such a connection, */
     GUEST_TIMEOUT_MS = 5000,                 /* and the time to send it */
-    WATCHES_MAX = 50000,                     /* of one node */
+    WATCHES_MAX = 1000000,                   /* of one node */
     WATCHES_OF_WATCHER_MAX = 10000,          /* on one connection */
     WATCH_KEYS_MAX = 128,                    /* keys and ranges of one watch */
-    WATCH_KEYS_BYTES_MAX = 64 * 1024 * 1024, /* of the keys and ranges of all watches of a node */
+    WATCH_KEYS_BYTES_MAX = 256 * 1024 * 1024, /* of the keys and ranges of all watches of a node */
     WATCH_PROGRESS_REQUESTS_MAX = 64,        /* waiting on one connection */
     MEMBER_NAME_MAX = 63,                    /* characters */
     ADDRESS_MAX = 261,                       /* characters of HOST:PORT; a host has at most 253 */
     MEMBERS_MAX = 32,                        /* voters and non-voters of one cluster */
     REQUEST_TIMEOUT_DEFAULT_MS = 20 * 1000,
     REQUEST_TIMEOUT_MAX_MS = 3600 * 1000,
-    CLIENT_CONNECTIONS_MAX = 10000, /* default of MaxConnections= */
+    CLIENT_CONNECTIONS_MAX = 100000, /* of MaxConnections= */
     CLIENT_IN_FLIGHT_MAX = 1024, /* requests under way on one connection, default of MaxInFlight= */
     CLIENT_OUTPUT_MAX = 8 * 1024 * 1024,         /* unread bytes at which a connection is paused */
     CLIENT_OUTPUT_TOTAL_MAX = 512 * 1024 * 1024, /* unread bytes of all client connections */

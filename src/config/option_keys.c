@@ -100,7 +100,7 @@ const struct option_key option_keys[KEY_COUNT] = {
     [KEY_REPAIR] = {"Node", "Repair", OPTION_CHOICE, AT(repair), "yes", 0, 0,
                     "Repair damaged data from other members: no, yes, or empty (a lost disk too).",
                     .reloads = true, .choices = repair_policies},
-    [KEY_MAX_CONNECTIONS] = {"Node", "MaxConnections", OPTION_COUNT, AT(max_connections), "10000",
+    [KEY_MAX_CONNECTIONS] = {"Node", "MaxConnections", OPTION_COUNT, AT(max_connections), "15000",
                              1, CLIENT_CONNECTIONS_MAX, "Maximum number of client connections.",
                              .reloads = true},
     [KEY_MAX_IN_FLIGHT] =

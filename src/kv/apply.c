@@ -236,6 +236,7 @@ static int apply_command(struct writer *writer, const struct log_entry *entry,
     writer->shares_leases = command->shares_leases;
     writer->checked_leases->size = 0;
     writer->extended = command->protocol >= PROTOCOL_V5;
+    writer->protocol = command->protocol;
     writer->response_limit = command->response_limit;
     if (is_plain(command) && !command->session)
         return apply_body(writer, command, result);

@@ -183,9 +183,18 @@ static bool has_administrator(const struct kv_access *access) {
     return false;
 }
 
-int access_check(const struct kv_access *access) {
-    if (access->role_count > ROLES_MAX || access->user_count > USERS_MAX ||
-        access->bytes > ACCESS_BYTES_MAX)
+struct kv_access_limits kv_access_limits(bool has_protocol_8) {
+    return has_protocol_8 ? (struct kv_access_limits){ROLES_MAX, ACCESS_BYTES_MAX}
+                          : (struct kv_access_limits){ROLES_V7_MAX, ACCESS_BYTES_V7_MAX};
+}
+
+bool access_is_within(const struct kv_access *access, struct kv_access_limits limits) {
+    return access->role_count <= limits.roles && access->user_count <= USERS_MAX &&
+           access->bytes <= limits.bytes;
+}
+
+int access_check(const struct kv_access *access, struct kv_access_limits limits) {
+    if (!access_is_within(access, limits))
         return ERROR_TOO_LARGE;
     for (size_t i = 1; i < access->user_count; i++) {
         uint32_t account = account_of(access->by_account[i]);
@@ -262,8 +271,8 @@ const char *kv_role_name(const struct kv_role *role) {
     return role->stored->name;
 }
 
-bool kv_exceeds_role_count(const struct kv_access *access, const char *name) {
-    return access && access->role_count >= ROLES_MAX && !find_role(access, name);
+bool kv_exceeds_role_count(const struct kv_access *access, const char *name, size_t limit) {
+    return access && access->role_count >= limit && !find_role(access, name);
 }
 
 bool kv_exceeds_user_count(const struct kv_access *access, const char *name) {

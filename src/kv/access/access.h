@@ -50,8 +50,14 @@ const struct kv_user *kv_find_account(const struct kv_access *access, uint32_t a
 /* By StoredUser.id. */
 const struct kv_user *kv_find_user_id(const struct kv_access *access, uint64_t id);
 const char *kv_role_name(const struct kv_role *role);
-/* Whether setting the role or user of this name would exceed ROLES_MAX or USERS_MAX. */
-bool kv_exceeds_role_count(const struct kv_access *access, const char *name);
+
+/* The limits that depend on the protocol which all members speak. */
+struct kv_access_limits {
+    size_t roles, bytes;
+};
+struct kv_access_limits kv_access_limits(bool has_protocol_8);
+/* Whether setting the role or user of this name would exceed `limit` or USERS_MAX. */
+bool kv_exceeds_role_count(const struct kv_access *access, const char *name, size_t limit);
 bool kv_exceeds_user_count(const struct kv_access *access, const char *name);
 
 enum kv_right { KV_READ, KV_WRITE };

@@ -37,4 +37,5 @@ void access_add_user(struct kv_access *access, Raftkv__V1__StoredUser *user);
 /* Builds the indexes, after the last user was added. */
 void access_complete(struct kv_access *access);
 /* Returns ERROR_TOO_LARGE, ERROR_ALREADY_EXISTS or ERROR_COMPARE_FAILED; see access_write(). */
-int access_check(const struct kv_access *access);
+int access_check(const struct kv_access *access, struct kv_access_limits limits);
+bool access_is_within(const struct kv_access *access, struct kv_access_limits limits);

@@ -22,6 +22,7 @@ struct writer {
     /* The features and limits of protocol 5 apply. An older leader copies fields that it does not
      * know into the log, where all members must ignore them. */
     bool extended;
+    uint32_t protocol;       /* as in Command */
     uint32_t response_limit; /* as in Command */
     bool unawaited;          /* no caller on this member waits for the result */
 };

@@ -43,7 +43,7 @@ static int read_role(struct exported_accounts *accounts, const struct snapshot_s
         decode_record(accounts, &raftkv__v1__access_role__descriptor, record->data);
 
     if (!role || !is_stored_under(record, role->name) || role->n_permissions > PERMISSIONS_MAX ||
-        kv_exceeds_role_count(accounts->access, role->name))
+        kv_exceeds_role_count(accounts->access, role->name, ROLES_MAX))
         return export_refuse_record("role", failure);
     access_add_role(accounts->access, TAKE(role));
     return 0;

@@ -137,6 +137,8 @@ static void fail_for_limit(struct call *call) {
     const Raftkv__V1__AccessRole *role = kv_find_role(access, name);
     const struct kv_user *user = kv_find_user(access, name);
     bool is_role = is_about_role(call->request);
+    const struct kv_access_limits limits =
+        kv_access_limits(service_members_speak(call->service, PROTOCOL_V8));
 
     if (is_edit(call, EDIT(GRANT_PERMISSION)) && role && role->n_permissions == PERMISSIONS_MAX)
         call_fail_with(call, ERROR_TOO_LARGE, "Role %s already has the maximum of %d permissions.",
@@ -145,13 +147,14 @@ static void fail_for_limit(struct call *call) {
              user->stored->user->n_roles == ROLES_OF_USER_MAX)
         call_fail_with(call, ERROR_TOO_LARGE, "User %s already has the maximum of %d roles.", name,
                        ROLES_OF_USER_MAX);
-    else if (is_role ? kv_exceeds_role_count(access, name) : kv_exceeds_user_count(access, name))
+    else if (is_role ? kv_exceeds_role_count(access, name, limits.roles)
+                     : kv_exceeds_user_count(access, name))
         call_fail_with(call, ERROR_TOO_LARGE, "The cluster already has the maximum of %d %s.",
-                       is_role ? ROLES_MAX : USERS_MAX, is_role ? "roles" : "users");
+                       is_role ? (int)limits.roles : USERS_MAX, is_role ? "roles" : "users");
     else
         call_fail_with(call, ERROR_TOO_LARGE,
-                       "Users and roles together would exceed the limit of %d bytes.",
-                       ACCESS_BYTES_MAX);
+                       "Users and roles together would exceed the limit of %zu bytes.",
+                       limits.bytes);
 }
 
 static void fail_change(struct call *call, const struct kv_result *result) {

@@ -160,5 +160,7 @@ void write_propose_command(struct call *call, const Raftkv__V1__Command *command
     size_t size;
     uint8_t *data = pack(&command->base, 0, &size);
 
+    if (service_members_speak(call->service, PROTOCOL_V8))
+        kv_encode_rules(PROTOCOL_V8, 0, &data, &size);
     write_propose(call, data, size);
 }

@@ -192,10 +192,12 @@ static void created(struct call *call, const struct kv_result *result) {
                        "roles to keep those that the user has.");
         break;
     case ERROR_TOO_LARGE:
-        call_fail_with(call, ERROR_TOO_LARGE,
-                       "The user would exceed the limit of %d users, or of %d bytes for all users "
-                       "and roles.",
-                       USERS_MAX, ACCESS_BYTES_MAX);
+        call_fail_with(
+            call, ERROR_TOO_LARGE,
+            "The user would exceed the limit of %d users, or of %d bytes for all users "
+            "and roles.",
+            USERS_MAX,
+            (int)kv_access_limits(service_members_speak(call->service, PROTOCOL_V8)).bytes);
         break;
     default:
         write_fail(call, result);

@@ -7,7 +7,7 @@
 #include "service/watch/watches.h"
 
 /* Of one node. All waiting requests are checked after each batch. */
-enum { WAITING_MAX = 4096 };
+enum { WAITING_MAX = 16384 };
 
 struct progress_request {
     struct list link;

@@ -32,7 +32,7 @@ def test_a_valid_configuration_is_said_to_be_valid(make_node):
     assert lines[-1] == f"{node.configuration}: the configuration of nodeA is valid"
     number = node.configuration.read_text().splitlines().index(f"DataDirectory={node.data}") + 1
     assert f"DataDirectory={node.data}  ; {node.configuration}:{number}" in lines
-    assert "MaxConnections=10000  ; default" in lines
+    assert "MaxConnections=15000  ; default" in lines
     assert not node.data.exists(), "a check changes nothing"
 
 
@@ -83,8 +83,8 @@ def test_an_unreadable_configuration_is_named(make_node, directory):
         ("DataDirectory=relative/path", "absolute path"),
         ("Bootstrap=perhaps", "yes or no"),
         ("Name=no/name", "in the form of a host name"),
-        ("MaxConnections=0", "a whole number from 1 to 10000"),
-        ("MaxConnections=10001", "a whole number from 1 to 10000"),
+        ("MaxConnections=0", "a whole number from 1 to 100000"),
+        ("MaxConnections=100001", "a whole number from 1 to 100000"),
         ("StateCacheBytes=12potatoes", "a size from"),
         ("StopTimeoutSec=soon", "a time span from"),
         ("Bootstrap=\0yes", "NUL"),

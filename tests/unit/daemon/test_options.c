@@ -24,7 +24,7 @@ static void an_empty_file_gives_every_default(void **state) {
     assert_string_equal(o.advertise_peers, "127.0.0.1:4712");
     assert_string_equal(o.data_directory, "/var/lib/raftkv/nodeA");
     assert_false(o.bootstrap);
-    assert_int_equal(o.max_connections, CLIENT_CONNECTIONS_MAX);
+    assert_int_equal(o.max_connections, 15000);
     assert_int_equal(o.max_in_flight, CLIENT_IN_FLIGHT_MAX);
     assert_int_equal(o.state_cache_size, 16 << 20);
     assert_int_equal(o.entry_cache_size, 8 << 20);
@@ -197,11 +197,11 @@ static void a_wrong_value_is_an_error_with_place_value_and_what_is_allowed(void 
         {"AllowJoin=yes", "no, ask, nonvoter or voter"},
         {"AllowJoin=Voter", "no, ask, nonvoter or voter"},
         {"Leadership=never", "allow or avoid"},
-        {"MaxConnections=0", "a whole number from 1 to 10000"},
-        {"MaxConnections=10001", "a whole number from 1 to 10000"},
-        {"MaxConnections=-1", "a whole number from 1 to 10000"},
-        {"MaxConnections=1e3", "a whole number from 1 to 10000"},
-        {"MaxConnections=18446744073709551617", "a whole number from 1 to 10000"},
+        {"MaxConnections=0", "a whole number from 1 to 100000"},
+        {"MaxConnections=100001", "a whole number from 1 to 100000"},
+        {"MaxConnections=-1", "a whole number from 1 to 100000"},
+        {"MaxConnections=1e3", "a whole number from 1 to 100000"},
+        {"MaxConnections=18446744073709551617", "a whole number from 1 to 100000"},
         {"MaxInFlight=1025", "a whole number from 1 to 1024"},
         {"StateCacheBytes=1023K", "a size from 1M to 64G, such as 16M"},
         {"StateCacheBytes=16m", "a size from 1M to 64G, such as 16M"},

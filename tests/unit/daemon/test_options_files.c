@@ -208,7 +208,7 @@ static void all_errors_are_reported_at_once_and_nothing_is_returned(void **state
     assert_int_equal(load(f, &options), ERROR_INVALID_ARGUMENT);
     assert_string_equal(
         f->said,
-        "e nodeA.conf:2: MaxConnections=many is invalid; expected a whole number from 1 to 10000\n"
+        "e nodeA.conf:2: MaxConnections=many is invalid; expected a whole number from 1 to 100000\n"
         "e nodeA.conf:3: the line is neither KEY=VALUE, nor [SECTION], nor a comment\n"
         "w nodeA.conf:4: unknown key Colour= in [Node], ignored\n"
         "e nodeA.conf:5: the section header has no closing bracket\n"
@@ -276,7 +276,7 @@ static void an_empty_value_goes_back_to_the_default(void **state) {
     put(f, "nodeA.conf.d/10.conf", "[Node]\nMaxConnections=\nDataDirectory=\nAdvertisePeers=\n");
     assert_int_equal(load(f, &options), 0);
     assert_string_equal(f->said, "");
-    assert_int_equal(options.max_connections, CLIENT_CONNECTIONS_MAX);
+    assert_int_equal(options.max_connections, 15000);
     assert_string_equal(options.data_directory, "/var/lib/raftkv/nodeA");
     assert_string_equal(options.advertise_peers, "127.0.0.1:4712");
 }

@@ -449,9 +449,32 @@ static void a_password_is_set_alone_and_stays_when_the_roles_change(void **data)
     kv_access_unref(access);
 }
 
+static void more_than_a_thousand_roles_need_protocol_8(void **state) {
+    struct kv_fixture *fixture = *state;
+    Raftkv__V1__Command command = RAFTKV__V1__COMMAND__INIT;
+    Raftkv__V1__AccessRole role;
+    char name[16];
+
+    assert_int_equal(set_user(fixture, "admin", 1, "0", NULL), ERROR_OK);
+    for (unsigned i = 0; i <= ROLES_V7_MAX; i++) {
+        snprintf(name, sizeof name, "%u", i);
+        assert_int_equal(set_role(fixture, name, NULL, ADMINISTER),
+                         i < ROLES_V7_MAX ? ERROR_OK : ERROR_TOO_LARGE);
+    }
+    raftkv__v1__access_role__init(&role);
+    role.name = name;
+    command.body_case = RAFTKV__V1__COMMAND__BODY_SET_ROLE;
+    command.set_role = &role;
+    command.protocol = PROTOCOL_V8;
+    assert_int_equal(apply(fixture, &command), ERROR_OK);
+    assert_int_equal(kv_protocol(fixture->state), PROTOCOL_V8);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(the_first_role_needs_somebody_who_can_administer, kv_setup,
+                                        kv_teardown),
+        cmocka_unit_test_setup_teardown(more_than_a_thousand_roles_need_protocol_8, kv_setup,
                                         kv_teardown),
         cmocka_unit_test_setup_teardown(the_last_administrator_stays_while_there_are_roles,
                                         kv_setup, kv_teardown),

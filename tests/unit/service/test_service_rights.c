@@ -1245,28 +1245,29 @@ static void the_watches_of_a_user_count_over_all_connections(void **state) {
     size_t busy = 0;
     struct watcher_options options = {
         .asker = reader, .send = count_busy, .takes = takes, .data = &busy};
-    struct watcher *watchers[3];
+    enum { OWN = USER_WATCHES_MAX / WATCHES_OF_WATCHER_MAX + 1 };
+    struct watcher *watchers[OWN + 1];
 
     (void)state;
     have_users(10, "writes-a", WRITER);
     become_leader();
-    watchers[0] = watcher_new(world.service, &options);
-    watchers[1] = watcher_new(world.service, &options);
+    for (size_t i = 0; i < OWN; i++)
+        watchers[i] = watcher_new(world.service, &options);
     options.asker = other;
-    watchers[2] = watcher_new(world.service, &options);
+    watchers[OWN] = watcher_new(world.service, &options);
     for (size_t i = 0; i < USER_WATCHES_MAX + 3; i++) {
         Raftkv__V1__Request *request = make_request("watch keys=a/x");
 
         request->id = 100 + i;
-        watcher_handle(watchers[i % 2], request);
+        watcher_handle(watchers[i % OWN], request);
     }
     assert_int_equal(busy, 3);
-    watcher_handle(watchers[2], make_request("watch keys=b/x"));
+    watcher_handle(watchers[OWN], make_request("watch keys=b/x"));
     watcher_free(watchers[0]);
     watcher_handle(watchers[1], make_request("watch keys=a/x"));
     assert_int_equal(busy, 3);
-    watcher_free(watchers[1]);
-    watcher_free(watchers[2]);
+    for (size_t i = 1; i <= OWN; i++)
+        watcher_free(watchers[i]);
 }
 
 #define IN_A_WORLD(test) cmocka_unit_test_setup_teardown(test, world_setup, world_teardown)
