@@ -16,6 +16,7 @@
 
 enum {
     COMMIT_NEWS_MS = 3,
+    PROMPT_COMMITS = 8,
     LINK_BACKLOG_MAX = 4 * 1024 * 1024,
     UNCONFIRMED_MAX = 4096, /* entries; a follower keeps them in memory until its disk has them */
     UNCONFIRMED_BYTES_MAX = 32 * 1024 * 1024,
@@ -494,9 +495,27 @@ void member_send_commit_index(struct member *member, uint64_t id) {
     send_append(member, sender, false, sender->pipeline.next, NULL, 0);
 }
 
+static void announce_commit(struct member *member) {
+    for (size_t i = 0; i < member->send.sender_count && member_is_leader(member); i++)
+        if (member_newest_server(member, member->send.senders[i].id))
+            member_send_commit_index(member, member->send.senders[i].id);
+}
+
+/* In a stream of writes, the next entries carry the commit index at no cost. After a pause, none
+ * can be expected, and watches on the followers would wait for nothing. */
 void send_committed(struct member *member) {
-    if (member_is_leader(member))
-        member->send.commit_news_at = member_now(member) + COMMIT_NEWS_MS;
+    struct send_state *send = &member->send;
+
+    if (!member_is_leader(member))
+        return;
+    if (send->commit_news_at == 0)
+        send->prompt_commits = PROMPT_COMMITS;
+    send->commit_news_at = member_now(member) + COMMIT_NEWS_MS;
+    if (send->prompt_commits == 0)
+        return;
+    send->prompt_commits--;
+    if (member->commit_index == member->entries.last_index && member->propose.gathered.count == 0)
+        announce_commit(member);
 }
 
 uint64_t send_deadline(const struct member *member) {
@@ -511,7 +530,5 @@ void send_tick(struct member *member) {
     if (member->send.commit_news_at == 0 || member->send.commit_news_at > member_now(member))
         return;
     member->send.commit_news_at = 0;
-    for (size_t i = 0; i < member->send.sender_count && member_is_leader(member); i++)
-        if (member_newest_server(member, member->send.senders[i].id))
-            member_send_commit_index(member, member->send.senders[i].id);
+    announce_commit(member);
 }

@@ -109,8 +109,10 @@ static void a_follower_that_asks_need_not_wait_for_the_next_heartbeat(void **sta
     start(3);
     leader = world_leader();
     follower = world_node(world_other_than(leader));
-    world_propose(leader, &proposal);
-    world_settle();
+    for (int i = 0; i < 20; i++) { /* a stream of writes, whose commits are not announced */
+        world_propose(leader, &proposal);
+        world_settle();
+    }
     assert_true(proposal.applied);
     assert_true(follower->applied < proposal.proposal.index);
     member_send_commit_index(world_node(leader)->member, follower->identity.member_id);
@@ -157,11 +159,27 @@ static void a_busy_leader_holds_a_small_submission_back_for_a_moment(void **stat
     assert_true(world_run(proposal_is_done, 100));
 }
 
+static void after_a_pause_even_a_slower_follower_applies_without_delay(void **state) {
+    struct world_node *follower;
+
+    (void)state;
+    start(3);
+    world_pass(20);
+    follower = world_node(world_other_than(world_leader()));
+    follower->hold_writes = true;
+    world_propose(world_leader(), &proposal);
+    world_settle();
+    follower->hold_writes = false;
+    world_settle();
+    assert_int_equal(follower->applied, proposal.proposal.index);
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, world_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_leader_that_is_cut_off_confirms_nothing),
+        TEST(after_a_pause_even_a_slower_follower_applies_without_delay),
         TEST(a_confirmation_gives_the_index_that_was_committed_when_it_began),
         TEST(the_quickest_voter_is_asked_first_and_the_others_soon_after),
         TEST(one_of_three_voters_confirms_the_term_by_asking),
