@@ -9,6 +9,7 @@ lib_service = static_library(
     'auth/passwords.c',
     'auth/rights.c',
     'auth/ticket.c',
+    'auth/verified.c',
     'auth/without_roles.c',
     'cluster/alarms.c',
     'cluster/cluster.c',

@@ -20,7 +20,7 @@ enum {
     COST_MAX = 20, /* accepted in a hash that another version has stored */
     BLOCK_SIZE = 8,
     MEMORY_OF_COST = 128 * BLOCK_SIZE, /* bytes, times 2^cost */
-    NEWEST_FIRST_MAX = 4,              /* see submit_next() */
+    NEWEST_FIRST_MAX = 4,              /* see take_next() */
 };
 
 struct password_job {
@@ -69,15 +69,22 @@ static void take_hash(const struct password_job *work) {
     OPENSSL_cleanse(password, strlen(password));
 }
 
+static struct bytes stored_hash(const struct password_job *work) {
+    return (struct bytes){work->expected, HASH_SIZE};
+}
+
+static bool is_correct(const struct password_job *work) {
+    return work->made_it && work->revision > 0 &&
+           CRYPTO_memcmp(work->made, work->expected, HASH_SIZE) == 0;
+}
+
 static void tell(const struct password_job *work) {
     if (!work->made_it) {
         call_fail_with(work->call, ERROR_INTERNAL, "The password could not be hashed.");
         return;
     }
     if (work->checked) {
-        bool matches = CRYPTO_memcmp(work->made, work->expected, HASH_SIZE) == 0;
-
-        work->checked(work->call, matches ? work->revision : 0, &work->secret);
+        work->checked(work->call, is_correct(work) ? work->revision : 0, &work->secret);
         return;
     }
     take_hash(work);
@@ -104,12 +111,11 @@ static size_t drop_abandoned(struct password_queue *queue) {
 /* Normally takes the oldest job. But when the queue is longer than the clients' timeout, the oldest
  * caller always gives up during its hash, and no login ever succeeds. So an abandoned hash is
  * followed by a few from the newest end. Then the oldest has a turn again, so that none starves. */
-static void submit_next(struct service *service) {
-    struct password_queue *queue = &service->auth->passwords;
+static struct password_job *take_next(struct password_queue *queue) {
     struct list *element;
 
     if (queue->running || drop_abandoned(queue) == 0)
-        return;
+        return NULL;
     queue->took_newest = queue->newest_first > 0;
     if (queue->took_newest)
         queue->newest_first--;
@@ -117,8 +123,27 @@ static void submit_next(struct service *service) {
     list_remove(element);
     if (!queue->took_newest)
         queue->round = container_of(element, struct password_job, link)->round;
-    queue->running = &container_of(element, struct password_job, link)->job;
-    service->host->submit(service->host, LANE_PASSWORDS, queue->running);
+    return container_of(element, struct password_job, link);
+}
+
+/* A password is looked up only in its turn, and a miss always occupies the lane for a whole hash.
+ * If known passwords skipped the queue, the lack of a quick answer would refute a guess for free.
+ */
+static void submit_next(struct service *service) {
+    struct password_queue *queue = &service->auth->passwords;
+    struct password_job *work;
+
+    while ((work = take_next(queue))) {
+        if (!work->checked ||
+            !verified_find(&queue->verified, stored_hash(work), work->password, &work->secret)) {
+            queue->running = &work->job;
+            service->host->submit(service->host, LANE_PASSWORDS, queue->running);
+            return;
+        }
+        work->call->phase = &phase_routing;
+        work->checked(work->call, work->revision, &work->secret);
+        job_free(work);
+    }
 }
 
 static void done(struct job *job) {
@@ -130,12 +155,15 @@ static void done(struct job *job) {
         queue->running = NULL;
         if (call->ended && !queue->took_newest)
             queue->newest_first = NEWEST_FIRST_MAX;
-        submit_next(call->service);
+        if (is_correct(work))
+            verified_add(&queue->verified, stored_hash(work), work->password, &work->secret);
     }
     if (!call->ended) {
         call->phase = &phase_routing;
         tell(work);
     }
+    if (call->service)
+        submit_next(call->service);
     job_free(work);
 }
 
@@ -145,6 +173,7 @@ void password_queue_init(struct password_queue *queue) {
 
 void password_queue_deinit(struct password_queue *queue) {
     drop_abandoned(queue);
+    verified_deinit(&queue->verified);
 }
 
 static const struct phase phase_hashing = {.name = "hashing a password"};

@@ -7,10 +7,10 @@
 
 #include "base/list.h"
 #include "proto/unpack.h"
+#include "service/auth/verified.h"
 
 struct call;
 struct job;
-struct ticket_secret;
 
 /* Passwords wait here rather than on the lane, so that abandoned ones can be dropped. Tokens skip
  * the queue, and so wait for one password at most. */
@@ -20,6 +20,7 @@ struct password_queue {
     struct job *running;   /* on the lane; NULL: none */
     bool took_newest;      /* the running job came from the newest end of the queue */
     unsigned newest_first; /* how many more jobs to take from that end */
+    struct verified_passwords verified;
 };
 
 void password_queue_init(struct password_queue *queue);

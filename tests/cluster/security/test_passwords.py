@@ -3,6 +3,7 @@
 import os
 import signal
 import termios
+from pathlib import Path
 
 import pytest
 
@@ -107,3 +108,20 @@ def test_a_home_directory_that_cannot_be_searched_is_skipped(ctl, directory):
     home = directory / "home"
     home.symlink_to(home)  # unlike a mode of 0, a loop also stops root
     run(*ctl, "whoami", variables={"HOME": str(home), "RAFTKV_TLS": ""}, check=True)
+
+
+def test_only_the_current_password_is_checked_quickly(cluster, ctl):
+    def cpu_time():
+        return sum(map(int, Path(f"/proc/{cluster.nodes[0].process.pid}/stat").read_text().split()[13:15]))
+
+    def cost(password, status):
+        before = cpu_time()
+        assert [log_in(ctl, password).returncode for _ in range(4)] == [status] * 4
+        return cpu_time() - before
+
+    assert set_password(ctl, b"first").returncode == 0
+    assert log_in(ctl, b"first").returncode == 0
+    assert 2 * cost(b"first", 0) < cost(b"wrong", 23)
+    assert set_password(ctl, b"second").returncode == 0
+    assert log_in(ctl, b"first").returncode == 23
+    assert log_in(ctl, b"second").returncode == 0

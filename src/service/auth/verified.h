@@ -1,0 +1,22 @@
+/*
+ * Remembers passwords that were found correct, so that a fleet with one user costs one slow hash.
+ * An entry is a digest of the password and its stored hash, so it never matches after a change.
+ * It exists only in memory, and yields the secret of tickets only together with the password.
+ */
+#pragma once
+
+#include "base/memory.h"
+#include "service/auth/ticket.h"
+
+/* Zeroed, it is empty. */
+struct verified_passwords {
+    struct verified_password *entries;
+    size_t added;
+};
+
+/* Replaces the oldest entry if the table is full. */
+void verified_add(struct verified_passwords *verified, struct bytes stored_hash,
+                  const char *password, const struct ticket_secret *secret);
+bool verified_find(const struct verified_passwords *verified, struct bytes stored_hash,
+                   const char *password, struct ticket_secret *ret_secret);
+void verified_deinit(struct verified_passwords *verified);
