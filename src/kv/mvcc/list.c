@@ -11,7 +11,11 @@
 
 #include "kv/mvcc/item.h"
 
-enum { HEAP_WORK = 4 }; /* of one insertion or removal */
+enum {
+    HEAP_WORK = 4,                               /* of one insertion or removal */
+    ITEM_OVERHEAD = sizeof(struct kv_item) + 16, /* with that of malloc() */
+    SMALL_VALUE_MAX = 256, /* keeping such a value is cheaper than looking it up later */
+};
 
 /* ---- a binary heap, with the item that sorts last at index 0 ---- */
 
@@ -96,6 +100,10 @@ static bool scans_values(const struct kv_list_options *options) {
     return !options->keys_only && !options->count_only;
 }
 
+static bool keeps_small_values(const struct kv_list_options *options) {
+    return options->looks_ahead && !options->keys_only && !scans_values(options);
+}
+
 static bool is_within(uint64_t number, uint64_t min, uint64_t max) {
     return number >= min && (max == 0 || number <= max);
 }
@@ -108,7 +116,15 @@ bool kv_list_matches(const struct kv_list_options *options, const struct state_r
 }
 
 static size_t page_bytes(const struct kv_list_options *options, const struct kv_item *item) {
+    if (options->looks_ahead)
+        return item->key_size + item->value_size + ITEM_OVERHEAD;
     return item->key_size + item->value_size + (options->keys_only ? 0 : item->omitted_size);
+}
+
+static bool has_room(const struct kv_list_options *options, const struct kv_list *list,
+                     const struct kv_item *item) {
+    return list->count < options->limit &&
+           (list->count == 0 || list->bytes + page_bytes(options, item) <= options->max_bytes);
 }
 
 static void append(const struct page *page, struct kv_item item) {
@@ -145,8 +161,7 @@ static bool add_in_order(void *data, const uint8_t *key, size_t key_size,
         return true;
     }
     item = item_borrow((struct bytes){key, key_size}, record, scans_values(options));
-    if (list->count == options->limit ||
-        (list->count > 0 && list->bytes + page_bytes(options, &item) > options->max_bytes)) {
+    if (!has_room(options, list, &item)) {
         set_next(list, item_key(&item));
         return false;
     }
@@ -185,7 +200,9 @@ static bool add_to_heap(void *data, const uint8_t *key, size_t key_size,
                         const struct state_record *record) {
     const struct page *page = data;
     const struct kv_list_options *options = page->options;
-    struct kv_item item = item_borrow((struct bytes){key, key_size}, record, scans_values(options));
+    bool with_value = scans_values(options) || (keeps_small_values(options) && record->value &&
+                                                record->value_size <= SMALL_VALUE_MAX);
+    struct kv_item item = item_borrow((struct bytes){key, key_size}, record, with_value);
     struct listing *listing = page->listing;
     struct kv_list *list = page->list;
 
@@ -212,7 +229,7 @@ static int place_item(const struct page *page) {
 
     heap_pop(page->options, page->list->items, page->listing->unsorted--);
     page->slice->work -= MIN(page->slice->work, HEAP_WORK);
-    if (page->options->keys_only || item->omitted_size == 0)
+    if (page->options->keys_only || page->options->looks_ahead || item->omitted_size == 0)
         return 0;
     r = kv_get(page->slice, item_key(item), &whole);
     if (r != 0)
@@ -253,9 +270,9 @@ static int start(struct kv_slice *slice, const struct kv_list_options *options,
     *listing = (struct listing){0};
     listing->scan.range = options->range;
     listing->scan.reverse = options->reverse;
-    listing->scan.headers_only = !scans_values(options);
-    listing->scan.value_to =
-        scans_values(options) && !is_sorted(options) ? &listing->value_to : NULL;
+    listing->scan.headers_only = !scans_values(options) && !keeps_small_values(options);
+    if (is_sorted(options) ? keeps_small_values(options) : scans_values(options))
+        listing->scan.value_to = &listing->value_to;
     list->unfinished = listing;
     list->revision = slice->revision;
     if (options->behind.size == 0)
@@ -287,7 +304,7 @@ static void finish(const struct kv_list_options *options, struct kv_list *list) 
         return;
     buffer_append(&list->last, list->items[list->count - 1].key,
                   list->items[list->count - 1].key_size);
-    for (size_t i = 0; options->keys_only && i < list->count; i++) {
+    for (size_t i = 0; options->keys_only && !options->looks_ahead && i < list->count; i++) {
         struct kv_item *item = &list->items[i];
 
         item->omitted_size = options->with_sizes ? item->omitted_size + item->value_size : 0;
@@ -304,6 +321,39 @@ int kv_list(struct kv_slice *slice, const struct kv_list_options *options, struc
     if (r == 0)
         finish(options, list);
     return r;
+}
+
+int kv_list_take(struct kv_slice *slice, const struct kv_list_options *options,
+                 const struct kv_list *ahead, size_t first, struct kv_list *list) {
+    struct page page = {slice, options, list, list->unfinished};
+
+    if (!page.listing)
+        page.listing = list->unfinished = xcalloc(1, sizeof *page.listing);
+    list->revision = slice->revision;
+    while (first + list->count < ahead->count) {
+        const struct kv_item *next = &ahead->items[first + list->count];
+        struct kv_item item;
+        int r = 0;
+
+        if (!has_room(options, list, next)) {
+            set_next(list, item_key(next));
+            break;
+        }
+        if (slice->work == 0)
+            return KV_AGAIN;
+        if (options->keys_only || next->omitted_size == 0)
+            item = item_copy(next);
+        else
+            r = kv_get(slice, item_key(next), &item);
+        if (r != 0)
+            return r;
+        kv_slice_spend(slice, 1 + next->value_size / KV_BYTES_PER_WORK);
+        append(&page, item);
+    }
+    if (!list->more && ahead->more)
+        set_next(list, buffer_bytes(&ahead->next));
+    finish(options, list);
+    return 0;
 }
 
 void kv_list_deinit(struct kv_list *list) {

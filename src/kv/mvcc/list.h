@@ -36,6 +36,9 @@ struct kv_list_options {
     bool keys_only;
     bool count_only;
     bool with_sizes, with_total; /* these and the following are as in ListRequest */
+    /* A sorted list for kv_list_take(). It omits large values, may have any limit, and max_bytes
+     * bounds its memory. */
+    bool looks_ahead;
     Raftkv__V1__SortTarget sort;
     uint64_t min_create_revision, max_create_revision, min_modify_revision, max_modify_revision;
 };
@@ -63,6 +66,9 @@ struct kv_list {
  * it. Needs no more memory than the page and two items.
  */
 int kv_list(struct kv_slice *slice, const struct kv_list_options *options, struct kv_list *list);
+/* The same without a scan: takes the page from the items of `ahead`, starting at index `first`. */
+int kv_list_take(struct kv_slice *slice, const struct kv_list_options *options,
+                 const struct kv_list *ahead, size_t first, struct kv_list *list);
 void kv_list_deinit(struct kv_list *list);
 /* Whether a key passes the filters on its revisions. */
 bool kv_list_matches(const struct kv_list_options *options, const struct state_record *record);

@@ -6,7 +6,10 @@
 #include "base/limits.h"
 #include "kv/mvcc/item.h"
 
-enum { LATER_PAGE_BYTES = 512 * 1024 }; /* stays in the CPU's cache until it is sent */
+enum {
+    LATER_PAGE_BYTES = 512 * 1024,     /* stays in the CPU's cache until it is sent */
+    MEASURED_BYTES = 32 * 1024 * 1024, /* of memory, for sorting items only to measure them */
+};
 
 struct reading {
     const struct kv_reader *reader;
@@ -90,12 +93,38 @@ static int scan_rest(struct reading *reading, struct kv_slice *slice) {
     return kv_scan(slice, &reading->page->rest, visit_rest, reading);
 }
 
+static bool visit_any(void *data, const uint8_t *key, size_t key_size,
+                      const struct state_record *record) {
+    const struct reading *reading = data;
+    struct kv_item item = item_borrow((struct bytes){key, key_size}, record, false);
+
+    if (kv_list_matches(reading->options, record))
+        measure_item(reading, &item);
+    return true;
+}
+
+/* If the limit leaves nothing out, the order does not matter for the extent. */
+static bool is_measured_unsorted(const struct reading *reading) {
+    return !is_in_key_order(reading->options) && reading->options->behind.size == 0 &&
+           reading->page->list.examined <= reading->reader->remaining;
+}
+
+static int measure_unsorted(struct reading *reading, struct kv_slice *slice) {
+    struct kv_scan *scan = &reading->page->rest;
+
+    scan->range = reading->options->range;
+    scan->headers_only = true;
+    return is_measuring(reading) ? kv_scan(slice, scan, visit_any, reading) : 0;
+}
+
 /* Only sorting shows which items are within the limit. `rest.resume` is the last key so far. */
 static int sort_rest(const struct reading *reading, struct kv_slice *slice) {
     struct kv_list_options options = *reading->options;
     struct kv_page *page = reading->page;
 
-    options.limit = (uint32_t)MIN(LIST_ITEMS_MAX, reading->reader->remaining);
+    options.limit = (uint32_t)MIN(UINT32_MAX, reading->reader->remaining);
+    options.looks_ahead = true;
+    options.max_bytes = MEASURED_BYTES;
     options.with_sizes = has_sizes(&options);
     options.keys_only = true;
     options.with_total = false;
@@ -103,13 +132,13 @@ static int sort_rest(const struct reading *reading, struct kv_slice *slice) {
         int r;
 
         options.behind = buffer_bytes(&page->rest.resume);
-        r = kv_list(slice, &options, &page->sizes);
+        r = kv_list(slice, &options, &page->ahead);
         if (r != 0)
             return r;
-        measure_list(reading, &page->sizes);
-        more = page->sizes.more;
-        assign(&page->rest.resume, &page->sizes.last);
-        kv_list_deinit(&page->sizes);
+        measure_list(reading, &page->ahead);
+        more = page->ahead.more;
+        assign(&page->rest.resume, &page->ahead.last);
+        kv_list_deinit(&page->ahead);
     }
     return 0;
 }
@@ -125,22 +154,47 @@ static struct kv_list_options page_options(const struct reading *reading) {
     if (reader->revision == 0)
         return options;
     options.behind = buffer_bytes(&reader->last);
-    /* Small pages save memory, but in other orders each page costs a scan of the whole range. */
-    if (is_in_key_order(&options))
+    /* Small pages save memory, unless each of them costs a scan of the whole range. */
+    if (is_in_key_order(&options) || reader->ahead_bytes > 0)
         options.max_bytes = MIN(options.max_bytes, LATER_PAGE_BYTES);
     return options;
+}
+
+static int take_page(const struct reading *reading, struct kv_slice *slice,
+                     const struct kv_list_options *options) {
+    const struct kv_reader *reader = reading->reader;
+    struct kv_page *page = reading->page;
+
+    if (reader->taken < reader->ahead.count)
+        return kv_list_take(slice, options, &reader->ahead, reader->taken, &page->list);
+    if (!page->has_ahead) {
+        struct kv_list_options ahead = *options;
+        int r;
+
+        ahead.looks_ahead = true;
+        ahead.limit = (uint32_t)MIN(UINT32_MAX, reader->remaining);
+        ahead.max_bytes = reader->ahead_bytes;
+        r = kv_list(slice, &ahead, &page->ahead);
+        if (r != 0)
+            return r;
+        page->has_ahead = true;
+    }
+    return kv_list_take(slice, options, &page->ahead, 0, &page->list);
 }
 
 static int list_page(const struct reading *reading, struct kv_slice *slice) {
     const struct kv_list_options options = page_options(reading);
     struct kv_page *page = reading->page;
-    int r = kv_list(slice, &options, &page->list);
+    bool looks_ahead = reading->reader->ahead_bytes > 0 && reading->reader->revision != 0 &&
+                       !is_in_key_order(&options);
+    int r =
+        looks_ahead ? take_page(reading, slice, &options) : kv_list(slice, &options, &page->list);
 
     if (r != 0)
         return r;
     page->is_listed = true;
     page->is_last = !page->list.more || page->list.count == reading->reader->remaining;
-    if (reading->reader->revision != 0)
+    if (reading->reader->revision != 0 || is_measured_unsorted(reading))
         return 0;
     measure_list(reading, &page->list);
     if (is_in_key_order(&options))
@@ -159,17 +213,29 @@ int kv_reader_read(const struct kv_reader *reader, struct kv_slice *slice,
     r = page->is_listed ? 0 : list_page(&reading, slice);
     if (r != 0 || reader->revision != 0)
         return r;
+    if (is_measured_unsorted(&reading))
+        return measure_unsorted(&reading, slice);
     return is_in_key_order(options) ? scan_rest(&reading, slice) : sort_rest(&reading, slice);
 }
 
 void kv_page_deinit(struct kv_page *page) {
     kv_list_deinit(&page->list);
-    kv_list_deinit(&page->sizes);
+    kv_list_deinit(&page->ahead);
     buffer_deinit(&page->rest.resume);
     *page = (struct kv_page){0};
 }
 
-void kv_reader_advance(struct kv_reader *reader, const struct kv_page *page) {
+void kv_reader_advance(struct kv_reader *reader, struct kv_page *page) {
+    if (page->has_ahead) {
+        reader->ahead = page->ahead;
+        reader->taken = 0;
+        page->ahead = (struct kv_list){0};
+    }
+    /* A few at a time, because freeing all of them at the end would hold up the loop. */
+    for (size_t i = 0; i < page->list.count && reader->taken < reader->ahead.count; i++)
+        kv_item_deinit(&reader->ahead.items[reader->taken++]);
+    if (reader->taken == reader->ahead.count)
+        kv_list_deinit(&reader->ahead);
     reader->revision = page->list.revision;
     reader->remaining -= page->list.count;
     assign(&reader->last, &page->list.last);
@@ -177,5 +243,6 @@ void kv_reader_advance(struct kv_reader *reader, const struct kv_page *page) {
 
 void kv_reader_close(struct kv_reader *reader) {
     kv_pin_release(&reader->pin);
+    kv_list_deinit(&reader->ahead);
     buffer_deinit(&reader->last);
 }

@@ -1,8 +1,9 @@
 /*
  * reader: reads a list of any length at one revision, page by page. Each value is read once.
  *
- * A reader is only a position. It refers to nothing in the state, and reading a page does not
- * change it. So a page can be dropped and read again, also from another state with that revision.
+ * A reader is a position and, if sorted, some items after it. It refers to nothing in the state,
+ * and reading a page does not change it. So a page can be dropped and read again, also from another
+ * state with that revision.
  */
 #pragma once
 
@@ -20,6 +21,12 @@ struct kv_reader {
     uint64_t revision;      /* 0 until the reader has advanced */
     struct buffer last;     /* the last key so far */
     struct kv_pin pin;      /* for the owner to set; released on closing */
+
+    /* A list that is not in key order needs a scan to find its next items. After the first page, it
+     * keeps as many as fit into `ahead_bytes`, which the owner may set; 0: only those of a page. */
+    size_t ahead_bytes;
+    struct kv_list ahead;
+    size_t taken; /* of those items */
 };
 
 /* Of all pages of a list together. */
@@ -38,7 +45,8 @@ struct kv_page {
     bool is_listed;
     uint64_t measured; /* items */
     struct kv_scan rest;
-    struct kv_list sizes;
+    struct kv_list ahead; /* sorted items to measure, or the next ones for the reader */
+    bool has_ahead;
 };
 
 /*
@@ -46,7 +54,7 @@ struct kv_page {
  * describe the first page, without count_only. Returns as kv_list() does.
  *
  * The total and the extent come from one pass over the remaining keys, which reads no values. A
- * list that is not in key order takes one such pass for each page.
+ * list that is not in key order takes one more whenever it has used up the items ahead.
  */
 int kv_reader_read(const struct kv_reader *reader, struct kv_slice *slice,
                    const struct kv_list_options *options, struct kv_page *page);
@@ -54,5 +62,5 @@ void kv_page_deinit(struct kv_page *page);
 
 /* Moves past a page that is not the last. This and closing are for the loop thread, while no page
  * is being read. */
-void kv_reader_advance(struct kv_reader *reader, const struct kv_page *page);
+void kv_reader_advance(struct kv_reader *reader, struct kv_page *page);
 void kv_reader_close(struct kv_reader *reader);

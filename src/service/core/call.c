@@ -65,6 +65,8 @@ static void free_if_unused(struct call *call) {
     if (call->service) {
         call->service->count--;
         call->service->bytes -= call->bytes;
+        if (call->stream)
+            call->service->reads.ahead_bytes -= call->stream->reader.ahead_bytes;
         if (call->reservation.bytes > 0)
             flow_control_release_node(call);
         quota_release(call->service, &call->charge);

@@ -34,6 +34,7 @@ struct reads {
     struct list batches; /* in flight */
     bool has_first_batch;
     unsigned cold_batches;
+    size_t ahead_bytes; /* see stream_reserve_ahead() */
 };
 
 /* How one kind of request reads the state. Only answer() is required. */

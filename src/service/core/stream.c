@@ -6,6 +6,8 @@
 #include "service/core/read.h"
 #include "service/core/route.h"
 
+enum { AHEAD_BYTES_MAX = 128 * 1024 * 1024 }; /* of all streams */
+
 static const struct phase phase_paused = {.name = "waiting for the client to read"};
 
 struct call_stream *stream_new(const struct service_stream *options) {
@@ -50,8 +52,16 @@ static void fix_revision(struct call *call, uint64_t revision) {
     make_local(call);
 }
 
-void stream_send(struct call *call, const Raftkv__V1__Response *response,
-                 const struct kv_page *page) {
+void stream_reserve_ahead(struct call *call) {
+    size_t share = (AHEAD_BYTES_MAX - call->service->reads.ahead_bytes) / 2;
+
+    if (call->stream->reader.ahead_bytes > 0 || share <= LIST_BYTES_MAX)
+        return;
+    call->stream->reader.ahead_bytes = share;
+    call->service->reads.ahead_bytes += share;
+}
+
+void stream_send(struct call *call, const Raftkv__V1__Response *response, struct kv_page *page) {
     struct service *service = call->service;
     struct call_stream *stream = call->stream;
     bool is_first = !stream_has_begun(stream), continues;

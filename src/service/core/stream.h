@@ -1,7 +1,7 @@
 /*
  * A stream is a call that is answered in pages (docs/internals/backpressure.md). It is admitted
  * once. Each page is then a read of its own, so it is authorized, sliced and held back like any
- * other, and a stream that waits for its caller keeps only its position and its pin.
+ * other, and a stream that waits for its caller keeps only its reader and its pin.
  */
 #pragma once
 
@@ -30,7 +30,9 @@ void stream_read(struct call *call);
 /* The leader has answered a forwarded stream with a page that is not the last. Drops that page,
  * and starts again on this node's state once that has applied `revision`. */
 void stream_restart_locally(struct call *call, uint64_t revision);
+/* Gives the reader of a sorted list memory to look ahead, if it has none and the node has some
+ * left. */
+void stream_reserve_ahead(struct call *call);
 /* Passes on a page that is not the last, or drops it if the flow is full. The handler's execute()
  * is called again for the next page. */
-void stream_send(struct call *call, const Raftkv__V1__Response *response,
-                 const struct kv_page *page);
+void stream_send(struct call *call, const Raftkv__V1__Response *response, struct kv_page *page);

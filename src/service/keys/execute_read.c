@@ -135,12 +135,13 @@ static int step_list(struct read *read, size_t *bytes) {
                : kv_list(&read->slice, &data->options, &page->list);
     if (r == 0 && data->update.total.count > 0)
         page->list.total = data->update.total.count;
-    *bytes += memory_of(&page->list) + memory_of(&page->sizes);
+    /* After the first page, the stream has reserved the memory for the items ahead. */
+    *bytes += memory_of(&page->list) + (stream_has_begun(stream) ? 0 : page->ahead.bytes);
     return r;
 }
 
 static void answer_list(struct read *read) {
-    const struct list_read *data = read->data;
+    struct list_read *data = read->data;
     const struct kv_list *found = &data->page.list;
     struct call *call = read->call;
     _cleanup_free_ Raftkv__V1__KeyValue *items = NULL;
@@ -175,6 +176,9 @@ static void answer_list(struct read *read) {
     list.revision = found->revision;
     list.current_revision = call->read.revision > 0 ? read->current_revision : 0;
     list.total = found->total;
+    if (call->stream && !data->page.is_last &&
+        data->options.sort != RAFTKV__V1__SORT_TARGET__SORT_TARGET_KEY)
+        stream_reserve_ahead(call);
     if (call->stream && !data->page.is_last)
         stream_send(call, RESPONSE_OF(LIST, list, &list), &data->page);
     else

@@ -60,6 +60,7 @@ static void assert_pages(struct kv_fixture *fixture, struct kv_list_options opti
     for (size_t i = 0; i < whole->count; i++)
         extent.bytes += 1 + whole->items[i].value_size + whole->items[i].omitted_size;
     options.limit = 1 + kv_fixture_random(fixture, 4);
+    reader.ahead_bytes = kv_fixture_random(fixture, 3) ? kv_fixture_random(fixture, 4000) : 0;
     for (bool is_last = false; !is_last; put_keys(fixture, 1)) {
         _cleanup_(kv_page_deinit) struct kv_page page = read_page(fixture, &reader, &options);
 
@@ -112,11 +113,37 @@ static void the_total_and_the_extent_take_one_pass_without_values(void **data) {
     assert_true(page.extent.bytes > 5 * sizeof value);
 }
 
+static void a_sorted_list_takes_three_passes_however_many_pages_it_has(void **data) {
+    struct kv_fixture *fixture = *data;
+    const struct kv_list_options options = {
+        .limit = 1,
+        .max_bytes = 1,
+        .keys_only = true,
+        .sort = RAFTKV__V1__SORT_TARGET__SORT_TARGET_MODIFY_REVISION};
+    struct kv_reader reader = {UINT64_MAX, item_size, .ahead_bytes = LIST_BYTES_MAX};
+    struct kv_slice slice;
+
+    fixture->random = 1;
+    put_keys(fixture, 4 * KEYS);
+    slice = kv_slice_latest(fixture->state);
+    slice.limited = true;
+    for (bool is_last = false; !is_last;) {
+        _cleanup_(kv_page_deinit) struct kv_page page = {0};
+
+        assert_int_equal(kv_reader_read(&reader, &slice, &options, &page), 0);
+        is_last = page.is_last;
+        kv_reader_advance(&reader, &page);
+    }
+    assert_in_range(slice.keys, KEYS, 3 * KEYS + 1);
+    kv_reader_close(&reader);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, kv_setup, kv_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(pages_and_extent_match_the_whole_list_despite_writes),
+        TEST(a_sorted_list_takes_three_passes_however_many_pages_it_has),
         TEST(the_total_and_the_extent_take_one_pass_without_values),
     };
 
