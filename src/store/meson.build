@@ -36,6 +36,7 @@ lib_store = static_library(
     'lsm/file/pages.c',
     'lsm/file/pages_read.c',
     'lsm/file/raw_pages.c',
+    'lsm/file/read_ahead.c',
     'lsm/file/reader.c',
     'lsm/file/rescue.c',
     'lsm/file/row.c',

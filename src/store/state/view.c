@@ -31,6 +31,7 @@ void state_release_content(struct state *state) {
     found_row_deinit(&state->found);
     file_cursor_deinit(&state->value);
     buffer_deinit(&state->name);
+    state->reader.ahead = read_ahead_free(state->reader.ahead);
     for (size_t i = 0; i < STATE_TABLES; i++)
         state->tables[i] = table_unref(state->tables[i]);
     state->layout = layout_unref(state->layout);
@@ -145,6 +146,8 @@ struct state *state_view_close(struct state *view) {
 
 void state_view_read_once(struct state *view) {
     view->reads_once = true;
+    if (view->layout)
+        view->reader.ahead = read_ahead_new(view->reader.pages, view->layout->values.count);
 }
 
 bool state_view_is_stale(const struct state *view) {

@@ -7,6 +7,7 @@
 #include "store/state/history.h"
 #include "store/state/maintenance.h"
 #include "store/state/stage.h"
+#include "store/state/view.h"
 #include "tests/support/store/system_calls.h"
 
 enum { FILE_SIZE = 1024 * 1024, DATA_SIZE = 5 * FILE_SIZE, VALUE_MAX = 5000, SHUFFLE = 104729 };
@@ -17,7 +18,7 @@ static struct {
     struct state_options options;
     struct state *state;
     uint32_t protocol;
-    uint64_t revision, bytes_read, reads;
+    uint64_t revision, bytes_read, reads, opens;
     unsigned random;
 } test;
 
@@ -339,11 +340,41 @@ static void the_history_of_a_received_state_expires_file_by_file(void **fixture)
     assert_in_range(merged_bytes() - merged, 0, history / 4);
 }
 
+static int count_opens(const struct system_call *call) {
+    test.opens += strstr(call->name, "open") != NULL;
+    return SYSTEM_CALL_IS_MADE;
+}
+
+static void
+a_snapshot_of_more_files_than_can_be_open_does_not_open_one_for_each_value(void **fixture) {
+    enum { FILES = 2 * STATE_OPEN_FILES_MAX, VALUES = 16, SIZE = 1000 };
+    uint64_t listed = 0;
+    struct state *view;
+
+    (void)fixture;
+    state_close(test.state);
+    test.options.cache_size = 16 * FILE_SIZE;
+    test.state = open_state_with(&test.options);
+    for (unsigned file = 0; file < FILES; file++) {
+        for (unsigned i = 0; i < VALUES; i++)
+            put(i * FILES + file, SIZE);
+        assert_int_equal(state_flush(test.state), 0);
+    }
+    view = state_view_open(test.state);
+    state_view_read_once(view);
+    system_call_hook = count_opens;
+    assert_int_equal(state_walk(view, NULL, 0, add_size, &listed), 0);
+    state_view_close(view);
+    assert_int_equal(listed, FILES * VALUES * (KEY_SIZE + SIZE));
+    assert_in_range(test.opens, FILES, 8 * FILES);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_list_of_values_of_400_bytes_reads_at_most_twice_its_size),
+        TEST(a_snapshot_of_more_files_than_can_be_open_does_not_open_one_for_each_value),
         TEST(a_list_of_values_of_1_kib_reads_at_most_twice_its_size),
         TEST(a_list_of_values_of_4_kib_reads_at_most_twice_its_size),
         TEST(a_list_of_many_value_files_reads_each_page_once),

@@ -1,4 +1,4 @@
-/* Shared by pages.c and pages_read.c. */
+/* Shared by pages.c, pages_read.c and read_ahead.c. */
 #pragma once
 
 #include <db.h>

@@ -22,12 +22,14 @@ static struct block *get_block(struct file_reader *reader, const struct file *fi
                                const struct block_address *address, enum caching caching,
                                int *ret_error) {
     struct block *block = block_cache_find(reader->cache, file->number, address->offset);
-    int r;
+    int r = 0;
 
     if (block)
         return block;
     block = block_new(file->number, address);
-    r = file_read_content(reader, file, address->offset, block->data, address->size);
+    if (!reader->ahead || caching != CACHE_NEVER ||
+        !read_ahead_copy(reader->ahead, file, address->offset, block->data, address->size))
+        r = file_read_content(reader, file, address->offset, block->data, address->size);
     if (r == 0 && !block_decode(block))
         r = pages_damaged(reader->pages, file, "a block is invalid");
     if (r != 0) {

@@ -7,6 +7,7 @@
 #include "base/error.h"
 #include "store/lsm/file/cache.h"
 #include "store/lsm/file/pages.h"
+#include "store/lsm/file/read_ahead.h"
 
 /* Belongs to one lane, but readers may share their pages and their cache. */
 struct file_reader {
@@ -18,6 +19,7 @@ struct file_reader {
         bool active, failed;
         uint64_t work; /* that is left */
     } attempt;
+    struct read_ahead *ahead; /* for blocks that are read once; may be NULL */
 };
 
 /* More work than any attempt may do. */

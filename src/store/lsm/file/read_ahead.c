@@ -1,0 +1,71 @@
+#include "store/lsm/file/read_ahead.h"
+
+#include <sys/param.h>
+
+#include "store/lsm/file/pages_internal.h"
+
+enum { WINDOW_SIZE_MAX = 64 * 1024, MEMORY_MAX = 32 * 1024 * 1024 };
+
+struct window {
+    uint64_t file_number; /* 0: unused */
+    uint64_t start, end;
+    uint8_t *data;
+};
+
+struct read_ahead {
+    struct pages *pages;
+    size_t window_size, slots;
+    struct window windows[]; /* a hash table with linear probing, at most half full */
+};
+
+struct read_ahead *read_ahead_new(struct pages *pages, size_t files) {
+    struct read_ahead *ahead;
+
+    if (files <= pages->open_max - pages->open_max / 8) /* key files need some too */
+        return NULL;
+    ahead = xcalloc(1, sizeof *ahead + 2 * files * sizeof *ahead->windows);
+    ahead->pages = pages;
+    ahead->window_size = MIN(MEMORY_MAX / files, WINDOW_SIZE_MAX);
+    ahead->slots = 2 * files;
+    return ahead;
+}
+
+struct read_ahead *read_ahead_free(struct read_ahead *ahead) {
+    for (size_t i = 0; ahead && i < ahead->slots; i++)
+        free(ahead->windows[i].data);
+    free(ahead);
+    return NULL;
+}
+
+static struct window *window_of(struct read_ahead *ahead, const struct file *file) {
+    size_t i = file->number % ahead->slots;
+
+    while (ahead->windows[i].file_number != 0 && ahead->windows[i].file_number != file->number)
+        i = (i + 1) % ahead->slots;
+    if (ahead->windows[i].file_number == 0)
+        ahead->windows[i] = (struct window){file->number, .data = xmalloc(ahead->window_size)};
+    return &ahead->windows[i];
+}
+
+bool read_ahead_copy(struct read_ahead *ahead, const struct file *file, uint64_t offset,
+                     uint8_t *data, size_t size) {
+    struct window *window;
+
+    /* All data blocks precede the root. A damaged page may be one that this reader does not need.
+     */
+    if (file->kind != FILE_VALUES || !file->by_key || file->damaged ||
+        size > ahead->window_size / 2 || offset > file->root.offset ||
+        size > file->root.offset - offset)
+        return false;
+    window = window_of(ahead, file);
+    if (offset < window->start || offset + size > window->end) {
+        size_t length = MIN(ahead->window_size, file->root.offset - offset);
+
+        window->start = window->end = offset;
+        if (pages_read(ahead->pages, file, offset, window->data, length, true) != 0)
+            return false;
+        window->end += length;
+    }
+    memcpy(data, window->data + (offset - window->start), size);
+    return true;
+}

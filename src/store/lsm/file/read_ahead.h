@@ -1,0 +1,17 @@
+/*
+ * read_ahead: a window of content for each value file, for a reader that visits all keys in order.
+ * Such a reader takes values from all files in turn, each in ascending order. If there are more
+ * files than can be open, it would otherwise open one for nearly every value.
+ */
+#pragma once
+
+#include "store/lsm/file/pages.h"
+
+struct read_ahead;
+
+/* For at most this many different files. Returns NULL if those can stay open anyway. */
+struct read_ahead *read_ahead_new(struct pages *pages, size_t files);
+struct read_ahead *read_ahead_free(struct read_ahead *ahead);
+/* Copies stored bytes, and may wait for the disk. False: the caller has to read them itself. */
+bool read_ahead_copy(struct read_ahead *ahead, const struct file *file, uint64_t offset,
+                     uint8_t *data, size_t size);
