@@ -13,9 +13,12 @@
 #include "store/fs/ballast.h"
 
 enum {
-    QUIET_MS = 1000,           /* without a write: the table is flushed */
-    AGE_MS = 30 * 1000,        /* since its first write: the table is flushed */
-    TIGHT_AGE_MS = 250,        /* on a nearly full disk, where only a flush frees deleted data */
+    QUIET_MS = 1000,          /* without a write: the table is flushed */
+    AGE_MS = 30 * 1000,       /* since its first write: the table is flushed */
+    TIGHT_AGE_MS = 250,       /* on a nearly full disk, where only a flush frees deleted data */
+    IDLE_AGE_MS = 600 * 1000, /* the same for a small table without changes */
+    SMALL_WEIGHT = 256 * 1024,
+    PROMPT_FLUSHES = 3,        /* of small tables in a row that wait only for QUIET_MS */
     THROTTLE_MS = 2,           /* between checks of a step's progress while applying waits */
     SCRATCH_RETRY_MS = 2000,   /* of a merge that lacks space */
     STUCK_TABLES = 32,         /* worth of changes may gather while a flush waits for space */
@@ -145,6 +148,7 @@ static void prepare_done(struct job *job) {
     merge->backlog = merge->step.backlog;
     merge->start_weight = merge->backlog.weight;
     merge->running = true;
+    merge->has_changes &= !merge->options.flush;
     submit(node, LANE_MERGE, step_work, step_done);
 }
 
@@ -189,6 +193,23 @@ static void stagger_next_flush(struct node *node) {
         (unsigned)(node->host->random(node->host) % (in_step ? EARLY_PERCENT_MAX : DRIFT_PERCENT));
 }
 
+/* Whether a flush would free neither disk space nor memory, and hardly shorten the next start. */
+static bool table_is_small(const struct node *node) {
+    const struct merge *merge = &node->storage->merge;
+
+    return merge->backlog.weight < SMALL_WEIGHT && !merge->backlog.changes_header &&
+           !merge->has_grown && merge->checked_mode != MERGE_BUSY && !is_tight(node);
+}
+
+/* However little a table holds, its flush writes several files and a manifest. A trickle of writes
+ * must not pay for that each time. */
+static uint64_t small_flush_due_at(const struct merge *merge) {
+    if (!merge->has_changes)
+        return merge->first_applied_at + IDLE_AGE_MS;
+    return MIN(merge->first_applied_at + AGE_MS,
+               merge->small_flushes < PROMPT_FLUSHES ? quiet_at(merge) : UINT64_MAX);
+}
+
 static uint64_t flush_due_at(const struct node *node) {
     const struct merge *merge = &node->storage->merge;
 
@@ -199,6 +220,8 @@ static uint64_t flush_due_at(const struct node *node) {
     if (merge->backlog.weight >= flush_weight(node) || node->storage->compaction.awaits_merge ||
         state_wants_flush(node->state))
         return 0;
+    if (table_is_small(node))
+        return small_flush_due_at(merge);
     return MIN(quiet_at(merge), merge->first_applied_at + (is_tight(node) ? TIGHT_AGE_MS : AGE_MS));
 }
 
@@ -223,8 +246,11 @@ static bool merges_go_first(const struct node *node) {
 static void start_step(struct node *node, bool flush, uint64_t now) {
     struct merge *merge = &node->storage->merge;
 
-    if (flush)
+    if (flush) {
         stagger_next_flush(node);
+        merge->small_flushes =
+            merge->backlog.weight < SMALL_WEIGHT ? merge->small_flushes + table_is_small(node) : 0;
+    }
     merge->under_way = true;
     merge->options =
         (struct state_step_options){flush, current_mode(node, now), flush ? 0 : find_scratch(node)};

@@ -142,6 +142,8 @@ static void tell_changes(struct node *node) {
         .changes = storage->apply_wants_changes ? &storage->apply_changes : NULL,
     };
 
+    for (size_t i = 0; i < batch.count && !storage->merge.has_changes; i++)
+        storage->merge.has_changes = batch.results[i].changed;
     history_applied(node, &batch, storage->apply_history);
     data_quota_applied(node, &batch);
     service_applied(node->service, &batch);

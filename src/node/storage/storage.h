@@ -76,6 +76,8 @@ struct merge {
     uint64_t scratch_retry_at;                  /* of a merge; 0: none lacks space */
     enum merge_mode checked_mode;               /* of the last merge step */
     unsigned steps_since_flush;
+    unsigned small_flushes; /* in a row */
+    bool has_changes;       /* the active table has more than barriers and checkpoints */
     unsigned early_percent; /* the active table is flushed when it lacks this much of being full */
     uint64_t microseconds;  /* of all steps */
     bool has_grown;         /* the heap, since it was last trimmed */

@@ -25,12 +25,18 @@ static unsigned count_merge_steps(const struct state *state) {
     return state->garbage_bytes > state->file_bytes / 3 ? 3 * steps : steps;
 }
 
+static bool changes_header(const struct lsm_header *now, const struct lsm_header *stored) {
+    return now->floor != stored->floor || now->protocol != stored->protocol ||
+           now->configuration_index != stored->configuration_index;
+}
+
 struct state_backlog state_get_backlog(const struct state *state) {
     return (struct state_backlog){
         .durable_index = state->layout ? state->layout->header.applied_index : 0,
         .weight = state->has_commits ? MAX(state_weight(state), 1) : 0,
         .copied = state->layout ? table_inherited_bytes(state->tables[STATE_ACTIVE]) : 0,
         .merge_steps = count_merge_steps(state),
+        .changes_header = state->layout && changes_header(&state->header, &state->layout->header),
     };
 }
 

@@ -13,6 +13,7 @@ struct state_backlog {
     uint64_t weight;        /* of commits in the active table, see state_weight(); 0: none */
     uint64_t copied;        /* of that weight: small values that were overwritten or deleted */
     unsigned merge_steps;   /* to take between two flushes, for merges to keep up */
+    bool changes_header;    /* a flush would store a new floor, configuration or protocol */
 };
 struct state_backlog state_get_backlog(const struct state *state);
 

@@ -116,7 +116,7 @@ static void a_stopping_node_merges_only_to_keep_up_with_flushes(void **state) {
     node->stopping = true;
     for (unsigned i = 0; i < 40; i++) {
         world_fill(i, 1, 1);
-        assert_true(world_run(all_is_flushed, 2000));
+        assert_true(world_run(all_is_flushed, 31000));
     }
     assert_in_range(node->state->stats.runs, 1, 10);
     assert_true(state_wants_merge(node->state));
@@ -165,11 +165,23 @@ static void tables_are_flushed_at_varying_sizes(void **state) {
     assert_in_range(shortest, longest / 2, longest * 95 / 100);
 }
 
+static void a_trickle_of_writes_is_flushed_rarely(void **state) {
+    uint64_t before = world_node(1)->state->flushes;
+
+    (void)state;
+    for (unsigned i = 0; i < 30; i++) {
+        world_fill(i, 1, VALUE_SIZE);
+        world_pass(2000);
+    }
+    assert_in_range(world_node(1)->state->flushes - before, 2, 6);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, start, world_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(writes_are_flushed_when_they_pause),
+        TEST(a_trickle_of_writes_is_flushed_rarely),
         TEST(writes_that_never_pause_are_flushed_too),
         TEST(an_idle_node_takes_no_steps),
         TEST(a_stopping_node_merges_only_to_keep_up_with_flushes),
