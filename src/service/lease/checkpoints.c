@@ -11,9 +11,8 @@ enum {
     /* A lease that got its full TTL back after a crash is saved at the first periodic review, so
      * that further crashes cannot do the same. */
     IDLE_AFTER_CRASH_MS = 500,
-    PERIOD_MS = 1000,           /* between reviews, and between saves of the clock */
-    LONG_PERIOD_MS = 30 * 1000, /* between saves of the clock if all saved leases are long */
-    LONG_TTL_MS = 10 * 60 * 1000,
+    PERIOD_MS = 1000,   /* between reviews, and at least between saves of the clock */
+    SAVES_PER_TTL = 20, /* of the clock, for the shortest saved lease */
     HANDOVER_MAX_MS = 1000,
     RETRY_MS = 100,
     ITEMS_MAX = 4096, /* in one checkpoint, and leases reviewed in one turn of the loop */
@@ -36,8 +35,9 @@ static void set_saved(struct checkpoints *checkpoints, struct lease *lease, bool
     size_t change = (size_t)saved - lease->saved;
 
     checkpoints->saved += change;
-    if (lease->ttl_ms < LONG_TTL_MS)
-        checkpoints->saved_short += change;
+    checkpoints
+        ->saved_by_period[MIN(lease->ttl_ms / SAVES_PER_TTL / PERIOD_MS, CLOCK_PERIODS_MAX)] +=
+        change;
     lease->saved = saved;
 }
 
@@ -233,13 +233,21 @@ static void propose(struct service *service, bool completes_handover) {
     member_propose(service->member, &checkpoint->proposal);
 }
 
-/* With only long leases the period doubles from the start of the term, so that a leader that
+/* What a crash may add to the shortest saved lease, less the time until the next review. */
+static uint64_t longest_period(const struct checkpoints *checkpoints) {
+    uint64_t periods = 0;
+
+    while (periods < CLOCK_PERIODS_MAX && checkpoints->saved_by_period[periods] == 0)
+        periods++;
+    return periods > 0 ? (periods - 1) * PERIOD_MS : 0;
+}
+
+/* The period doubles from the start of the term, so that a leader that
  * crashes early still saves half of the time that it has counted. */
 static bool clock_needs_saving(const struct leases *leases) {
     const struct checkpoints *checkpoints = &leases->checkpoints;
     uint64_t last = MAX(checkpoints->proposed_at, leases->resumed_at);
-    uint64_t period =
-        checkpoints->saved_short > 0 ? 0 : MIN(last - leases->resumed_at, LONG_PERIOD_MS);
+    uint64_t period = MIN(last - leases->resumed_at, longest_period(checkpoints));
 
     return checkpoints->saved > 0 && leases->time > last + period;
 }

@@ -34,16 +34,19 @@ struct renewal {
 
 enum handover { HANDOVER_NONE, HANDOVER_SAVING, HANDOVER_DONE };
 
+enum { CLOCK_PERIODS_MAX = 30 };
+
 /* Private to checkpoints.c. */
 struct checkpoints {
     struct deadlines reviews; /* all leases except those that stay saved until renewed */
     struct buffer queue;      /* of struct kv_lease_expiry: the items that are not applied yet */
     uint64_t applied;         /* the number of items before those */
     struct checkpoint *in_flight;
-    size_t saved,
-        saved_short; /* how many leases are saved, and how many of them have a short TTL */
-    uint64_t review_at, proposed_at; /* on the lease clock */
-    uint64_t retry_at;               /* host time, after a proposal was refused */
+    size_t saved;                                  /* leases */
+    size_t saved_by_period[CLOCK_PERIODS_MAX + 1]; /* the same, by the reviews that may pass between
+                                                      saves of the clock */
+    uint64_t review_at, proposed_at;               /* on the lease clock */
+    uint64_t retry_at;                             /* host time, after a proposal was refused */
     enum handover handover;
     uint64_t handover_until; /* host time */
 };

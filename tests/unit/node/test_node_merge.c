@@ -176,11 +176,28 @@ static void a_trickle_of_writes_is_flushed_rarely(void **state) {
     assert_in_range(world_node(1)->state->flushes - before, 2, 6);
 }
 
+static void an_idle_lease_causes_few_entries_and_no_flush(void **state) {
+    Raftkv__V1__GrantLeaseRequest grant = RAFTKV__V1__GRANT_LEASE_REQUEST__INIT;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    uint64_t granted;
+
+    (void)state;
+    grant.ttl_ms = 500000;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_GRANT_LEASE;
+    request.grant_lease = &grant;
+    assert_int_equal(world_ask(1, &request), ERROR_OK);
+    granted = world_applied(1);
+    world_pass(150000);
+    assert_in_range(world_applied(1) - granted, 4, 7);
+    assert_int_equal(backlog().durable_index, granted);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, start, world_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(writes_are_flushed_when_they_pause),
+        TEST(an_idle_lease_causes_few_entries_and_no_flush),
         TEST(a_trickle_of_writes_is_flushed_rarely),
         TEST(writes_that_never_pause_are_flushed_too),
         TEST(an_idle_node_takes_no_steps),
