@@ -19,10 +19,12 @@ ALL_KEYS = {"key": b"key-", "range_end": b"key."}
 @cache
 def messages() -> dict[str, Any]:
     with tempfile.TemporaryDirectory() as directory:
-        command = ["protoc", f"--python_out={directory}", "kv.proto", "cluster.proto"]
+        names = ("kv", "cluster", "auth", "lease", "watch")
+        command = ["protoc", f"--python_out={directory}", *(f"{name}.proto" for name in names)]
         subprocess.run(command, cwd=SCHEMAS, check=True)
         sys.path.append(directory)
-        return vars(importlib.import_module("kv_pb2")) | vars(importlib.import_module("cluster_pb2"))
+        modules = [importlib.import_module(f"{name}_pb2") for name in names]
+        return {name: value for module in modules for name, value in vars(module).items()}
 
 
 class EtcdApi:
@@ -57,7 +59,7 @@ class EtcdApi:
 
     def backup_bytes(self) -> int:
         """Receives a snapshot and discards it, as if it were saved on another machine."""
-        return sum(map(len, self.channel.unary_stream("/etcdserverpb.Maintenance/Snapshot")(b"", 180)))
+        return sum(map(len, self.channel.unary_stream("/etcdserverpb.Maintenance/Snapshot")(b"", 900)))
 
     def is_leader(self) -> bool:
         status = self.types["StatusResponse"].FromString(self.call("Maintenance/Status", "Empty"))

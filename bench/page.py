@@ -6,6 +6,7 @@ from pathlib import Path
 
 import chart
 import connections
+import extremes
 import failover
 import objects
 import rates
@@ -35,10 +36,16 @@ TABLES = {
         "queue": ["bytes written for an item of a queue", "the same without the read"],
         "uncached-gets": [f"gets with little memory, {unit}" for unit in storage.UNCACHED_UNITS],
     },
+    "Quiet clusters and rare requests": {
+        "quiet-events": [extremes.EVENT],
+        "quiet-writes": [extremes.LEASE, extremes.TRICKLE],
+        "sorted-range": [extremes.SORTED],
+        "logins": [extremes.LOGIN],
+    },
     "Time without writes": {"failover": [f"{title}, s" for title in failover.FAULTS]},
 }
 OTHER_SIDES = {"raftkv": "own protocol", "zookeeper": "ZooKeeper", "redis": "Redis", "floor": "floor"}
-WITHOUT_RATIO = ("steady puts/s", "failed puts", "snapshots of one node")
+WITHOUT_RATIO = ("steady puts/s", "failed puts", "snapshots of one node", extremes.LEASE)
 
 
 def read(record: Path) -> tuple[dict[str, str], Figures]:

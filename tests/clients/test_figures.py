@@ -37,6 +37,13 @@ def test_rates_and_latencies_reach_their_tables(programs):
     assert [*column(result, 7)] == ["puts/s, 1 client", "gets/s, 1 client"]
 
 
+def test_quiet_clusters_and_rare_requests_reach_their_table(programs):
+    parts = "--parts=quiet-events,quiet-writes,sorted-range,logins"
+    result = figures(programs, parts, "--sides=raftkv", "--objects=200", *TINY)
+    assert "has failed" not in result.stderr, result.stderr
+    assert len(column(result, 2)) == 5
+
+
 def test_faults_interrupt_writes(programs):
     result = figures(programs, "--parts=failover", "--sides=raftkv", *TINY)
     assert "has failed" not in result.stderr, result.stderr

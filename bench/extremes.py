@@ -1,0 +1,137 @@
+"""The scenarios of bench/compare on quiet clusters and on large amounts, through etcd's protocol."""
+
+import statistics
+import sys
+import time
+from argparse import Namespace
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from queue import SimpleQueue
+
+from etcd_api import ALL_KEYS, EtcdApi, find_leader
+from scenarios import Rows, Scenario, each, running
+from sides import WITH_ETCD_PORT, BenchSide
+from storage import resized
+
+EVENT = "put to event at a follower, ms"
+SORTED = "a range of 300,000 keys by revision, CPU s"
+LOGIN = "a repeated login, CPU ms"
+TRICKLE = "a put every 2 s, GB written a day"
+LEASE = "one idle lease, GB written a day"
+
+
+def cpu_seconds(side: BenchSide, work: Callable[[], object]) -> float:
+    side.wait_until_idle()
+    before = sum(side.cpu_seconds())
+    work()
+    return side.wait_until_idle() - before
+
+
+def load_scattered(side: BenchSide, first: int, end: int, size: int) -> None:
+    api, batch = EtcdApi(side.etcd_endpoints[0]), 100
+    for start in range(first, end, batch):
+        keys = (b"key-%08x" % (i * 0x9E3779B9 % 2**32) for i in range(start, min(start + batch, end)))
+        puts = [{"request_put": {"key": key, "value": bytes(size)}} for key in keys]
+        api.call("KV/Txn", "TxnRequest", success=puts)
+
+
+def event_milliseconds(side: BenchSide) -> float:
+    leader = find_leader(side.etcd_endpoints)
+    writer, watcher = EtcdApi(side.etcd_endpoints[leader]), EtcdApi(side.etcd_endpoints[leader - 1])
+    requests: SimpleQueue[bytes] = SimpleQueue()
+    requests.put(watcher.types["WatchRequest"](create_request={"key": b"probe"}).SerializeToString())
+    events = watcher.channel.stream_stream("/etcdserverpb.Watch/Watch")(iter(requests.get, b""))
+    next(events)
+    times = []
+    for _ in range(int(50 * side.options.seconds)):
+        time.sleep(0.02)
+        begun = time.monotonic()
+        put = writer.start_put(60)
+        next(events)
+        times.append(time.monotonic() - begun)
+        put.result()
+    requests.put(b"")
+    events.cancel()
+    return 1000 * statistics.median(times)
+
+
+def quiet_events(options: Namespace) -> Rows:
+    with running(options, 0, 0, only=WITH_ETCD_PORT) as sides:
+        yield EVENT, each(sides, event_milliseconds)
+
+
+def sorting_seconds(side: BenchSide) -> float:
+    api, count = EtcdApi(side.etcd_endpoints[0]), side.options.objects
+
+    def read() -> None:
+        revisions = [item.mod_revision for item in api.range(**ALL_KEYS, sort_target="MOD").kvs]
+        if len(revisions) != count or revisions != sorted(revisions):
+            sys.exit(f"compare: the sorted range of {side.title} is wrong")
+
+    load_scattered(side, 0, count, side.options.object_size)
+    return cpu_seconds(side, read)
+
+
+def sorted_range(options: Namespace) -> Rows:
+    with running(resized(options, 300000, 100), 0, 0, nodes=1, only=WITH_ETCD_PORT) as sides:
+        yield SORTED, each(sides, sorting_seconds)
+
+
+def login_milliseconds(side: BenchSide) -> float:
+    api, count = EtcdApi(side.etcd_endpoints[0]), 24
+    api.call("Auth/UserAdd", "AuthUserAddRequest", name="root", password="secret")
+    api.call("Auth/RoleAdd", "AuthRoleAddRequest", name="root")
+    api.call("Auth/UserGrantRole", "AuthUserGrantRoleRequest", user="root", role="root")
+    api.call("Auth/AuthEnable", "Empty")
+
+    def log_in(_: int) -> None:
+        api.call("Auth/Authenticate", "AuthenticateRequest", name="root", password="secret")
+
+    with ThreadPoolExecutor(8) as pool:
+        return 1000 * cpu_seconds(side, lambda: list(pool.map(log_in, range(count)))) / count
+
+
+def logins(options: Namespace) -> Rows:
+    with running(options, 0, 0, nodes=1, only=WITH_ETCD_PORT) as sides:
+        yield LOGIN, each(sides, login_milliseconds)
+
+
+def written_a_day(sides: list[BenchSide], steps: int, step: Callable[[EtcdApi], object]) -> dict[str, float]:
+    apis = [EtcdApi(side.etcd_endpoints[0]) for side in sides]
+    for side in sides:
+        side.wait_until_idle()
+    before = each(sides, BenchSide.written_bytes)
+    for _ in range(steps):
+        for api in apis:
+            step(api)
+        time.sleep(2)
+    return each(sides, lambda side: (side.written_bytes() - before[side.title]) / (2 * steps) * 86400 / 1e9)
+
+
+def quiet_writes(options: Namespace) -> Rows:
+    steps = max(1, int(options.seconds / 2))
+    with running(options, 0, 0, only=WITH_ETCD_PORT) as sides:
+        for side in sides:
+            EtcdApi(side.etcd_endpoints[0]).call("Lease/LeaseGrant", "LeaseGrantRequest", TTL=500)
+        yield LEASE, written_a_day(sides, steps, lambda api: None)
+    with running(options, 0, 0, only=WITH_ETCD_PORT) as sides:
+        yield TRICKLE, written_a_day(sides, steps, lambda api: api.start_put(60).result())
+
+
+def large_backup(options: Namespace) -> Rows:
+    """Not etcd, whose quota is 8 GiB."""
+    size = 4000
+    count = resized(options, 250000, size).objects
+    with running(options, 0, 0, nodes=1, only=("raftkv",)) as sides:
+        for side in sides:
+            for first, end in (0, count), (count, 10 * count):
+                load_scattered(side, first, end, size)
+                seconds = cpu_seconds(side, EtcdApi(side.etcd_endpoints[0]).backup_bytes)
+                gigabytes = end * size / 1e9
+                yield f"a backup of {gigabytes:g} GB, CPU s for each GB", {side.title: seconds / gigabytes}
+
+
+ALL: dict[str, Scenario] = {
+    scenario.__name__.replace("_", "-"): scenario
+    for scenario in (quiet_events, sorted_range, logins, quiet_writes, large_backup)
+}
