@@ -54,7 +54,7 @@ enum {
     PASSWORD_MAX = 1024,                /* bytes */
     ACCESS_BYTES_MAX = 4 * 1024 * 1024, /* of all roles and users */
     ACCESS_RECORD_MAX = 1024 * 1024,    /* of one of them */
-    PASSWORDS_WAITING_MAX = 64,         /* to be checked or hashed on one node */
+    PASSWORDS_WAITING_MAX = 1000,       /* to be checked or hashed on one node */
     INVITATIONS_MAX = 1000,             /* that a cluster stores */
     INVITATION_TTL_MIN_SEC = 1,
     INVITATION_TTL_DEFAULT_SEC = 24 * 3600,
