@@ -6,7 +6,7 @@
 #include "base/limits.h"
 #include "library/internal.h"
 
-enum { REJOIN_MS = 500 };
+enum { REJOIN_MS = 500, GRANT_MIN_MS = 5000 };
 
 char *contender_describe(const char *what) {
     char host[256] = "";
@@ -36,10 +36,14 @@ void contender_process(struct contender *contender) {
 static void join_queue(struct contender *contender) {
     const struct arguments *arguments = contender->invocation->arguments;
     _cleanup_free_ char *name = xasprintf("%s/%s", contender->claim.folder, contender->claim.name);
+    uint64_t timeout_ms = arguments->timeout_ms;
 
+    /* A request that an outage has swallowed must not delay the next one for long. */
+    if (contender->retries)
+        timeout_ms = MIN(timeout_ms, MAX(arguments->ttl_ms / 2, GRANT_MIN_MS));
     /* The grant fails a little before --timeout= is over, because its error says more. */
-    raftkv_client_set_timeout(
-        contender->client, arguments->timeout_ms - (uint32_t)answer_margin(arguments->timeout_ms));
+    raftkv_client_set_timeout(contender->client,
+                              (uint32_t)(timeout_ms - answer_margin(timeout_ms)));
     contender->lease = raftkv_session_new(contender->client, arguments->ttl_ms, NULL, NULL);
     raftkv_client_set_timeout(contender->client, REQUEST_TIMEOUT_DEFAULT_MS);
     session_set_give_up(contender->lease, GIVE_UP_IF_UNAVAILABLE);
