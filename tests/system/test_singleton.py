@@ -394,3 +394,21 @@ def test_200_handovers(machines):
     for label, seconds in hand_over(machines, "measured", Faults.ALL * 25).items():
         if label != "blackout":  # its time includes booting
             assert statistics.median(seconds) < (1 if label.split()[0] in Faults.CLEAN else TTL + 2), label
+
+
+@pytest.mark.long
+def test_a_shutdown_gives_a_slow_stop_its_time(machines):
+    host = machines[0]
+    unit = service(machines, "late")
+    start(unit)
+    run = unit.running()
+    unit.set(host, "lingers")
+    host.run("systemctl", "--no-block", "start", "poweroff.target", "--job-mode=replace-irreversibly")
+    until = time.time() + TTL + 1
+    wait_until("the stop has outlasted a lease", lambda: unit.running().end > until)
+    token = unit.running().token
+    unit.set(host, "lingers", False)
+    wait_until("the host is off", lambda: not host.is_on())
+    host.boot()
+    assert token == run.token and unit.running(after=run).host != host
+    unit.check()
