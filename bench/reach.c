@@ -44,7 +44,7 @@ int endpoint_reach(const char *endpoint, struct sockaddr_storage *ret, socklen_t
     reach.loop.woken = on_woken;
     reach.loop.turned = on_turned;
     reach.address = endpoint;
-    dial_start(&reach.dial, &reach.loop, reach.address, on_dialled);
+    dial_address(&reach.dial, &reach.loop, reach.address, on_dialled);
     while (!reach.done)
         check(loop_turn(&reach.loop, -1) == 0);
     dial_deinit(&reach.dial);

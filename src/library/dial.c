@@ -68,7 +68,7 @@ static const char *start_resolving(struct dial *dial, const char *host) {
     return r < 0 ? strerror(-r) : NULL;
 }
 
-void dial_start(struct dial *dial, struct loop *loop, const char *address, dial_cb done) {
+void dial_address(struct dial *dial, struct loop *loop, const char *address, dial_cb done) {
     struct host_addresses found;
     char host[ADDRESS_MAX + 1];
 

@@ -26,7 +26,7 @@ struct dial {
 };
 
 /* The address must be valid, and the same each time. Returns before done() is called. */
-void dial_start(struct dial *dial, struct loop *loop, const char *address, dial_cb done);
+void dial_address(struct dial *dial, struct loop *loop, const char *address, dial_cb done);
 /* Must be called whenever the loop is woken. */
 void dial_woken(struct dial *dial);
 /* Cancels the dial without calling done(). */

@@ -188,7 +188,7 @@ static void attempt(struct endpoint *endpoint, uint64_t now, uint64_t delay) {
     endpoint->retry_at = now + FIRST_DELAY_MS;
     client->attempt_at = now + delay;
     loop_wake(&client->loop, client->attempt_at);
-    dial_start(&endpoint->dial, &client->loop, endpoint->address, on_dialled);
+    dial_address(&endpoint->dial, &client->loop, endpoint->address, on_dialled);
 }
 
 /* Calls that have to stay with a silent node count too; see client_evacuate(). */

@@ -48,10 +48,10 @@ def writer(endpoint):
 @pytest.mark.parametrize("kind", ["off", "hung"])
 def test_attempts_overlap(cluster, kind):
     with ExitStack() as stack:
-        listeners = [stack.enter_context(socket.create_server(("127.0.0.1", 0), backlog=0)) for _ in range(12)]
-        for listener in listeners if kind == "off" else []:  # a full queue drops further packets
+        ports = [stack.enter_context(socket.create_server(("127.0.0.1", 0), backlog=0)) for _ in range(12)]
+        for listener in ports if kind == "off" else []:  # a full queue drops further packets
             stack.enter_context(socket.create_connection(listener.getsockname()))
-        dead = ",".join("%s:%d" % listener.getsockname() for listener in listeners)
+        dead = ",".join("%s:%d" % listener.getsockname() for listener in ports)
         result = run(USER, f"{dead},{cluster.nodes[0].client_address}", "put", "key", "value", "15000")
     assert result.stdout.startswith("ok ")
 
