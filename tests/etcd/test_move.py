@@ -24,7 +24,8 @@ from lib.waiting import LIMIT, wait_until
 GUIDE = "docs/guide/move-from-etcd.md"
 ALL = {"key": b"\0", "range_end": b"\0"}
 MIB = 2**20
-PASSWORD = fast_password(1)[:20]
+PASSWORD = "correct-horse"
+TOKEN = fast_password(1)  # too long for etcd; on a busy machine, raftkv takes seconds to hash a password
 FAST = ("--heartbeat-interval=10", "--election-timeout=100", "--bcrypt-cost=4")
 
 
@@ -186,8 +187,8 @@ def test_a_login_is_renewed_and_the_commands_create_the_users(old, connect, make
     client.call("UserGrantRole", user="shop", role="bad\nrole")
     enable_auth(client)
 
-    def as_root(server):
-        token = connect(server).call("Authenticate", name="root", password=PASSWORD).token
+    def as_root(server, password=PASSWORD):
+        token = connect(server).call("Authenticate", name="root", password=password).token
         return connect(server, token=token)
 
     def invalidate_tokens():
@@ -202,11 +203,11 @@ def test_a_login_is_renewed_and_the_commands_create_the_users(old, connect, make
         report, _ = save(url, file, "--user=root", "--password-file=-", input=PASSWORD)
 
     node = restore(make_node(), file)
-    script = "\n".join(report["commands"]).replace("user password", f"user password --file=- <<< {PASSWORD}")
+    script = "\n".join(report["commands"]).replace("user password", f"user password --file=- <<< {TOKEN}")
     assert "# Invalid name" in script and "is left out for the user shop" in script
     shell(script, directory, RAFTKV_ENDPOINTS=node.client_address, RAFTKV_URL=f"http://{node.etcd_address}")
     assert "user name is empty" in error_of(items, connect(node))[1]
-    ours, theirs = as_root(node), as_root(old)
+    ours, theirs = as_root(node, TOKEN), as_root(old)
     assert sorted(ours.call("UserGet", name="shop").roles) == sorted(roles)
     for role in roles:
         assert ours.call("RoleGet", role=role).perm == theirs.call("RoleGet", role=role).perm
