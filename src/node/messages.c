@@ -103,10 +103,21 @@ static void receive_forwarded(struct node *node, uint64_t from,
         service_forward_request(node->service, from, message);
 }
 
+/* The sender drops messages until it has the welcome, so its hello is too early for this. */
+static void note_link(struct node *node, uint64_t from) {
+    struct known_member *known = known_find(node, from);
+
+    if (!known || !known->has_new_link)
+        return;
+    known->has_new_link = false;
+    service_member_reconnects(node->service, from);
+}
+
 static int dispatch(struct node *node, uint64_t from, Raftkv__V1__PeerMessage *message,
                     const char **ret_reason) {
     int result = 0;
 
+    note_link(node, from);
     switch (message->body_case) {
     case RAFTKV__V1__PEER_MESSAGE__BODY_FORWARD_REQUEST:
         note_forwarded(node, from, message->forward_request->forward_id);

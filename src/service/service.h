@@ -164,6 +164,9 @@ Raftkv__V1__MemberStatus *service_local_status(struct service *service);
  * that version, or every member is known to speak it. A member that is down counts with the version
  * that it is known to have; one of unknown version makes the result false. */
 bool service_members_speak(const struct service *service, uint32_t protocol);
+/* The ID to request for a lease that is no session. It is 0 unless an older member prevents the
+ * leader from generating one that other clusters do not use. */
+uint64_t service_choose_lease_id(struct service *service);
 
 /* Whether the node can sign certificates, and so has a use for callers that only have a token. */
 bool service_admits_guests(const struct service *service);
@@ -267,6 +270,8 @@ struct service_node {
     int (*backup_end)(void *data, uint64_t token, struct failure *failure);
     /* The newest version of the peers' protocol that all members speak; 0: not all were met yet. */
     uint32_t (*common_protocol)(void *data);
+    /* The same, without the nodes that may still fill a vacancy. */
+    uint32_t (*present_protocol)(void *data);
     /* The version that one member speaks; 0: it was not met yet. */
     uint32_t (*member_protocol)(void *data, uint64_t member);
     /* Called often, so it must be cheap. The view is the current one. */
@@ -311,6 +316,9 @@ size_t service_drain(struct service *service);
 void service_member_leaves(struct service *service, uint64_t member, uint64_t last_forward_id);
 /* Another member was met in a new run: what a former one has not answered never will be. */
 void service_member_begins(struct service *service, uint64_t member);
+/* The first message has arrived on a new link from another member. Responses that it sent before
+ * that one may have been lost. */
+void service_member_reconnects(struct service *service, uint64_t member);
 
 /* Leader: a node that is no member asks to become one, and was found to be who it may be. Says in
  * *ret what becomes of it. */

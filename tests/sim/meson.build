@@ -237,6 +237,8 @@ foreach defect, how : {
   'deleted-range-hides-key': ['100'],
   # The probe of stale reads ignores what refuses them. Symptom: it passes, and the read is refused.
   'probe-ignores-refusals': ['60'],
+  # Each run of a node generates the same lease IDs. Symptom: an ID is generated twice.
+  'lease-ids-repeat': ['60'],
   # A stopping node reports that it received no requests. Symptom: a write took effect twice, or after it was refused.
   'farewell-to-all': ['2000', '--seconds=10', '--faults=stop,break,block,heal'],
 }
@@ -492,7 +494,7 @@ if cmocka.found()
   test_failover = executable(
     'test_failover',
     'test_failover.c',
-    objects: lib_defects.extract_objects('../../src/raft/confirm.c', '../../src/raft/failover.c'),
+    objects: lib_defects.extract_objects('../../src/raft/confirm.c', '../../src/raft/failover.c', '../../src/service/core/forward.c'),
     c_args: ['-DRAFTKV_DEFECTS'],
     link_whole: lib_sim,
     link_args: sim_link_args,

@@ -866,6 +866,12 @@ void network_break(unsigned a, unsigned b) {
             break_connection(c);
 }
 
+void network_break_one_way(unsigned from, unsigned to) {
+    for (struct connection *c = connections; c; c = c->next)
+        if (c->to && c->from->number == from && c->to->number == to)
+            break_connection(c);
+}
+
 bool network_blocked(unsigned from, unsigned to) {
     return blocked[from][to];
 }

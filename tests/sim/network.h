@@ -35,6 +35,8 @@ void network_widen_all(void);
 uint64_t network_sent(unsigned from, unsigned to);
 /* Breaks all connections between two machines. */
 void network_break(unsigned a, unsigned b);
+/* Breaks only those that `from` has opened. */
+void network_break_one_way(unsigned from, unsigned to);
 struct network_figures {
     uint64_t messages, damaged, announcements;
 };

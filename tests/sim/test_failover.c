@@ -287,6 +287,56 @@ static void a_read_neither_waits_for_an_earlier_one_nor_shares_its_round(void **
     network_widen_all();
 }
 
+/* ---- forwarded requests ---- */
+
+static unsigned unanswered;
+
+static void count_response(void *data, const Raftkv__V1__Response *response) {
+    (void)data, (void)response;
+    unanswered--;
+}
+
+static bool all_are_answered(void) {
+    return unanswered == 0;
+}
+
+static void lose_link_from_leader(struct machine *follower) {
+    network_break_one_way(leader->number, follower->number);
+}
+
+static void pause_leader(struct machine *follower) {
+    (void)follower;
+    machine_pause(leader, 8 * (uint64_t)SECOND);
+}
+
+/* Forwards writes before and after a fault, and returns how long the last response takes. */
+static uint64_t forward_through(void (*fault)(struct machine *follower)) {
+    static uint64_t number = 1;
+    struct machine *follower;
+
+    settle();
+    follower = &machines[leader->number % machine_count + 1];
+    for (int i = 0; i < 40; i++) {
+        unanswered++;
+        clients_ask(follower, requests_put(++number, 0, 10), 20 * SECOND, count_response, NULL);
+        if (i == 3)
+            fault(follower);
+        run_for(2 * (uint64_t)MS);
+    }
+    return run_until(all_are_answered);
+}
+
+static void a_lost_response_is_not_awaited_until_the_deadline(void **fixture) {
+    (void)fixture;
+    for (int i = 0; i < 5; i++) {
+        assert_in_range(forward_through(lose_link_from_leader), 0, SECOND);
+        assert_in_range(forward_through(pause_leader), 0, 3 * SECOND);
+    }
+    defect_chosen = DEFECT_LOST_ANSWER_AWAITED;
+    assert_true(forward_through(lose_link_from_leader) > 10 * (uint64_t)SECOND);
+    defect_chosen = NO_DEFECT;
+}
+
 int main(int argc, char **argv) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_killed_leader_is_replaced_at_once_and_in_one_term),
@@ -298,6 +348,7 @@ int main(int argc, char **argv) {
         cmocka_unit_test(a_leader_that_reconnects_stays),
         cmocka_unit_test(a_read_neither_waits_for_an_earlier_one_nor_shares_its_round),
         cmocka_unit_test(one_broken_link_does_not_depose_the_leader),
+        cmocka_unit_test(a_lost_response_is_not_awaited_until_the_deadline),
     };
     int failed;
 

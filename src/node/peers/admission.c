@@ -117,9 +117,11 @@ int node_admit(struct node *node, const struct identity *from, uint64_t expected
         result = admission_check_identity(node, from, failure);
     if (result == 0)
         result = check_membership(node, from, failure);
-    if (result == 0)
-        remember(node, from);
-    return result;
+    if (result != 0)
+        return result;
+    remember(node, from);
+    known_find(node, from->member_id)->has_new_link = true;
+    return 0;
 }
 
 int node_check_welcome(struct node *node, const struct identity *from, uint64_t expected,

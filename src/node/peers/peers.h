@@ -24,6 +24,7 @@ struct known_member {
     uint32_t protocol;        /* the newest that it supports */
     uint64_t used;            /* when the hello arrived */
     uint64_t last_forward_id; /* of the requests that this incarnation has forwarded; 0: none */
+    bool has_new_link;        /* to this node, on which no message has arrived yet */
     bool forwards_forgotten;  /* last_forward_id may have been evicted from the full table */
     char peer_address[ADDRESS_MAX + 1];
     bool ended;                    /* that incarnation is gone, even if its links are up */
@@ -234,6 +235,7 @@ uint64_t known_cluster_of(const struct node *node, uint64_t member_id);
 uint32_t known_member_protocol(void *data, uint64_t member_id);
 /* The newest protocol that all members support; 0 if that of any member is unknown. */
 uint32_t known_common_protocol(void *data);
+uint32_t known_present_protocol(void *data);
 /* Records a hello. If the table is full, it replaces the oldest. */
 void known_remember(struct node *node, const struct identity *from);
 

@@ -18,6 +18,10 @@
 
 enum { PLACE_BITS = 20, PLACE_MASK = (1 << PLACE_BITS) - 1, NO_PLACE = PLACE_MASK };
 
+/* How long a response that may have been lost is still awaited. Most changes of a link lose nothing,
+ * and an operation may only be slow. */
+enum { DOUBT_MS = 750, OPERATION_DOUBT_MS = 10 * 1000 };
+
 static_assert(REQUESTS_WAITING_MAX + (CLUSTER_STATUS_MAX + VERIFICATIONS_MAX) * MEMBERS_MAX <
                   NO_PLACE,
               "ids have a place for every question");
@@ -83,6 +87,7 @@ uint64_t forward_send(struct call *call, Raftkv__V1__Request *request, uint64_t 
     Raftkv__V1__Asker asker;
 
     forward->member = member;
+    forward->link_epoch = call->service->host->link_epoch(call->service->host, member);
     forward->call = call;
     forward->seat = seat;
     forward->answer = request_kind(request->body_case)->answer;
@@ -131,18 +136,19 @@ static void take_back(struct call *call) {
     call->phase = &phase_routing;
 }
 
+static void recall(struct call *call) {
+    take_back(call);
+    call_tries_again(call, true);
+    route_wait(call);
+}
+
 void forward_recall_reads(struct service *service, uint64_t leader) {
     struct list *element;
 
     if (service->forwards.target == leader)
         return;
-    while ((element = service->forwards.reads.next) != &service->forwards.reads) {
-        struct call *call = container_of(element, struct call, link);
-
-        take_back(call);
-        call_tries_again(call, true);
-        route_wait(call);
-    }
+    while ((element = service->forwards.reads.next) != &service->forwards.reads)
+        recall(container_of(element, struct call, link));
     service->forwards.target = leader;
 }
 
@@ -165,10 +171,43 @@ static uint64_t sent_to(const struct call *call) {
     return find(&call->service->forwards, call->forwarding.sent_id)->member;
 }
 
-void forward_give_up_writes(struct service *service) {
+static void doubt(struct forward *forward) {
+    const struct call *call = forward->call;
+    struct host *host = call->service->host;
+
+    if (forward->lost_at == 0 && !DEFECT(LOST_ANSWER_AWAITED))
+        forward->lost_at = host->now(host) + (call->operation ? OPERATION_DOUBT_MS : DOUBT_MS);
+}
+
+void service_member_reconnects(struct service *service, uint64_t member) {
+    struct forwards *forwards = &service->forwards;
+
+    for (uint32_t i = 0; i < forwards->capacity; i++)
+        if (forwards->places[i].member == member)
+            doubt(&forwards->places[i]);
+}
+
+/* A leader that hangs keeps its links. One that stops in order still answers. */
+static bool is_lost(const struct call *call, uint64_t leader) {
+    struct forward *forward = find(&call->service->forwards, call->forwarding.sent_id);
+    struct host *host = call->service->host;
+    uint64_t member = forward->member;
+
+    if (!host->linked(host, member))
+        return true;
+    if (host->link_epoch(host, member) != forward->link_epoch || !host->hears(host, member) ||
+        (leader != 0 && leader != member && !forward_is_leaving(call->service, member)))
+        doubt(forward);
+    return forward->lost_at != 0 && forward->lost_at <= host->now(host);
+}
+
+void forward_give_up_lost(struct service *service, uint64_t leader) {
+    LIST_EACH (struct call, call, &service->forwards.reads, link)
+        if (is_lost(call, leader))
+            recall(call);
     LIST_DRAIN (struct call, call, &service->forwards.writes, link) {
         list_append(&service->forwards.writes, &call->link);
-        if (!service->host->linked(service->host, sent_to(call)))
+        if (is_lost(call, leader))
             give_up(call);
     }
 }
@@ -356,6 +395,8 @@ void service_forward_response(struct service *service, uint64_t from,
     call = forward->call;
     seat = forward->seat;
     if (call->phase == &phase_forwarded && is_progress(message->response)) {
+        forward->lost_at = 0; /* the request has arrived, and is not answered yet */
+        forward->link_epoch = service->host->link_epoch(service->host, from);
         report_forwarded(call, message->response->progress);
         return;
     }

@@ -10,7 +10,9 @@ struct forward {
     uint64_t id; /* 0: this slot is free */
     uint64_t member;
     struct call *call;
-    size_t seat; /* for a request to all members: this member's position */
+    uint64_t link_epoch; /* in which it was sent */
+    uint64_t lost_at;    /* if its response may have been lost: when to stop waiting; otherwise 0 */
+    size_t seat;         /* for a request to all members: this member's position */
     Raftkv__V1__Response__BodyCase answer;
     uint32_t next_free;
 };
@@ -37,8 +39,9 @@ void forward_forget(struct service *service, uint64_t id);
 /* Takes back the reads that were sent to a member that is unreachable or no longer the leader, and
  * makes them wait for a leader. */
 void forward_recall_reads(struct service *service, uint64_t leader);
-/* Fails the writes whose response cannot arrive because the link to the leader has broken. */
-void forward_give_up_writes(struct service *service);
+/* Stops waiting for responses that cannot arrive, or are overdue after a change of the links or of
+ * the leader (0: unknown). Reads are routed again, and writes fail with an unknown outcome. */
+void forward_give_up_lost(struct service *service, uint64_t leader);
 /* Whether this member is stopping, so that nothing may be forwarded to it. */
 bool forward_is_leaving(const struct service *service, uint64_t member);
 

@@ -172,7 +172,7 @@ void route_waiting(struct service *service) {
     bool reads_wait;
 
     forward_recall_reads(service, leader == LEADER_REMOTE ? view.leader : 0);
-    forward_give_up_writes(service);
+    forward_give_up_lost(service, view.leader);
     reads_wait = read_index_look_again(service, leader == LEADER_REMOTE ? view.leader : 0);
     if (leader != LEADER_NOT_SERVING || view.growth_refused)
         route_list(&service->waiting_forwarded, leader, &view);

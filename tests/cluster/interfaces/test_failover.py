@@ -3,10 +3,12 @@
 import socket
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 
 import pytest
 
+from lib.client import Refused
 from lib.cluster import BUILD, RAFTKVCTL, environment, free_port, run
 from lib.fake_node import FakeNode
 from lib.locks import Program, queue, waits_for
@@ -97,3 +99,22 @@ def test_a_lock_outlasts_its_tunnel_leading_to_another_cluster(make_cluster, dir
         tunnel.cut()
         wait_for_renewal(ours.nodes[0], holder)
         assert len(queue(ours, "locks/job/")) == 1
+
+
+def test_a_forwarded_write_ends_soon_when_its_answer_is_lost_with_the_leaders_connection(make_cluster):
+    cluster = make_cluster(2, PATIENT)
+    leader, follower = cluster.leader(), cluster.make_node()
+    with Proxy(follower.peer_port) as proxy:
+        follower.settings = (f"AdvertisePeers={proxy.address}", *PATIENT)
+        follower.write_configuration()
+        follower.start()
+        cluster.change("add_voter", name=follower.name, peer_address=proxy.address)
+        with follower.client() as client, ThreadPoolExecutor() as pool:
+            client.put(b"first", b"")
+            proxy.passes.clear()
+            put = pool.submit(client.put, b"second", b"")
+            wait_until("the leader has answered", lambda: b"second" in leader.contents())
+            proxy.cut()
+            proxy.passes.set()
+            with pytest.raises(Refused, match="lost before it answered"):
+                put.result()

@@ -321,14 +321,40 @@ static void a_write_is_never_sent_twice(void **state) {
     assert_int_equal(world.sent_count, 4);
     follow(NODE_C);
     become_leader();
-    pass(19999);
+    pass(500);
+    assert_int_equal(callers[0].answers, 0); /* the old leader may still answer */
+    pass(15000);
     assert_int_equal(world.sent_count, 4);
     assert_int_equal(world.proposed_count + world.changes, 0);
-    pass(1);
     for (size_t i = 0; i < 4; i++) {
-        assert_true(assert_error(&callers[i], ERROR_TIMEOUT)->outcome_unknown);
+        assert_true(assert_error(&callers[i], ERROR_UNAVAILABLE)->outcome_unknown);
         caller_clear(&callers[i]);
     }
+}
+
+static void a_new_link_from_the_leader_ends_only_what_stays_unanswered(void **state) {
+    struct caller answered = {0}, lost = {0}, read = {0}, later = {0};
+
+    (void)state;
+    follow(NODE_B);
+    ask(&answered, put_request("key", "value"));
+    ask(&lost, put_request("key", "value"));
+    ask(&read, get_request("key", false));
+    service_member_reconnects(world.service, NODE_B);
+    ask(&later, put_request("key", "value"));
+    pass(500);
+    answer_question_with_put(NODE_B, question(0)->forward_id, 31);
+    assert_body(&answered, RAFTKV__V1__RESPONSE__BODY_PUT);
+    pass(500);
+    assert_true(assert_error(&lost, ERROR_UNAVAILABLE)->outcome_unknown);
+    assert_int_equal(read.answers + later.answers, 0);
+    assert_int_equal(world.sent_count, 5);
+    assert_int_equal(question(4)->request->body_case, RAFTKV__V1__REQUEST__BODY_GET);
+    pass(20000);
+    caller_clear(&answered);
+    caller_clear(&lost);
+    caller_clear(&read);
+    caller_clear(&later);
 }
 
 static void a_write_ends_unknown_when_the_link_breaks(void **state) {
@@ -548,6 +574,7 @@ int main(void) {
         TEST(a_read_is_carried_out_here_when_this_node_becomes_leader),
         TEST(a_read_is_sent_again_when_the_link_breaks),
         TEST(a_write_is_never_sent_twice),
+        TEST(a_new_link_from_the_leader_ends_only_what_stays_unanswered),
         TEST(a_write_ends_unknown_when_the_link_breaks),
         TEST(what_a_leader_that_stops_has_not_received_goes_to_the_next_one),
         TEST(a_leader_that_stops_and_has_received_nothing_has_done_nothing),
