@@ -170,6 +170,8 @@ static uint32_t protocol_of(const Raftkv__V1__Command *command) {
             return PROTOCOL_V6;
         return command->protocol > 0 ? PROTOCOL_V5 : PROTOCOL_V2;
     case RAFTKV__V1__COMMAND__BODY_GRANT_LEASE:
+        if (command->grant_lease->generated)
+            return PROTOCOL_V8;
         return command->grant_lease->lease ? PROTOCOL_V5 : PROTOCOL_V2;
     case RAFTKV__V1__COMMAND__BODY_COMPACT:
         return command->compact->deletes ? PROTOCOL_V6 : PROTOCOL_V5;

@@ -99,6 +99,17 @@ void kv_encode_grant_lease(uint64_t ttl_ms, uint64_t lease, uint8_t **ret_data, 
     encode(COMMAND_OF(GRANT_LEASE, grant_lease, &grant), ret_data, ret_size);
 }
 
+void kv_encode_generated_lease(uint64_t ttl_ms, uint64_t lease, uint8_t **ret_data,
+                               size_t *ret_size) {
+    Raftkv__V1__GrantLeaseCommand grant = RAFTKV__V1__GRANT_LEASE_COMMAND__INIT;
+
+    grant.ttl_ms = ttl_ms;
+    grant.lease = lease;
+    grant.generated = true;
+    encode(COMMAND_OF(GRANT_LEASE, grant_lease, &grant), ret_data, ret_size);
+    kv_encode_rules(PROTOCOL_V8, 0, ret_data, ret_size);
+}
+
 void kv_encode_end_lease(uint64_t lease, uint64_t granted, uint8_t **ret_data, size_t *ret_size) {
     Raftkv__V1__EndLeaseCommand end = RAFTKV__V1__END_LEASE_COMMAND__INIT;
 

@@ -58,7 +58,8 @@ void kv_encode_transaction(const Raftkv__V1__TransactionRequest *transaction, ui
                            size_t *ret_size);
 /* Appends Command.protocol and Command.response_limit to an encoded transaction. */
 void kv_encode_rules(uint32_t protocol, uint32_t response_limit, uint8_t **data, size_t *size);
-/* The arguments of these two are as in their commands. */
+/* The arguments of these three are as in their commands. */
+void kv_encode_generated_lease(uint64_t ttl_ms, uint64_t lease, uint8_t **ret_data, size_t *ret_size);
 void kv_encode_grant_lease(uint64_t ttl_ms, uint64_t lease, uint8_t **ret_data, size_t *ret_size);
 void kv_encode_end_lease(uint64_t lease, uint64_t granted, uint8_t **ret_data, size_t *ret_size);
 

@@ -221,7 +221,8 @@ static void fill(struct raftkv_answer *answer, const Raftkv__V1__Response *respo
         answer->revision = response->revision_time->revision;
         break;
     case RAFTKV__V1__RESPONSE__BODY_GRANT_LEASE:
-        answer->revision = response->grant_lease->lease;
+        /* Release 0.1.0 reports only the ID, which is the revision there. */
+        answer->revision = response->grant_lease->revision ?: response->grant_lease->lease;
         fill_granted(answer, response->grant_lease->lease);
         break;
     case RAFTKV__V1__RESPONSE__BODY_REVOKE_LEASE:

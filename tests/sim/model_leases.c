@@ -35,6 +35,8 @@ bool model_lease_is(uint64_t id, uint64_t granted) {
 }
 
 void model_leases_grant(uint64_t revision, const Raftkv__V1__GrantLeaseCommand *grant) {
+    must(!grant->generated || !find(grant->lease), "lease ID %" PRIu64 " was generated twice",
+         grant->lease);
     if (model_lease_lives(grant->lease))
         return;
     if (all.count == all.capacity) {

@@ -68,14 +68,20 @@ static int count_lease(struct state *state, int more) {
     return shared_put_number(state, name, count + (uint64_t)more);
 }
 
-/* A client may have chosen the revision as an ID. The alternatives are above all revisions. */
-static int find_free_id(struct state *state, uint64_t chosen, uint64_t revision, uint64_t *ret) {
+static bool is_chosen(const Raftkv__V1__GrantLeaseCommand *grant) {
+    return grant->lease != 0 && !grant->generated;
+}
+
+/* A client may have chosen the ID that is generated now. The alternatives are above all revisions.
+ */
+static int find_free_id(struct state *state, const Raftkv__V1__GrantLeaseCommand *grant,
+                        uint64_t revision, uint64_t *ret) {
     Raftkv__V1__StoredLease other;
-    uint64_t id = chosen ?: revision;
+    uint64_t id = grant->lease ?: revision;
     int r;
 
     while ((r = lease_read(state, id, &other)) == 0) {
-        if (chosen)
+        if (is_chosen(grant))
             return ERROR_ALREADY_EXISTS;
         id = id == revision ? revision + (UINT64_C(1) << 62) : id + (UINT64_C(1) << 42);
     }
@@ -89,7 +95,7 @@ int lease_grant(struct state *state, uint64_t user, uint64_t revision,
                 const Raftkv__V1__GrantLeaseCommand *grant, uint64_t *ret_lease) {
     Raftkv__V1__StoredLease stored = RAFTKV__V1__STORED_LEASE__INIT;
     uint64_t id = 0;
-    int r = find_free_id(state, grant->lease, revision, &id);
+    int r = find_free_id(state, grant, revision, &id);
 
     if (r == 0)
         r = count_lease(state, 1);
@@ -98,7 +104,7 @@ int lease_grant(struct state *state, uint64_t user, uint64_t revision,
     stored.ttl_ms = grant->ttl_ms;
     stored.user = user;
     stored.granted = id == revision ? 0 : revision;
-    stored.chosen = grant->lease != 0;
+    stored.chosen = is_chosen(grant);
     *ret_lease = id == revision ? 0 : id;
     return lease_write(state, id, &stored);
 }

@@ -87,14 +87,14 @@ static uint32_t least_protocol_of(const struct node *node, uint64_t id) {
     return past && past->protocol >= PROTOCOL_V5 ? PROTOCOL_V5 : 0;
 }
 
-static uint32_t find_common_protocol(const struct node *node) {
+static uint32_t find_common_protocol(const struct node *node, uint32_t of_vacancy) {
     uint32_t common = PROTOCOL_MAX;
     struct configuration peers;
 
     member_peers(node->member, &peers);
     for (size_t i = 0; i < peers.count; i++)
         if (server_is_vacant(&peers.servers[i]))
-            common = MIN(common, PROTOCOL_V6); /* no older node may fill it */
+            common = MIN(common, of_vacancy);
         else if (peers.servers[i].id != node->identity.member_id)
             common = MIN(common, least_protocol_of(node, peers.servers[i].id));
     /* Nodes that cannot read the names in the log are not admitted. */
@@ -107,8 +107,13 @@ uint32_t known_common_protocol(void *data) {
     uint64_t version = member_peers_version(node->member);
 
     if (node->peers->common_protocol_of != version) {
-        node->peers->common_protocol = find_common_protocol(node);
+        /* No older node may fill a vacancy. */
+        node->peers->common_protocol = find_common_protocol(node, PROTOCOL_V6);
         node->peers->common_protocol_of = version;
     }
     return node->peers->common_protocol;
+}
+
+uint32_t known_present_protocol(void *data) {
+    return find_common_protocol(data, PROTOCOL_MAX);
 }

@@ -60,7 +60,33 @@ static bool within_quota(struct call *call) {
     return true;
 }
 
+/* Each run of a node counts from a random start. The IDs are above all revisions, which older
+ * releases use as IDs, and below 2^53, so that they are exact as numbers in JSON. */
+static uint64_t generate_id(struct service *service) {
+    const uint64_t lowest = UINT64_C(1) << 52;
+    uint64_t *last = &service->leases->last_id;
+
+    if (*last == 0 && !DEFECT(LEASE_IDS_REPEAT))
+        *last = service->host->random(service->host);
+    *last = lowest + (*last + 1) % lowest;
+    return *last;
+}
+
+uint64_t service_choose_lease_id(struct service *service) {
+    if (service_members_speak(service, PROTOCOL_V8) || !service_members_speak(service, PROTOCOL_V5))
+        return 0;
+    return generate_id(service);
+}
+
+/* Vacancies do not count. A store that has just started again without data is likely to have one,
+ * and that is when the clients of the old store come back. */
+static bool may_generate_id(const struct service *service) {
+    return service_members_speak(service, PROTOCOL_V8) ||
+           service->node->present_protocol(service->node->data) >= PROTOCOL_V8;
+}
+
 static void execute_grant_lease(struct call *call) {
+    const Raftkv__V1__GrantLeaseRequest *grant = call->request->grant_lease;
     uint8_t *data;
     size_t size;
 
@@ -68,8 +94,10 @@ static void execute_grant_lease(struct call *call) {
         return;
     if (!kv_access_is_open(call->service->access) && !(leases_ready(call) && within_quota(call)))
         return;
-    kv_encode_grant_lease(call->request->grant_lease->ttl_ms, call->request->grant_lease->lease,
-                          &data, &size);
+    if (grant->lease == 0 && may_generate_id(call->service))
+        kv_encode_generated_lease(grant->ttl_ms, generate_id(call->service), &data, &size);
+    else
+        kv_encode_grant_lease(grant->ttl_ms, grant->lease, &data, &size);
     write_propose(call, data, size);
 }
 

@@ -52,10 +52,11 @@ struct checkpoints {
 };
 
 struct leases {
-    void *holdings; /* a tsearch() tree, on every node; see holders.h */
-    uint64_t term;  /* in which this member serves; 0: it does not, and the table is empty */
-    void *by_id;    /* a tsearch(3) tree */
-    void *owners;   /* another, with the number of leases of each owner */
+    void *holdings;   /* a tsearch() tree, on every node; see holders.h */
+    uint64_t last_id; /* that this node has generated; 0: none */
+    uint64_t term;    /* in which this member serves; 0: it does not, and the table is empty */
+    void *by_id;      /* a tsearch(3) tree */
+    void *owners;     /* another, with the number of leases of each owner */
     size_t count;
 
     bool known;               /* all leases have been read from the state */

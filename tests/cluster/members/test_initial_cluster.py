@@ -1,5 +1,8 @@
 """InitialCluster=: the same line on every node. The simulator adds crashes and partitions."""
 
+import pytest
+
+from lib.client import Refused
 from lib.cluster import RAFTKVCTL, RAFTKVD, free_port, run
 from lib.waiting import wait_until
 
@@ -94,3 +97,26 @@ def test_empty_nodes_wait_for_one_that_was_restored(make_cluster, tmp_path):
     start(cluster, *others)
     for node in others:
         wait_for_words(node, "exists already, so this node creates none")
+
+
+def test_leases_of_a_store_that_has_lost_its_data_mean_nothing_in_the_new_one(make_cluster):
+    cluster = make_cluster(0)
+    nodes = [cluster.make_node() for _ in range(3)]
+
+    def start_and_grant():
+        for node in nodes:
+            node.remove_data()
+            configure(node, nodes)
+        start(cluster, *nodes[:2])  # the clients are back before the last node is
+        with cluster.leader().client() as client:
+            return [wait_until("it grants", lambda: client.call("grant_lease", ttl_ms=600_000).lease)
+                    for _ in range(10)]  # fmt: skip
+
+    old = start_and_grant()
+    cluster.kill_all_at_once()
+    new = start_and_grant()
+    assert max(new) < 2**53, "they are exact in JSON"
+    with cluster.leader().client() as client:
+        assert sorted(client.call("renew_leases", leases=old + new).ended) == sorted(old)
+        with pytest.raises(Refused, match="NOT_FOUND"):
+            client.call("revoke_lease", lease=old[-1])

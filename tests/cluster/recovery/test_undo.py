@@ -304,9 +304,10 @@ def test_a_compacted_point_names_the_earliest_one_and_a_backup_serves_instead(ct
 
     # In another cluster, the same ID was another lease.
     record = snapshot.SnapshotRecord(key=b"f", create_revision=2, modify_revision=point, version=1)
-    record.lease = lease
+    record.lease = client.call("grant_lease", ttl_ms=600_000, lease=1).lease  # as in an earlier release
     (tmp_path / "backup").write_bytes(make_backup([record], point, 1))
     assert ctl.json("revert", source, "f", "--yes", status=INCOMPLETE)["skipped"][0]["reason"] == "lease"
+    client.call("revoke_lease", lease=1)
     assert "missing: No such file" in ctl("diff", "f", f"--source={tmp_path}/missing", status=1).stderr
 
 

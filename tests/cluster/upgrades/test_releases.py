@@ -1,15 +1,18 @@
 """Upgrades from earlier releases, whose real programs are built from the Git history."""
 
+import json
 import re
 import shutil
 import subprocess
+from contextlib import closing
+from http.client import HTTPConnection
 
 import pytest
 from google.protobuf.descriptor_pb2 import FileDescriptorSet
 
 from lib.archiver import Archiver
 from lib.client import Refused
-from lib.cluster import BUILD, RAFTKVCTL, RAFTKVD, run
+from lib.cluster import BUILD, RAFTKVCTL, RAFTKVD, free_port, run
 from lib.protocol import raftkv
 from lib.real_etcd import RealEtcd
 from lib.releases import FROM_0_3, LAST_0_1, LATEST, OLDEST, RELEASE_0_2, RELEASES, REPOSITORY, build_release
@@ -49,6 +52,32 @@ def released_cluster(make_cluster):
         return cluster.start(size)
 
     return make
+
+
+def test_lease_ids_become_unique_as_far_as_older_members_allow(released_cluster):
+    cluster = released_cluster("d694d49f", 2)
+    new, old = cluster.nodes
+    address = f"127.0.0.1:{free_port()}"
+    new.settings = (f"ListenEtcd={address}", *PATIENT)
+    new.write_configuration()
+    restart_as(new, RAFTKVD)
+    cluster.change("transfer_leadership", name=new.name)
+
+    def grant():
+        with new.client() as client:
+            return client.call("grant_lease", ttl_ms=HOUR_MS)
+
+    early = grant()
+    assert early.lease == early.revision
+    with closing(HTTPConnection(address)) as connection:
+        connection.request("POST", "/v3/lease/grant", '{"TTL": 3600}')
+        of_etcd = int(json.load(connection.getresponse())["ID"])
+    assert of_etcd >= 2**52
+    restart_as(old, RAFTKVD)
+    wait_until("all IDs are generated", lambda: grant().lease >= 2**52)
+    cluster.change("transfer_leadership", name=old.name)
+    with old.client() as client:
+        assert not client.call("renew_leases", leases=[early.lease, of_etcd]).ended
 
 
 # ---- stored data ----

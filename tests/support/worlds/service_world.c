@@ -501,6 +501,7 @@ int world_setup(void **state) {
         .compact = compact_nothing,
         .compacting = report_flush,
         .common_protocol = common_protocol,
+        .present_protocol = common_protocol,
         .member_protocol = member_protocol,
         .state_failed = count_state_failure,
         .fill_status = fill_nothing,

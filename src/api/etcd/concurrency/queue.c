@@ -225,9 +225,11 @@ void etcd_queue_enter(struct etcd_call *call, const struct etcd_contender *conte
     entry->predecessor->reverse = entry->predecessor->keys_only = true;
     etcd__leader_key__init(&entry->key);
     etcd_task_init(&entry->task, check_position);
-    grant.ttl_ms = DEFAULT_TTL_MS;
-    if (contender->lease != 0)
+    if (contender->lease != 0) {
         enter_with(entry, contender->lease);
-    else
-        etcd_submit(call, REQUEST_OF(GRANT_LEASE, grant_lease, &grant), on_granted);
+        return;
+    }
+    grant.ttl_ms = DEFAULT_TTL_MS;
+    grant.lease = service_choose_lease_id(call->etcd->service);
+    etcd_submit(call, REQUEST_OF(GRANT_LEASE, grant_lease, &grant), on_granted);
 }
