@@ -49,6 +49,10 @@ _~/.local/state/raftkv/default-endpoint_ (or below _$XDG\_STATE\_HOME_) records 
 If that node requires TLS and you lack the files for it, or your certificate has expired, *raftkvctl* acts as with *--bus=system*: anyone can see the status, and
 root can do everything. This does not apply to *lock* and *elect*, or if a user or a TLS directory is set.
 
+On a node from *init* or *join*, root does not depend on that node even then. *watch*, and other commands for keys and leases while the
+node is down, connect as the user admin with a certificate in memory, as *lock* does. They find the other members in
+_/etc/raftkv/NAME/members_, which root's commands keep current.
+
 With *--config*= or _$RAFTKV\_CONFIG_, the default is always 127.0.0.1:4711.
 
 # COMMANDS

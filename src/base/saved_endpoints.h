@@ -5,7 +5,8 @@
  * - client.conf, if "raftkvctl join" has written it. The user may add addresses to its Endpoints=,
  *   so a comment records which ones are the members'. A file with another first line is left to its
  *   author.
- * - members, for a user who has no Endpoints= because there is a node on the same machine.
+ * - members, for a user who has no Endpoints= because there is a node on the same machine. Root
+ *   without a certificate keeps it next to the node's TLS files.
  */
 #pragma once
 

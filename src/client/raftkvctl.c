@@ -20,6 +20,7 @@
 #include "base/version.h"
 #include "client/backup/backup.h"
 #include "client/certificates/certificate.h"
+#include "client/certificates/local_admin.h"
 #include "client/certificates/renewal.h"
 #include "client/commands/commands.h"
 #include "client/core/endpoints_file.h"
@@ -55,11 +56,32 @@ static bool asks_a_node(const struct command *command) {
            command->run != run_join && command->run != run_leave;
 }
 
+static void update_endpoints(const struct arguments *arguments, struct transport *transport) {
+    struct failure ignored; /* the command has succeeded, and the file may be read-only */
+
+    transport->progress = NULL;
+    transport_set_deadline(transport, transport_now() + MEMBERS_TIMEOUT_MS);
+    endpoints_file_update(arguments, transport, true, &ignored);
+}
+
+/* For a command of root that keeps running without a certificate in a file. D-Bus would tie it to the
+ * local node, and no renewal service saves the members for its next start. */
+static void prepare_for_failover(struct arguments *arguments) {
+    struct transport *transport;
+
+    if (arguments->bus)
+        local_admin_leave_bus(arguments);
+    transport = new_transport(arguments);
+    update_endpoints(arguments, transport);
+    transport_free(transport);
+}
+
 /* Returns an exit status. */
 static int configure(struct invocation *invocation, struct settings *settings,
                      struct arguments *arguments) {
     const struct command *command = arguments->command;
     bool needs_tcp = lock_needs_tcp(arguments) || command->run == run_singleton;
+    bool keeps_running = needs_tcp || strcmp(command->name, "watch") == 0;
     int status;
 
     if (command->run == run_certificate)
@@ -70,8 +92,13 @@ static int configure(struct invocation *invocation, struct settings *settings,
     if (status != 0)
         return status;
     /* A command that keeps running must outlast the nodes that it was given. */
-    arguments->login.follows_members = needs_tcp || strcmp(command->name, "watch") == 0;
-    return settings_apply(invocation, settings, arguments, needs_tcp);
+    arguments->login.follows_members = keeps_running;
+    status = settings_apply(invocation, settings, arguments, needs_tcp);
+    if (needs_tcp || (arguments->login.follows_members && arguments->members_file))
+        local_admin_enable(arguments);
+    if (keeps_running && arguments->login.certify && arguments->members_file)
+        prepare_for_failover(arguments);
+    return status;
 }
 
 /* Returns an exit status. */
@@ -106,14 +133,6 @@ static const char *probe_leader(void *transport) {
     if (r == 0 && response->status->self && !knows_leader(response->status))
         r = ERROR_NO_LEADER;
     return r == ERROR_NO_LEADER ? "waiting for a leader" : NULL;
-}
-
-static void update_endpoints(const struct arguments *arguments, struct transport *transport) {
-    struct failure ignored; /* the command has succeeded, and the file may be read-only */
-
-    transport->progress = NULL;
-    transport_set_deadline(transport, transport_now() + MEMBERS_TIMEOUT_MS);
-    endpoints_file_update(arguments, transport, true, &ignored);
 }
 
 static int run(struct invocation *invocation, struct arguments *arguments) {

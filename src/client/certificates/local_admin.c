@@ -4,10 +4,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
 #include "base/file.h"
 #include "base/user_name.h"
 #include "base/without_const.h"
 #include "client/certificates/certificate_files.h"
+#include "client/core/invocation.h"
 #include "config/parser.h"
 #include "library/internal.h"
 #include "tls/certificates/files.h"
@@ -31,29 +33,52 @@ static bool sign(const char *directory, struct buffer *text) {
     return true;
 }
 
-void local_admin_update(struct local_admin *admin, const struct arguments *arguments,
-                        struct raftkv_client *client) {
+/* Returns a file in memory with a recent certificate and its key, or -1. Its descriptor stays the
+ * same, because all clients of the process know it by that. */
+static int current_file(const char *authority) {
+    static int current = -1;
+    static uint64_t next_at;
     _cleanup_(secret_buffer_deinit) struct buffer text = BUFFER_NULL;
-    _cleanup_free_ char *trusted = NULL, *path = NULL;
-    int fd;
+    _cleanup_close_ int fd = -1;
 
-    if (!arguments->node_needing_certificate || geteuid() != 0 || loop_now() < admin->next_at)
-        return;
-    admin->next_at = loop_now() + INTERVAL_MS;
-    trusted = xasprintf(CONFIG_DIRECTORY "/%s/ca.crt", arguments->node_needing_certificate);
-    if (!path_exists(trusted) || !sign(authority_directory(arguments), &text))
-        return;
+    if (loop_now() < next_at)
+        return current;
+    next_at = loop_now() + INTERVAL_MS;
     fd = memfd_create("certificate", MFD_CLOEXEC);
-    if (fd < 0)
-        return;
-    if (fchmod(fd, 0600) < 0 || fd_write(fd, buffer_bytes(&text)) < 0) {
-        close(fd);
-        return;
-    }
-    if (admin->is_open)
-        close(admin->fd);
-    admin->is_open = true;
-    admin->fd = fd;
-    path = xasprintf("/proc/self/fd/%d", fd);
-    raftkv_client_set_tls(client, trusted, path, path);
+    if (fd >= 0 && fchmod(fd, 0600) == 0 && sign(authority, &text) &&
+        fd_write(fd, buffer_bytes(&text)) == 0)
+        current = current < 0 ? fcntl(fd, F_DUPFD_CLOEXEC, 3) : dup3(fd, current, O_CLOEXEC);
+    return current;
+}
+
+static void certify(const struct login *login, struct raftkv_client *client) {
+    struct login *own = without_const(login);
+    const struct arguments *arguments = container_of(own, struct arguments, login);
+    _cleanup_free_ char *trusted =
+        xasprintf(CONFIG_DIRECTORY "/%s/ca.crt", arguments->node_needing_certificate);
+    int fd = path_exists(trusted) ? current_file(authority_directory(arguments)) : -1;
+    _cleanup_free_ char *path = xasprintf("/proc/self/fd/%d", fd);
+
+    if (fd >= 0)
+        raftkv_client_set_tls(client, trusted, path, path);
+}
+
+void local_admin_enable(struct arguments *arguments) {
+    if (arguments->node_needing_certificate && geteuid() == 0)
+        arguments->login.certify = certify;
+}
+
+void local_admin_leave_bus(struct arguments *arguments) {
+    Raftkv__V1__WhoAmIRequest body = RAFTKV__V1__WHO_AM_IREQUEST__INIT;
+    _cleanup_(response_free) Response *response = NULL;
+    const char *bus = TAKE(arguments->bus);
+    struct transport *transport = new_transport(arguments);
+    struct failure ignored;
+
+    transport_set_deadline(transport, transport_now() + TRANSPORT_PROBE_MS);
+    if (transport_call_checked(transport, REQUEST_OF(WHO_AM_I, who_am_i, &body), &response,
+                               &ignored) != 0 ||
+        !response->who_am_i->administers)
+        arguments->bus = bus;
+    transport_free(transport);
 }

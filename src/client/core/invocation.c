@@ -150,7 +150,9 @@ void pass_endpoints_on(const struct arguments *arguments) {
 
     if (arguments->config)
         setenv("RAFTKV_CONFIG", config ? config : CONFIG_NONE, true);
-    setenv("RAFTKV_ENDPOINTS", list, true);
+    /* Without a certificate in a file, the child has to find its own way to the local node. */
+    if (!arguments->login.certify)
+        setenv("RAFTKV_ENDPOINTS", list, true);
     if (arguments->login.user)
         setenv("RAFTKV_USER", arguments->login.user, true);
     if (arguments->password_file)

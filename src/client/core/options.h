@@ -85,8 +85,8 @@ struct arguments {
     const char *endpoints_origin; /* a sentence for the case that none answers; NULL: none */
     const char *endpoints_file;   /* that sets them; NULL: none */
     const char *members_file;     /* with the other members of the local node; NULL: none */
-    /* The node of this machine, if the command goes there over TCP and the user lacks the TLS files
-     * for that; otherwise NULL. */
+    /* The node of this machine, if the command goes there and the user lacks the TLS files that TCP
+     * would need; otherwise NULL. */
     const char *node_needing_certificate;
 
     /* Set by points_resolve(). */

@@ -22,12 +22,11 @@ int contender_open(struct contender *contender) {
 
     if (r < 0)
         return fail_call(invocation, r, NULL, &failure);
-    local_admin_update(&contender->admin, invocation->arguments, contender->client);
     return 0;
 }
 
 void contender_process(struct contender *contender) {
-    local_admin_update(&contender->admin, contender->invocation->arguments, contender->client);
+    login_refresh(&contender->invocation->arguments->login, contender->client);
     raftkv_client_process(contender->client);
 }
 

@@ -4,7 +4,6 @@
  */
 #pragma once
 
-#include "client/certificates/local_admin.h"
 #include "client/core/invocation.h"
 
 /* In sixths of the TTL, from when the last successful renewal was sent. The next is due after 2. */
@@ -32,7 +31,6 @@ struct contender {
     void *data;
 
     struct raftkv_client *client;
-    struct local_admin admin;
     struct raftkv_session *lease; /* NULL: not in the queue */
     struct raftkv_lock *lock;
     bool had_lease;

@@ -76,7 +76,6 @@ static int show(struct invocation *invocation, const char *folder) {
 struct follower {
     struct invocation *invocation;
     struct raftkv_mirror *mirror;
-    struct local_admin admin;
     bool started;
     uint64_t shown; /* the create revision of the candidate printed last; 0: none */
 };
@@ -129,7 +128,7 @@ static void run_mirror(struct follower *follower, struct raftkv_client *client) 
             return;
         if (poll(entries, 3, -1) > 0 && (entries[1].revents || entries[2].revents))
             return;
-        local_admin_update(&follower->admin, follower->invocation->arguments, client);
+        login_refresh(&follower->invocation->arguments->login, client);
         raftkv_client_process(client);
         if (!raftkv_mirror_failure(follower->mirror))
             follow_report_leader(&no_leader, raftkv_mirror_no_leader(follower->mirror));
@@ -146,7 +145,6 @@ static int follow(struct invocation *invocation, const char *folder) {
 
     if (r < 0)
         return fail_call(invocation, r, NULL, &failure);
-    local_admin_update(&follower.admin, invocation->arguments, client);
     follower.mirror = mirror_new(client, raftkv_prefix(folder), options, NULL, &follower);
     run_mirror(&follower, client);
     if (raftkv_mirror_failure(follower.mirror))

@@ -214,6 +214,13 @@ static char *find_members_file(void) {
     return xasprintf("%s/" SAVED_MEMBERS_FILE, directory);
 }
 
+/* Root on a node from init or join needs no certificate of its own; see local_admin.h. */
+static char *find_members_file_of_root(const struct local_node *node) {
+    if (geteuid() != 0 || !authority_is_shared(CONFIG_DIRECTORY "/authority"))
+        return NULL;
+    return xasprintf(CONFIG_DIRECTORY "/%s/" SAVED_MEMBERS_FILE, node->name);
+}
+
 static struct local_route route_to(const struct local_node *node, bool may_use_bus) {
     struct local_route route = {0};
     _cleanup_free_ char *endpoint = endpoint_of(node);
@@ -226,18 +233,18 @@ static struct local_route route_to(const struct local_node *node, bool may_use_b
     route.origin = xasprintf("The node is configured in " CONFIG_DIRECTORY "/%s.conf; see "
                              "\"systemctl status raftkv@%s\".",
                              node->name, node->name);
-    if (node->has_tls && !wants_bus)
-        route.members_file = find_members_file();
+    if (node->has_tls)
+        route.members_file = lacks_files ? find_members_file_of_root(node) : find_members_file();
     if (is_default && (!node->has_tls || (!lacks_files && strcmp(endpoint, ENDPOINT_DEFAULT) == 0)))
         return route;
-    /* A node uses a new certificate only from its next start. */
-    if (is_default && !default_refuses())
+    /* A node uses a new certificate only from its next start. One from init or join always has one.
+     */
+    if (is_default && !(lacks_files && route.members_file) && !default_refuses())
         return route;
     if (wants_bus && is_on_bus(node))
         route.bus_node = xstrdup(node->name);
-    else
-        route.endpoint = TAKE(endpoint);
-    if (lacks_files && !route.bus_node)
+    route.endpoint = TAKE(endpoint);
+    if (lacks_files)
         route.node_needing_certificate = xstrdup(node->name);
     return route;
 }

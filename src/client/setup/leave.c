@@ -8,7 +8,6 @@
 
 #include "base/address.h"
 #include "base/cleanup.h"
-#include "base/saved_endpoints.h"
 #include "base/store_text.h"
 #include "client/certificates/renewal.h"
 #include "client/dbus/bus.h"
@@ -42,13 +41,6 @@ static int ask(struct task *task) {
 
 /* ---- a user ---- */
 
-static int remove_saved_members(struct task *task, const char *directory) {
-    _cleanup_free_ char *path = xasprintf("%s/" SAVED_MEMBERS_FILE, directory);
-    _cleanup_free_ char *members = saved_members_read(path);
-
-    return members && unlink(path) < 0 ? task_fail_errno(task, path) : 0;
-}
-
 static int forget_user(struct task *task, const char *directory) {
     _cleanup_free_ char *absolute = realpath(directory, NULL), *unit = NULL;
     int r;
@@ -59,8 +51,6 @@ static int forget_user(struct task *task, const char *directory) {
     r = remove_unit(task, unit);
     if (r == 0)
         r = remove_own_configuration(task, directory, CONFIG_CLIENT_FILE);
-    if (r == 0)
-        r = remove_saved_members(task, directory);
     if (r == 0)
         r = remove_credentials(task, directory, "the user's key and certificate");
     if (r == 0 && marker_exists(directory))

@@ -8,6 +8,7 @@
 
 #include "base/data_files.h"
 #include "base/store_text.h"
+#include "base/saved_endpoints.h"
 #include "client/setup/units.h"
 #include "config/parser.h"
 
@@ -19,6 +20,13 @@ int remove_unit(struct task *task, const char *unit) {
     if (r == 0)
         task_report(task, "Disabled and stopped %s.", unit);
     return r == ERROR_NOT_FOUND ? 0 : r;
+}
+
+static int remove_saved_members(struct task *task, const char *directory) {
+    _cleanup_free_ char *path = xasprintf("%s/" SAVED_MEMBERS_FILE, directory);
+    _cleanup_free_ char *members = saved_members_read(path);
+
+    return members && unlink(path) < 0 ? task_fail_errno(task, path) : 0;
 }
 
 int remove_credentials(struct task *task, const char *directory, const char *what) {
@@ -36,7 +44,7 @@ int remove_credentials(struct task *task, const char *directory, const char *wha
     }
     if (deleted)
         task_report(task, "Deleted %s in %s.", what, directory);
-    return 0;
+    return remove_saved_members(task, directory);
 }
 
 int remove_own_configuration(struct task *task, const char *directory, const char *name) {

@@ -116,6 +116,7 @@ int follow_over_tcp(struct follow *follow, struct failure *failure) {
     watch_set_limit(call, follow->timeout_ms);
     while (f.result == 0) {
         r = follow_wait(follow, raftkv_client_descriptor(client), transport_now() + FOREVER_MS);
+        login_refresh(follow->login, client);
         if (r == 0)
             r = raftkv_client_process(client);
         if (r < 0 && r != SILENT)

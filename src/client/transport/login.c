@@ -16,7 +16,13 @@ int login_new_client(const struct login *login, const char *endpoints, struct ra
     raftkv_client_set_follow_members(*ret, login && login->follows_members);
     if (login)
         raftkv_client_set_user(*ret, login->user, login->password);
+    login_refresh(login, *ret);
     return 0;
+}
+
+void login_refresh(const struct login *login, struct raftkv_client *client) {
+    if (login && login->certify)
+        login->certify(login, client);
 }
 
 static int refuse_secret(const char *problem, const char *option, struct failure *failure) {

@@ -11,12 +11,17 @@ struct login {
     const char *user;     /* NULL: no login */
     char *password;       /* malloc'd */
     bool follows_members; /* the endpoints stand for their cluster, not for particular nodes */
+    /* Supplies a certificate that is in no file; may be NULL. */
+    void (*certify)(const struct login *login, struct raftkv_client *client);
 };
 
 /* Creates a client that logs in as this user; `login` may be NULL. Returns 0, or a negative errno
  * with the failure. */
 int login_new_client(const struct login *login, const char *endpoints, struct raftkv_client **ret,
                      struct failure *failure);
+
+/* Keeps that certificate current. A command that runs for long calls this in its loop. */
+void login_refresh(const struct login *login, struct raftkv_client *client);
 
 /*
  * etcdctl accepts passwords as arguments. These two detect its forms before an error message, a

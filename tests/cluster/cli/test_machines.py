@@ -153,7 +153,7 @@ def test_an_address_that_the_user_has_added_stays_among_the_endpoints(network, f
     wait_until("it is dropped again", lambda: has(f"{kept}\n"))
 
 
-def test_the_first_machine_does_not_need_its_own_node(network):
+def test_a_machine_does_not_need_its_own_node(network):
     own, *others = (network.add() for _ in range(3))
     set_up(own, "init")
     for other in others:
@@ -167,6 +167,17 @@ def test_the_first_machine_does_not_need_its_own_node(network):
         assert holder.wait() == 0 and "warning" not in holder.said()
     assert run(*own.enter, LIBRARY_USER, "", "get", "go", variables=own.variables).stdout.endswith(" now\n")
     assert own.ctl("status").returncode == 1, "that command is about the local node"
+
+    # Root on a joined machine has no certificate, and normally uses D-Bus.
+    own.launch(own.name)
+    joined, revision = others[1], own.ok("put", "key", "before")["revision"]
+    watch = ["watch", "key", f"--from-revision={revision}", "--", RAFTKVCTL, "get", "key"]
+    with start(joined, "watch", RAFTKVCTL, *watch) as watcher:
+        wait_until("the command has run", lambda: "before" in watcher.said())
+        joined.stop(joined.name)
+        joined.ok("put", "key", "after")
+        wait_until("it has run again", lambda: "after" in watcher.said())
+    assert joined.ctl("lock", "job", "--", "true").returncode == 0
 
 
 def test_a_service_needs_no_home_variable(network):
