@@ -20,7 +20,14 @@
 /* Temporary directories of earlier releases. */
 #define ASIDE_PREFIX "aside-"
 
-enum { FORMAT_OF_BTREES = 1, FORMAT_OF_FILES = 5, FORMAT_OF_TIMES = 6 };
+enum {
+    FORMAT_OF_BTREES = 1,
+    FORMAT_OF_FILES = 5,
+    FORMAT_OF_TIMES = 6,
+    /* The same files. It keeps out 0.4.0 and 0.3.0, which do not look at a state's protocol. */
+    FORMAT_OF_PROTOCOL_8 = 7,
+    FORMAT_MAX = FORMAT_OF_PROTOCOL_8,
+};
 
 static int damaged(struct failure *failure, const char *directory, const char *reason) {
     return failure_set_damage(failure, ERROR_INTERNAL, DAMAGE_STATE, DAMAGE_ADVICE,
@@ -59,12 +66,12 @@ int state_read_current(const char *directory, char **ret_name, struct failure *f
             failure, ERROR_UNSUPPORTED,
             "The state in %s has the format of an earlier release, and must be converted first.",
             directory);
-    if (format != FORMAT_OF_FILES && format != FORMAT_OF_TIMES)
+    if (format < FORMAT_OF_FILES || format > FORMAT_MAX)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "%s/" CURRENT " says that the state has format %" PRIu64
-                           ", but this raftkvd reads formats %d and %d only. %s",
-                           directory, format, FORMAT_OF_FILES, FORMAT_OF_TIMES,
-                           format > FORMAT_OF_TIMES ? NEWER_ADVICE : DAMAGE_ADVICE);
+                           ", but this raftkvd reads formats %d to %d only. %s",
+                           directory, format, FORMAT_OF_FILES, FORMAT_MAX,
+                           format > FORMAT_MAX ? NEWER_ADVICE : DAMAGE_ADVICE);
     if (store_text_get(text, "directory", name, sizeof name) < 0 || !is_name(name))
         return damaged(failure, directory, "it does not name the state's directory");
     *ret_name = xstrdup(name);
@@ -87,6 +94,8 @@ int state_refuse_newer(const char *path, struct failure *failure) {
 }
 
 int state_format_of(uint64_t protocol) {
+    if (protocol >= PROTOCOL_V8)
+        return FORMAT_OF_PROTOCOL_8;
     return lsm_has_format_6(protocol) ? FORMAT_OF_TIMES : FORMAT_OF_FILES;
 }
 

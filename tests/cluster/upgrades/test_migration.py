@@ -128,7 +128,7 @@ def test_watches_resume_with_values_and_previous_values(node, original):
     assert sorted(path.name for path in (node.data / "state").iterdir()) == ["current", "state-2"]
     before = fingerprint(node.data)
     node.program = released_daemon()
-    assert re.search("has format [56]", node.fails_to_start()[1])
+    assert re.search("has format [567]", node.fails_to_start()[1])
     assert fingerprint(node.data) == before
 
 

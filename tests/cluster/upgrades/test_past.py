@@ -34,6 +34,15 @@ def test_a_repair_that_a_release_has_begun_is_finished(make_cluster, release, ha
         assert node.contents() == cluster.leader().contents()
 
 
+def test_0_4_0_refuses_a_state_that_has_used_protocol_8(make_cluster):
+    [node] = make_cluster(1).nodes
+    with node.client() as client:
+        client.call("grant_lease", ttl_ms=60_000)
+    node.stop()
+    node.program = build_release(WITH_REPAIRS[0]) / "src/daemon/raftkvd"
+    assert "has format 7" in node.fails_to_start()[1]
+
+
 @pytest.fixture
 def machines(directory):
     network = Network(directory)
