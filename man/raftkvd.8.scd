@@ -512,6 +512,9 @@ _3f9a1d6c72e04b8fa45c80e7d1b2693a_
 _e05b8a437c1d4f62b9e3a6d28f47c015_
 	No damaged file is in use any more. RAFTKV_PATH.
 
+_6561643a90664127bd0e9c39a3fb6cb4_
+	A read of the state has failed. RAFTKV_PATH.
+
 _f63be18eb7334c358a5a58f0c8592fbe_
 	The node needs a repair. RAFTKV_PATH.
 

@@ -82,6 +82,7 @@ static int open_member(struct node *node, const struct node_options *options,
         .lineage = buffer_bytes(&lineage),
         .entries = recovery->entries,
         .entry_count = recovery->last_index + 1 - recovery->first_index,
+        .log_only = node->repair->phase == REPAIR_VOTING,
     };
     uint64_t term, vote, applied_term;
     int result;
@@ -127,7 +128,7 @@ static int open_peer_lists(struct node *node, const struct node_options *options
 static int open_stores(struct node *node, const struct node_options *options,
                        struct log_recovery *recovery, struct failure *failure) {
     struct state_options state = {
-        .directory = node->directory.state_path,
+        .directory = repair_state_path(node),
         .cache_size = options->state_cache_size,
         .file_size = options->state_file_size,
         .merges_later = true,
@@ -192,7 +193,7 @@ static int open_all(struct node *node, const struct node_options *options,
     if (result != 0)
         return name_failure(result, node, failure);
     take_identity(node, options);
-    if (upgrade_is_needed(node->directory.state_path))
+    if (upgrade_is_needed(repair_state_path(node)))
         result = upgrade_migrate(&node->directory, options->start_status, failure);
     if (result == 0)
         result = open_stores(node, options, &recovery, failure);
@@ -371,6 +372,7 @@ static int open_node(struct node **ret, struct host *host, const struct node_opt
         .member_protocol = known_member_protocol,
         .get_facts = status_get_facts,
         .state_failed = status_state_failed,
+        .read_failed = scrubbing_note_failed_read,
         .fill_status = status_fill,
         .measure = measure_start,
         .add_statistics = add_statistics,
@@ -399,6 +401,13 @@ int node_open(struct node **ret, struct host *host, const struct node_options *g
     struct failure found = {0};
     int result;
 
+    if (stand_in && stand_in->wanted.log_only) {
+        const struct wanted_repair wanted = stand_in->wanted;
+
+        if (open_node(ret, host, given, stand_in, &found) == 0)
+            return 0;
+        stand_in = repair_instead_of_voting(given, &wanted);
+    }
     if (stand_in)
         return open_node(ret, host, given, stand_in, failure);
     result = open_node(ret, host, given, repair_new(given), &found);

@@ -39,12 +39,28 @@ void status_state_failed(void *data, int error) {
         node_state_fatal(data, "The state can't be read", error);
 }
 
+/* A member that votes without a state has no applied list in which to look up its leader. Yet it
+ * counts towards that leader's majority. */
+static void fill_leader(const struct node *node, Raftkv__V1__MemberStatus *status) {
+    struct configuration members;
+    const struct server *leader;
+    struct member_view view;
+
+    member_get_view(node->member, &view);
+    member_peers(node->member, &members);
+    leader = configuration_find(&members, view.leader);
+    if (leader && leader->id != view.id)
+        status->leader = xstrdup(leader->name);
+}
+
 void status_fill(void *data, Raftkv__V1__MemberStatus *status) {
     struct node *node = data;
     const struct staging *staging = &node->transfers->staging;
 
     status->free_bytes = node->storage->space.free == UINT64_MAX ? 0 : node->storage->space.free;
     status->state_bytes = state_get_room(node->state).bytes;
+    if (node->repair->phase == REPAIR_VOTING)
+        fill_leader(node, status);
     history_fill_status(node, status);
     status->snapshot_count = node->storage->compaction.stats.count;
     status->snapshot_index = node->storage->compaction.stats.index;

@@ -7,7 +7,7 @@
 #include "raft/member_internal.h"
 
 static uint64_t apply_limit(const struct member *member) {
-    if (member->withdrawal.own.impairments & IMPAIRMENT_NO_STATE)
+    if (member->withdrawal.own.impairments & IMPAIRMENTS_WITHOUT_STATE)
         return 0;
     if (DEFECT(APPLY_ABOVE_DURABLE))
         return member->commit_index < member->entries.last_index ? member->commit_index

@@ -75,6 +75,7 @@ struct member_options {
     uint64_t configuration_index; /* applied in the state; 0: none */
     const uint8_t *configuration;
     size_t configuration_size;
+    bool log_only; /* it is to get IMPAIRMENT_LOG_ONLY, which the only voter cannot */
 };
 
 /*
@@ -137,6 +138,8 @@ bool member_awaits_results(const struct member *member, uint64_t index);
 /* count 0: the entries are no longer in the log. */
 void member_loaded(struct member *member, uint64_t cookie, uint64_t first_index,
                    const struct log_entry *entries, size_t count);
+/* Ends a load whose first entry is damaged. Returns false if the member cannot do without it. */
+bool member_load_failed(struct member *member, uint64_t cookie, uint64_t first_index);
 
 /* Follower: the state of this mark is staged, or (NULL) no longer. Only then InstallSnapshot is
  * listened to. */

@@ -82,10 +82,14 @@ const struct server *configuration_find_vacancy(const struct configuration *c, c
 enum impairment {
     IMPAIRMENT_AVOIDS = 1 << 0, /* Leadership=avoid */
     IMPAIRMENT_FILE_DAMAGED = 1 << 4,
+    /* Since protocol 8, these two say where that damage is. */
+    IMPAIRMENT_LOG_DAMAGED = 1 << 5,
+    IMPAIRMENT_STATE_DAMAGED = 1 << 6,
     IMPAIRMENT_NO_SPACE = 1 << 8, /* follows from member_set_capacity() */
     IMPAIRMENT_DISK_SLOW = 1 << 12,
     IMPAIRMENT_DATA_DIFFERS = 1 << 16,
     IMPAIRMENT_REPAIRING = 1 << 20,
+    IMPAIRMENT_LOG_ONLY = 1 << 22, /* it votes and stores entries, but applies none */
     IMPAIRMENT_NO_STATE = 1 << 24, /* it cannot lead at all, and needs a snapshot */
 };
 /* A leader with an impairment transfers leadership to a healthier voter, if there is one. A follower lets

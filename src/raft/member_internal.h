@@ -88,6 +88,7 @@ struct sender {
     uint64_t stored, stored_at; /* the last index that it reported as durable; when it first did */
     unsigned losses; /* connections that ended with entries in flight, since `stored` last rose */
     bool was_sent_state; /* and goes on from it in the log (snapshot.c) */
+    uint64_t unreadable; /* an entry that could not be loaded for it; it gets the state instead */
 };
 
 struct proposal_queue {
@@ -582,11 +583,16 @@ const char *space_explain_refusal(const struct member *member);
 void replacement_advance(struct member *member);
 
 /* repairing.c */
+enum { IMPAIRMENTS_WITHOUT_STATE = IMPAIRMENT_LOG_ONLY | IMPAIRMENT_NO_STATE };
 void repairing_start_replacement(struct member *member);
 /* Immediately before this configuration is submitted. */
 void repairing_reset_progress(struct member *member, const struct configuration *configuration);
 /* Whether this member, or one that has answered this leader, has IMPAIRMENT_NO_STATE. */
 bool repairing_lacks_state(const struct member *member, uint64_t id);
+/* Leader: whether a follower gets the state although the entries after `match` are not compacted. */
+bool repairing_needs_state(const struct member *member, uint64_t id, uint64_t match);
+/* Leader: whether a voter that has a state has stored the whole log. */
+bool repairing_has_passed_log_on(const struct member *member);
 /* Leader: such a member has answered. */
 void repairing_offer_state(struct member *member, uint64_t id);
 

@@ -6,7 +6,8 @@
  * removal of one server.
  *
  * A member that has lost only its state votes by its log, but neither runs for election nor takes
- * entries until it has installed a snapshot.
+ * entries until it has installed a snapshot. Before its repair is granted, it may run with
+ * IMPAIRMENT_LOG_ONLY: it then takes entries, and leads only to pass them on.
  */
 #include <string.h>
 
@@ -68,6 +69,26 @@ void repairing_reset_progress(struct member *member, const struct configuration 
 
 bool repairing_lacks_state(const struct member *member, uint64_t id) {
     return member_impairments_of(member, id) & IMPAIRMENT_NO_STATE;
+}
+
+bool repairing_needs_state(const struct member *member, uint64_t id, uint64_t match) {
+    const struct sender *sender = member_sender(member, id);
+
+    return repairing_lacks_state(member, id) || (sender && match < sender->unreadable);
+}
+
+bool repairing_has_passed_log_on(const struct member *member) {
+    const struct raft_configuration *newest = &member->raft.configuration;
+
+    for (unsigned i = 0; i < newest->n; i++) {
+        uint64_t id = newest->servers[i].id;
+
+        if (newest->servers[i].role == RAFT_VOTER && follower_answers(member, id) &&
+            !(member_impairments_of(member, id) & IMPAIRMENTS_WITHOUT_STATE) &&
+            follower_lag(member, id) == 0)
+            return true;
+    }
+    return false;
 }
 
 /* libraft installs only a snapshot whose last entry is not in the follower's log. */

@@ -125,7 +125,7 @@ void send_heard_from(struct member *member, uint64_t id,
         note_stored(member, sender, result->last_log_index);
     if (changed)
         space_advance(member);
-    if (condition.impairments & IMPAIRMENT_NO_STATE)
+    if ((condition.impairments & IMPAIRMENT_NO_STATE) || sender->stored < sender->unreadable)
         repairing_offer_state(member, id);
 }
 
@@ -405,7 +405,7 @@ static void flush_sender(struct member *member, struct sender *sender, uint64_t 
         stop_pipeline(sender);
     if (sender->heartbeat_at <= now)
         send_heartbeat(member, sender, match);
-    if (!(sender->condition.impairments & IMPAIRMENT_NO_STATE))
+    if (!(sender->condition.impairments & IMPAIRMENT_NO_STATE) && match >= sender->unreadable)
         advance_pipeline(member, sender, match);
 }
 
@@ -438,6 +438,22 @@ void send_loaded(struct member *member, uint64_t cookie, uint64_t first_index,
         send_flush(member);
         return;
     }
+}
+
+/* The state has the effect of every applied entry. */
+bool member_load_failed(struct member *member, uint64_t cookie, uint64_t first_index) {
+    if (cookie == APPLY_COOKIE || first_index > member->applied_index ||
+        DEFECT(DAMAGED_ENTRY_ENDS_LEADER))
+        return false;
+    for (size_t i = 0; i < member->send.sender_count; i++) {
+        struct sender *sender = &member->send.senders[i];
+
+        if (!sender->pipeline.loading || sender->pipeline.cookie != cookie)
+            continue;
+        sender->pipeline.loading = false;
+        sender->unreadable = first_index;
+    }
+    return true;
 }
 
 /* ---- what libraft wants sent ---- */

@@ -46,6 +46,8 @@ static int choose_term(struct member *member, const struct member_options *optio
     member->start.vote = options->vote;
     self = configuration_find(&newest, member->id);
     if (self && self->role == MEMBER_VOTER && configuration_voters(&newest) == 1) {
+        if (options->log_only)
+            return -EINVAL;
         member->start.term = options->term + 1;
         member->start.vote = member->id;
     }

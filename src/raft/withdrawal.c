@@ -26,6 +26,10 @@ enum {
     TRANSFER_TIMEOUT = 3,
     RETRY_DELAY = 10, /* after a failed transfer, unless the disk is stalled */
     ELECTION_DELAY = 2,
+    /* A member that has only its log lets even impaired ones go first. If it finds no voter to pass
+     * its entries to, another member may. */
+    LOG_ONLY_ELECTION_DELAY = 5,
+    LOG_ONLY_TERM = 10,
     /* How long a member that only avoids leadership keeps it. Its predecessor may have handed over
      * in order to stop or to be removed, and must not get it straight back. */
     AVOIDER_TERM = 2,
@@ -72,6 +76,10 @@ const char *withdrawal_describe(unsigned impairments) {
 
 static bool only_avoids(const struct member *member) {
     return impairments_of(member, member->id) == IMPAIRMENT_AVOIDS;
+}
+
+static bool has_only_log(const struct member *member) {
+    return member->withdrawal.own.impairments & IMPAIRMENT_LOG_ONLY;
 }
 
 /* Its report may be a heartbeat old. */
@@ -232,6 +240,13 @@ static void advance_as_leader(struct member *member) {
         step_down_for_disk(member, target);
 }
 
+/* It has applied no configuration, and so cannot transfer leadership in the usual way. */
+static void advance_as_log_only_leader(struct member *member) {
+    if (repairing_has_passed_log_on(member) ||
+        member_now(member) - member->office_since >= LOG_ONLY_TERM * member->election_timeout)
+        step_down(member);
+}
+
 /* A link may pass heartbeats and no entries, for example if it drops large packets. Unlike a slow
  * link, it then breaks again and again. */
 static bool receives_entries(const struct member *member, uint64_t id) {
@@ -257,6 +272,8 @@ static void check_links(struct member *member) {
 
 /* A new leader may not have heard from the healthier voter yet. */
 bool withdrawal_withholds_state(struct member *member) {
+    if (has_only_log(member))
+        return true;
     if (!(member->withdrawal.own.impairments & IMPAIRMENTS_OF_DATA))
         return false;
     return find_successor(member) != 0 ||
@@ -285,7 +302,9 @@ bool withdrawal_defers_election(struct member *member) {
         return false;
     libraft_forget_leader(&member->raft);
     member->withdrawal.election_deferred = true;
-    member_delay_election(member, ELECTION_DELAY * member->election_timeout);
+    member_delay_election(member,
+                          (has_only_log(member) ? LOG_ONLY_ELECTION_DELAY : ELECTION_DELAY) *
+                              member->election_timeout);
     member_changed(member);
     return true;
 }
@@ -314,7 +333,9 @@ void withdrawal_advance(struct member *member) {
         return;
     if (member_is_leader(member) && member->withdrawal.entries_lost)
         check_links(member);
-    if (member_is_leader(member))
+    if (member_is_leader(member) && has_only_log(member))
+        advance_as_log_only_leader(member);
+    else if (member_is_leader(member))
         advance_as_leader(member);
     else if (member_is_stalled(member))
         abandon_requests(member);

@@ -280,6 +280,8 @@ struct service_node {
     const char *(*damage_of)(void *data, uint64_t member_id);
     /* A read of the state failed, and not for want of space: the node can't go on. */
     void (*state_failed)(void *data, int error);
+    /* A read for a client has failed. The node goes on. */
+    void (*read_failed)(void *data, int error);
     /* Fills in what the status says of snapshots; what it allocates goes to the message. */
     void (*fill_status)(void *data, Raftkv__V1__MemberStatus *status);
     /* Begins to measure log and state, unless that is under way; service_measured() tells the end,

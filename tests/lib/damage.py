@@ -5,6 +5,7 @@ import shutil
 from lib.waiting import wait_until
 
 PAGE = 8192
+FINISHED = "The repair has finished"
 
 # The two blocks differ by the polynomial of CRC-32C, so exchanging them leaves any CRC unchanged. They
 # are arranged as a Thue-Morse sequence, whose complement has the same checksum in Berkeley DB too.

@@ -474,7 +474,8 @@ void oracle_look(struct machine *machine) {
         oracle.figures.cuts++;
         seen->first_index = member->entries.first_index;
     }
-    must(member->snapshot.installing || repairing_lacks_state(member, member->id) ||
+    must(member->snapshot.installing ||
+             (member->withdrawal.own.impairments & IMPAIRMENTS_WITHOUT_STATE) ||
              member->entries.first_index <= member->applied_index + 1,
          "%s has cut its log up to %" PRIu64 ", but has applied only %" PRIu64, machine->name,
          member->entries.first_index - 1, member->applied_index);

@@ -59,6 +59,7 @@ static inline uint64_t node_now(const struct node *node) {
 uint64_t node_random_id(struct host *host);
 /* Whether the other voters could be a majority without this member, as a repair requires. */
 bool node_can_spare(const struct node *node, uint64_t member_id);
+bool node_is_only_voter(const struct node *node);
 
 /* Adds journal fields: the term, the cluster, an index (0: none) and a member's name (or NULL). */
 void node_event(struct journal_event *event, const struct node *node, uint64_t index,

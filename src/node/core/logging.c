@@ -28,9 +28,10 @@ void node_fatal(struct node *node, const char *what, int error) {
 /* The next incarnation might fail on the same page before it could ask for a repair. */
 static void want_repair(const struct node *node, const char *cause) {
     struct wanted_repair wanted = {
-        .request = {.damage = DAMAGE_STATE, .cluster_id = node->identity.cluster_id}};
+        .request = {.damage = DAMAGE_STATE, .cluster_id = node->identity.cluster_id},
+        .has_failed = true};
 
-    if (node->repair_policy == REPAIR_NO || !node_can_spare(node, node->identity.member_id) ||
+    if (node->repair_policy == REPAIR_NO || node_is_only_voter(node) ||
         wanted_repair_read(node->directory.path).request.damage != DAMAGE_NONE)
         return;
     repair_set_text(wanted.request.cause, cause);

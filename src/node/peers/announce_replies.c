@@ -201,9 +201,11 @@ static void offer_name(const struct configuration *configuration, const struct i
 
 static void name_leader(const struct node *node, const struct member_view *view,
                         struct announce_reply *ret) {
-    const struct server *leader =
-        configuration_find(member_configuration(node->member), view->leader);
+    struct configuration members;
+    const struct server *leader;
 
+    member_peers(node->member, &members); /* a member in repair has applied none */
+    leader = configuration_find(&members, view->leader);
     if (view->leader == 0 || view->leader == view->id || !leader) {
         announce_reply_set(ret, ERROR_NO_LEADER, "%s currently has no leader.",
                            node->identity.name);

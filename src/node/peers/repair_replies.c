@@ -18,7 +18,6 @@ enum {
     TURN_MS = 10 * 1000,
     CONFIRMED_MS = 3000,
     REPORTED_MS = 15 * 1000, /* for which a request is shown in the status */
-    UNHEALTHY = IMPAIRMENT_FILE_DAMAGED | IMPAIRMENT_DATA_DIFFERS | IMPAIRMENT_NO_STATE,
 };
 
 #define REPLACE_BY_HAND "remove the member, and add it again with an empty data directory."
@@ -181,21 +180,38 @@ static int check_count(struct node *node, const struct server *server, const str
                        server->name, REPAIRS_MAX);
 }
 
-/* If all members differ, none has that impairment. */
-static bool is_healthy(const struct node *node, const struct server *server,
-                       const Raftkv__V1__MemberStatus *status) {
+/* `part` is IMPAIRMENT_LOG_DAMAGED or IMPAIRMENT_STATE_DAMAGED. Older members report neither. */
+static bool is_intact(const struct node *node, uint64_t id, enum impairment part) {
+    unsigned impairments = member_impairments_of(node->member, id);
+
+    if (!(impairments & (IMPAIRMENT_LOG_DAMAGED | IMPAIRMENT_STATE_DAMAGED)) ||
+        DEFECT(REPAIR_NEEDS_INTACT_STATES))
+        return !(impairments & IMPAIRMENT_FILE_DAMAGED);
+    return !(impairments & part);
+}
+
+/* Whether a voter can help to commit entries during a repair. */
+static bool can_help(const struct node *node, const struct server *server,
+                     const Raftkv__V1__MemberStatus *status) {
+    unsigned impairments = member_impairments_of(node->member, server->id);
+
+    /* If all members differ, none has that impairment. */
     for (size_t i = 0; i < status->n_differing; i++)
         if (strcmp(status->differing[i], server->name) == 0)
             return false;
+    if ((impairments & IMPAIRMENT_LOG_ONLY) && member_needs_snapshot(node->member, server->id))
+        return false;
     return member_is_answering(node->member, server->id) &&
-           !(member_impairments_of(node->member, server->id) & UNHEALTHY);
+           !(impairments & (IMPAIRMENT_DATA_DIFFERS | IMPAIRMENT_NO_STATE));
 }
 
-static int check_majority(const struct node *node, const struct server *damaged,
+/* See docs/internals/repair.md#what-the-leader-requires. */
+static int check_majority(const struct node *node, const struct server *damaged, enum damage damage,
                           struct failure *failure) {
     const struct configuration *members = member_configuration(node->member);
     Raftkv__V1__MemberStatus *status = service_local_status(node->service);
-    size_t healthy = 0, voters = configuration_voters(members);
+    size_t helpers = 0, healthy, voters = configuration_voters(members);
+    size_t intact_logs = damage == DAMAGE_STATE && damaged->role == MEMBER_VOTER;
     bool leads = false;
 
     for (size_t i = 0; i < members->count; i++) {
@@ -203,12 +219,16 @@ static int check_majority(const struct node *node, const struct server *damaged,
 
         /* Otherwise each unfinished repair would lower the majority for the next. */
         voters += server != damaged && server->promoting && is_successor(server->id);
-        if (server == damaged || server->role != MEMBER_VOTER || !is_healthy(node, server, status))
+        if (server == damaged || server->role != MEMBER_VOTER || !can_help(node, server, status))
             continue;
-        healthy++;
-        leads |= server->id == node->identity.member_id;
+        helpers++;
+        intact_logs += is_intact(node, server->id, IMPAIRMENT_LOG_DAMAGED);
+        if (server->id == node->identity.member_id)
+            leads = is_intact(node, server->id, IMPAIRMENT_STATE_DAMAGED) ||
+                    DEFECT(REPAIR_FROM_DAMAGED_STATE);
     }
     raftkv__v1__member_status__free_unpacked(status, NULL);
+    healthy = MIN(helpers, intact_logs);
     if (healthy <= voters / 2 && !DEFECT(REPAIR_WITHOUT_MAJORITY))
         return failure_set(
             failure, ERROR_WOULD_LOSE_QUORUM,
@@ -306,10 +326,14 @@ static void propose(struct node *node, const struct server *server, const struct
 
 /* ---- the reply ---- */
 
+static enum damage damage_to_repair(const struct server *server, const struct identity *from) {
+    return from->repair.member_id == server->id ? from->repair.damage : DAMAGE_MEMBER;
+}
+
 static void proceed(struct node *node, const struct server *server, const struct identity *from,
                     struct announce_reply *ret) {
     struct repair_replies *replies = &node->peers->repairs;
-    enum damage damage = from->repair.member_id == server->id ? from->repair.damage : DAMAGE_MEMBER;
+    enum damage damage = damage_to_repair(server, from);
     bool has_asked = replies->stand_in == from->member_id;
 
     strcpy(replies->turn, server->name);
@@ -333,7 +357,7 @@ static void decide(struct node *node, const struct server *server, const struct 
     if (from->repair.stands_in && server->id == from->member_id)
         ret->repair = DAMAGE_MEMBER;
     else if (check_count(node, server, from, &ret->said) == 0 &&
-             check_majority(node, server, &ret->said) == 0 &&
+             check_majority(node, server, damage_to_repair(server, from), &ret->said) == 0 &&
              check_turn(node, server, &ret->said) == 0)
         proceed(node, server, from, ret);
 }

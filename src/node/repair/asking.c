@@ -62,6 +62,8 @@ static void answered(void *data, const struct announce_reply *reply,
 
     repair->awaits = REPAIR_AWAITS_NOTHING;
     repair->look_at = node_now(node) + REPAIR_RETRY_MS;
+    if (!failure)
+        repair->leaderless = reply->said.code == ERROR_NO_LEADER ? repair->leaderless + 1 : 0;
     if (failure || reply->said.code == ERROR_NO_LEADER) {
         note_no_leader(node);
     } else if (reply->said.code == ERROR_NOT_LEADER) {
@@ -111,4 +113,10 @@ void repair_ask(struct node *node) {
     } else {
         note_no_leader(node);
     }
+}
+
+/* One member without a leader may be cut off, so each caller is asked, and one of them twice. */
+bool repair_is_missed(const struct node *node) {
+    return node->repair->answer.code == ERROR_WOULD_LOSE_QUORUM ||
+           node->repair->leaderless > node->peers->callers.count;
 }

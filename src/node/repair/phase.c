@@ -10,9 +10,11 @@ static const unsigned transitions[REPAIR_PHASE_COUNT] = {
     /* The damaged file may go out of use. */
     [REPAIR_ASKING] = TO(CLOSING) | TO(HEALTHY) | TO(RECEIVING),
     /* A full disk leads back, from each phase that writes. */
-    [REPAIR_CLOSING] = TO(STANDING_IN) | TO(ASKING),
+    [REPAIR_CLOSING] = TO(STANDING_IN) | TO(ASKING) | TO(VOTING),
     /* Without a grant, the member resumes if it can. */
-    [REPAIR_STANDING_IN] = TO(SETTING_ASIDE) | TO(ASKING),
+    [REPAIR_STANDING_IN] = TO(SETTING_ASIDE) | TO(ASKING) | TO(VOTING),
+    /* If no member can serve, a damaged state is better than none. */
+    [REPAIR_VOTING] = TO(CLOSING) | TO(ASKING),
     [REPAIR_SETTING_ASIDE] = TO(RECEIVING) | TO(STANDING_IN),
     /* The new files may be damaged too. */
     [REPAIR_RECEIVING] = TO(FINISHING) | TO(ASKING),
@@ -22,7 +24,7 @@ static const unsigned transitions[REPAIR_PHASE_COUNT] = {
 enum repair_phase repair_phase_at_start(const struct wanted_repair *wanted,
                                         const struct last_repair *last) {
     if (wanted->request.damage != DAMAGE_NONE)
-        return REPAIR_STANDING_IN;
+        return wanted->log_only ? REPAIR_VOTING : REPAIR_STANDING_IN;
     return last_repair_is_unfinished(last) ? REPAIR_RECEIVING : REPAIR_HEALTHY;
 }
 

@@ -25,6 +25,7 @@ enum repair_phase {
     REPAIR_ASKING,        /* the member still runs, and asks for permission to stop */
     REPAIR_CLOSING,       /* it records that it wants a repair */
     REPAIR_STANDING_IN,   /* an empty node runs in its place, and asks for the grant */
+    REPAIR_VOTING,        /* as ASKING, but the member runs with its log alone */
     REPAIR_SETTING_ASIDE, /* the stand-in moves the damaged files */
     REPAIR_RECEIVING,     /* the member or its successor catches up */
     REPAIR_FINISHING,     /* it records the end */
@@ -55,7 +56,8 @@ struct repair {
 
     /* Of a stand-in: an empty node that runs while the member's directory is closed. */
     struct directory damaged; /* holds the lock */
-    char *stand_in_path;
+    char *stand_in_path;      /* in the phase VOTING, it holds the empty state */
+    bool cannot_vote;         /* that phase was tried */
 
     /* asking.c */
     uint64_t found_at;
@@ -64,6 +66,7 @@ struct repair {
     bool redirected;              /* the last request went there */
     struct failure answer, logged;
     uint64_t answered_at; /* by a leader */
+    unsigned leaderless;  /* answers in a row from members without a leader */
     enum damage granted;  /* what the leader's last answer allows the stand-in to set aside */
 
     /* writes.c */
@@ -93,17 +96,22 @@ bool repair_is_pending(const struct repair *repair);
 bool repair_is_receiving(const struct repair *repair);
 
 /* start.c, in the order of a start */
-/* These two prepare a stand-in, or return NULL: before the directory is opened, and after that has
- * failed. */
+/* These two prepare a stand-in or the phase VOTING, or return NULL: before the directory is opened,
+ * and after that has failed. */
 struct repair *repair_if_wanted(const struct node_options *options);
 struct repair *repair_if_damaged(const struct node_options *options, const struct failure *failure);
+/* A stand-in for a member that could not be opened in the phase VOTING, or NULL. */
+struct repair *repair_instead_of_voting(const struct node_options *options,
+                                        const struct wanted_repair *wanted);
 /* For an ordinary node. */
 struct repair *repair_new(const struct node_options *options);
 /* Gives it to the node, and overrides the options that do not apply during a repair. */
 void repair_attach(struct node *node, struct repair *repair, struct node_options *options);
 /* The random number of this start, which is the member id of a new directory. */
 uint64_t repair_first_id(const struct node *node);
-/* Once the state is open: whether it is empty because a repair has set the old one aside. */
+/* The directory of the state that the node is to open. */
+const char *repair_state_path(const struct node *node);
+/* Once the state is open: whether it is empty because of a repair. */
 bool repair_lacks_state(const struct node *node);
 /* Before raft starts. */
 void repair_start(struct node *node);
@@ -118,10 +126,13 @@ uint64_t repair_deadline(const struct node *node);
 void repair_request(struct node *node, const struct repair_request *request);
 /* Sends the request once. The leader's consent starts the next phase. */
 void repair_ask(struct node *node);
+/* Whether the answers to a stand-in show that the cluster needs the member's vote. */
+bool repair_is_missed(const struct node *node);
 
 /* writes.c. Each function starts one write. The damage and the id are as the leader sees them. */
 void repair_close_member(struct node *node, enum damage damage, uint64_t member_id);
 void repair_resume_member(struct node *node);
+void repair_resume_voting(struct node *node);
 void repair_move_files(struct node *node, uint64_t member_id);
 void repair_finish(struct node *node, const struct server_repairs *counted);
 void repair_make_room(struct node *node);

@@ -43,7 +43,26 @@ static struct repair *prepare_stand_in(const struct node_options *options,
     }
     repair->stand_in_path = xasprintf("%s/" REPAIR_STAND_IN_DIRECTORY, repair->path);
     repair->wanted = wanted;
-    repair->wanted.request.stands_in = true;
+    if (wanted.log_only &&
+        (wanted.request.damage != DAMAGE_STATE || repair_prepare_log_only(repair->path) < 0)) {
+        repair->wanted.log_only = false;
+        repair->cannot_vote = true;
+    }
+    if (repair->wanted.log_only)
+        directory_deinit(&repair->damaged); /* the node takes the lock itself */
+    repair->wanted.request.stands_in = !repair->wanted.log_only;
+    return repair;
+}
+
+struct repair *repair_instead_of_voting(const struct node_options *options,
+                                        const struct wanted_repair *wanted) {
+    struct wanted_repair without_vote = *wanted;
+    struct repair *repair;
+
+    without_vote.log_only = false;
+    repair = prepare_stand_in(options, without_vote, true);
+    if (repair)
+        repair->cannot_vote = true;
     return repair;
 }
 
@@ -116,22 +135,44 @@ uint64_t repair_first_id(const struct node *node) {
                               : random;
 }
 
+const char *repair_state_path(const struct node *node) {
+    return node->repair->phase == REPAIR_VOTING ? node->repair->stand_in_path
+                                                : node->directory.state_path;
+}
+
 bool repair_lacks_state(const struct node *node) {
     const struct repair *repair = node->repair;
     uint64_t index, term;
 
+    if (repair->phase == REPAIR_VOTING)
+        return true;
     state_applied(node->state, &index, &term);
     return index == 0 && repair->phase == REPAIR_RECEIVING &&
            repair->last.request.damage == DAMAGE_STATE;
 }
 
+static void start_voting(struct node *node) {
+    struct repair *repair = node->repair;
+
+    member_set_impairment(node->member, IMPAIRMENT_LOG_ONLY, true);
+    repair_request(node, &repair->wanted.request);
+    repair_log(node, LOG_NOTICE, MESSAGE_REPAIR_WAITS,
+               "The cluster cannot spare this member. Until it can, the member votes and stores "
+               "entries, but serves no clients.");
+    /* The next start tries the state again, unless some of its files have been moved. */
+    if (repair->wanted.granted_at == 0)
+        (void)wanted_repair_remove(repair->path);
+}
+
 void repair_start(struct node *node) {
     struct repair *repair = node->repair;
 
-    member_set_impairment(node->member, IMPAIRMENT_NO_STATE, repair_lacks_state(node));
     if (repair->phase == REPAIR_STANDING_IN) {
         repair_request(node, &repair->wanted.request);
+    } else if (repair->phase == REPAIR_VOTING) {
+        start_voting(node);
     } else {
+        member_set_impairment(node->member, IMPAIRMENT_NO_STATE, repair_lacks_state(node));
         /* These may be left from before a recovery or Repair=no. */
         (void)wanted_repair_remove(repair->path);
         (void)repair_discard(repair->path, REPAIR_STAND_IN_DIRECTORY);

@@ -1,4 +1,7 @@
 /* Notices damage while the node runs, and chooses the next step in each phase of a repair. */
+#include <sys/param.h>
+
+#include "base/defect.h"
 #include "node/forming/forming.h"
 #include "node/node.h"
 #include "node/peers/peers.h"
@@ -118,12 +121,34 @@ static bool is_occupied(const struct node *node) {
 }
 
 static void advance_stand_in(struct node *node) {
-    struct repair *repair = node->repair;
+    const struct repair *repair = node->repair;
+    const struct wanted_repair *wanted = &repair->wanted;
+    bool is_missed = repair_is_missed(node) && !DEFECT(NEEDED_VOTER_STANDS_IN);
+    bool is_late =
+        repair->answer.code != ERROR_OK && node_now(node) >= repair->found_at + REPAIR_STAND_IN_MS;
+    bool can_vote = wanted->request.damage == DAMAGE_STATE && !repair->cannot_vote;
 
-    if (node->repair_policy == REPAIR_NO)
-        repair->awaits = REPAIR_AWAITS_REOPENING;
-    else if (!repair->wanted.unusable && repair->answer.code != ERROR_OK &&
-             node_now(node) >= repair->found_at + REPAIR_STAND_IN_MS)
+    if (is_missed && can_vote && (wanted->unusable || wanted->has_failed))
+        repair_resume_voting(node);
+    else if (!wanted->unusable && (is_late || (is_missed && !wanted->has_failed)))
+        repair_resume_member(node);
+    else
+        repair_ask(node);
+}
+
+/* Such a member has no state to look at, but its log may be damaged or out of date too. */
+static void advance_voter(struct node *node) {
+    const struct repair *repair = node->repair;
+    const char *cause;
+
+    if (find_damage(node, &cause) == DAMAGE_MEMBER) {
+        node->identity.repair.damage = DAMAGE_MEMBER;
+        repair_set_text(node->identity.repair.cause, cause);
+    }
+    if (node->peers->outdated)
+        repair_close_member(node, DAMAGE_MEMBER, node->identity.member_id);
+    else if (!repair->wanted.unusable &&
+             node_now(node) >= MAX(repair->found_at, repair->answered_at) + REPAIR_STAND_IN_MS)
         repair_resume_member(node);
     else
         repair_ask(node);
@@ -145,8 +170,12 @@ void repair_tick(struct node *node) {
     if (is_occupied(node) || node_now(node) < node->repair->look_at)
         return;
     node->repair->look_at = node_now(node) + REPAIR_LOOK_MS;
-    if (node->repair->phase == REPAIR_STANDING_IN)
+    if (node->repair->stand_in_path && node->repair_policy == REPAIR_NO)
+        node->repair->awaits = REPAIR_AWAITS_REOPENING;
+    else if (node->repair->phase == REPAIR_STANDING_IN)
         advance_stand_in(node);
+    else if (node->repair->phase == REPAIR_VOTING)
+        advance_voter(node);
     else
         advance_member(node);
     if (node_is_in_repair(node) || node->repair->has_alarm)

@@ -101,10 +101,12 @@ static void start_write(struct node *node, struct repair_write write) {
 void repair_close_member(struct node *node, enum damage damage, uint64_t member_id) {
     struct repair *repair = node->repair;
 
-    repair->wanted.request = node->identity.repair;
+    if (repair->wanted.granted_at == 0) /* or the record counts this repair already */
+        repair->wanted.request = node->identity.repair;
     repair->wanted.request.damage = damage;
     repair->wanted.request.member_id = member_id;
     repair->wanted.unusable |= node->peers->outdated;
+    repair->wanted.log_only = false;
     start_write(node, (struct repair_write){.run = write_wanted,
                                             .during = REPAIR_CLOSING,
                                             .then = REPAIR_STANDING_IN,
@@ -115,10 +117,23 @@ void repair_close_member(struct node *node, enum damage damage, uint64_t member_
 void repair_resume_member(struct node *node) {
     struct repair *repair = node->repair;
 
-    check(repair->phase == REPAIR_STANDING_IN && !repair->wanted.unusable);
+    check(!repair->wanted.unusable);
     start_write(node, (struct repair_write){.run = remove_wanted,
-                                            .during = REPAIR_STANDING_IN,
+                                            .during = repair->phase,
                                             .then = REPAIR_ASKING,
+                                            .reopens = true,
+                                            .last = repair->last});
+}
+
+void repair_resume_voting(struct node *node) {
+    struct repair *repair = node->repair;
+
+    check(repair->wanted.request.damage == DAMAGE_STATE);
+    repair->wanted.log_only = true;
+    repair->leaderless = 0; /* if the disk is full, it asks again */
+    start_write(node, (struct repair_write){.run = write_wanted,
+                                            .during = REPAIR_STANDING_IN,
+                                            .then = REPAIR_VOTING,
                                             .reopens = true,
                                             .last = repair->last});
 }

@@ -1,7 +1,10 @@
 #include "node/storage/scrubbing.h"
 
+#include <errno.h>
+#include <string.h>
 #include <sys/param.h>
 
+#include "base/defect.h"
 #include "metrics/statistics.h"
 #include "node/peers/peers.h"
 #include "node/storage/storage.h"
@@ -10,6 +13,7 @@ enum {
     BYTES_PER_SECOND = 8 * 1024 * 1024,
     STEP_BYTES_DEFAULT = 512 * 1024, /* limits the delay of a sync of the log */
     LOOK_MS = 1000,                  /* plus a millisecond for each file */
+    FAILED_READ_LOG_MS = 60 * 1000,
 };
 
 static void update_alarm(struct node *node) {
@@ -25,6 +29,9 @@ static void update_alarm(struct node *node) {
     else if (status->damaged_files > 1)
         message = xasprintf("%s (%zu files are affected)", status->damage, status->damaged_files);
     service_set_alarm(node->service, ALARM_FILE_DAMAGED, message);
+    member_set_impairment(node->member, IMPAIRMENT_STATE_DAMAGED, status->damaged_in_state > 0);
+    member_set_impairment(node->member, IMPAIRMENT_LOG_DAMAGED,
+                          status->damaged_files > status->damaged_in_state);
     node->changed |= was_raised != (message != NULL);
     if (!was_raised || message)
         return;
@@ -38,6 +45,24 @@ void scrubbing_start(struct node *node, size_t step_bytes) {
     update_alarm(node);
 }
 
+void scrubbing_note_failed_read(void *data, int error) {
+    struct node *node = data;
+    struct scrubbing *scrubbing = &node->storage->scrubbing;
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_READ_FAILED);
+    char message[256];
+
+    if (DEFECT(DAMAGED_READ_ENDS_NODE))
+        node_state_fatal(node, "The state can't be read", error);
+    if (error == -ENODATA || node_now(node) < scrubbing->quiet_until)
+        return;
+    scrubbing->quiet_until = node_now(node) + FAILED_READ_LOG_MS;
+    scrubbing->step_at = node_now(node);
+    state_last_message(node->state, message, sizeof message);
+    journal_field(&event, "RAFTKV_PATH=%s", node->directory.state_path);
+    journal_with(LOG_ERR, event.fields, "The state can't be read: %s.",
+                 message[0] ? message : strerror(-error));
+}
+
 static void step_work(struct job *job) {
     struct node *node = container_of(job, struct storage, scrubbing.job)->node;
     struct scrubbing *scrubbing = &node->storage->scrubbing;
@@ -47,6 +72,7 @@ static void step_work(struct job *job) {
         log_store_persist_end(node->log);
     scrubbing->options.log_end = log_store_durable_end(node->log);
     scrubbing->options.suspect = state_take_damaged_file(node->state);
+    scrubbing->options.log_suspect = log_store_take_damaged_file(node->log);
     scrub_step(scrubbing->scrub, &scrubbing->options);
     scrubbing->lacks_incarnations =
         scrub_get_status(scrubbing->scrub).looks != scrubbing->status.looks &&

@@ -14,6 +14,7 @@ struct scrubbing {
     size_t step_bytes;
     uint64_t step_at, look_at;  /* host times */
     struct scrub_status status; /* after the last step */
+    uint64_t quiet_until;       /* host time; no failed read is logged before */
 
     bool under_way;
     struct job job;
@@ -23,6 +24,9 @@ struct scrubbing {
 
 /* Raises the alarm for damage that earlier incarnations found. Needs the service. */
 void scrubbing_start(struct node *node, size_t step_bytes);
+/* A read of the state for a client or a follower has failed. If the cause is damage, the next step
+ * raises the alarm. `data` is the node. */
+void scrubbing_note_failed_read(void *data, int error);
 void scrubbing_tick(struct node *node);
 uint64_t scrubbing_deadline(const struct node *node);
 bool scrubbing_busy(const struct node *node);

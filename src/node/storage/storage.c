@@ -278,11 +278,12 @@ static void load_done(struct job *job) {
     struct load *load = container_of(job, struct load, job);
     struct node *node = load->node;
 
-    if (load->result < 0 && load->result != -ENOENT)
-        node_fatal(node, "The log can't be read", load->result);
-    else
+    if (load->result == 0 || load->result == -ENOENT)
         member_loaded(node->member, load->cookie, load->first_index, load->entries,
                       load->result == 0 ? load->loaded : 0);
+    else if (load->result != -EIO ||
+             !member_load_failed(node->member, load->cookie, load->first_index))
+        node_fatal(node, "The log can't be read", load->result);
     free(load->entries);
     free(load);
 }

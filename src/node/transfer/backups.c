@@ -12,6 +12,7 @@
 #include "backup/format/backup.h"
 #include "base/version.h"
 #include "kv/backup.h"
+#include "node/storage/scrubbing.h"
 #include "node/transfer/transfer.h"
 
 static struct backup *find(struct node *node, uint64_t token) {
@@ -221,10 +222,8 @@ static void read_done(struct reader_job *job) {
     struct node *node = backup->node;
 
     backup->job_under_way = false;
-    if (backup->result == -EIO) {
-        node_state_fatal(node, "The state can't be read", backup->result);
-        return;
-    }
+    if (backup->result == -EIO)
+        scrubbing_note_failed_read(node, backup->result);
     if (backup->result != 0 || backup->ended) {
         end(backup);
         refuse(backup);

@@ -10,6 +10,7 @@
 
 #include "base/defect.h"
 #include "node/peers/peers.h"
+#include "node/storage/scrubbing.h"
 #include "node/transfer/transfer.h"
 #include "service/condition.h"
 
@@ -121,6 +122,14 @@ static void run_next(struct reader_job *job, struct state *view) {
                                    &part->last);
 }
 
+/* The alarm makes this member hand over to one that can send its state. */
+static void note_damage(const struct stream *stream) {
+    if (stream->result != -EIO && stream->result != -ENODATA)
+        return;
+    stream->node->transfers->streams_not_before = node_now(stream->node) + DAMAGED_RETRY_MS;
+    scrubbing_note_failed_read(stream->node, stream->result);
+}
+
 static void make_next(struct stream *stream);
 
 static void next_done(struct reader_job *job) {
@@ -129,12 +138,7 @@ static void next_done(struct reader_job *job) {
     struct node *node = stream->node;
 
     stream->job_under_way = false;
-    if (stream->result == -EIO) {
-        node_state_fatal(node, "The state can't be read", stream->result);
-        return;
-    }
-    if (stream->result == -ENODATA)
-        node->transfers->streams_not_before = node->host->now(node->host) + DAMAGED_RETRY_MS;
+    note_damage(stream);
     if (stream->result != 0 || stream->abandoned) {
         if (stream->result != 0)
             say_failed(stream);
@@ -314,10 +318,7 @@ static void open_done(struct job *job) {
     const struct snapshot_header *header;
 
     stream->job_under_way = false;
-    if (stream->result == -EIO) {
-        node_state_fatal(stream->node, "The state can't be read", stream->result);
-        return;
-    }
+    note_damage(stream);
     if (stream->result != 0 || stream->abandoned) {
         close_stream(stream);
         return;
@@ -361,7 +362,8 @@ void streams_want(void *data, uint64_t id) {
     uint64_t now = node->host->now(node->host), number;
     struct stream *stream = NULL;
 
-    if (node->stopping || now < node->transfers->streams_not_before || find(node, id))
+    if (node->stopping || now < node->transfers->streams_not_before || find(node, id) ||
+        (member_impairments_of(node->member, id) & IMPAIRMENT_LOG_ONLY))
         return;
     /* A repair ends the alarm data-differs, so it must not copy data that has it. */
     if (is_in_repair(node, id) &&

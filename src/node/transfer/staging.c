@@ -264,6 +264,8 @@ static bool may_begin(const struct node *node, uint64_t from,
     const char *reason;
 
     member_get_view(node->member, &view);
+    if (view.impairments & IMPAIRMENT_LOG_ONLY)
+        return false;
     return part->sequence == 1 && view.leader == from && part->index > view.applied_index &&
            part->term > 0 && part->term <= view.term && part->configuration_index > 0 &&
            part->configuration_index <= part->index &&

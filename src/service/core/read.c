@@ -57,11 +57,15 @@ static void answer_unreadable(struct call *call, int error) {
         call_fail_with(call, ERROR_INTERNAL,
                        "Member %s cannot read this part of its history: a file is damaged.",
                        service->identity->name);
+    else if (member_configuration(service->member)->count > 1)
+        call_fail_with(call, ERROR_UNAVAILABLE,
+                       "The state of member %s could not be read: %s. Use another member.",
+                       service->identity->name, strerror(-error));
     else
         call_fail_with(call, ERROR_INTERNAL, "The state of member %s could not be read: %s.",
                        service->identity->name, strerror(-error));
     if (error != -ENOSPC)
-        service->node->state_failed(service->node->data, error);
+        service->node->read_failed(service->node->data, error);
 }
 
 void read_fail_revision(struct call *call, int result, uint64_t revision, uint64_t latest) {

@@ -71,7 +71,7 @@ static void end_unreadable(struct service *service, int error) {
 
         watch_end(watch, &failure, watch->next.revision);
     }
-    service->node->state_failed(service->node->data, error);
+    service->node->read_failed(service->node->data, error);
 }
 
 static void finish(struct service *service, struct history_job *job) {

@@ -139,10 +139,13 @@ void log_store_persist_end(struct log_store *log);
  * Reads entries from first_index on: at most `count`, and no more than max_bytes of data (but at
  * least one). The array and the data are one allocation to free() by the caller. Entries that were
  * put and not flushed can be read too. -ENOENT below the first index or above the last; -EIO: the
- * log is damaged there.
+ * first entry is damaged. Later damage only shortens the result, and the log stays usable.
  */
 int log_store_read(struct log_store *log, uint64_t first_index, size_t count, size_t max_bytes,
                    struct log_entry **ret_entries, size_t *ret_count);
+/* The number of the last file in which a read has met damage since the previous call, or 0. On any
+ * thread. */
+uint32_t log_store_take_damaged_file(struct log_store *log);
 
 /* Where a record is: Berkeley DB's LSN. */
 struct position {

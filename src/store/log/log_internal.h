@@ -45,6 +45,7 @@ struct log_store {
     DB_ENV *environment;
     DB_LOGC *cursor;           /* for reading; NULL until needed and after long records */
     size_t cursor_record_size; /* of the last record that it has read */
+    _Atomic uint32_t damaged_file; /* see log_store_take_damaged_file() */
     char *directory;
     uint64_t member_id;
     uint64_t run;

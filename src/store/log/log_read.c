@@ -1,5 +1,6 @@
 /* Reading entries back, by the position of their record. */
 #include <errno.h>
+#include <stdatomic.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -31,10 +32,16 @@ static int fetch(struct log_store *log, struct position position, const uint8_t 
     log->message[0] = '\0';
     close_cursor_after_long(log);
     error = log->cursor ? 0 : log->environment->log_cursor(log->environment, &log->cursor, 0);
-    if (error == 0)
-        error = log->cursor->get(log->cursor, &lsn, &data, DB_SET);
     if (error != 0)
         return log_library_error(error);
+    /* Otherwise a wrong checksum causes a panic, after which nothing can be written either. */
+    log->cursor->flags |= DB_LOG_SILENT_ERR;
+    error = log->cursor->get(log->cursor, &lsn, &data, DB_SET);
+    if (error != 0) {
+        log->cursor->close(log->cursor, 0);
+        log->cursor = NULL;
+        return error == ENOENT || error == EINVAL ? -EIO : log_library_error(error);
+    }
     log->cursor_record_size = data.size;
     *ret_data = data.data;
     *ret_size = data.size;
@@ -123,6 +130,10 @@ int log_store_read(struct log_store *log, uint64_t first_index, size_t count, si
         struct reader reader;
         int r = fetch_entries(log, at, &reader, &available);
 
+        if (r == -EIO)
+            log->damaged_file = slot->position.file;
+        if (r == -EIO && collection.count > 0)
+            break;
         if (r != 0)
             return r;
         /* A later record may have taken the place of the last entries of this one. */
@@ -142,4 +153,8 @@ int log_store_read(struct log_store *log, uint64_t first_index, size_t count, si
     *ret_entries = assemble(&collection);
     *ret_count = collection.count;
     return 0;
+}
+
+uint32_t log_store_take_damaged_file(struct log_store *log) {
+    return atomic_exchange(&log->damaged_file, 0);
 }

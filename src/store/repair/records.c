@@ -35,6 +35,13 @@ static char *format(const struct repair_request *request, bool flag, uint64_t ti
                      flag, time, request->cause);
 }
 
+/* Release 0.4.0 neither writes nor reads these keys. */
+static bool has_flag(const char *text, const char *key) {
+    uint64_t value;
+
+    return store_text_get_number(text, key, &value) == 0 && value != 0;
+}
+
 struct wanted_repair wanted_repair_read(const char *directory) {
     _cleanup_free_ char *text = NULL;
     struct wanted_repair wanted = {0};
@@ -42,11 +49,15 @@ struct wanted_repair wanted_repair_read(const char *directory) {
     if (store_read_file(directory, REPAIR_WANTED_FILE, &text) < 0 ||
         !parse(text, &wanted.request, &wanted.unusable, &wanted.granted_at))
         return (struct wanted_repair){0};
+    wanted.has_failed = has_flag(text, "failed");
+    wanted.log_only = has_flag(text, "log-only");
     return wanted;
 }
 
 int wanted_repair_write(const char *directory, const struct wanted_repair *wanted) {
-    _cleanup_free_ char *text = format(&wanted->request, wanted->unusable, wanted->granted_at);
+    _cleanup_free_ char *common = format(&wanted->request, wanted->unusable, wanted->granted_at);
+    _cleanup_free_ char *text =
+        xasprintf("%sfailed=%d\nlog-only=%d\n", common, wanted->has_failed, wanted->log_only);
 
     return store_replace_file(directory, REPAIR_WANTED_FILE, text);
 }

@@ -21,6 +21,8 @@
 struct wanted_repair {
     struct repair_request request;
     bool unusable;       /* the damaged files must not be used again */
+    bool has_failed;     /* they can be opened, but their damage has ended the process */
+    bool log_only;       /* the next start is to run the member without its state */
     uint64_t granted_at; /* 0: no file has been moved yet */
 };
 
@@ -60,5 +62,7 @@ bool repair_examine(struct directory *ret, const char *path, const char *name,
  */
 int repair_set_aside(const struct directory *directory, const char *name,
                      const struct last_repair *record);
+/* Creates the directories that a member needs to run without its state. */
+int repair_prepare_log_only(const char *directory);
 /* Removes a subdirectory, if it exists. */
 int repair_discard(const char *directory, const char *name);

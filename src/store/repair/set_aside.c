@@ -24,6 +24,13 @@ int repair_discard(const char *directory, const char *name) {
     return store_remove_tree(path);
 }
 
+int repair_prepare_log_only(const char *directory) {
+    _cleanup_free_ char *state = xasprintf("%s/state", directory);
+    _cleanup_free_ char *substitute = xasprintf("%s/" REPAIR_STAND_IN_DIRECTORY, directory);
+
+    return directory_make(state) ?: directory_make(substitute);
+}
+
 /* A repair that starts over keeps the first set. Files on another file system cannot be kept. */
 static int move_entry(void *data, const char *name) {
     const struct move *move = data;

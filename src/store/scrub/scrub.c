@@ -89,10 +89,10 @@ static void reload(struct scrub *scrub) {
             forget(scrub, &scrub->record.findings[i]);
 }
 
-static void note_suspect(struct scrub *scrub, uint64_t number) {
-    const struct item *item = inventory_seek(&scrub->inventory, ITEM_SORTED, number);
+static void note_suspect(struct scrub *scrub, enum item_kind kind, uint64_t number) {
+    const struct item *item = inventory_seek(&scrub->inventory, kind, number);
 
-    if (item && item->kind == ITEM_SORTED && item->number == number &&
+    if (item && item->kind == kind && item->number == number &&
         !scrub_record_find(&scrub->record, item->name))
         note(scrub, item->name, inventory_check_presence(&scrub->inventory, item) ?: -EBADMSG);
 }
@@ -279,9 +279,10 @@ static void save(struct scrub *scrub, size_t budget) {
 }
 
 void scrub_step(struct scrub *scrub, const struct scrub_options *options) {
-    if (options->suspect != 0) {
+    if (options->suspect != 0 || options->log_suspect != 0) {
         reload(scrub);
-        note_suspect(scrub, options->suspect);
+        note_suspect(scrub, ITEM_SORTED, options->suspect);
+        note_suspect(scrub, ITEM_LOG, options->log_suspect);
     }
     if (options->looks)
         look(scrub);
@@ -300,12 +301,14 @@ void scrub_step(struct scrub *scrub, const struct scrub_options *options) {
     save(scrub, options->budget);
 }
 
-static enum damage damage_of(const struct finding *finding) {
-    bool is_state = strncmp(finding->name, "state/", strlen("state/")) == 0;
+static bool is_in_state(const struct finding *finding) {
+    return strncmp(finding->name, "state/", strlen("state/")) == 0;
+}
 
+static enum damage damage_of(const struct finding *finding) {
     if (finding->doubtful || strcmp(finding->name, "lock") == 0)
         return DAMAGE_NONE;
-    return store_damage_of(finding->error, is_state ? DAMAGE_STATE : DAMAGE_MEMBER);
+    return store_damage_of(finding->error, is_in_state(finding) ? DAMAGE_STATE : DAMAGE_MEMBER);
 }
 
 struct scrub_status scrub_get_status(const struct scrub *scrub) {
@@ -320,8 +323,10 @@ struct scrub_status scrub_get_status(const struct scrub *scrub) {
         .finished_at = record->finished_at / 1000,
     };
 
-    for (size_t i = 0; i < record->finding_count; i++)
+    for (size_t i = 0; i < record->finding_count; i++) {
         status.lost = MAX(status.lost, damage_of(&record->findings[i]));
+        status.damaged_in_state += is_in_state(&record->findings[i]);
+    }
     if (record->finding_count > 0) {
         _cleanup_free_ char *first = describe(record->findings->name, record->findings->error);
 
@@ -349,7 +354,7 @@ struct scrub *scrub_open(const struct directory *directory) {
         log_finding(scrub, &scrub->record.findings[i]);
     if (store_read_file(directory->path, SUSPECT_NAME, &text) == 0 &&
         store_text_get_number(text, "number", &suspect) == 0) {
-        note_suspect(scrub, suspect);
+        note_suspect(scrub, ITEM_SORTED, suspect);
         scrub->unsaved = true;
     }
     for (size_t i = 0; i < scrub->record.finding_count; i++)

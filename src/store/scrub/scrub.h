@@ -16,11 +16,13 @@ struct scrub_options {
     bool looks;              /* for files that have gone, if a directory has changed */
     struct position log_end; /* from log_store_durable_end() */
     uint64_t suspect;        /* the number of a sorted file that has failed a read; 0: none */
+    uint64_t log_suspect;    /* the same for a log file */
 };
 
 struct scrub_status {
     size_t files, damaged_files;
-    char damage[256];     /* names the first of them and what is wrong; empty: there is none */
+    size_t damaged_in_state; /* the others belong to the log or the identity */
+    char damage[256];     /* names the first damaged file and what is wrong; empty: there is none */
     enum damage lost;     /* the worst of the findings that this incarnation has confirmed */
     bool has_more;        /* to read */
     uint64_t bytes;       /* read since scrub_open() */

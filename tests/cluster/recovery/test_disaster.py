@@ -466,29 +466,22 @@ def test_restored_and_recovered_files_belong_to_the_user_of_the_service(make_nod
 # Verification
 
 
-def test_a_node_ends_when_it_reads_a_damaged_page(make_cluster):
+def test_a_node_ends_when_a_write_needs_a_damaged_page(make_cluster):
     """And says how to look at the rest; the others serve on."""
-    cluster = make_cluster()
+    cluster = make_cluster(3, ["Repair=no"])
     write(cluster, 2000)
     cluster.wait_until_all_are_equal()
     damaged = cluster.followers()[0]
     damaged.stop()
     keys = max(damaged.data.glob("state/state-1/*.keys"), key=lambda path: path.stat().st_size)
     flip(keys, 8192 + 100)
+    run(RAFTKVCTL, f"--endpoints={cluster.leader().client_address}", "delete", "--prefix", "kept/")
     damaged.launch()
-
-    def ends_or_lists():
-        if not damaged.is_running():
-            return True
-        with damaged.client() as client:
-            return client.list_all(b"kept/", stale=True)
-
-    assert wait_until("it ends", ends_or_lists) is True
     assert damaged.wait_for_exit() == 1
-    # If the writes were slow enough to leave several files, a merge may read the page first.
     assert re.search("The state can't be (read|written): ", damaged.said())
     assert f"raftkvd --verify {damaged.name}" in damaged.said()
     cluster.assert_serves()
+    assert f"{keys.name} is damaged. Replace this member" in damaged.fails_to_start()[1]
 
 
 def test_a_start_names_the_damaged_file_that_it_reads(make_node):

@@ -4,10 +4,8 @@ import pytest
 
 from lib.backup_file import crc32c
 from lib.cluster import run
-from lib.damage import lose_log, wait_until_flushed
+from lib.damage import FINISHED, lose_log, wait_until_flushed
 from lib.waiting import wait_until
-
-FINISHED = "The repair has finished"
 
 
 def files_of(directory):

@@ -8,7 +8,8 @@ import shutil
 import pytest
 
 from lib.client import Refused
-from lib.damage import FRAGILE, PAGE, damage_unnoticed, flip, largest, lose_keys, lose_log, wait_until_flushed
+from lib.damage import FINISHED, FRAGILE, PAGE, damage_unnoticed, flip, largest, lose_keys, lose_log
+from lib.damage import wait_until_flushed
 from lib.documented import raftkvd
 from lib.faults import damaged_member_behind_proxy
 from lib.releases import FROM_0_3, build_release
@@ -19,7 +20,6 @@ from lib.waiting import PATIENT, wait_until
 from lib.writers import Writers, assert_nothing_is_lost
 
 WITHOUT_REPAIRS = FROM_0_3[0]
-FINISHED = "The repair has finished"
 
 
 def alarms(node):
@@ -126,14 +126,13 @@ def test_a_running_leader_hands_over_and_reports_its_repair(make_cluster, harm, 
     assert "yes: repaired" in ctl(node, "status").stdout and numbers(node)["repair.recent"] == 1
 
 
-def test_a_node_that_a_damaged_page_has_ended_is_repaired_at_its_next_start(make_cluster):
+def test_a_read_of_a_damaged_page_leads_to_a_repair(make_cluster):
     cluster = make_cluster(3, ["ScrubSec=0"])
     Writers(cluster.nodes, 4, 80, prefix=b"a", repeat=6).start().join()
     node = stop_a_follower(cluster)
     flip(largest(node, ".keys"), PAGE + 100)
     node.launch()
-    wait_until("a read ends it", lambda: ctl(node, "list", "--stale") and not node.is_running())
-    node.launch()
+    wait_until("a read meets it", lambda: ctl(node, "list", "--stale") and "is damaged" in node.said())
     wait_until_repaired(node)
     assert node.contents() == cluster.leader().contents()
 

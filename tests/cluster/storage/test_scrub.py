@@ -75,17 +75,15 @@ def test_the_alarm_survives_a_crash_without_another_pass(make_node):
     assert file.name in alarm(node)
 
 
-def test_the_alarm_is_raised_after_a_damaged_page_has_ended_the_node(make_node):
+def test_a_read_of_a_damaged_page_raises_the_alarm_and_leaves_the_only_member_running(make_node):
     node, _ = start(make_node, rounds=1, keys=300, size=100)
     node.stop()
     file = largest(node, ".keys")
     flip(file, PAGE + 100)
     node.start()
-    with pytest.raises((EOFError, ConnectionError)):
-        values_of(node)
-    assert node.wait_for_exit() == 1
-    node.start()
-    assert file.name in alarm(node)
+    with node.client() as client, pytest.raises(Refused, match="could not be read"):
+        client.list_all(b"")
+    assert file.name in wait_until("the alarm is raised", lambda: alarm(node))
 
 
 def test_a_damaged_record_of_the_log_is_found(make_node):

@@ -504,6 +504,7 @@ int world_setup(void **state) {
         .present_protocol = common_protocol,
         .member_protocol = member_protocol,
         .state_failed = count_state_failure,
+        .read_failed = count_state_failure,
         .fill_status = fill_nothing,
         .measure = count_measurement,
         .add_statistics = add_log_entries,

@@ -7,6 +7,7 @@
 
 #include "backup/format/backup.h"
 #include "base/version.h"
+#include "node/storage/scrubbing.h"
 #include "node/parts.h"
 #include "store/state/state_internal.h"
 #include "tests/support/fake_host.h"
@@ -63,9 +64,9 @@ void node_event(struct journal_event *event, const struct node *node, uint64_t i
     (void)about;
 }
 
-void node_state_fatal(struct node *node, const char *what, int error) {
-    (void)node;
-    fail_msg("%s: %s", what, strerror(-error));
+void scrubbing_note_failed_read(void *data, int error) {
+    (void)data;
+    fail_msg("A read has failed: %s", strerror(-error));
 }
 
 static uint64_t host_random(struct host *host) {

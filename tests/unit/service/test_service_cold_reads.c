@@ -116,7 +116,7 @@ static void damage_that_a_reader_lane_finds_is_reported(void **state) {
     ask_gets(0, 1);
     assert_int_equal(world.state_failures, 0);
     fake_host_drain(&world.host);
-    assert_error(&callers[0], ERROR_INTERNAL);
+    assert_error(&callers[0], ERROR_UNAVAILABLE);
     assert_int_equal(world.state_failures, 1);
 }
 

@@ -484,14 +484,14 @@ static void what_is_known_of_the_members_needs_no_question(void **state) {
     assert_int_equal(world.sent_count, 0);
 }
 
-static void a_node_whose_state_cannot_be_read_can_not_go_on(void **state) {
+static void a_node_whose_state_cannot_be_read_refers_to_others(void **state) {
     struct caller caller = {0};
 
     (void)state;
     world.read_error = -EIO;
     ask(&caller, get_request("key", true));
     run_jobs();
-    assert_error(&caller, ERROR_INTERNAL);
+    assert_error(&caller, ERROR_UNAVAILABLE);
     assert_int_equal(world.state_failures, 1);
     caller_clear(&caller);
 }
@@ -539,7 +539,7 @@ int main(void) {
         TEST(a_list_has_defaults_and_a_continuation),
         TEST(while_older_members_are_there_a_continuation_replaces_from),
         TEST(what_is_known_of_the_members_needs_no_question),
-        TEST(a_node_whose_state_cannot_be_read_can_not_go_on),
+        TEST(a_node_whose_state_cannot_be_read_refers_to_others),
         TEST(a_read_that_finds_no_space_for_its_pages_is_refused),
     };
 
