@@ -223,3 +223,49 @@ void damage_anything(struct machine *machine) {
         damage_below(directory);
     }
 }
+
+void damage_state(struct machine *machine) {
+    _cleanup_free_ char *directory = xasprintf("%s/state", machine->directory);
+    bool removes = chance_one_in(4);
+
+    prepare(machine, removes || chance_one_in(2));
+    if (removes)
+        remove_part(machine, "state", chance_one_in(2));
+    for (uint64_t count = removes ? 0 : chance_latency(1, 6); count > 0; count--)
+        damage_below(directory);
+}
+
+struct search {
+    const char *directory, *text;
+    bool *found;
+};
+
+static int spoil_text(void *data, const char *name) {
+    const struct search *search = data;
+    _cleanup_free_ char *path = xasprintf("%s/%s", search->directory, name);
+    _cleanup_(buffer_deinit) struct buffer content = BUFFER_NULL;
+    struct stat status;
+    const uint8_t *hit;
+
+    check(stat(path, &status) == 0);
+    if (S_ISDIR(status.st_mode))
+        return store_each_entry(path, spoil_text,
+                                &(struct search){path, search->text, search->found});
+    check(file_load(path, 0, UINT32_MAX, &content) == 0);
+    while (content.size > 0 &&
+           (hit = memmem(content.data, content.size, search->text, strlen(search->text)))) {
+        size_t at = (size_t)(hit - content.data);
+
+        write_back(path, content.data, spoil(content.data, HARM_FLIP, at, at + 1), at + 1);
+        *search->found = true;
+    }
+    return 0;
+}
+
+bool damage_text(struct machine *machine, const char *name, const char *text) {
+    bool found = false;
+
+    prepare(machine, false);
+    check(spoil_text(&(struct search){machine->directory, text, &found}, name) == 0);
+    return found;
+}

@@ -12,3 +12,8 @@ void damage_anything(struct machine *machine);
 void damage_log_end(struct machine *machine);
 /* Crashes the machine, and removes this part of its data directory. */
 void damage_remove(struct machine *machine, const char *name);
+/* Like damage_anything(), but leaves the log and the identity intact. */
+void damage_state(struct machine *machine);
+/* Corrupts a text wherever it is in this part of the data directory. Returns whether it was there.
+ */
+bool damage_text(struct machine *machine, const char *name, const char *text);

@@ -63,7 +63,7 @@ foreach name : [
   'node/peers/second_cluster', 'node/storage/compaction', 'node/storage/history', 'node/storage/storage', 'node/transfer/snapshot_streams',
   'raft/adding', 'raft/apply', 'raft/codec', 'raft/entries', 'raft/failover', 'raft/guard', 'raft/lag', 'raft/member', 'raft/send',
   'raft/promotion', 'raft/repairing', 'raft/withdrawal', 'raft/write',
-  'node/peers/repair_replies', 'node/repair/start', 'store/repair/set_aside',
+  'node/peers/repair_replies', 'node/repair/start', 'node/repair/steps', 'node/storage/scrubbing', 'store/repair/set_aside',
   'service/core/read_queue', 'service/core/flow_control', 'service/core/forward', 'service/core/known_roles', 'service/core/pinning',
   'service/condition', 'service/core/read_batch', 'service/core/reader_lanes',
   'service/core/read_index', 'service/core/stream', 'service/core/write_queue', 'service/inspect/hash',
@@ -355,15 +355,18 @@ test(
 
 test_repairs = executable(
   'test_repairs',
-  ['scenario_main.c', 'scenario.c', 'repairs.c', 'rollbacks.c', 'damage.c', 'defects.c'],
+  ['scenario_main.c', 'scenario.c', 'repairs.c', 'needed_voters.c', 'rollbacks.c', 'damage.c', 'defects.c'],
   objects: lib_defects.extract_objects(
     '../../src/node/peers/repair_replies.c',
     '../../src/node/peers/rollback.c',
     '../../src/raft/divergence.c',
     '../../src/raft/lineage.c',
     '../../src/node/repair/start.c',
+    '../../src/node/repair/steps.c',
+    '../../src/node/storage/scrubbing.c',
     '../../src/raft/promotion.c',
     '../../src/raft/repairing.c',
+    '../../src/raft/send.c',
     '../../src/store/log/log.c',
     '../../src/store/repair/set_aside.c',
   ),
@@ -393,6 +396,15 @@ foreach defect : [
   'repair-drops-log',
   # The leader does not count the healthy voters. Symptom: a member gives up its data although most are damaged.
   'repair-without-majority',
+  # A voter with a damaged state does not count. Symptom: damaged members wait for each other.
+  'repair-needs-intact-states',
+  # A leader with a damaged state grants a repair. Symptom: a member gives up its state, and gets no other.
+  'repair-from-damaged-state',
+  # A failed read of the state or of the log ends the process. Symptom of both: a needed voter goes down.
+  'damaged-read-ends-node',
+  'damaged-entry-ends-leader',
+  # A stand-in never gives way. Symptom: there is no leader, although a majority of the logs is intact.
+  'needed-voter-stands-in',
   # A successor gets its predecessor's match index (L4). Symptom: it never receives the data.
   'successor-inherits-progress',
   # A silent successor is removed like any new member. Symptom: the cluster loses a member.

@@ -1,7 +1,7 @@
 /*
  * Members lose files and disks while clients write, also during a repair, with crashes, pauses and
- * partitions. A majority always stays intact, so all must end up well without an administrator.
- * Each run then tries one special case.
+ * partitions. A majority of the logs and one state always stay intact, so all must end up well
+ * without an administrator. Each run then tries one special case.
  */
 #include <inttypes.h>
 #include <sys/param.h>
@@ -12,13 +12,16 @@
 #include "node/parts.h"
 #include "oracle.h"
 #include "proto/health.h"
+#include "repairs.h"
 #include "rollbacks.h"
+#include "rot.h"
 #include "scenario.h"
 #include "store/fs/files.h"
 #include "store/log/log_files.h"
 
 static struct patient {
     unsigned blows;
+    uint64_t struck_at;
     uint64_t life, passes; /* of its scrub, when it was last damaged or started */
     uint64_t id, applied;  /* the most that this member is known to have stored */
     bool rolled_back;
@@ -34,7 +37,7 @@ static struct member_view view_of(const struct machine *machine) {
     return view;
 }
 
-static bool has_alarm(const struct machine *machine, enum alarm alarm) {
+bool has_alarm(const struct machine *machine, enum alarm alarm) {
     Raftkv__V1__MemberStatus *status = service_local_status(node_service(machine->node));
     bool raised = health_has_alarm(status, alarm);
 
@@ -78,6 +81,12 @@ static bool has_recovered(const struct machine *machine) {
         patient->life = machine->life;
         patient->passes = scrub->passes;
     }
+    /* The damage has had its time to stay unnoticed, so the rest is only waiting. */
+    if (!node_is_in_repair(machine->node) && scrub->passes < patient->passes + 2 &&
+        world_now() >= patient->struck_at + 3 * SECOND)
+        machine->node->storage->scrubbing.interval = 1;
+    else
+        machine->node->storage->scrubbing.interval = ROT_SCRUB_MS;
     return scrub->passes >= patient->passes + 2 && scrub->damaged_files == 0 &&
            self->role == MEMBER_VOTER && view_of(machine).leader != 0 &&
            !node_is_in_repair(machine->node) && !has_alarm(machine, ALARM_DATA_DIFFERS);
@@ -117,11 +126,11 @@ static bool are_all_well(void) {
     return count_damaged() == 0 && admin_voters() == machine_count && oracle_agree();
 }
 
-static void await_repairs(void) {
+void await_repairs(void) {
     scenario_wait_for(are_all_well, 300, "a member is not repaired");
 }
 
-static void run_for(unsigned seconds) {
+void run_for(unsigned seconds) {
     for (unsigned i = 0; i < 10 * seconds; i++) {
         scenario_start_those_due();
         scenario_pass(100 * MS);
@@ -138,7 +147,25 @@ static void strike(struct machine *machine) {
         return;
     patient->blows++;
     patient->life = 0;
+    patient->struck_at = world_now();
     damage_anything(machine);
+}
+
+/* All members but one at once. A minority may lose more than its state. */
+static void strike_most(void) {
+    unsigned spared = (unsigned)chance_between(1, machine_count);
+    uint64_t logs = chance_below((machine_count + 1) / 2);
+
+    for (unsigned i = 1; i < machine_count; i++) {
+        struct machine *machine = &machines[(spared + i - 1) % machine_count + 1];
+
+        patients[machine->number].life = 0;
+        patients[machine->number].struck_at = world_now();
+        if (i <= logs)
+            damage_anything(machine);
+        else
+            damage_state(machine);
+    }
 }
 
 /* Chance alone seldom crashes a machine while it moves its files. */
@@ -149,18 +176,20 @@ static void aim_at_stand_ins(void) {
             machine_crash_at_write(&machines[i], chance_between(1, 50));
 }
 
-static void damage_with_faults(void) {
-    uint64_t end = world_now() + chance_between(20, 70) * SECOND;
-    uint64_t rarity = chance_latency(30, 1000), interval = chance_between(30, 200);
+static void damage_with_faults(bool strikes_most) {
+    uint64_t end = world_now() + chance_between(10, 40) * SECOND;
+    uint64_t rarity = chance_latency(20, 600), interval = chance_between(30, 200);
 
-    while (world_now() < end) {
+    if (strikes_most)
+        strike_most();
+    /* No time is spent on a cluster without damage. */
+    while (world_now() < end && (!strikes_most || count_damaged() > 0)) {
         scenario_start_those_due();
         if (chance_one_in(rarity))
             scenario_inject_fault();
-        if (chance_one_in(interval))
+        if (!strikes_most && (count_damaged() == 0 || chance_one_in(interval)))
             strike(&machines[chance_between(1, machine_count)]);
         aim_at_stand_ins();
-        count_damaged();
         for (unsigned i = 1; i <= machine_count; i++)
             must(machines[i].damaged || !machines[i].node || !node_is_in_repair(machines[i].node),
                  "%s is repaired without damage", machines[i].name);
@@ -378,11 +407,13 @@ static void skip_a_day(void) {
         machine_crash(&machines[i], "a day passes");
         machines[i].host.wall_clock_error += REPAIR_PERIOD_MS;
     }
-    run_for(10);
+    run_for(1);
     await_repairs();
+    run_for(1); /* until the leader has heard from all */
 }
 
-static void form_cluster(void) {
+/* An intact state is of no use once it is behind the beginning of every log. */
+static void form_cluster(bool keeps_entries) {
     bool compacts = !chance_one_in(4);
 
     machine_count = chance_one_in(2) ? 3 : (unsigned)chance_between(4, 6);
@@ -395,7 +426,7 @@ static void form_cluster(void) {
         machine->allow_join = JOIN_VOTER;
         machine->state_file_size = MAX(machine->state_file_size, 16 * 1024);
         machine->snapshot_entries = compacts ? chance_latency(5, 200) : 0;
-        machine->trailing_entries = compacts ? chance_latency(1, 100) : 0;
+        machine->trailing_entries = compacts && !keeps_entries ? chance_latency(1, 100) : 0;
         machine->snapshot_chunk_bytes = chance_latency(1024, 16 * 1024);
         machine->history_ms = 10 * 1000;
         machine->lanes[LANE_BACKGROUND].latency_high = 100 * MS;
@@ -420,21 +451,28 @@ void scenario_run(void) {
         last_writes_are_damaged,
         last_writes_are_damaged,
         power_fails_everywhere,
+        needed_voter_reads_damage,
+        needed_voter_loses_its_state,
+        leader_loads_a_damaged_entry,
+        one_state_is_intact,
+        intact_state_is_behind,
+        no_state_is_intact,
     };
+    bool strikes_most = chance_one_in(3);
 
     rolls_back = rollbacks_choose();
     if (rolls_back) {
         rollbacks_run();
         return;
     }
-    form_cluster();
+    form_cluster(strikes_most);
     clients_start(&(struct clients_options){
         .count = (unsigned)chance_between(1, 4),
         .pause = chance_between(100 * MS, SECOND),
         .requests = {.keys = (unsigned)chance_between(2, 12), .value_max = 2048},
     });
     run_for(3);
-    damage_with_faults();
+    damage_with_faults(strikes_most);
     clients_stop();
     scenario_wait_for(clients_idle, 120, "requests stay without an answer");
     await_repairs();

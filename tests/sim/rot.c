@@ -7,7 +7,7 @@
 #include "store/lsm/file/page_format.h"
 #include "store/scrub/inventory.h"
 
-enum { ROTS_MAX = 16, INTERVAL_MS = 3000, LIMIT_S = 300 };
+enum { ROTS_MAX = 16, LIMIT_S = 300 };
 
 static struct {
     bool active, stopped;
@@ -20,7 +20,7 @@ static struct {
 void rot_configure(const struct machine *machine, struct node_options *options) {
     if (machine->never_scrubs)
         return;
-    options->scrub_ms = rot.active || machine->repair != REPAIR_NO ? INTERVAL_MS : 0;
+    options->scrub_ms = rot.active || machine->repair != REPAIR_NO ? ROT_SCRUB_MS : 0;
     options->scrub_step_bytes = 8 * (size_t)machine->state_file_size;
 }
 

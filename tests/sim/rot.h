@@ -3,6 +3,8 @@
 
 #include "machine.h"
 
+enum { ROT_SCRUB_MS = 3000 };
+
 /* Before the first machine starts. */
 void rot_start(uint64_t seed);
 /* Sets the options of the scrub. */
