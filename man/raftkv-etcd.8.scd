@@ -90,6 +90,12 @@ new cluster keeps running, and closes the connections of etcd's clients; if it h
 readiness, so that it can be backed up. After a crash it may refuse that until it has a leader. Then stop it, copy its data directory, and
 start it with *--force-new-cluster* if the other members are lost.
 
+## Repair
+
+A member with damaged files gets its data back from the others, as with _Repair=yes_ in *raftkv.conf*(5). It needs no TLS for that,
+and keeps its name and the member ID that etcd's clients see. Meanwhile it is live, but not ready. A member with an empty data directory
+is not repaired: as with etcd, remove it and add it again. *--raftkv-repair=false* turns repairs off.
+
 ## The service
 
 _raftkv-etcd.service_ reads the variables in _/etc/default/raftkv-etcd_, runs as the user raftkv, and keeps its data in
@@ -326,6 +332,9 @@ Most of these become a key of *raftkv.conf*(5). A number outside the key's range
 
 *--log-outputs*
 	Log to the journal, stderr, stdout or a file. Default: _default_.
+
+*--raftkv-repair*
+	Repair=; etcd has no such setting. Default: _true_.
 
 # SETTINGS WITHOUT EFFECT
 

@@ -7,12 +7,14 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/data_files.h"
 #include "base/journal.h"
 #include "store/fs/directory.h"
 #include "store/fs/files.h"
 #include "store/fs/initial_state.h"
 #include "store/fs/last_address.h"
 #include "store/fs/sync.h"
+#include "store/repair/repair.h"
 
 /* It is empty, so that it fits on a full disk. */
 #define RESTORE_MARKER "restore-unfinished"
@@ -107,6 +109,17 @@ static void find_restored_address(const struct initial_state *initial, const cha
     strcpy(ret, own ? own->address : "");
 }
 
+/* Such a member has no readable cluster id: its identity is damaged, or is that of a successor. */
+static bool is_in_repair(const char *directory, bool has_identity) {
+    const struct last_repair last = last_repair_read(directory);
+    struct data_survey survey;
+
+    if (last_repair_is_unfinished(&last) || !store_is_missing(directory, REPAIR_WANTED_FILE))
+        return true;
+    return !has_identity && data_files_survey(directory, &survey) == 0 && survey.has_data &&
+           survey.is_of_node;
+}
+
 /* What is wrong with a file that cannot be read is reported by raftkvd. */
 bool data_directory_read(const struct settings *settings, struct stored_member *ret) {
     _cleanup_free_ char *directory = translate_data_directory(settings), *identity = NULL;
@@ -120,7 +133,7 @@ bool data_directory_read(const struct settings *settings, struct stored_member *
         find_restored_address(&initial, settings_text(settings, "name"), ret->peer_address);
     else
         last_address_read(directory, ret->peer_address);
-    return cluster_id != 0 || ret->is_restored;
+    return cluster_id != 0 || ret->is_restored || is_in_repair(directory, identity != NULL);
 }
 
 /* Each new directory is synced in its parent: the data would be lost with it. */

@@ -84,6 +84,8 @@ const struct setting setting_table[] = {
      "debug|info|warn|warning|error|dpanic|panic|fatal"},
     {"log-outputs", "default", SETTING_LIST, HONOURED,
      "Log to the journal, stderr, stdout or a file", 0, NULL},
+    {"raftkv-repair", "true", SETTING_BOOLEAN, HONOURED, "Repair=; etcd has no such setting", 0,
+     NULL},
 
     {"wal-dir", "", SETTING_TEXT, NO_EFFECT, "the log is always in the data directory", 0, NULL},
     {"max-snapshots", "0", SETTING_COUNT, NO_EFFECT, OWN_FILES, 0, NULL},

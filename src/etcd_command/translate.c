@@ -39,8 +39,9 @@ int translate(struct settings *settings, const struct stored_member *stored,
     translation_set(translation, KEY_PLAIN_PASSWORDS, "yes");
     translation_set(translation, KEY_ETCD_ACCESS_RULES, "yes");
     translation_set(translation, KEY_ETCD_LIFECYCLE, "yes");
-    /* The programs that manage etcd replace members themselves, and keep track of their ids. */
-    translation_set(translation, KEY_REPAIR, "no");
+    /* Never "empty": the programs that manage etcd wipe a member in order to add it again. */
+    translation_set(translation, KEY_REPAIR,
+                    settings_number(settings, "raftkv-repair") ? "yes" : "no");
     translation_set(translation, KEY_TLS_ETCD_RULES, "yes");
     if (r == 0)
         r = translate_member(settings, stored, translation, failure);

@@ -42,7 +42,7 @@ struct server {
     char client_address[ADDRESS_MAX + 1];
     /* Of a reservation: the role that its node is to get. MEMBER_NONE: it is no reservation. */
     enum member_role reserved_role;
-    uint64_t reservation_id;            /* of the reservation that it has filled; 0: none */
+    uint64_t reservation_id;            /* of the reservation or member that it replaces, or 0 */
     char next_address[ADDRESS_MAX + 1]; /* the peer address that it is expected to move to, or "" */
     struct server_repairs repairs;
 };
@@ -53,7 +53,7 @@ static inline bool server_is_to_vote(const struct server *server) {
            server->reserved_role == MEMBER_VOTER;
 }
 
-/* The id that etcd's clients see. It does not change when a reservation is filled. */
+/* The id that etcd's clients see. It does not change with a filled reservation or a repair. */
 static inline uint64_t server_public_id(const struct server *server) {
     return server->reservation_id ?: server->id;
 }

@@ -43,6 +43,10 @@ static void replace(struct member *member, const struct identity *there,
     successor = *old;
     successor.id = change->member_id;
     successor.repairs = change->repairs;
+    /* The programs that manage etcd keep track of its members by their ids. Without a count, some
+     * member may be too old to read this. */
+    if (change->repairs.count != 0)
+        successor.reservation_id = server_public_id(old);
     successor.role = MEMBER_STANDBY;
     successor.promoting = server_is_to_vote(old);
     configuration.servers[old - member->committed.servers] = successor;

@@ -111,6 +111,17 @@ static int check_claim(const struct node *node, const struct server *server,
     return 0;
 }
 
+/* Under raftkv-etcd, a node that has lost its identity may not know its name as a member. */
+static void remind_of_name(const struct node *node, const struct identity *from,
+                           struct announce_reply *ret) {
+    const struct configuration *members = member_configuration(node->member);
+
+    for (size_t i = 0; i < members->count; i++)
+        if (continues(&members->servers[i], from->repair.member_id) &&
+            strcmp(members->servers[i].peer_address, from->peer_address) == 0)
+            strcpy(ret->name, members->servers[i].name);
+}
+
 /* ---- whether the cluster is ready ---- */
 
 const struct server *repair_replies_find_older(struct node *node) {
@@ -397,5 +408,7 @@ bool repair_replies_answer(struct node *node, const struct identity *from,
         announce_reply_set(ret, ERROR_BUSY, "%s is being added.", from->name);
     else if (is_member)
         decide(node, server, from, ret);
+    else
+        remind_of_name(node, from, ret);
     return true;
 }

@@ -72,6 +72,9 @@ static void answered(void *data, const struct announce_reply *reply,
         strcpy(repair->leader, reply->leader_address);
         repair->look_at = node_now(node);
     } else {
+        if (reply->name[0] && node->peers->adapts_name && repair->phase == REPAIR_STANDING_IN &&
+            !repair->damaged.name[0])
+            strcpy(node->identity.name, reply->name);
         repair->answer = reply->said;
         repair->answered_at = node_now(node);
         if (reply->said.code == ERROR_OK)

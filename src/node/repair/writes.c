@@ -31,7 +31,7 @@ static int set_aside(struct repair *repair) {
     check(repair->phase == REPAIR_SETTING_ASIDE && repair->node->identity.repair.stands_in);
     check(repair->granted != DAMAGE_NONE &&
           repair->granted >= repair->node->identity.repair.damage);
-    r = repair_set_aside(&repair->damaged, repair->node->directory.name, &repair->write.last);
+    r = repair_set_aside(&repair->damaged, repair->node->identity.name, &repair->write.last);
     /* On a full disk, the member could not even open its directory again. */
     if (repair->write.lacks_space || store_space_error(r) == -ENOSPC)
         discard_damaged(repair);

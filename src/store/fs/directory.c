@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/cluster/repair.h"
 #include "base/data_files.h"
 #include "base/memory.h"
 #include "store/fs/ballast.h"
@@ -305,7 +306,7 @@ static int open_directory(struct directory *directory, const char *name, bool an
                              : directory_check_parts(directory, failure);
     if (r != 0)
         return r;
-    if (directory->cluster_id == 0)
+    if (directory->fresh || (directory->cluster_id == 0 && !is_successor(directory->member_id)))
         snprintf(directory->name, sizeof directory->name, "%s", name);
     directory_begin_run(directory, run);
     r = directory_write_identity(directory);

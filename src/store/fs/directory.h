@@ -57,7 +57,7 @@ struct directory {
  */
 int directory_open(struct directory *ret, const char *path, const char *name, uint64_t run,
                    struct failure *failure);
-/* The same under any stored name. A member of a cluster keeps that; another node gets `name`. */
+/* The same under any stored name. A member or successor keeps that; another node gets `name`. */
 int directory_open_any(struct directory *ret, const char *path, const char *name, uint64_t run,
                        struct failure *failure);
 /* Durably (write, fsync, rename, fsync of the directory) sets the cluster id and the bootstrap
