@@ -81,8 +81,11 @@ write only if it belongs to a session.
 ## Members
 
 A _voter_ counts towards the majority. A _non-voter_ only replicates the data. Each member has a name, a peer address, a
-client address, and a random ID that is generated with its data directory. A node that has lost its disk is therefore a
-new member: remove the old member, then add the new one under the same name. A cluster has at most 32 members.
+client address, and a random ID that is generated with its data directory. A cluster has at most 32 members.
+
+A member with damaged files repairs itself with data from the leader. So does one that has lost its whole disk, if it has
+_Repair=empty_ and a certificate for its name; see *raftkv.conf*(5). Otherwise a node with an empty disk is a new member: remove the old
+member, then add the new one under the same name.
 
 To move a member, restart it with new addresses in its configuration. It announces them to the cluster. If several move at
 once, list the new peer addresses of all members in _Join=_ or _InitialCluster=_ on each of them.

@@ -102,7 +102,8 @@ Changes require a restart, unless the description of the key mentions a reload (
 	Use the same entries on all nodes, in any order. This node's entry must be the address that it advertises. Nodes with
 	empty data directories form one cluster once a majority of them is up, and the others become voters when they start. An
 	empty node that finds an existing cluster creates none, and requests to join it; if it has been a member before, it
-	must be removed and added again. A majority of empty nodes that reaches no member forms a new cluster. A member uses
+	must be removed and added again, unless _Repair=empty_ replaces it.
+	A majority of empty nodes that reaches no member forms a new cluster. A member uses
 	the addresses like those of _Join_=. The setting cannot be combined with _Bootstrap=yes_ or _Join_=. Default: none.
 
 *InitialClusterToken*=
@@ -127,7 +128,8 @@ Changes require a restart, unless the description of the key mentions a reload (
 *Repair*=
 	_no_, _yes_ or _empty_. With _yes_, a member whose files are damaged, or whose data differs from a majority's, gets the data
 	from the others. If it has lost its log or identity, a new member of the same name and role replaces it. A repair begins
-	only while the other healthy voters are a majority and have a leader. A fourth repair without a day's pause is refused.
+	only while the other running voters are a majority, most voters have an intact log, and one has an intact state. Until then,
+	a member with an intact log keeps voting. A fourth repair without a day's pause is refused.
 	With _no_, a damaged node does not start.
 	_empty_ also replaces a member that starts at its address with an empty data directory, or with neither identity nor log,
 	if its certificate proves its name.
