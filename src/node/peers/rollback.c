@@ -64,6 +64,7 @@ static struct outdated_member *find(const struct node *node, uint64_t id) {
     return NULL;
 }
 
+/* A successor has no member list yet, but has the file `runs` of its predecessor's image. */
 static bool is_at_own_address(struct node *node, const struct identity *from) {
     const struct known_member *known = known_find(node, from->member_id);
     struct configuration members;
@@ -71,7 +72,7 @@ static bool is_at_own_address(struct node *node, const struct identity *from) {
 
     member_peers(node->member, &members);
     server = configuration_find(&members, from->member_id);
-    return server && strcmp(server->peer_address, from->peer_address) == 0 &&
+    return (!server || strcmp(server->peer_address, from->peer_address) == 0) &&
            (!known || strcmp(known->peer_address, from->peer_address) == 0);
 }
 
