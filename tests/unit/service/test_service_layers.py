@@ -10,7 +10,7 @@ SHARED = {"auth/rights.h", "auth/audit.h", "auth/callers.h", "history/history.h"
 
 
 def is_allowed(folder, header):
-    if header == "service.h" or header.startswith(("core/", f"{folder}/")):
+    if header in ("service.h", "condition.h") or header.startswith(("core/", f"{folder}/")):
         return True
     return (folder != "core" and header in SHARED) or (folder, header) == ("invite", "cluster/cluster.h")
 
