@@ -387,8 +387,8 @@ static void a_damaged_current_is_refused(void **fixture) {
     }
     assert_int_equal(store_replace_file(*fixture, "current", "format=5\ndirectory=state-2\n"), 0);
     assert_refused(*fixture, ERROR_INTERNAL, "state-2");
-    assert_int_equal(store_replace_file(*fixture, "current", "format=7\nanything\n"), 0);
-    assert_refused(*fixture, ERROR_INVALID_ARGUMENT, "format 7");
+    assert_int_equal(store_replace_file(*fixture, "current", "format=99\nanything\n"), 0);
+    assert_refused(*fixture, ERROR_INVALID_ARGUMENT, "format 99");
     assert_int_equal(unlink(current), 0);
     assert_refused(*fixture, ERROR_INTERNAL, "current is missing");
 
