@@ -427,9 +427,9 @@ static int open_node(struct daemon *daemon) {
     return 0;
 }
 
-static int open_ports(struct daemon *daemon, unsigned max_connections) {
+static int open_ports(struct daemon *daemon, unsigned descriptors) {
     struct failure failure;
-    int r = ports_open(&daemon->ports, daemon->node, max_connections, &failure);
+    int r = ports_open(&daemon->ports, daemon->node, descriptors, &failure);
 
     host_uv_set_links(&daemon->host, daemon->ports.links); /* also to stop after a failure */
     return r != 0 ? refuse(r, &failure) : 0;
@@ -544,7 +544,7 @@ static void record_address(const struct options *options) {
  * ports open when the node can answer. */
 static void start(struct daemon *daemon) {
     const struct options *options = daemon->options;
-    unsigned max_connections = ports_raise_descriptor_limit(options);
+    unsigned descriptors = ports_raise_descriptor_limit(options);
     bool listening;
 
     signal(SIGHUP, SIG_IGN);
@@ -554,7 +554,7 @@ static void start(struct daemon *daemon) {
         daemon->phase = PHASE_DRAINED;
         return;
     }
-    listening = open_ports(daemon, max_connections) == 0;
+    listening = open_ports(daemon, descriptors) == 0;
     check(uv_signal_start(&daemon->terminate, told_to_stop, SIGTERM) == 0);
     check(uv_signal_start(&daemon->interrupt, told_to_stop, SIGINT) == 0);
     if (!listening || open_bus(daemon) < 0) {

@@ -50,13 +50,18 @@ static void log_turned_away(struct port *port) {
     journal_field(&event, "RAFTKV_CONNECTIONS=%zu", port->connections);
     journal_field(&event, "RAFTKV_PORT=%u", port->listener.port);
     journal_with(LOG_WARNING, event.fields,
-                 "Refusing new clients: %zu connections are open, and MaxConnections= is %u.",
-                 port->connections, port->max_connections);
+                 "Refusing new clients: %zu connections are open, and MaxConnections= is %u.%s",
+                 port->connections, port->max_connections,
+                 port->connections < port->max_connections ? " The limit of open files is reached."
+                                                           : "");
 }
 
 enum port_admission port_admit(struct port *port) {
-    if (port->connections < port->max_connections) {
+    if (port->connections < port->max_connections &&
+        (!port->budget || port->budget->used < port->budget->max)) {
         port->connections++;
+        if (port->budget)
+            port->budget->used++;
         port->accepted_ever++;
         return PORT_ADMITTED;
     }
@@ -111,6 +116,8 @@ static void close_when_empty(struct port *port) {
 }
 
 void port_release(struct port *port, enum port_admission admission) {
+    if (admission == PORT_ADMITTED && port->budget)
+        port->budget->used--;
     if (admission == PORT_ADMITTED)
         port->connections--;
     else

@@ -22,14 +22,20 @@ struct port_events {
     void (*closed)(struct port *port);
 };
 
+/* The descriptors that several ports share. */
+struct port_budget {
+    size_t used, max;
+};
+
 struct port {
     struct network network;
     struct listener listener;
     struct backpressure backpressure;
-    bool starts_held;         /* may be set before port_open(); see listen_sockets.held */
-    unsigned max_connections; /* may be changed; open connections stay */
-    size_t connections;       /* that were admitted, until they have closed */
-    size_t turned_away;       /* the others */
+    bool starts_held;           /* may be set before port_open(); see listen_sockets.held */
+    unsigned max_connections;   /* may be changed; open connections stay */
+    struct port_budget *budget; /* may be set before the first connection; it outlives the port */
+    size_t connections;         /* that were admitted, until they have closed */
+    size_t turned_away;         /* the others */
     uint64_t accepted_ever, turned_away_ever;
 
     /* Private. */

@@ -69,6 +69,7 @@ int client_door_open(struct client_door **ret, const struct client_door_options 
 
     if (r != 0)
         return r;
+    door->sessions.port.budget = options->budget;
     client_door_set_limits(door, options->max_connections, options->max_in_flight);
     door->sessions.plain_passwords = options->plain_passwords;
     door->sessions.status_rule = options->status_rule;

@@ -22,6 +22,7 @@ struct client_door_options {
     const char *listen; /* HOST:PORT, of which the host may be a name, IPv4, IPv6 or a wildcard;
                            port 0: any free one. NULL: only client_door_adopt() brings connections */
     unsigned max_connections; /* further ones are told Busy and closed */
+    struct port_budget *budget; /* may be NULL */
     unsigned max_in_flight; /* requests under way on one connection; above it the connection is not
                                read */
     struct secure_rules rules; /* the credentials stay the caller's */

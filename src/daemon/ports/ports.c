@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 
 #include "api/native/client_door.h"
@@ -52,9 +53,17 @@ static void peer_describe(void *data, uint64_t member_id, struct journal_event *
 
 /* ---- opening ---- */
 
+/* Most clients usually come through one of the two ports, but must not lock out those of the other.
+ */
+static unsigned connections_of_port(const struct options *options, unsigned descriptors) {
+    return (unsigned)MIN(options->max_connections,
+                         options->listen_etcd[0] ? descriptors * 7 / 8 : descriptors);
+}
+
 unsigned ports_raise_descriptor_limit(const struct options *options) {
     uint64_t max_connections = options->max_connections, ports = options->listen_etcd[0] ? 2 : 1;
-    uint64_t kept, wanted, left;
+    uint64_t kept, wanted;
+    unsigned left;
     struct rlimit limit;
 
     check(getrlimit(RLIMIT_NOFILE, &limit) == 0);
@@ -64,14 +73,14 @@ unsigned ports_raise_descriptor_limit(const struct options *options) {
     check(getrlimit(RLIMIT_NOFILE, &limit) == 0);
     kept = DESCRIPTORS_KEPT + (options->listen_metrics[0] ? metrics_port_connections_max() : 0);
     wanted = ports * max_connections + kept;
-    if (limit.rlim_cur >= wanted)
-        return (unsigned)max_connections;
-    left = limit.rlim_cur > kept + ports ? (limit.rlim_cur - kept) / ports : 1;
+    left = (unsigned)(MAX(MIN(limit.rlim_cur, wanted), kept + 2) - kept);
+    if (connections_of_port(options, left) == max_connections)
+        return left;
     journal(LOG_WARNING,
             "The limit of open files is %" PRIu64 ", below the %" PRIu64
-            " that MaxConnections=%" PRIu64 " needs; client connections are limited to %" PRIu64,
-            (uint64_t)limit.rlim_cur, wanted, max_connections, left);
-    return (unsigned)left;
+            " that MaxConnections=%" PRIu64 " needs; client connections are limited to %u",
+            (uint64_t)limit.rlim_cur, wanted, max_connections, connections_of_port(options, left));
+    return left;
 }
 
 /* On the etcd port, the native protocol must not reveal what etcd's API withholds. */
@@ -91,9 +100,10 @@ static struct secure_rules metrics_rules(const struct certificates *certificates
     return rules;
 }
 
-int ports_open(struct ports *ports, struct node *node, unsigned max_connections,
+int ports_open(struct ports *ports, struct node *node, unsigned descriptors,
                struct failure *failure) {
     const struct options *options = ports->options;
+    unsigned max_connections = connections_of_port(options, descriptors);
     const struct links_options links = {
         .loop = ports->loop,
         .listen = options->listen_peers,
@@ -116,6 +126,7 @@ int ports_open(struct ports *ports, struct node *node, unsigned max_connections,
         .service = node_service(node),
         .listen = options->clients_on_etcd_port ? NULL : options->listen_clients,
         .max_connections = max_connections,
+        .budget = &ports->budget,
         .max_in_flight = (unsigned)options->max_in_flight,
         .rules = certificates_client_rules(ports->certificates, options),
         .plain_passwords = options->plain_passwords,
@@ -131,6 +142,7 @@ int ports_open(struct ports *ports, struct node *node, unsigned max_connections,
     const struct secure_rules metrics = metrics_rules(ports->certificates, options);
     int r = links_open(&ports->links, &links, failure);
 
+    ports->budget.max = descriptors;
     ports->service = ports->metrics.service = node_service(node);
     if (options->etcd_access_rules)
         service_use_etcd_access_rules(ports->service);
@@ -142,6 +154,7 @@ int ports_open(struct ports *ports, struct node *node, unsigned max_connections,
     if (r != 0)
         return r;
     if (ports->etcd.http) {
+        http_server_port(ports->etcd.http)->budget = &ports->budget;
         etcd_set_peer_tls(ports->etcd.etcd, links.rules.credentials != NULL);
         metrics_port_add_pages(&ports->metrics, ports->etcd.http);
     }
@@ -213,8 +226,10 @@ void ports_set_rules(struct ports *ports, const struct certificates *certificate
 
 void ports_reload(struct ports *ports, const struct certificates *newer) {
     const struct options *options = ports->options;
-    unsigned max_connections = ports_raise_descriptor_limit(options);
+    unsigned descriptors = ports_raise_descriptor_limit(options);
+    unsigned max_connections = connections_of_port(options, descriptors);
 
+    ports->budget.max = descriptors;
     client_door_set_limits(ports->clients, max_connections, (unsigned)options->max_in_flight);
     etcd_port_reload(&ports->etcd, options, max_connections);
     ports_set_rules(ports, newer);

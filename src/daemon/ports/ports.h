@@ -7,6 +7,7 @@
 #include "daemon/ports/bus_loop.h"
 #include "daemon/ports/etcd_port.h"
 #include "daemon/ports/metrics_port.h"
+#include "net/port.h"
 #include "node/node.h"
 
 /* Set the first three fields, and zero the rest. */
@@ -18,15 +19,16 @@ struct ports {
     struct links *links;         /* NULL: not open, or closed */
     struct client_door *clients; /* NULL: not open, or closed */
     struct etcd_port etcd;
+    struct port_budget budget; /* of these two ports */
     struct metrics_port metrics;
     struct bus_loop bus; /* opened by the caller */
 };
 
 /* Raises the limit of open files to the hard limit. Returns how many client connections that allows
- * on each port: at least 1, and at most MaxConnections=. */
+ * on the client port and the etcd port together; at least 2. */
 unsigned ports_raise_descriptor_limit(const struct options *options);
 /* Returns 0, or an error with a failure. Some ports may be open even then. */
-int ports_open(struct ports *ports, struct node *node, unsigned max_connections,
+int ports_open(struct ports *ports, struct node *node, unsigned descriptors,
                struct failure *failure);
 /* Logs a warning if the client or peer port is unprotected or unreachable. */
 void ports_warn_of_listeners(const struct ports *ports);

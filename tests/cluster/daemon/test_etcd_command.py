@@ -259,6 +259,6 @@ def test_the_metrics_port_leaves_descriptors_for_clients_under_a_containers_limi
     member = add(empty)
     member.settings["listen-metrics-urls"] = f"http://127.0.0.1:{free_port()}"
     member.start(wrapper=["prlimit", "--nofile=1024"])
-    assert "client connections are limited to 224" in member.said()
+    assert "client connections are limited to 392" in member.said()
     with member.client() as first, member.client() as second:
         assert first.call("status") and second.call("status")

@@ -1,12 +1,14 @@
 """Many agents, watches and roles on one node."""
 
 import resource
+import socket
 from contextlib import ExitStack
 
 import pytest
 
-from lib.cluster import RAFTKVCTL, run
-from lib.waiting import PATIENT, SANITIZED
+from lib.client import Refused
+from lib.cluster import RAFTKVCTL, free_port, run
+from lib.waiting import LIMIT, PATIENT, SANITIZED
 
 TOKEN = "raftkv-token-" + "5e" * 32
 
@@ -53,3 +55,18 @@ def test_many_roles_can_be_created_and_listed(node):
             client.call("set_role", role=dict(name=f"r{number}", permissions=permissions * (number >= 700)))
     ctl = [RAFTKVCTL, f"--endpoints={node.client_address}", "--user=agent", "--password-file=-"]
     assert "r1099" in run(*ctl, "role", "list", input=TOKEN, check=True).stdout
+
+
+def test_one_port_may_use_most_of_the_descriptors(make_node):
+    port = free_port()
+    node = make_node(bootstrap=True, settings=[f"ListenEtcd=127.0.0.1:{port}"])
+    node.start(wrapper=["prlimit", "--nofile=592"])  # 80 are left for clients
+    with ExitStack() as stack:
+        for _ in range(70):
+            connection = stack.enter_context(socket.create_connection(("127.0.0.1", port), LIMIT))
+            connection.sendall(b"GET /version HTTP/1.1\r\nHost: node\r\n\r\n")
+            assert connection.recv(4096).startswith(b"HTTP/1.1 200")
+        for _ in range(10):
+            stack.enter_context(node.client()).status()
+        with pytest.raises(Refused, match="BUSY"), node.client() as client:
+            client.status()
