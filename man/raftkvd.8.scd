@@ -97,7 +97,7 @@ terminal and as a service.
 	backup was written. With the alarm _data-differs_, a warning says that the saved data may be wrong.
 
 *--min-revision*=_N_
-	With *--restore*= or *--recover*, make all new revisions, fencing tokens and lease IDs higher than _N_ (at most 2^52).
+	With *--restore*= or *--recover*, make all new revisions and fencing tokens higher than _N_ (at most 2^52).
 
 	This is needed only if the system clock is wrong, or was wrong during an earlier restore or recovery. The new cluster
 	normally starts at a number that grows with the time, and is above any revision of the old one. If the clock is

@@ -284,7 +284,7 @@ def test_the_largest_keys_and_values_come_back(cluster, client):
 
 def test_a_compacted_point_names_the_earliest_one_and_a_backup_serves_instead(ctl, client, tmp_path):
     old = {b"c/a": b"1", b"c/b": b"2", b"c/\0/x": b"3"}
-    client.put(b"c/leased", b"", lease=(lease := grant(client)))
+    client.put(b"c/leased", b"", lease=grant(client))
     point = put_all(client, {**old, b"other": b""})
     ctl("backup", tmp_path / "backup")
     delete_prefix(client, b"")
