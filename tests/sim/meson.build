@@ -415,7 +415,7 @@ foreach defect : [
   'end-not-recorded',
   'end-not-synced',
 ]
-  test('finds-' + defect, test_repairs, args: ['1', '300', defect], suite: ['sim', 'without-sanitizers'], timeout: 600)
+  test('finds-' + defect, test_repairs, args: ['1', '600', defect], suite: ['sim', 'without-sanitizers'], timeout: 600)
 endforeach
 
 test_shared_leases = executable(

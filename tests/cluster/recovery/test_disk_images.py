@@ -6,6 +6,7 @@ import pytest
 
 from lib.cluster import RAFTKVD, run
 from lib.damage import wait_until_flushed
+from lib.etcd_command import Member, initial_cluster
 from lib.releases import LATEST, build_release
 from lib.scraping import ctl
 from lib.secured import says
@@ -97,6 +98,15 @@ def test_the_images_may_be_from_the_last_release(make_cluster):
     for node in cluster.nodes:
         node.program = RAFTKVD
     assert_the_majority_prevails(cluster, older, newer)
+
+
+def test_raftkv_etcd_repairs_such_a_member_too(make_cluster):
+    cluster = make_cluster(0)
+    cluster.nodes += [Member(cluster.directory, f"etcd{number}") for number in (1, 2, 3)]
+    for member in cluster.nodes:
+        member.settings["initial-cluster"] = initial_cluster(cluster.nodes)
+    cluster.start_all()
+    assert_the_majority_prevails(cluster, *restore_with_one_later_image(cluster))
 
 
 def test_without_repairs_it_exits_with_advice_that_works(make_cluster):
