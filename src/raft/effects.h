@@ -138,6 +138,8 @@ bool member_awaits_results(const struct member *member, uint64_t index);
 /* count 0: the entries are no longer in the log. */
 void member_loaded(struct member *member, uint64_t cookie, uint64_t first_index,
                    const struct log_entry *entries, size_t count);
+/* Whether this member lacks a state, and has a leader whose own is too old to replace its log. */
+bool member_awaits_newer_state(const struct member *member);
 /* Ends a load whose first entry is damaged. Returns false if the member cannot do without it. */
 bool member_load_failed(struct member *member, uint64_t cookie, uint64_t first_index);
 

@@ -291,6 +291,7 @@ struct member {
     struct change *change; /* the membership change or transfer in progress, or NULL */
     struct {
         uint64_t term, index;
+        uint64_t commit_index;
     } leader_log; /* the highest last index that the leader of that term has reported */
 
     /* The state of each file. */

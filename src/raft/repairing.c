@@ -81,6 +81,12 @@ bool repairing_needs_state(const struct member *member, uint64_t id, uint64_t ma
     return repairing_lacks_state(member, id) || (sender && match < sender->unreadable);
 }
 
+bool member_awaits_newer_state(const struct member *member) {
+    return repairing_lacks_state(member, member->id) && !member_has_staged(member) &&
+           libraft_followed_leader(&member->raft) != 0 &&
+           member->leader_log.commit_index <= member->entries.last_index;
+}
+
 bool repairing_has_passed_log_on(const struct member *member) {
     const struct raft_configuration *newest = &member->raft.configuration;
 

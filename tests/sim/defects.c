@@ -113,6 +113,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_REPAIR_DROPS_LOG] = "repair-drops-log",
     [DEFECT_DAMAGED_READ_ENDS_NODE] = "damaged-read-ends-node",
     [DEFECT_DAMAGED_ENTRY_ENDS_LEADER] = "damaged-entry-ends-leader",
+    [DEFECT_RECEIVER_BLOCKS_COMMITS] = "receiver-blocks-commits",
     [DEFECT_NEEDED_VOTER_STANDS_IN] = "needed-voter-stands-in",
     [DEFECT_REPAIR_NEEDS_INTACT_STATES] = "repair-needs-intact-states",
     [DEFECT_REPAIR_FROM_DAMAGED_STATE] = "repair-from-damaged-state",

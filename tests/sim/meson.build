@@ -405,6 +405,8 @@ foreach defect : [
   'damaged-entry-ends-leader',
   # A stand-in never gives way. Symptom: there is no leader, although a majority of the logs is intact.
   'needed-voter-stands-in',
+  # A member that waits for a state never takes entries again. Symptom: a restarted leader commits nothing.
+  'receiver-blocks-commits',
   # A successor gets its predecessor's match index (L4). Symptom: it never receives the data.
   'successor-inherits-progress',
   # A silent successor is removed like any new member. Symptom: the cluster loses a member.

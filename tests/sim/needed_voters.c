@@ -212,3 +212,23 @@ void no_state_is_intact(void) {
              "%s gives up its state although no other is intact", machines[i].name);
     expect_writes();
 }
+
+static bool has_grant(void) {
+    const struct last_repair last = last_repair_read(machines[1].directory);
+
+    return !machines[1].node && last_repair_is_unfinished(&last);
+}
+
+/* No state on any disk has the barrier, and the others cannot commit it again without n1. */
+void power_fails_after_the_grant(void) {
+    restart_all();
+    damage_remove(&machines[1], "state");
+    for (unsigned i = 2; i <= machine_count; i++)
+        machines[i].lanes[LANE_MERGE].hangs_until = world_now() + 6 * SECOND;
+    scenario_wait_for(has_grant, 60, "the repair does not begin");
+    for (unsigned i = 2; i <= machine_count / 2 + 1; i++)
+        machine_crash(&machines[i], "the power fails");
+    leave_bare_majority();
+    expect_writes();
+    repair_with_all();
+}

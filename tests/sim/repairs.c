@@ -457,6 +457,7 @@ void scenario_run(void) {
         one_state_is_intact,
         intact_state_is_behind,
         no_state_is_intact,
+        power_fails_after_the_grant,
     };
     bool strikes_most = chance_one_in(3);
 

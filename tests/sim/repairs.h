@@ -17,3 +17,4 @@ void leader_loads_a_damaged_entry(void);
 void one_state_is_intact(void);
 void intact_state_is_behind(void);
 void no_state_is_intact(void);
+void power_fails_after_the_grant(void);

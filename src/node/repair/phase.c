@@ -16,8 +16,8 @@ static const unsigned transitions[REPAIR_PHASE_COUNT] = {
     /* If no member can serve, a damaged state is better than none. */
     [REPAIR_VOTING] = TO(CLOSING) | TO(ASKING),
     [REPAIR_SETTING_ASIDE] = TO(RECEIVING) | TO(STANDING_IN),
-    /* The new files may be damaged too. */
-    [REPAIR_RECEIVING] = TO(FINISHING) | TO(ASKING),
+    /* The new files may be damaged too, or the leader may need this member to commit. */
+    [REPAIR_RECEIVING] = TO(FINISHING) | TO(ASKING) | TO(VOTING),
     [REPAIR_FINISHING] = TO(HEALTHY) | TO(RECEIVING),
 };
 

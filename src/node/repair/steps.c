@@ -7,6 +7,7 @@
 #include "node/peers/peers.h"
 #include "node/repair/repair.h"
 #include "node/storage/storage.h"
+#include "node/transfer/transfer.h"
 #include "proto/requests.h"
 #include "service/condition.h"
 
@@ -154,6 +155,22 @@ static void advance_voter(struct node *node) {
         repair_ask(node);
 }
 
+/* A leader that has crashed may have to commit the barrier again, and need this member for that. */
+static void advance_receiver(struct node *node) {
+    enum { STUCK_MS = 5000 };
+    struct repair *repair = node->repair;
+
+    if (!member_awaits_newer_state(node->member) || staging_is_active(node) ||
+        node->repair_policy == REPAIR_NO || DEFECT(RECEIVER_BLOCKS_COMMITS)) {
+        repair->stuck_since = 0;
+        finish_if_well(node);
+    } else if (repair->stuck_since == 0) {
+        repair->stuck_since = node_now(node);
+    } else if (node_now(node) >= repair->stuck_since + STUCK_MS) {
+        repair_resume_voting(node);
+    }
+}
+
 static void advance_member(struct node *node) {
     update_request(node);
     if (should_make_room(node))
@@ -163,7 +180,7 @@ static void advance_member(struct node *node) {
     else if (node->repair->phase == REPAIR_ASKING)
         repair_ask(node);
     else if (node->repair->phase == REPAIR_RECEIVING)
-        finish_if_well(node);
+        advance_receiver(node);
 }
 
 void repair_tick(struct node *node) {

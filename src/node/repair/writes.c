@@ -128,11 +128,17 @@ void repair_resume_member(struct node *node) {
 void repair_resume_voting(struct node *node) {
     struct repair *repair = node->repair;
 
+    if (repair->phase == REPAIR_RECEIVING) {
+        /* The next grant continues this repair. */
+        repair->wanted = (struct wanted_repair){repair->last.request, .unusable = true,
+                                                .granted_at = repair->last.time};
+        node->identity.repair = repair->last.request;
+    }
     check(repair->wanted.request.damage == DAMAGE_STATE);
     repair->wanted.log_only = true;
     repair->leaderless = 0; /* if the disk is full, it asks again */
     start_write(node, (struct repair_write){.run = write_wanted,
-                                            .during = REPAIR_STANDING_IN,
+                                            .during = repair->phase,
                                             .then = REPAIR_VOTING,
                                             .reopens = true,
                                             .last = repair->last});
