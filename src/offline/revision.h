@@ -1,5 +1,5 @@
 /*
- * The revision at which a restored or recovered cluster starts. Fencing tokens and lease ids are
+ * The revision at which a restored or recovered cluster starts. Fencing tokens are
  * revisions, so it must exceed every revision that the old cluster issued, including the lost ones
  * and those of earlier restores of the same backup. Only the clock links these clusters: the new
  * one starts at a number that grows with the time, faster than a cluster writes on average.

@@ -53,8 +53,8 @@ class State:
             [(kind, fields)] = operation.items()
             getattr(self, kind)(revision, **fields)
 
-    def grant_lease(self, revision, ttl_ms):
-        self.leases[revision] = ttl_ms
+    def grant_lease(self, _, ttl_ms, lease):
+        self.leases[lease] = ttl_ms
 
     def revoke_lease(self, _, lease):
         del self.leases[lease]
@@ -108,15 +108,16 @@ class Writer:
         return wait_until(f"{kind} is answered", partial(self.attempt, kind, fields, numbered))
 
     def write(self, kind, **fields):
-        """Returns the revision, or 0 if a lease has expired."""
+        """Returns the revision or the ID of a new lease, or 0 if a lease has expired."""
         sent = time.time()
         response = self.call(kind, fields, numbered=True)
         if response.HasField("error"):
             assert Refused(response.error).code == "NOT_FOUND" and fields["lease"] in self.expiring, response
             return 0
         revision = getattr(response, kind).revision
-        self.writes.append(Write(revision, sent, time.time(), effect_of(kind, **fields)))
-        return revision
+        granted = {"lease": response.grant_lease.lease} if kind == "grant_lease" else {}
+        self.writes.append(Write(revision, sent, time.time(), effect_of(kind, **fields, **granted)))
+        return granted.get("lease", revision)
 
     def key(self):
         return b"k/%d/%d" % (self.random.randrange(5), self.random.randrange(12))

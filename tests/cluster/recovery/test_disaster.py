@@ -372,9 +372,9 @@ def test_what_can_t_be_restored_says_why(make_node, directory):
 
 
 def issue_numbers(node):
-    """A new revision, lease id and fencing token."""
+    """A new revision and fencing token."""
     with node.client() as client:
-        numbers = [client.put(b"key", b"value").revision, client.call("grant_lease", ttl_ms=60000).lease]
+        numbers = [client.put(b"key", b"value").revision]
     result = run(RAFTKVCTL, f"--endpoints={node.client_address}", "lock", "job", "--", "printenv", "RAFTKV_LOCK_TOKEN")
     return [*numbers, int(result.stdout)]
 
@@ -391,6 +391,7 @@ def test_no_number_is_issued_twice_and_old_watches_end(make_node, directory):
     issue_numbers(node)
     first, latest = directory / "first", directory / "latest"
     take_backup(node, first)
+    leases = []
     for backup in (first, first, latest, None, first):
         take_backup(node, latest)
         before = issue_numbers(node)
@@ -402,6 +403,9 @@ def test_no_number_is_issued_twice_and_old_watches_end(make_node, directory):
         node.start()
         assert all(max(before) + 10000 < number < 2**51 for number in issue_numbers(node))
         assert_compacted(node, max(before) + 1)
+        with node.client() as client:
+            leases.append(client.call("grant_lease", ttl_ms=60000).lease)
+    assert len(set(leases)) == len(leases)
 
 
 def test_a_cluster_works_with_revisions_that_cross_a_multiple_of_2_to_the_32(make_cluster):
