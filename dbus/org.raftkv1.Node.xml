@@ -499,6 +499,14 @@
     </property>
 
     <!--
+        LastBackup: the Unix time of the cluster's newest backup or archived point, or 0 if none is known. One that another
+        member has served may count a minute later. Changes are not signalled.
+    -->
+    <property name="LastBackup" type="t" access="read">
+      <annotation name="org.freedesktop.DBus.Property.EmitsChangedSignal" value="false"/>
+    </property>
+
+    <!--
         AvoidsLeadership: whether the node has Leadership=avoid. Changes are not signalled.
     -->
     <property name="AvoidsLeadership" type="b" access="read">

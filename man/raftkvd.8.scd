@@ -244,6 +244,9 @@ _8545f91c7d0f4acdb5af74442c3c4012_
 _82c7529cce924c62b1b74d910a613b7e_
 	The node has created a second cluster in place of a member of another, and stops. RAFTKV_TERM, RAFTKV_MEMBER, RAFTKV_PEER.
 
+_4be07d19a3c6428f9d5e61f2b8a07c35_
+	The node has raised the alarm _other-cluster_. RAFTKV_TERM, RAFTKV_MEMBER, RAFTKV_PEER.
+
 _c6634ece5ccb4fd8a8e8374488421c03_
 	The node's certificate or a CA expires soon or has expired, or a CRL has expired. RAFTKV_CERTIFICATE_ENDS.
 

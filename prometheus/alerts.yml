@@ -237,6 +237,17 @@ groups:
             The member works, but could not catch up after a long outage. Enlarge the file system, or delete
             keys, until a second copy of the state fits. See guide/disk-space.md.
 
+      - alert: RaftkvOtherCluster
+        expr: raftkv_alarm{alarm="other-cluster"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} has met a cluster that claims the same member'
+          description: >-
+            Members from before a recovery or restore are running, so two clusters may be accepting writes.
+            Stop the one that you do not want to keep. See guide/recovery.md.
+
       - alert: RaftkvOverloaded
         expr: raftkv_alarm{alarm="overloaded"} == 1
         for: 5m

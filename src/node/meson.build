@@ -18,6 +18,8 @@ lib_node = static_library(
     'peers/copies.c',
     'peers/incarnations.c',
     'peers/known_members.c',
+    'peers/last_backup.c',
+    'peers/other_cluster.c',
     'peers/relocation.c',
     'peers/removal.c',
     'peers/repair_replies.c',

@@ -135,6 +135,10 @@ static int dispatch(struct node *node, uint64_t from, Raftkv__V1__PeerMessage *m
     case RAFTKV__V1__PEER_MESSAGE__BODY_READ_INDEX_RESPONSE:
         service_read_index_response(node->service, from, message->read_index_response);
         break;
+    case RAFTKV__V1__PEER_MESSAGE__BODY_LAST_BACKUP:
+        if (member_is_peer(node->member, from))
+            last_backup_note(node, message->last_backup->time);
+        break;
     case RAFTKV__V1__PEER_MESSAGE__BODY__NOT_SET:
         break; /* a newer kind of message */
     default:

@@ -94,6 +94,8 @@ static const struct node_part parts[] = {
     {relocation_tick, relocation_flush, relocation_deadline, NULL, NULL},
     {rollback_tick, NULL, rollback_deadline, NULL, NULL},
     {copies_tick, NULL, copies_deadline, NULL, NULL},
+    {other_cluster_tick, NULL, other_cluster_deadline, NULL, NULL},
+    {last_backup_tick, NULL, last_backup_deadline, NULL, NULL},
     {repair_tick, NULL, repair_deadline, NULL, NULL},
     {NULL, stop_advance, stop_deadline, NULL, NULL},
 };

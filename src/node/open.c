@@ -207,6 +207,7 @@ static int open_all(struct node *node, const struct node_options *options,
     if (result == 0)
         node->storage->merge.backlog = state_get_backlog(node->state);
     incarnations_load(node);
+    last_backup_load(node);
     log_recovery_deinit(&recovery);
     return name_failure(result, node, failure);
 }
@@ -375,6 +376,7 @@ static int open_node(struct node **ret, struct host *host, const struct node_opt
         .read_failed = scrubbing_note_failed_read,
         .fill_status = status_fill,
         .measure = measure_start,
+        .note_backup = last_backup_note,
         .add_statistics = add_statistics,
         .damage_of = repair_replies_damage_of,
     };

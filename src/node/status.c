@@ -62,6 +62,8 @@ void status_fill(void *data, Raftkv__V1__MemberStatus *status) {
     if (node->repair->phase == REPAIR_VOTING)
         fill_leader(node, status);
     history_fill_status(node, status);
+    status->last_term = member_last_term(node->member);
+    status->last_backup = last_backup_time(node);
     status->snapshot_count = node->storage->compaction.stats.count;
     status->snapshot_index = node->storage->compaction.stats.index;
     status->snapshot_milliseconds = node->storage->compaction.stats.duration_ms;

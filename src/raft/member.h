@@ -136,6 +136,8 @@ void member_get_view(const struct member *member, struct member_view *ret);
 void member_get_standing(const struct member *member, struct standing *standing);
 /* The random id of the term that this member leads; 0 if it does not lead. */
 uint64_t member_term_id(const struct member *member);
+/* The term of the last entry in the log; 0: there is none. */
+uint64_t member_last_term(const struct member *member);
 /* server_public_id() of this member, also after its removal. */
 uint64_t member_public_id(const struct member *member);
 /* member_view.removed, without computing the rest of the view. */

@@ -171,3 +171,7 @@ bool member_busy(const struct member *member) {
             return true;
     return false;
 }
+
+uint64_t member_last_term(const struct member *member) {
+    return entries_term(&member->entries, member->entries.last_index);
+}

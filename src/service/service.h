@@ -282,6 +282,8 @@ struct service_node {
     void (*state_failed)(void *data, int error);
     /* A read for a client has failed. The node goes on. */
     void (*read_failed)(void *data, int error);
+    /* A backup or an archive has the data up to this Unix time. May be NULL. */
+    void (*note_backup)(void *data, uint64_t time);
     /* Fills in what the status says of snapshots; what it allocates goes to the message. */
     void (*fill_status)(void *data, Raftkv__V1__MemberStatus *status);
     /* Begins to measure log and state, unless that is under way; service_measured() tells the end,

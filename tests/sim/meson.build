@@ -163,6 +163,8 @@ foreach defect, how : {
   'copy-takes-part': ['100', '--faults=copy'],
   # A node with Bootstrap=yes and an empty disk ignores its former peers. Symptom: it serves after one of them has connected.
   'second-cluster-serves': ['30', '--faults=bootstrap'],
+  # A member ignores that its peer now belongs to another cluster. Symptom: it has no alarm after the refusal.
+  'other-cluster-unnoticed': ['30', '--faults=bootstrap'],
   # A restarted member forgets the latest incarnations of the others. Symptom: a member takes part with the disk of an earlier one.
   'runs-forgotten': ['100', '--faults=old'],
   # Metrics wait for the log and state lanes without a limit. Symptom: a scrape is not answered in time.

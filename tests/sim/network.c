@@ -297,6 +297,8 @@ static void on_welcome(struct happening *happening) {
     if (connection->failure.code != ERROR_OK) {
         remark("%s: no link to %s: %s", link->machine->name, link->peer.address,
                connection->failure.message);
+        node_link_failed(link->machine->node, &link->peer, &connection->failure);
+        second_clusters_check_refusal(link->machine, &connection->failure);
         break_connection(connection);
         return;
     }

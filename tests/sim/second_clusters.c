@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "admin.h"
+#include "proto/health.h"
 
 static struct {
     struct machine *original; /* NULL: no second cluster runs */
@@ -49,12 +50,27 @@ void second_clusters_make_way(const struct machine *original) {
         second_clusters_stop();
 }
 
+static bool has_alarm(const struct machine *machine) {
+    Raftkv__V1__MemberStatus *status = service_local_status(node_service(machine->node));
+    bool is_raised = health_has_alarm(status, ALARM_OTHER_CLUSTER);
+
+    raftkv__v1__member_status__free_unpacked(status, NULL);
+    return is_raised;
+}
+
+void second_clusters_check_refusal(const struct machine *machine, const struct failure *failure) {
+    if (failure->reason == RAFTKV__V1__ERROR_REASON__ERROR_REASON_OTHER_CLUSTER)
+        must(has_alarm(machine), "%s has no alarm, although its peer is in another cluster",
+             machine->name);
+}
+
 void second_clusters_check_call(const struct machine *machine, const struct peer *expected) {
     struct member_view view;
 
     member_get_view(node_member(machine->node), &view);
     must(!view.serving || strcmp(expected->name, machine->name) != 0,
          "%s serves a second cluster, although the first one has called it", machine->name);
+    must(!second.unrelated || !has_alarm(machine), "an unrelated cluster has raised an alarm");
 }
 
 void second_clusters_look(struct machine *machine) {

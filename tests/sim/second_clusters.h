@@ -13,5 +13,7 @@ void second_clusters_stop(void);
 void second_clusters_make_way(const struct machine *original);
 /* Checks a machine with `second_cluster` after a hello for `expected` has reached it. */
 void second_clusters_check_call(const struct machine *machine, const struct peer *expected);
+/* Checks a machine whose link has failed. */
+void second_clusters_check_refusal(const struct machine *machine, const struct failure *failure);
 /* Checks such a machine at the end of its turn. */
 void second_clusters_look(struct machine *machine);

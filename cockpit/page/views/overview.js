@@ -1,7 +1,7 @@
 // The cluster's health, members and traffic. Any user may see these.
 
 import { h } from "../ui/dom.js";
-import { NONE, capitalize, count, hexId, size } from "../ui/format.js";
+import { NONE, capitalize, count, duration, hexId, size } from "../ui/format.js";
 import { plot } from "../ui/plot.js";
 import { badge, button, card, details, table } from "../ui/widgets.js";
 import { alarms } from "./alarms.js";
@@ -34,6 +34,13 @@ function verdict(health) {
     ];
 }
 
+// Older nodes lack the property.
+function backupAge(time) {
+    if (time === undefined)
+        return NONE;
+    return Number(time) ? `${duration(Math.max(0, Date.now() - Number(time) * 1000))} ago` : "None known";
+}
+
 function summary({ status, traffic }, health) {
     return card("Cluster", h("span.muted", `ID ${hexId(status.ClusterID)}`), details({
         Health: verdict(health),
@@ -44,6 +51,7 @@ function summary({ status, traffic }, health) {
         Keys: count(traffic.value("raftkv_keys")),
         "State on disk": size(traffic.value("raftkv_state_bytes")),
         "Free space": size(traffic.value("raftkv_disk_free_bytes")),
+        "Last backup": backupAge(status.LastBackup),
     }));
 }
 

@@ -8,6 +8,7 @@ const char *alarm_name(enum alarm alarm) {
         [ALARM_DISK_SLOW] = "disk-slow",
         [ALARM_NO_SPACE] = "no-space",
         [ALARM_QUOTA_REACHED] = "quota-reached",
+        [ALARM_OTHER_CLUSTER] = "other-cluster",
         [ALARM_REPAIRING] = "repairing",
         [ALARM_CERTIFICATE_ENDS] = "certificate-ends",
         [ALARM_NO_SPACE_FOR_SNAPSHOT] = "no-space-for-snapshot",

@@ -113,6 +113,8 @@ static const char *const of_alarms[ALARM_COUNT] = {
                                "journal says if a CA expires instead.",
     [ALARM_NO_SPACE_FOR_SNAPSHOT] =
         "Free enough space on the member's disk for a second copy of the data.",
+    [ALARM_OTHER_CLUSTER] = "Two clusters may be accepting writes. Stop the nodes of the one that "
+                            "you do not want to keep, and let them join the other.",
     [ALARM_OVERLOADED] = "Find the source of the large reads with \"raftkvctl clients\".",
 };
 

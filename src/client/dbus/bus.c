@@ -178,6 +178,8 @@ static int read_property(sd_bus_message *m, const char *name, void *data) {
         return sd_bus_message_read(m, "v", "t", &self->history_milliseconds);
     if (strcmp(name, "HistoryBytes") == 0)
         return sd_bus_message_read(m, "v", "t", &self->history_bytes);
+    if (strcmp(name, "LastBackup") == 0)
+        return sd_bus_message_read(m, "v", "t", &self->last_backup);
     if (strcmp(name, "AvoidsLeadership") == 0)
         return sd_bus_message_read(m, "v", "b", &self->avoids_leadership);
     return sd_bus_message_skip(m, "v");

@@ -33,6 +33,10 @@ static void peer_receive_part(void *data, uint64_t from) {
     node_receive_part(data, from);
 }
 
+static void peer_link_failed(void *data, const struct peer *peer, const struct failure *failure) {
+    node_link_failed(data, peer, failure);
+}
+
 static void peer_announced(void *data, const struct identity *from, struct announce_reply *ret) {
     node_announced(data, from, ret);
 }
@@ -113,6 +117,7 @@ int ports_open(struct ports *ports, struct node *node, unsigned descriptors,
                 .identity = peer_identity,
                 .admit = peer_admit,
                 .misdialled = peer_misdialled,
+                .link_failed = peer_link_failed,
                 .announced = peer_announced,
                 .check_welcome = peer_check_welcome,
                 .receive = peer_receive,

@@ -243,6 +243,7 @@ static void take_refusal(struct attempt *attempt, const Raftkv__V1__Refusal *ref
     hello_get_refusal(refusal, attempt->dial->options.self, &failure);
     failure_set(&named, failure.code, "The node at %s refused the link: %.400s",
                 attempt->dial->address, failure.message);
+    named.reason = refusal->error ? refusal->error->reason : 0;
     fail_attempt(attempt, &named);
 }
 

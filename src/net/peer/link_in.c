@@ -94,6 +94,7 @@ static void refuse(struct link_in *link, const struct failure *failure) {
     complain_of(link, "Refused a link from %s: %s", link->address, message);
     raftkv__v1__error__init(&error);
     error.code = (Raftkv__V1__ErrorCode)failure->code;
+    error.reason = (Raftkv__V1__ErrorReason)failure->reason;
     error.message = message;
     refusal.error = &error;
     frame.body_case = RAFTKV__V1__LINK_FRAME__BODY_REFUSAL;

@@ -115,6 +115,10 @@ static void try_the_other_address(struct link_out *link) {
 }
 
 static void fail(struct link_out *link, const struct failure *failure) {
+    const struct links_handler *handler = &link->links->handler;
+
+    if (handler->link_failed && !link->learned)
+        handler->link_failed(handler->data, &link->peer, failure);
     note_failure(link, failure);
     try_the_other_address(link);
     wait_before_dialling(link, backoff(link));

@@ -117,8 +117,12 @@ int node_admit(struct node *node, const struct identity *from, uint64_t expected
         result = admission_check_identity(node, from, failure);
     if (result == 0)
         result = check_membership(node, from, failure);
-    if (result != 0)
+    if (expected == node->identity.member_id)
+        other_cluster_note_call(node, from);
+    if (result != 0) {
+        other_cluster_explain(node, from, failure);
         return result;
+    }
     remember(node, from);
     known_find(node, from->member_id)->has_new_link = true;
     return 0;

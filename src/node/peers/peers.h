@@ -163,6 +163,21 @@ struct second_cluster {
     uint64_t caller_id, called_at;
 };
 
+struct other_cluster {
+    uint64_t caller_id; /* the member id of the last node that has raised the alarm by calling */
+    uint64_t ends_at;   /* 0: the alarm is not raised */
+};
+
+/* `time` and `saved` are Unix times in seconds; 0: none. */
+struct last_backup {
+    uint64_t time;
+    uint64_t saved;    /* in the file, or being written to it */
+    uint64_t share_at; /* when to send it to the members again */
+    char *text;        /* that is being written; NULL: none */
+    struct job job;
+    int result;
+};
+
 /* Another member's last request for a repair. */
 struct repaired_member {
     uint64_t id;
@@ -215,6 +230,8 @@ struct peers {
     struct rollback rollback;
     struct relocation relocation;
     struct second_cluster second;
+    struct other_cluster other;
+    struct last_backup last_backup;
     struct repair_replies repairs;
     struct callers callers;
     bool outdated; /* the leader has found this data directory out of date */
@@ -333,6 +350,24 @@ bool rollback_contradicts(const struct node *node, const struct identity *from);
 bool rollback_needs_majority(const struct node *node, const struct identity *from);
 void rollback_tick(struct node *node);
 uint64_t rollback_deadline(const struct node *node);
+
+/* other_cluster.c */
+/* A node has dialled this one by its name or by its member id. */
+void other_cluster_note_call(struct node *node, const struct identity *from);
+/* Adds the reason to the refusal of a link, if that call has raised the alarm. */
+void other_cluster_explain(const struct node *node, const struct identity *from,
+                           struct failure *failure);
+void other_cluster_tick(struct node *node);
+uint64_t other_cluster_deadline(const struct node *node);
+
+/* last_backup.c */
+void last_backup_load(struct node *node);
+/* Implements service_node.note_backup(), and takes the times that members send. */
+void last_backup_note(void *data, uint64_t time);
+/* 0: none is known. */
+uint64_t last_backup_time(const struct node *node);
+void last_backup_tick(struct node *node);
+uint64_t last_backup_deadline(const struct node *node);
 
 /* second_cluster.c */
 /* This node has just created its cluster. */

@@ -93,6 +93,8 @@ void node_misdialled(struct node *node, const struct identity *from, const struc
 
     if (from->cluster_id != 0)
         node->peers->turned_away = true;
+    if (strcmp(expected->name, node->identity.name) == 0)
+        other_cluster_note_call(node, from);
     if (formation_has_other_token(&node->identity, from))
         return;
     if (node->identity.cluster_id == 0 && from->cluster_id != 0 &&

@@ -159,6 +159,8 @@ static void note_archived(struct call *call, const Raftkv__V1__Response *respons
         return;
     service->archived_time = time;
     service->archived_at = service->host->now(service->host);
+    if (service->node->note_backup)
+        service->node->note_backup(service->node->data, time);
 }
 
 /* Whatever the clocks show, the lag is at least the time since the last progress. */

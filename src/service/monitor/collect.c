@@ -130,6 +130,8 @@ static void execute_record_backup(struct call *call) {
     monitor->backup.taken = backup->taken;
     monitor->backup.revision = backup->revision;
     monitor->backup.size = backup->size;
+    if (call->service->node->note_backup)
+        call->service->node->note_backup(call->service->node->data, backup->taken);
     call_answer(call, RESPONSE_OF(RECORD_BACKUP, record_backup, &body));
 }
 

@@ -1,0 +1,115 @@
+/*
+ * The time of the cluster's last backup or archived point. Members tell each other, and keep it in
+ * a file, so that it outlives the machine that took the backup. It is not in the log, because a
+ * backup must neither need a leader nor create a revision.
+ */
+#include <inttypes.h>
+
+#include "base/defect.h"
+#include "node/peers/peers.h"
+#include "store/fs/sync.h"
+
+#define LAST_BACKUP_FILE "last-backup"
+
+enum {
+    INTERVAL_S = 60,    /* an archive advances every second, which is not worth a sync */
+    SKEW_MAX_S = 5 * 60 /* a time further in the future would hide all later backups */
+};
+
+static bool is_plausible(const struct node *node, uint64_t time) {
+    return time <= node->host->wall_clock(node->host) / 1000 + SKEW_MAX_S;
+}
+
+/* Errors are ignored, since the members send the time again. */
+void last_backup_load(struct node *node) {
+    struct last_backup *last = &node->peers->last_backup;
+    _cleanup_free_ char *text = NULL;
+    uint64_t cluster_id;
+
+    if (store_read_file(node->directory.path, LAST_BACKUP_FILE, &text) == 0 &&
+        store_text_get_cluster_id(text, &cluster_id) == 0 &&
+        cluster_id == node->directory.cluster_id &&
+        store_text_get_number(text, "time", &last->time) == 0)
+        last->saved = last->time;
+    last->share_at = node->host->now(node->host) + INTERVAL_S * 1000;
+}
+
+uint64_t last_backup_time(const struct node *node) {
+    uint64_t time = node->peers->last_backup.time;
+
+    return is_plausible(node, time) ? time : 0;
+}
+
+void last_backup_note(void *data, uint64_t time) {
+    struct node *node = data;
+    struct last_backup *last = &node->peers->last_backup;
+
+    if (node->identity.cluster_id == 0 || time <= last_backup_time(node) ||
+        !is_plausible(node, time))
+        return;
+    if (time >= last_backup_time(node) + INTERVAL_S)
+        last->share_at = node->host->now(node->host);
+    last->time = time;
+}
+
+static void write_work(struct job *job) {
+    struct peers *peers = container_of(job, struct peers, last_backup.job);
+
+    peers->last_backup.result =
+        store_replace_file(peers->node->directory.path, LAST_BACKUP_FILE, peers->last_backup.text);
+}
+
+static void write_done(struct job *job) {
+    struct last_backup *last = container_of(job, struct last_backup, job);
+
+    free(TAKE(last->text));
+    if (last->result < 0)
+        last->saved = 0;
+}
+
+static void save(struct node *node) {
+    struct last_backup *last = &node->peers->last_backup;
+
+    if (last->text || last->saved == last->time)
+        return;
+    last->saved = last->time;
+    last->text = xasprintf("cluster=%" PRIu64 "\ntime=%" PRIu64 "\n", node->identity.cluster_id,
+                           last->time);
+    last->job = (struct job){.run = write_work, .done = write_done};
+    node->host->submit(node->host, LANE_BACKGROUND, &last->job);
+}
+
+static void send_to(struct node *node, uint64_t member_id) {
+    Raftkv__V1__PeerMessage message = RAFTKV__V1__PEER_MESSAGE__INIT;
+    Raftkv__V1__LastBackup body = RAFTKV__V1__LAST_BACKUP__INIT;
+    uint8_t *data;
+    size_t size;
+
+    body.time = node->peers->last_backup.time;
+    message.body_case = RAFTKV__V1__PEER_MESSAGE__BODY_LAST_BACKUP;
+    message.last_backup = &body;
+    data = pack(&message.base, 0, &size);
+    node->host->send(node->host, member_id, false, data, size);
+}
+
+uint64_t last_backup_deadline(const struct node *node) {
+    const struct last_backup *last = &node->peers->last_backup;
+
+    return last->time == 0 || node->stopping ? UINT64_MAX : last->share_at;
+}
+
+void last_backup_tick(struct node *node) {
+    const struct configuration *members = member_configuration(node->member);
+    uint64_t now = node->host->now(node->host);
+
+    if (now < last_backup_deadline(node))
+        return;
+    node->peers->last_backup.share_at = now + INTERVAL_S * 1000;
+    save(node);
+    for (size_t i = 0; i < members->count && !DEFECT(LAST_BACKUP_NOT_SHARED); i++) {
+        uint64_t id = members->servers[i].id;
+
+        if (id != node->identity.member_id && known_member_protocol(node, id) >= PROTOCOL_V8)
+            send_to(node, id);
+    }
+}
