@@ -250,6 +250,9 @@ _4be07d19a3c6428f9d5e61f2b8a07c35_
 _c6634ece5ccb4fd8a8e8374488421c03_
 	The node's certificate or a CA expires soon or has expired, or a CRL has expired. RAFTKV_CERTIFICATE_ENDS.
 
+_71f3c8a25d0e4b6c8a94e2d7035b1fc6_
+	The node has completed a stage of *raftkvctl certificate rotate*.
+
 _9d41c7e2a85b4f0693be5a1c70d82f64_
 	The node has renewed its certificate, or that of a user.
 

@@ -248,6 +248,17 @@ groups:
             Members from before a recovery or restore are running, so two clusters may be accepting writes.
             Stop the one that you do not want to keep. See guide/recovery.md.
 
+      - alert: RaftkvOldCATrusted
+        expr: raftkv_alarm{alarm="old-ca-trusted"} == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} has not finished replacing its CA'
+          description: >-
+            Anyone with the old CA's key may still have access. Repeat "raftkvctl certificate rotate". See
+            guide/certificates.md.
+
       - alert: RaftkvOverloaded
         expr: raftkv_alarm{alarm="overloaded"} == 1
         for: 5m

@@ -76,6 +76,8 @@ static const struct request_kind kinds[REQUEST_BODY_LIMIT] = {
     [REQUEST(WHO_AM_I)] = {"who-am-i", 3, RESPONSE(WHO_AM_I), 0},
     [REQUEST(RENEW_CERTIFICATE)] = {"renew-certificate", 6, RESPONSE(RENEW_CERTIFICATE),
                                     REQUEST_LEADER},
+    [REQUEST(ROTATE_AUTHORITY)] = {"rotate-authority", 8, RESPONSE(ROTATE_AUTHORITY),
+                                   REQUEST_PINNED},
     [REQUEST(EDIT_ACCESS)] = {"edit-access", 5, RESPONSE(EDIT_ACCESS),
                               REQUEST_WRITES | REQUEST_LEADER},
 

@@ -48,6 +48,13 @@ foreach name : ['raftkv-singleton@.service', 'raftkv-guard@.service']
     install_dir: unit_directory,
   )
 endforeach
+rotate_unit = configure_file(
+  input: 'raftkv-rotate@.service.in',
+  output: 'raftkv-rotate@.service',
+  configuration: {'LIBEXECDIR': get_option('prefix') / get_option('libexecdir')},
+  install_dir: unit_directory,
+)
+install_data('raftkv-rotate.socket', install_dir: unit_directory)
 etcd_unit = configure_file(
   input: 'raftkv-etcd.service.in',
   output: 'raftkv-etcd.service',

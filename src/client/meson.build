@@ -128,6 +128,7 @@ lib_client = static_library(
 client_libraries = [
   lib_client,
   lib_library,
+  lib_rotation,
   lib_certificates,
   lib_tls,
   lib_format,

@@ -12,6 +12,7 @@
 #include <stddef.h>
 
 #define CONFIG_DIRECTORY "/etc/raftkv"
+#define CONFIG_AUTHORITY_DIRECTORY CONFIG_DIRECTORY "/authority"
 /* The parent of the default data directories. */
 #define CONFIG_DATA_DIRECTORY "/var/lib/raftkv"
 /* The file in a data directory that says whether the node had a configuration. */

@@ -21,6 +21,7 @@
 #include "daemon/ports/ports.h"
 #include "daemon/ports/refresh.h"
 #include "daemon/ports/renewal.h"
+#include "daemon/ports/rotating.h"
 #include "daemon/systemd/notify.h"
 #include "store/fs/guard.h"
 #include "store/fs/last_address.h"
@@ -52,6 +53,7 @@ struct daemon {
     struct notify notify;
     struct certificates certificates;
     struct renewal renewal;
+    struct rotating rotating;
     struct refresh refresh;
     uv_prepare_t prepare;
     uv_check_t check;
@@ -424,6 +426,7 @@ static int open_node(struct daemon *daemon) {
     service_set_slow_threshold(node_service(daemon->node), daemon->options->slow_request);
     certificates_watch(&daemon->certificates, node_service(daemon->node));
     renewal_start(&daemon->renewal, &daemon->host.host);
+    rotating_start(&daemon->rotating, &daemon->ports, &daemon->renewal, file);
     return 0;
 }
 

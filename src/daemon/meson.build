@@ -25,6 +25,8 @@ lib_whole = static_library(
     'ports/ports.c',
     'ports/refresh.c',
     'ports/renewal.c',
+    'ports/rotating.c',
+    'ports/rotation_files.c',
     'ports/tls_sides.c',
     'reload.c',
     'source_record.c',
@@ -34,7 +36,7 @@ lib_whole = static_library(
   dependencies: [dep_proto, node_dependencies, libuv, libsystemd],
   include_directories: includes,
 )
-daemon_libraries = [lib_whole, lib_daemon, lib_bus, lib_native, lib_etcd, lib_rpc, lib_peer, lib_tls, lib_offline] + node_libraries
+daemon_libraries = [lib_whole, lib_daemon, lib_bus, lib_native, lib_etcd, lib_rpc, lib_peer, lib_rotation, lib_tls, lib_offline] + node_libraries
 daemon_dependencies = [dep_proto, node_dependencies, libuv, libsystemd]
 
 raftkvd = executable(
@@ -45,6 +47,16 @@ raftkvd = executable(
   include_directories: includes,
   install: true,
   install_dir: get_option('sbindir'),
+)
+
+raftkv_rotate = executable(
+  'raftkv-rotate',
+  ['rotate_main.c', 'ports/rotation_files.c'],
+  link_with: [lib_rotation, lib_proto, lib_base],
+  dependencies: [dep_proto, openssl],
+  include_directories: includes,
+  install: true,
+  install_dir: get_option('libexecdir'),
 )
 
 install_data(

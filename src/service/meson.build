@@ -70,6 +70,7 @@ lib_service = static_library(
     'inspect/verify.c',
     'invite/execute_guests.c',
     'invite/execute_invitations.c',
+    'invite/execute_rotation.c',
     'invite/former_members.c',
     'invite/invite.c',
     'invite/validate_invitations.c',

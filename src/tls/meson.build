@@ -5,3 +5,4 @@ lib_tls = static_library(
   dependencies: [openssl, threads],
   include_directories: includes,
 )
+subdir('rotation')

@@ -30,8 +30,6 @@ int tls_policy_apply(const struct tls_policy *policy, struct tls_credentials *cr
  * code as etcd_path_verify() does. */
 int tls_checks_apply(const struct tls_checks *checks, const struct trust *trust, X509 *certificate,
                      STACK_OF(X509) * presented, struct etcd_purpose purpose, const char *host);
-/* NULL: the other side has shown none. */
-X509 *tls_peer_certificate(const struct tls *tls);
 
 struct tls_credentials {
     SSL_CTX *context;

@@ -1,5 +1,6 @@
 #include "tls/renewal.h"
 
+#include <fnmatch.h>
 #include <openssl/err.h>
 
 #include "base/check.h"
@@ -9,6 +10,11 @@
 int tls_signer_open(struct signer **ret, const char *directory,
                     const struct tls_credentials *credentials, struct failure *failure) {
     return signer_open(ret, directory, &credentials->trust, failure);
+}
+
+void tls_signer_set_successor(struct signer *signer, const struct authority *new, X509 *old,
+                              const struct tls_credentials *credentials) {
+    signer_set_successor(signer, new, old, &credentials->trust);
 }
 
 static X509 *own_certificate(const struct tls_credentials *credentials) {
@@ -39,14 +45,22 @@ int tls_renew(struct tls_credentials *credentials, const struct signer *signer, 
     return 0;
 }
 
-static X509 *find_issuer(const struct trust *trust, X509 *certificate) {
-    for (int i = 0; i < sk_X509_num(trust->authorities); i++) {
-        X509 *authority = sk_X509_value(trust->authorities, i);
+/* A CA of the operator's own may be trusted for other reasons, so only default names count. */
+bool tls_trusts_earlier_authority(const struct tls_credentials *credentials) {
+    const STACK_OF(X509) *trusted = credentials->trust.authorities;
+    const X509 *issuer = certificates_find_issuer(trusted, own_certificate(credentials));
 
-        if (X509_verify(certificate, X509_get0_pubkey(authority)) == 1)
-            return authority;
+    for (int i = 0; issuer && i < sk_X509_num(trusted); i++) {
+        X509 *other = sk_X509_value(trusted, i);
+        char name[TLS_NAME_MAX + 1];
+
+        tls_common_name(other, name);
+        if (X509_cmp(other, issuer) != 0 &&
+            fnmatch(AUTHORITY_NAME_PREFIX "[0-9]*-[0-9]*", name, 0) == 0 &&
+            ASN1_TIME_compare(X509_get0_notBefore(other), X509_get0_notBefore(issuer)) <= 0)
+            return true;
     }
-    return NULL;
+    return false;
 }
 
 bool tls_adopt_renewed(struct tls_credentials *credentials, struct bytes pem) {
@@ -57,8 +71,8 @@ bool tls_adopt_renewed(struct tls_credentials *credentials, struct bytes pem) {
 
     if (pem.size == 0 || certificate_from_pem(pem, &renewed, &ignored) != 0)
         return false;
-    issuer = find_issuer(&credentials->trust, renewed);
-    adopted = issuer && issuer == find_issuer(&credentials->trust, own) &&
+    issuer = certificates_find_issuer(credentials->trust.authorities, renewed);
+    adopted = issuer && issuer == certificates_find_issuer(credentials->trust.authorities, own) &&
               X509_cmp_current_time(X509_get0_notBefore(renewed)) < 0 &&
               certificate_is_renewal_of(renewed, own);
     ERR_clear_error();

@@ -12,6 +12,12 @@
 int tls_signer_open(struct signer **ret, const char *directory,
                     const struct tls_credentials *credentials, struct failure *failure);
 
+/* The same for signer_set_successor(). */
+void tls_signer_set_successor(struct signer *signer, const struct authority *new, X509 *old,
+                              const struct tls_credentials *credentials);
+/* Whether they trust a CA from raftkvctl that is older than the issuer of their certificate. */
+bool tls_trusts_earlier_authority(const struct tls_credentials *credentials);
+
 /* When the certificate should be renewed, in seconds since 1970. */
 int64_t tls_renewal_due(const struct tls_credentials *credentials, int64_t now);
 /* Renews the certificate, and replaces the contents of `pem` with the new one. `host` is added to

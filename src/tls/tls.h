@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include <openssl/types.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -75,6 +76,8 @@ bool tls_is_untrusted(const struct tls *tls);
 /* The common name in the certificate of the other side; empty: it has shown none, it has no single
  * name, or the handshake is not done. */
 const char *tls_peer_name(const struct tls *tls);
+/* NULL: the other side has shown none. */
+X509 *tls_peer_certificate(const struct tls *tls);
 /*
  * Whether the other side of an open session may connect from this numeric address: it has shown no
  * certificate, one without host names and addresses, or one with this address. Otherwise *ret_names

@@ -11,6 +11,7 @@ const char *alarm_name(enum alarm alarm) {
         [ALARM_OTHER_CLUSTER] = "other-cluster",
         [ALARM_REPAIRING] = "repairing",
         [ALARM_CERTIFICATE_ENDS] = "certificate-ends",
+        [ALARM_OLD_CA_TRUSTED] = "old-ca-trusted",
         [ALARM_NO_SPACE_FOR_SNAPSHOT] = "no-space-for-snapshot",
         [ALARM_OVERLOADED] = "overloaded",
         [ALARM_QUOTA_NEAR] = "quota-near",

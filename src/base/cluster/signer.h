@@ -28,6 +28,7 @@ struct signer {
     uint8_t fingerprint[SIGNER_HASH_SIZE]; /* SHA-256 of the CA's certificate */
     uint64_t lifetime_ms;                  /* of the certificates that it issues */
     struct bytes trusted;                  /* the certificates of all CAs that the node trusts */
+    bool is_rotating;                      /* the CA is being replaced */
 
     /* Verifies a certificate request, and returns the SHA-256 of its public key. */
     int (*inspect)(const struct signer *signer, struct bytes request,
@@ -40,6 +41,8 @@ struct signer {
     /* Issues a user's renewable certificate again, and returns the user's name with it. */
     int (*renew)(const struct signer *signer, struct bytes certificate, bool even_if_expired,
                  char ret_user[SIGNER_NAME_MAX + 1], struct buffer *ret, struct failure *failure);
+    /* While it is rotating: whether renew() would move this certificate to the new CA. */
+    bool (*changes_authority)(const struct signer *signer, struct bytes certificate);
     /* There may be no CRL. `ret_key` may be NULL; erase its contents after use. */
     void (*export_authority)(const struct signer *signer, struct buffer *ret_certificate,
                              struct buffer *ret_crl, struct buffer *ret_key);

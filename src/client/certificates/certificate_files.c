@@ -55,7 +55,7 @@ int certificate_directory(const struct arguments *arguments, const struct identi
     if (identity->kind == CERTIFICATE_USER)
         return directory_of_user(ret, failure);
     if (identity->kind == CERTIFICATE_AUTHORITY) {
-        *ret = xstrdup(CONFIG_DIRECTORY "/" AUTHORITY);
+        *ret = xstrdup(CONFIG_AUTHORITY_DIRECTORY);
         return 0;
     }
     if (certificate_name_is_reserved(identity->name))
@@ -86,7 +86,7 @@ int certificate_directory_link(const char *common_name, struct failure *failure)
 }
 
 const char *authority_directory(const struct arguments *arguments) {
-    return arguments->authority ? arguments->authority : CONFIG_DIRECTORY "/" AUTHORITY;
+    return arguments->authority ? arguments->authority : CONFIG_AUTHORITY_DIRECTORY;
 }
 
 int owner_take_groups(const struct stat *owned) {

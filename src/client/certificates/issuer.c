@@ -10,8 +10,6 @@
 #include "tls/certificates/crl.h"
 #include "tls/certificates/files.h"
 
-enum { DAYS_OF_AUTHORITY = 3650 };
-
 int authority_create(const char *directory, const char *name, unsigned days, bool replace,
                      X509 **ret, struct failure *failure) {
     _cleanup_(identity_deinit) struct identity identity = {.kind = CERTIFICATE_AUTHORITY};
@@ -21,14 +19,14 @@ int authority_create(const char *directory, const char *name, unsigned days, boo
     int r;
 
     identity.name =
-        name ? xstrdup(name) : xasprintf("raftkv %.10s", certificate_time(time(NULL)).text);
+        name ? xstrdup(name) : xasprintf(AUTHORITY_NAME_PREFIX "%.10s", certificate_time(time(NULL)).text);
     r = identity_check(&identity, failure);
     if (r == 0 && !replace)
         r = certificate_file_refuse(directory, FILE_AUTHORITIES, failure);
     if (r == 0)
         r = certificate_key_new(&authority.key, failure);
     if (r == 0)
-        r = certificate_new(&identity, authority.key, NULL, days > 0 ? days : DAYS_OF_AUTHORITY,
+        r = certificate_new(&identity, authority.key, NULL, days > 0 ? days : AUTHORITY_DAYS_DEFAULT,
                             &authority.certificate, failure);
     if (r != 0)
         return r;

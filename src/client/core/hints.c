@@ -115,6 +115,8 @@ static const char *const of_alarms[ALARM_COUNT] = {
         "Free enough space on the member's disk for a second copy of the data.",
     [ALARM_OTHER_CLUSTER] = "Two clusters may be accepting writes. Stop the nodes of the one that "
                             "you do not want to keep, and let them join the other.",
+    [ALARM_OLD_CA_TRUSTED] = "Repeat \"raftkvctl certificate rotate\". If you have replaced the CA "
+                             "by hand, remove the old one from the node's ca.crt, and reload it.",
     [ALARM_OVERLOADED] = "Find the source of the large reads with \"raftkvctl clients\".",
 };
 

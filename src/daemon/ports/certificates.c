@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/journal.h"
 #include "base/memory.h"
+#include "config/parser.h"
 #include "metrics/statistics.h"
 #include "tls/expiry.h"
 #include "tls/validate.h"
@@ -32,18 +33,38 @@ static int renew(struct certificates *certificates, const char *host, struct fai
     return r;
 }
 
+/* Only the default directories take part in a rotation. */
+static int load_rotation(const struct options *options, struct rotation *rotation,
+                         struct failure *failure) {
+    _cleanup_free_ char *directory = xasprintf(CONFIG_DIRECTORY "/%s", options->name);
+    int r = strcmp(options->signing_directory, CONFIG_AUTHORITY_DIRECTORY) == 0
+                ? rotation_load(rotation, directory, failure)
+                : 0;
+
+    if (r != 0)
+        rotation_deinit(rotation);
+    return r;
+}
+
 /* The node works without the CA, so a problem with it must not prevent a start or a reload. */
 static void load_signer(const struct options *options, struct certificates *loaded) {
+    const struct tls_credentials *credentials = loaded->sides[SIDE_NODE];
+    struct rotation *rotation = &loaded->rotation;
     struct failure failure;
 
-    if (!loaded->sides[SIDE_NODE])
+    if (!credentials)
         failure_set(&failure, ERROR_INVALID_ARGUMENT, "TLS is disabled.");
-    else if (tls_signer_open(&loaded->signer, options->signing_directory, loaded->sides[SIDE_NODE],
-                             &failure) == 0)
-        loaded->signer->lifetime_ms = options->certificate_lifetime;
-    if (!loaded->signer)
+    else if (load_rotation(options, rotation, &failure) == 0)
+        tls_signer_open(&loaded->signer, options->signing_directory, credentials, &failure);
+    if (!loaded->signer) {
         journal(LOG_WARNING, "SigningDirectory= is unusable, so this node signs nothing: %s",
                 failure.message);
+        return;
+    }
+    loaded->signer->lifetime_ms = options->certificate_lifetime;
+    loaded->signer->is_rotating = rotation_is_unfinished(rotation);
+    if (rotation_renews_users(rotation))
+        tls_signer_set_successor(loaded->signer, &rotation->new, rotation->old, credentials);
 }
 
 /* `advertised` is HOST:PORT or a URL. If the certificate lacks its host, returns that and why. */
@@ -308,9 +329,18 @@ void certificates_init(struct certificates *certificates, uv_loop_t *loop) {
     certificates->timer.data = certificates;
 }
 
+static const char *old_authority_alarm(const struct certificates *certificates) {
+    if (rotation_is_unfinished(&certificates->rotation))
+        return "the replacement of the CA is not finished";
+    if (certificates->signer && tls_trusts_earlier_authority(certificates->sides[SIDE_NODE]))
+        return "ca.crt still has an earlier CA";
+    return NULL;
+}
+
 void certificates_watch(struct certificates *certificates, struct service *service) {
     certificates->service = service;
     service_set_signer(service, certificates->signer);
+    service_set_alarm(service, ALARM_OLD_CA_TRUSTED, old_authority_alarm(certificates));
     check_expiries(&certificates->timer);
 }
 
@@ -362,6 +392,7 @@ void certificates_release(struct certificates *certificates) {
     for (enum tls_side side = 0; side < SIDES; side++)
         certificates->sides[side] = tls_credentials_free(certificates->sides[side]);
     certificates->signer = signer_free(certificates->signer);
+    rotation_deinit(&certificates->rotation);
     buffer_deinit(&certificates->renewed);
 }
 
@@ -371,6 +402,8 @@ void certificates_replace(struct certificates *certificates, struct certificates
         certificates->sides[side] = TAKE(newer->sides[side]);
     memcpy(certificates->stamps, newer->stamps, sizeof newer->stamps);
     certificates->signer = TAKE(newer->signer);
+    certificates->rotation = newer->rotation;
+    newer->rotation = (struct rotation){0};
     certificates->renewed = newer->renewed;
     certificates->unsaved = newer->unsaved;
     newer->renewed = BUFFER_NULL;

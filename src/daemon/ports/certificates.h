@@ -9,11 +9,13 @@
 #include "service/service.h"
 #include "tls/expiry.h"
 #include "tls/renewal.h"
+#include "tls/rotation/rotation.h"
 
 struct certificates {
     struct tls_credentials *sides[SIDES]; /* NULL: it has no certificate of its own */
     uint32_t stamps[SIDES];               /* with EtcdRules=: of the files that are in use */
     struct signer *signer;                /* NULL: no usable SigningDirectory= */
+    struct rotation rotation;             /* the latest replacement of that CA */
     struct buffer renewed;                /* the node's own certificate, if that is a renewed one */
     bool unsaved;                         /* that is not in the data directory yet */
     struct service *service;

@@ -300,6 +300,16 @@ void links_set_rules(struct links *links, const struct secure_rules *rules) {
     link_out_certificate_changed(link);
 }
 
+bool links_are_outdated(const struct links *links) {
+    const struct link_out *link;
+
+    LIST_FOREACH(link, &links->outgoing, entry) {
+        if (link->state == LINK_OUT_RENEWING || (link->state == LINK_OUT_UP && link->outdated))
+            return true;
+    }
+    return false;
+}
+
 unsigned links_port(const struct links *links) {
     return links->listener.port;
 }

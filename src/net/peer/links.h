@@ -49,6 +49,8 @@ struct links_options {
 int links_open(struct links **ret, const struct links_options *options, struct failure *failure);
 /* Also applies to open links. Call it before the old credentials are freed. */
 void links_set_rules(struct links *links, const struct secure_rules *rules);
+/* Whether a link has yet to be reconnected with the current certificate. */
+bool links_are_outdated(const struct links *links);
 /* Whether it listens on loopback only, where no other machine reaches it. */
 bool links_only_local(const struct links *links);
 /* Whether other machines can reach an address that was given with http://. */

@@ -42,6 +42,8 @@ static bool take_turn(struct service *service, const struct kv_user *user) {
 static int check_holder(const struct read *read, const char *holder, struct failure *failure) {
     const struct kv_user *user = kv_find_user(read->access, holder);
     const struct asker *asker = &read->call->caller.asker;
+    const struct signer *signer = read->call->service->signer;
+    struct bytes certificate = text_bytes(read->call->request->renew_certificate->certificate);
 
     if (!rights_administers(read->access, asker) && user != rights_find_user(read->access, asker))
         return failure_set(failure, ERROR_PERMISSION_DENIED,
@@ -49,6 +51,12 @@ static int check_holder(const struct read *read, const char *holder, struct fail
     if (!user)
         return failure_set(failure, ERROR_NOT_FOUND,
                            "The certificate is not renewed, because the user %s does not exist.",
+                           holder);
+    /* A removed machine may have such a certificate, and a unit that renews it. */
+    if (user->administers && signer->is_rotating && signer->changes_authority(signer, certificate))
+        return failure_set(failure, ERROR_PERMISSION_DENIED,
+                           "The CA is being replaced. %s is an administrator, and needs a new "
+                           "invitation afterwards.",
                            holder);
     return 0;
 }

@@ -144,7 +144,7 @@ static void look_up(struct call *call, const Raftkv__V1__InvitationProof *proof,
                "Restoring or recovering a cluster also ends its invitations. " ASK_AGAIN);
         return;
     }
-    if (!call_require_signer(call))
+    if (!invite_require_signer(call))
         return;
     invite_hash_secret(proof->secret.data, call->service->signer, hash);
     body.id = proof->id;
@@ -169,7 +169,7 @@ static struct bytes certificate_request_of(const struct call *call) {
 
 /* Gives the hash of the caller's key as in Invitation.key, or fails the call. */
 static bool require_key(struct call *call, char ret[static KEY_DIGITS + 1]) {
-    const struct signer *signer = call_require_signer(call);
+    const struct signer *signer = invite_require_signer(call);
     uint8_t hash[SIGNER_HASH_SIZE];
     struct failure failure;
 
@@ -223,7 +223,7 @@ static bool issue(struct call *call, const Raftkv__V1__Invitation *invitation,
         .first_issued = (int64_t)invitation->used,
         .invitation = invitation->kind == INVITATION_KIND(USER) ? invitation->id : 0,
     };
-    const struct signer *signer = call_require_signer(call);
+    const struct signer *signer = invite_require_signer(call);
     struct failure failure;
 
     if (!signer)

@@ -58,7 +58,7 @@ static void prepare_create(struct call *call) {
     } else if (call->caller.asker.unencrypted) {
         call_fail_with(call, ERROR_PERMISSION_DENIED,
                        "A token is sent to another machine only over TLS.");
-    } else if (call_require_signer(call)) {
+    } else if (invite_require_signer(call)) {
         create_secret(call);
         route_call(call);
     }
@@ -139,7 +139,7 @@ static void answer_created(struct call *call, Raftkv__V1__Invitation *invitation
 
     raftkv__v1__create_invitation_response__init(&body);
     if (!call->from) {
-        const struct signer *signer = call_require_signer(call);
+        const struct signer *signer = invite_require_signer(call);
 
         if (!signer)
             return;

@@ -4,6 +4,7 @@
 
 #include "base/address.h"
 #include "service/core/core.h"
+#include "service/core/protocol.h"
 
 bool service_admits_guests(const struct service *service) {
     return service->signer;
@@ -57,16 +58,29 @@ bool invite_require_free_name(struct call *call, const char *name) {
     return !member;
 }
 
+/* A holder of the old CA's key could invite a node, and so obtain the new key. */
+const struct signer *invite_require_signer(struct call *call) {
+    const struct signer *signer = call_require_signer(call);
+
+    if (!signer || !signer->is_rotating)
+        return signer;
+    call_fail_with(call, ERROR_PERMISSION_DENIED,
+                   "Invitations are suspended while the CA is being replaced. To finish that, run "
+                   "\"raftkvctl certificate rotate\" again.");
+    return NULL;
+}
+
 static void init(struct service *service, const struct service_options *options) {
     (void)options;
     service->invite = xcalloc(1, sizeof *service->invite);
 }
 
 static void deinit(struct service *service) {
+    free(service->invite->users);
     free(TAKE(service->invite));
 }
 
-static const struct request_handler *const handlers[] = {invitation_handlers, guest_handlers, NULL};
+static const struct request_handler *const handlers[] = {invitation_handlers, guest_handlers, rotation_handlers, NULL};
 
 const struct feature invite_feature = {
     .handlers = handlers,

@@ -18,6 +18,7 @@ extern const struct feature invite_feature;
 
 extern const struct request_handler invitation_handlers[]; /* for administrators */
 extern const struct request_handler guest_handlers[];      /* for holders of a token */
+extern const struct request_handler rotation_handlers[];
 
 enum {
     SECRET_HASH_SIZE = 32,
@@ -37,6 +38,11 @@ struct invite {
     bool has_new_former;
     struct complaints complaints; /* its own, so that a flood hides no other refusal */
     unsigned metrics_port;        /* 0: none */
+
+    struct rotator *rotator;        /* NULL: none */
+    uint64_t rotation_paused_until; /* host time */
+    struct rotating_user *users;    /* who have asked about the current rotation */
+    size_t user_count;
 };
 
 /* The feature's hooks view_changed and flush. */
@@ -61,3 +67,5 @@ void invite_add_fields(const struct call *call, const Raftkv__V1__Invitation *in
 const char *invite_find_member(const struct service *service, const char *name);
 /* Fails the call, and returns false, if a member has this name. */
 bool invite_require_free_name(struct call *call, const char *name);
+/* Like call_require_signer(), but also fails the call while the CA is being replaced. */
+const struct signer *invite_require_signer(struct call *call);

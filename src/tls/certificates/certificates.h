@@ -28,9 +28,13 @@ enum {
     CERTIFICATE_NAME_MAX = 64, /* characters of a common name (RFC 5280, appendix A) */
     CERTIFICATE_DAY = 24 * 3600,
     CERTIFICATE_DAYS_MAX = 36500,
+    AUTHORITY_DAYS_DEFAULT = 3650,
     CERTIFICATE_LIFETIME_DEFAULT = 365 * CERTIFICATE_DAY, /* seconds */
     CERTIFICATE_FILE_MAX = 8 * 1024 * 1024,               /* bytes */
 };
+
+/* The default name of a CA is this, followed by the date. */
+#define AUTHORITY_NAME_PREFIX "raftkv "
 
 /* The subject of a certificate. */
 struct identity {
@@ -71,6 +75,9 @@ int64_t certificate_seconds(const ASN1_TIME *time);
  * purpose, which would let such a user act as a node. */
 bool certificate_is_of_node(X509 *certificate);
 bool certificates_contain(const STACK_OF(X509) * list, const X509 *wanted);
+bool certificate_is_signed_by(X509 *certificate, const X509 *authority);
+/* The CA in the list that has signed it, or NULL. */
+X509 *certificates_find_issuer(const STACK_OF(X509) * list, X509 *certificate);
 /* The SHA-256 of its DER form. */
 void certificate_fingerprint(const X509 *certificate, uint8_t ret[static 32]);
 
@@ -82,6 +89,8 @@ struct certificate_text {
 struct certificate_text certificate_label(const X509_NAME *name);
 /* In the format of RFC 3339, whose first 10 characters are the date. */
 struct certificate_text certificate_time(int64_t seconds);
+/* Identifies its public key for a person: half of the SHA-256 hash, in hexadecimal. */
+struct certificate_text certificate_key_id(const X509 *certificate);
 
 struct authority {
     X509 *certificate;

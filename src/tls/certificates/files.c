@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/check.h"
 #include "base/file.h"
 #include "tls/certificates/crl.h"
 
@@ -20,6 +21,7 @@ char *certificate_path(const char *directory, enum certificate_file file) {
         [FILE_AUTHORITIES] = "ca.crt", [FILE_CERTIFICATE] = "tls.crt",
         [FILE_KEY] = "tls.key",        [FILE_AUTHORITY_KEY] = "ca.key",
         [FILE_CRLS] = "ca.crl",        [FILE_ISSUED] = "issued.crt",
+[FILE_ROTATION] = "rotation",
     };
 
     return xasprintf("%s/%s", directory, names[file]);
@@ -183,7 +185,7 @@ int certificate_file_write(const char *directory, enum certificate_file file,
                            enum certificate_kind kind, const struct buffer *text, bool replace,
                            struct failure *failure) {
     _cleanup_free_ char *path = certificate_path(directory, file);
-    bool is_secret = file == FILE_KEY || file == FILE_AUTHORITY_KEY;
+    bool is_secret = file == FILE_KEY || file == FILE_AUTHORITY_KEY || file == FILE_ROTATION;
     const struct group *group =
         is_secret && kind == CERTIFICATE_NODE && geteuid() == 0 ? getgrnam(DAEMON_GROUP) : NULL;
     mode_t mode = !is_secret ? 0644 : group ? 0640 : 0600;
@@ -221,6 +223,14 @@ int authorities_add(const char *directory, enum certificate_kind kind, STACK_OF(
     return certificate_file_write(directory, FILE_AUTHORITIES, kind, &text, true, failure);
 }
 
+int authorities_add_one(const char *directory, enum certificate_kind kind, X509 *authority,
+                        struct failure *failure) {
+    _cleanup_(certificates_free) STACK_OF(X509) *list = sk_X509_new_null();
+
+    check(X509_add_cert(list, authority, X509_ADD_FLAG_UP_REF));
+    return authorities_add(directory, kind, list, failure);
+}
+
 int crls_add(const char *directory, enum certificate_kind kind, STACK_OF(X509_CRL) * crls,
              struct failure *failure) {
     _cleanup_(crls_free) STACK_OF(X509_CRL) *known = NULL;
@@ -234,6 +244,52 @@ int crls_add(const char *directory, enum certificate_kind kind, STACK_OF(X509_CR
     for (int i = 0; i < sk_X509_CRL_num(known); i++)
         crl_to_pem(sk_X509_CRL_value(known, i), &text);
     return certificate_file_write(directory, FILE_CRLS, kind, &text, true, failure);
+}
+
+/* Returns whether it has left any out. */
+static bool append_other_crls(STACK_OF(X509_CRL) * crls, X509 *authority, struct buffer *text) {
+    bool found = false;
+
+    for (int i = 0; i < sk_X509_CRL_num(crls); i++)
+        if (crl_is_signed_by(sk_X509_CRL_value(crls, i), authority))
+            found = true;
+        else
+            crl_to_pem(sk_X509_CRL_value(crls, i), text);
+    return found;
+}
+
+static int crls_remove(const char *directory, enum certificate_kind kind, X509 *authority,
+                       struct failure *failure) {
+    _cleanup_free_ char *path = certificate_path(directory, FILE_CRLS);
+    _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+    int r = crls_load(directory, &crls, failure);
+
+    if (r != 0 || !append_other_crls(crls, authority, &text))
+        return r;
+    if (text.size > 0)
+        return certificate_file_write(directory, FILE_CRLS, kind, &text, true, failure);
+    return unlink(path) < 0 ? say_errno(path, errno, failure) : 0;
+}
+
+int authorities_remove(const char *directory, enum certificate_kind kind, X509 *authority,
+                       struct failure *failure) {
+    _cleanup_free_ char *path = certificate_path(directory, FILE_AUTHORITIES);
+    _cleanup_(buffer_deinit) struct buffer before = BUFFER_NULL, text = BUFFER_NULL;
+    _cleanup_(certificates_free) STACK_OF(X509) *known = NULL;
+    _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
+    int r = certificates_load(path, &known, &before, failure)
+                ?: crls_from_pem(buffer_bytes(&before), &crls, failure);
+
+    if (r != 0)
+        return r;
+    for (int i = 0; i < sk_X509_num(known); i++)
+        if (X509_cmp(sk_X509_value(known, i), authority) != 0)
+            certificate_to_pem(sk_X509_value(known, i), &text);
+    append_other_crls(crls, authority, &text);
+    if (certificates_contain(known, authority))
+        r = certificate_file_write(directory, FILE_AUTHORITIES, kind, &text, true, failure);
+    return r != 0 ? r : crls_remove(directory, kind, authority, failure);
 }
 
 /* ---- a CA that nodes sign with ---- */

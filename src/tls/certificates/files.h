@@ -15,6 +15,7 @@ enum certificate_file {
     FILE_AUTHORITY_KEY, /* ca.key */
     FILE_CRLS,          /* ca.crl */
     FILE_ISSUED,        /* issued.crt: the certificates that a CA has issued */
+    FILE_ROTATION,      /* rotation: the latest replacement of the CA, with the new key */
 };
 
 char *certificate_path(const char *directory, enum certificate_file file);
@@ -52,6 +53,11 @@ int certificate_file_refuse(const char *directory, enum certificate_file file,
 /* Adds the CAs that ca.crt does not contain yet. */
 int authorities_add(const char *directory, enum certificate_kind kind, STACK_OF(X509) * authorities,
                     struct failure *failure);
+int authorities_add_one(const char *directory, enum certificate_kind kind, X509 *authority,
+                        struct failure *failure);
+/* Removes a CA from ca.crt, and its CRLs from that file and from ca.crl. */
+int authorities_remove(const char *directory, enum certificate_kind kind, X509 *authority,
+                       struct failure *failure);
 /* Adds CRLs to ca.crl, where they replace their earlier issues. */
 int crls_add(const char *directory, enum certificate_kind kind, STACK_OF(X509_CRL) * crls,
              struct failure *failure);

@@ -192,3 +192,28 @@ struct certificate_text certificate_time(int64_t seconds) {
     snprintf(date.text, sizeof date.text, "%s", moment_format_utc(seconds).text);
     return date;
 }
+
+bool certificate_is_signed_by(X509 *certificate, const X509 *authority) {
+    EVP_PKEY *key = X509_get0_pubkey(authority);
+    bool is_signed = key && X509_verify(certificate, key) == 1;
+
+    ERR_clear_error();
+    return is_signed;
+}
+
+X509 *certificates_find_issuer(const STACK_OF(X509) * list, X509 *certificate) {
+    for (int i = 0; i < sk_X509_num(list); i++)
+        if (certificate_is_signed_by(certificate, sk_X509_value(list, i)))
+            return sk_X509_value(list, i);
+    return NULL;
+}
+
+struct certificate_text certificate_key_id(const X509 *certificate) {
+    struct certificate_text id;
+    uint8_t hash[32];
+
+    check(X509_pubkey_digest(certificate, EVP_sha256(), hash, NULL) == 1);
+    for (size_t i = 0; i < sizeof hash / 2; i++)
+        snprintf(id.text + 2 * i, 3, "%02x", hash[i]);
+    return id;
+}

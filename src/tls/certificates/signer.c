@@ -1,6 +1,5 @@
 #include "tls/certificates/signer.h"
 
-#include <openssl/err.h>
 #include <openssl/sha.h>
 #include <stdio.h>
 #include <time.h>
@@ -16,6 +15,8 @@ struct loaded {
     struct authority authority;
     STACK_OF(X509_CRL) * crls; /* of this CA */
     struct buffer trusted;
+    struct loaded *successor; /* renews the certificates of users instead; may be NULL */
+    X509 *predecessor;        /* of a successor: it also accepts this CA, and has its CRLs */
 };
 
 static const struct loaded *loaded_of(const struct signer *signer) {
@@ -105,16 +106,19 @@ static int sign(const struct signer *signer, const struct signing_order *order, 
 
 /* ---- renewals ---- */
 
+static bool is_of_predecessor(const struct loaded *loaded, X509 *certificate) {
+    return loaded->predecessor && certificate_is_signed_by(certificate, loaded->predecessor);
+}
+
 int signer_reissue(const struct signer *signer, X509 *certificate, const char *host, X509 **ret,
                    struct failure *failure) {
     _cleanup_(certificate_summary_deinit) struct certificate_summary summary = {0};
     const struct loaded *loaded = loaded_of(signer);
     X509 *own = loaded->authority.certificate;
     int64_t last = certificate_seconds(X509_get0_notAfter(own));
-    bool is_ours = X509_verify(certificate, X509_get0_pubkey(own)) == 1;
+    bool is_ours = certificate_is_signed_by(certificate, own);
 
-    ERR_clear_error();
-    if (!is_ours)
+    if (!is_ours && !is_of_predecessor(loaded, certificate))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "The certificate was not issued by '%s', the CA that the node signs "
                            "with.",
@@ -124,7 +128,7 @@ int signer_reissue(const struct signer *signer, X509 *certificate, const char *h
             return failure_set(failure, ERROR_PERMISSION_DENIED,
                                "The certificate has been revoked.");
     certificate_summarize(certificate, &summary);
-    if (!host && summary.until >= last && summary.from <= time(NULL))
+    if (is_ours && !host && summary.until >= last && summary.from <= time(NULL))
         return failure_set(failure, ERROR_UNSUPPORTED,
                            "The certificate cannot outlast its CA, which expires at %s. The CA "
                            "must be replaced.",
@@ -166,6 +170,7 @@ static int renew(const struct signer *signer, struct bytes text, bool even_if_ex
                  char ret_user[SIGNER_NAME_MAX + 1], struct buffer *ret, struct failure *failure) {
     _cleanup_(certificate_summary_deinit) struct certificate_summary summary = {0};
     _cleanup_(certificate_free) X509 *old = NULL, *renewed = NULL;
+    struct loaded *successor = loaded_of(signer)->successor;
     int r = certificate_from_pem(text, &old, failure);
 
     if (r != 0)
@@ -178,12 +183,23 @@ static int renew(const struct signer *signer, struct bytes text, bool even_if_ex
     if (!even_if_expired && summary.until <= time(NULL))
         return failure_set(failure, ERROR_PERMISSION_DENIED,
                            "The certificate has expired. Ask an administrator for an invitation.");
-    r = signer_reissue(signer, old, NULL, &renewed, failure);
+    if (successor)
+        successor->signer.lifetime_ms = signer->lifetime_ms;
+    r = signer_reissue(successor ? &successor->signer : signer, old, NULL, &renewed, failure);
     if (r != 0)
         return r;
     snprintf(ret_user, SIGNER_NAME_MAX + 1, "%s", summary.identity.name);
     certificate_to_pem(renewed, ret);
     return 0;
+}
+
+static bool changes_authority(const struct signer *signer, struct bytes text) {
+    const struct loaded *successor = loaded_of(signer)->successor;
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    struct failure ignored;
+
+    return successor && certificate_from_pem(text, &certificate, &ignored) == 0 &&
+           is_of_predecessor(successor, certificate);
 }
 
 /* ---- the CA ---- */
@@ -202,6 +218,15 @@ static void export_authority(const struct signer *signer, struct buffer *ret_cer
         certificate_key_to_pem(loaded->authority.key, ret_key);
 }
 
+static void add_crls(struct loaded *loaded, const struct trust *trust, X509 *authority) {
+    for (int i = 0; i < sk_X509_CRL_num(trust->crls); i++) {
+        X509_CRL *crl = sk_X509_CRL_value(trust->crls, i);
+
+        if (crl_is_signed_by(crl, authority))
+            check(X509_CRL_up_ref(crl) && sk_X509_CRL_push(loaded->crls, crl) > 0);
+    }
+}
+
 int signer_open(struct signer **ret, const char *directory, const struct trust *trust,
                 struct failure *failure) {
     _cleanup_(authority_deinit) struct authority authority = {0};
@@ -218,17 +243,13 @@ int signer_open(struct signer **ret, const char *directory, const struct trust *
                    .revoked_at = revoked_at,
                    .sign = sign,
                    .renew = renew,
+                   .changes_authority = changes_authority,
                    .export_authority = export_authority},
         .authority = {TAKE(authority.certificate), TAKE(authority.key)},
         .crls = sk_X509_CRL_new_null(),
     };
     certificate_fingerprint(loaded->authority.certificate, loaded->signer.fingerprint);
-    for (int i = 0; i < sk_X509_CRL_num(trust->crls); i++) {
-        X509_CRL *crl = sk_X509_CRL_value(trust->crls, i);
-
-        if (crl_is_signed_by(crl, loaded->authority.certificate))
-            check(X509_CRL_up_ref(crl) && sk_X509_CRL_push(loaded->crls, crl) > 0);
-    }
+    add_crls(loaded, trust, loaded->authority.certificate);
     for (int i = 0; i < sk_X509_num(trust->authorities); i++)
         certificate_to_pem(sk_X509_value(trust->authorities, i), &loaded->trusted);
     loaded->signer.trusted = buffer_bytes(&loaded->trusted);
@@ -236,11 +257,25 @@ int signer_open(struct signer **ret, const char *directory, const struct trust *
     return 0;
 }
 
+void signer_set_successor(struct signer *signer, const struct authority *new, X509 *old,
+                          const struct trust *trust) {
+    struct loaded *successor = xmalloc(sizeof *successor);
+
+    check(X509_up_ref(new->certificate) && EVP_PKEY_up_ref(new->key) && X509_up_ref(old));
+    *successor =
+        (struct loaded){.authority = *new, .crls = sk_X509_CRL_new_null(), .predecessor = old};
+    add_crls(successor, trust, old);
+    add_crls(successor, trust, new->certificate);
+    ((struct loaded *)signer)->successor = successor;
+}
+
 struct signer *signer_free(struct signer *signer) {
     struct loaded *loaded = (struct loaded *)signer;
 
     if (!loaded)
         return NULL;
+    signer_free((struct signer *)loaded->successor);
+    certificate_free(&loaded->predecessor);
     authority_deinit(&loaded->authority);
     crls_free(&loaded->crls);
     buffer_deinit(&loaded->trusted);

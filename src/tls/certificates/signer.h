@@ -5,12 +5,16 @@
 
 #include "base/cluster/signer.h"
 
+struct authority;
 struct trust;
 
 /* Loads the CA, which must be one of the trusted ones, and takes its CRLs from `trust`. The caller
  * sets the lifetime. Returns 0 or ERROR_INVALID_ARGUMENT. */
 int signer_open(struct signer **ret, const char *directory, const struct trust *trust,
                 struct failure *failure);
+/* Makes it renew users' certificates of both CAs with the new one. It takes its own references. */
+void signer_set_successor(struct signer *signer, const struct authority *new, X509 *old,
+                          const struct trust *trust);
 /* Accepts NULL, and returns NULL. */
 struct signer *signer_free(struct signer *signer);
 

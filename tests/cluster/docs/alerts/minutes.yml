@@ -88,6 +88,14 @@ tests:
         exp_samples: *bad
   - interval: 1m
     input_series:
+      - {series: 'raftkv_alarm{job="bad",alarm="old-ca-trusted"}', values: '1x15'}
+      - {series: 'raftkv_alarm{job="good",alarm="old-ca-trusted"}', values: '0x15'}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="RaftkvOldCATrusted", alertstate="firing"})
+        eval_time: 15m
+        exp_samples: *bad
+  - interval: 1m
+    input_series:
       - {series: 'raftkv_alarm{job="bad",alarm="no-space-for-snapshot"}', values: '1x15'}
       - {series: 'raftkv_alarm{job="good",alarm="no-space-for-snapshot"}', values: '0x15'}
     promql_expr_test:

@@ -1,0 +1,150 @@
+#include "daemon/ports/rotating.h"
+
+#include "base/file.h"
+#include "base/journal.h"
+#include "base/without_const.h"
+#include "config/parser.h"
+#include "daemon/ports/rotation_files.h"
+#include "net/peer/links.h"
+#include "proto/bytes.h"
+
+/* ---- a stage ---- */
+
+static void run_install(struct job *job) {
+    struct rotating *rotating = container_of(job, struct rotating, job);
+
+    rotating->result = rotation_files_change(rotating->ports->options->name,
+                                             buffer_bytes(&rotating->packed), &rotating->failure);
+}
+
+static void log_stage(const struct rotation *rotation) {
+    static const char *const effects[] = {
+        [STAGE(TRUST)] = "The node trusts both CAs, and has suspended invitations",
+        [STAGE(RENEW)] = "All members trust both CAs",
+        [STAGE(SWITCH)] = "The node has a certificate of the new CA, and signs with it",
+        [STAGE(DROP)] = "The node no longer trusts the old CA",
+        [STAGE(FINISHED)] = "That is finished, and the node accepts invitations again",
+    };
+
+    journal_with(LOG_NOTICE, (const char *const[]){MESSAGE_ROTATION_STAGE, NULL},
+                 "Replacing the CA with '%s'. %s.",
+                 certificate_label(X509_get_subject_name(rotation->new.certificate)).text,
+                 effects[rotation_stage(rotation)]);
+}
+
+/* Unlike a reload, this leaves the settings alone, which the operator may be editing. */
+static int use_files(struct rotating *rotating) {
+    _cleanup_(certificates_release) struct certificates newer = {0};
+    struct renewal *renewal = rotating->renewal;
+    int r = certificates_reread(renewal->certificates, renewal->options, rotating->file, &newer,
+                                &rotating->failure);
+
+    if (r != 0)
+        return r;
+    if (!newer.rotation.message)
+        return failure_set(&rotating->failure, ERROR_INTERNAL,
+                           "The node cannot read the new files; see its journal.");
+    log_stage(&newer.rotation);
+    ports_set_rules(rotating->ports, &newer);
+    certificates_replace(renewal->certificates, &newer);
+    renewal_start(renewal, renewal->host);
+    return 0;
+}
+
+static void finish_install(struct job *job) {
+    struct rotating *rotating = container_of(job, struct rotating, job);
+
+    rotating->job_runs = false;
+    secret_buffer_deinit(&rotating->packed);
+    if (rotating->result == 0 && rotating->renewal->host)
+        rotating->result = use_files(rotating);
+    if (rotating->result != 0)
+        journal(LOG_ERR, "Cannot replace the CA: %s", rotating->failure.message);
+}
+
+/* ---- requests ---- */
+
+static int advance(struct rotator *rotator, const Raftkv__V1__Rotation *message,
+                   struct failure *failure) {
+    struct rotating *rotating = container_of(rotator, struct rotating, rotator);
+    const struct certificates *certificates = rotating->renewal->certificates;
+    _cleanup_(secret_buffer_deinit) struct buffer packed = BUFFER_NULL;
+    _cleanup_(rotation_deinit) struct rotation wanted = {0};
+    const struct signer *signer = certificates->signer;
+    struct host *host = rotating->renewal->host;
+
+    if (rotating->obstacle)
+        return failure_set(failure, ERROR_UNSUPPORTED, "The node %s.", rotating->obstacle);
+    rotation_pack(message, &packed);
+    if (rotation_unpack(&wanted, buffer_bytes(&packed), failure) != 0 ||
+        rotation_authorize(&wanted, &certificates->rotation, signer ? signer->fingerprint : NULL,
+                           failure) != 0)
+        return (int)failure->code;
+    if (!host || rotating->job_runs || rotation_has_reached(&certificates->rotation, &wanted))
+        return 0;
+    if (rotating->result != 0) {
+        rotating->result = 0;
+        return failure_set(failure, ERROR_UNAVAILABLE, "%s", rotating->failure.message);
+    }
+    buffer_set(&rotating->packed, buffer_bytes(&packed));
+    rotating->job = (struct job){.run = run_install, .done = finish_install};
+    rotating->job_runs = true;
+    host->submit(host, LANE_BACKGROUND, &rotating->job);
+    return 0;
+}
+
+static void describe(struct rotator *rotator, Raftkv__V1__RotateAuthorityResponse *response,
+                     uint8_t ret_fingerprint[SIGNER_HASH_SIZE]) {
+    const struct rotating *rotating = container_of(rotator, struct rotating, rotator);
+    const struct certificates *certificates = rotating->renewal->certificates;
+    const struct rotation *rotation = &certificates->rotation;
+
+    if (rotating->obstacle)
+        response->obstacle = without_const(rotating->obstacle);
+    if (certificates->signer)
+        response->authority = bytes_field(certificates->signer->fingerprint, SIGNER_HASH_SIZE);
+    if (!rotation->message)
+        return;
+    response->stage = rotation->message->stage;
+    response->old_certificate = rotation->message->old_certificate;
+    response->new_certificate = rotation->message->new_certificate;
+    response->links_outdated = rotating->ports->links && links_are_outdated(rotating->ports->links);
+    response->renews = rotation_renews_users(rotation);
+    if (response->renews)
+        certificate_fingerprint(rotation->new.certificate, ret_fingerprint);
+}
+
+/* ---- the start ---- */
+
+static bool is_credential(enum certificate_file file) {
+    const char *directory = getenv("CREDENTIALS_DIRECTORY");
+    _cleanup_free_ char *path = directory ? certificate_path(directory, file) : NULL;
+
+    return path && path_exists(path);
+}
+
+static const char *find_obstacle(const struct options *options, const char *file) {
+    _cleanup_free_ char *usual = xasprintf(CONFIG_DIRECTORY "/%s.conf", options->name);
+
+    if (options->etcd_rules || strcmp(options->signing_directory, CONFIG_AUTHORITY_DIRECTORY) != 0)
+        return "does not have SigningDirectory=" CONFIG_AUTHORITY_DIRECTORY;
+    if (strcmp(file, usual) != 0 || options->tls_certificate[0] || options->tls_authority[0] ||
+        options->tls_revocation_list[0] || is_credential(FILE_CERTIFICATE) ||
+        is_credential(FILE_AUTHORITIES))
+        return "has its own settings for the paths of its TLS files";
+    if (!rotation_files_can_change(options->name))
+        return "cannot write to " CONFIG_DIRECTORY ", and was started without raftkv-rotate.socket";
+    return NULL;
+}
+
+void rotating_start(struct rotating *rotating, struct ports *ports, struct renewal *renewal,
+                    const char *file) {
+    *rotating = (struct rotating){
+        .rotator = {.advance = advance, .describe = describe},
+        .ports = ports,
+        .renewal = renewal,
+        .file = file,
+        .obstacle = find_obstacle(ports->options, file),
+    };
+    service_set_rotator(renewal->certificates->service, &rotating->rotator);
+}

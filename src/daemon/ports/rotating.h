@@ -1,0 +1,24 @@
+/* rotating: installs the stages of a rotation of the CA, and then reloads the TLS files. */
+#pragma once
+
+#include "daemon/ports/ports.h"
+#include "daemon/ports/renewal.h"
+#include "service/invite/rotator.h"
+
+/* It runs as long as `renewal` does, and needs no cleanup once the lanes are idle. */
+struct rotating {
+    struct rotator rotator;
+    struct ports *ports;
+    struct renewal *renewal;
+    const char *file;     /* of the configuration */
+    const char *obstacle; /* why this node cannot take part; NULL: it can */
+
+    bool job_runs;
+    struct job job;
+    struct buffer packed; /* the rotation that the job installs */
+    int result;           /* of the last job, until it has been reported */
+    struct failure failure;
+};
+
+void rotating_start(struct rotating *rotating, struct ports *ports, struct renewal *renewal,
+                    const char *file);

@@ -1,0 +1,7 @@
+lib_rotation = static_library(
+  'rotation',
+  ['rotation.c', 'stages.c'],
+  dependencies: [dep_proto, openssl],
+  include_directories: includes,
+  link_with: lib_certificates,
+)

@@ -1,0 +1,58 @@
+/*
+ * rotation: one replacement of the CA, and what its stages do to the files of a machine; see
+ * docs/internals/rotation.md. It opens no connection. May use proto and tls/certificates, and
+ * returns as the functions there do.
+ */
+#pragma once
+
+#include "proto/unpack.h"
+#include "tls/certificates/files.h"
+
+#define STAGE(name) RAFTKV__V1__ROTATION_STAGE__ROTATION_STAGE_##name
+
+enum { ROTATION_SIZE_MAX = 16 * 1024 }; /* of the packed message */
+
+/* Zeroed: there is none. The functions that fill it need rotation_deinit() even after a failure. */
+struct rotation {
+    Raftkv__V1__Rotation *message;
+    X509 *old;
+    struct authority new;
+};
+
+void rotation_deinit(struct rotation *rotation);
+
+/* Creates a new CA, and endorses it with the current one. */
+int rotation_create(struct rotation *rotation, const struct authority *current, bool stolen,
+                    uint64_t lifetime_ms, struct failure *failure);
+/* Validates a packed message, including that the old CA in it has endorsed the new one. */
+int rotation_unpack(struct rotation *rotation, struct bytes packed, struct failure *failure);
+void rotation_pack(const Raftkv__V1__Rotation *message, struct buffer *buffer);
+/* Leaves it zeroed if the directory has none. */
+int rotation_load(struct rotation *rotation, const char *directory, struct failure *failure);
+int rotation_save(const struct rotation *rotation, const char *directory,
+                  enum certificate_kind kind, struct failure *failure);
+
+Raftkv__V1__RotationStage rotation_stage(const struct rotation *rotation);
+bool rotation_is_unfinished(const struct rotation *rotation);
+/* Whether users can exchange their certificates now. */
+bool rotation_renews_users(const struct rotation *rotation);
+/* Whether both exist, and differ at most in their stage. */
+bool rotation_is_same(const struct rotation *a, const struct rotation *b);
+bool rotation_has_reached(const struct rotation *reached, const struct rotation *wanted);
+
+/*
+ * Decides whether a node that has reached `reached` may go on to `wanted`, or is there already.
+ * `fingerprint` is that of the CA that the node signs with, or NULL.
+ */
+int rotation_authorize(const struct rotation *wanted, const struct rotation *reached,
+                       const uint8_t *fingerprint, struct failure *failure);
+
+/* stages.c */
+
+/* Authorizes a packed rotation by the files in the directories of a node and its CA, and then
+ * changes them. It can be repeated after a crash. */
+int rotation_install(struct bytes packed, const char *node, const char *authority,
+                     struct failure *failure);
+/* Replaces tls.crt with one of the new CA if it is of the old one, for the same key and name. */
+int rotation_recertify(const struct rotation *rotation, const char *directory,
+                       enum certificate_kind kind, struct failure *failure);

@@ -1,0 +1,101 @@
+/* The changes to a machine's files. Their order lets the node start after a crash at any point. */
+#include <errno.h>
+#include <sys/file.h>
+
+#include "base/cleanup.h"
+#include "base/cluster/signer.h"
+#include "tls/rotation/rotation.h"
+
+int rotation_recertify(const struct rotation *rotation, const char *directory,
+                       enum certificate_kind kind, struct failure *failure) {
+    _cleanup_(certificate_summary_deinit) struct certificate_summary summary = {0};
+    _cleanup_(certificate_free) X509 *old = NULL, *new = NULL;
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+    struct terms terms;
+    int r = certificate_load(directory, &old, failure);
+
+    if (r != 0 || !certificate_is_signed_by(old, rotation->old))
+        return r;
+    certificate_summarize(old, &summary);
+    terms = certificate_terms(old, (int64_t)(rotation->message->lifetime_ms / 1000));
+    r = identity_check(&summary.identity, failure);
+    if (r == 0)
+        r = certificate_issue(&summary.identity, X509_get0_pubkey(old), &rotation->new, NULL,
+                              &terms, &new, failure);
+    if (r == 0)
+        r = authorities_add_one(directory, kind, rotation->new.certificate, failure);
+    if (r != 0)
+        return r;
+    certificate_to_pem(new, &text);
+    return certificate_file_write(directory, FILE_CERTIFICATE, kind, &text, true, failure);
+}
+
+/* After a crash between the two files, the node signs nothing until the stage is repeated. */
+static int replace_authority(const struct authority *new, const char *directory,
+                             struct failure *failure) {
+    _cleanup_(secret_buffer_deinit) struct buffer key = BUFFER_NULL;
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+    const enum certificate_kind kind = CERTIFICATE_AUTHORITY;
+    int r;
+
+    certificate_key_to_pem(new->key, &key);
+    certificate_to_pem(new->certificate, &text);
+    r = certificate_file_write(directory, FILE_AUTHORITIES, kind, &text, true, failure);
+    if (r == 0)
+        r = certificate_file_write(directory, FILE_AUTHORITY_KEY, kind, &key, true, failure);
+    return r != 0 ? r : authority_share(directory, failure);
+}
+
+static int change_files(const struct rotation *rotation, const char *node, const char *authority,
+                        struct failure *failure) {
+    switch (rotation_stage(rotation)) {
+    case STAGE(TRUST):
+        return authorities_add_one(node, CERTIFICATE_NODE, rotation->new.certificate, failure);
+    case STAGE(SWITCH):
+        return replace_authority(&rotation->new, authority, failure)
+                   ?: rotation_recertify(rotation, node, CERTIFICATE_NODE, failure);
+    case STAGE(DROP):
+        return authorities_remove(node, CERTIFICATE_NODE, rotation->old, failure);
+    case STAGE(FINISHED): /* until now, another node of this machine may have needed its CRL */
+        return authorities_remove(authority, CERTIFICATE_AUTHORITY, rotation->old, failure);
+    default:
+        return 0;
+    }
+}
+
+static int authorize(const struct rotation *wanted, const struct rotation *reached,
+                     const char *node, const char *authority, struct failure *failure) {
+    _cleanup_(authority_deinit) struct authority current = {0};
+    _cleanup_(certificate_free) X509 *own = NULL;
+    uint8_t fingerprint[SIGNER_HASH_SIZE];
+    int r;
+
+    if (rotation_is_same(wanted, reached))
+        return rotation_authorize(wanted, reached, NULL, failure);
+    r = authority_load(authority, &current, failure) ?: certificate_load(node, &own, failure);
+    if (r != 0)
+        return r;
+    if (!certificate_is_of_node(own) || !certificate_is_signed_by(own, current.certificate))
+        return failure_set(failure, ERROR_UNSUPPORTED, "%s has no node certificate of the CA in %s.",
+                           node, authority);
+    certificate_fingerprint(current.certificate, fingerprint);
+    return rotation_authorize(wanted, reached, fingerprint, failure);
+}
+
+int rotation_install(struct bytes packed, const char *node, const char *authority,
+                     struct failure *failure) {
+    _cleanup_(rotation_deinit) struct rotation wanted = {0}, reached = {0};
+    _cleanup_close_ int lock = open(authority, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int r;
+
+    if (lock < 0 || flock(lock, LOCK_EX | LOCK_NB) < 0)
+        return failure_set(failure, errno == EWOULDBLOCK ? ERROR_BUSY : ERROR_INTERNAL,
+                           "Cannot lock %s: %s.", authority, strerror(errno));
+    r = rotation_unpack(&wanted, packed, failure) ?: rotation_load(&reached, node, failure);
+    if (r == 0)
+        r = authorize(&wanted, &reached, node, authority, failure);
+    if (r != 0 || rotation_has_reached(&reached, &wanted))
+        return r;
+    return change_files(&wanted, node, authority, failure)
+               ?: rotation_save(&wanted, node, CERTIFICATE_NODE, failure);
+}
