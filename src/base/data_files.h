@@ -10,6 +10,8 @@
 
 /* A file is replaced through a temporary one with this suffix. */
 #define DATA_FILE_TEMPORARY ".new"
+/* Holds the data that raftkvctl has set aside. The node never looks into it. */
+#define DATA_FILE_FORMER "former"
 
 enum {
     /* It may exist before the node has an identity, and is no sign of lost data. */

@@ -21,6 +21,7 @@
 #include "client/backup/backup.h"
 #include "client/certificates/certificate.h"
 #include "client/certificates/local_admin.h"
+#include "client/certificates/new_authority.h"
 #include "client/certificates/renewal.h"
 #include "client/commands/commands.h"
 #include "client/core/endpoints_file.h"
@@ -32,6 +33,7 @@
 #include "client/settings/settings.h"
 #include "client/setup/setup.h"
 #include "client/singleton/singleton.h"
+#include "tls/user.h"
 
 enum { PROBE_TIMEOUT_MS = 500, MEMBERS_TIMEOUT_MS = 1000 };
 
@@ -53,7 +55,7 @@ static int run_help(const struct arguments *arguments) {
 static bool asks_a_node(const struct command *command) {
     return command->run != run_check && command->run != run_certificate &&
            command->run != run_backup_etcd && command->run != run_init &&
-           command->run != run_join && command->run != run_leave;
+           command->run != run_join && command->run != run_leave && command->run != run_recover;
 }
 
 static void update_endpoints(const struct arguments *arguments, struct transport *transport) {
@@ -156,6 +158,8 @@ static int run(struct invocation *invocation, struct arguments *arguments) {
     transport_free(probe);
     if (status == 0 && (arguments->endpoints_file || arguments->members_file))
         update_endpoints(arguments, invocation->transport);
+    if (status == 0 && arguments->endpoints_file)
+        renewal_follow_rotation(arguments, invocation->transport);
     transport_free(invocation->transport);
     if (status == 0 && asks_a_node(arguments->command))
         renewal_run_if_due(arguments);
@@ -174,6 +178,13 @@ static int run_renewal(struct invocation *invocation, struct settings *settings,
     if (status == 0 && !arguments->bus)
         status = settings_apply(invocation, settings, arguments, true);
     return status != 0 ? status : renewal_run(invocation, arguments);
+}
+
+static void take_local_authority(void) {
+    _cleanup_free_ char *directory = tls_directory_of_user();
+
+    if (directory)
+        new_authority_take_local(directory);
 }
 
 static int dispatch(struct invocation *invocation, struct settings *settings,
@@ -195,6 +206,11 @@ static int dispatch(struct invocation *invocation, struct settings *settings,
     if (arguments->guard) /* it must also work with a broken configuration */
         return run_singleton_guard(invocation, arguments);
     invocation->output = output_standard(arguments->json);
+    if (arguments->command->run == run_certificate &&
+        strcmp(arguments->positional[0], "rotate") == 0)
+        return run_rotate(invocation, arguments);
+    if (asks_a_node(arguments->command))
+        take_local_authority();
     status = configure(invocation, settings, arguments);
     if (status == 0 && arguments->command->run == run_certificate && renewal_needs_node(arguments))
         return run_renewal(invocation, settings, arguments);

@@ -12,6 +12,7 @@ sim_library_sources = files(
   'faults.c',
   'figures.c',
   'impairments.c',
+  'last_backups.c',
   'history.c',
   'holds.c',
   'linearizability.c',
@@ -165,6 +166,8 @@ foreach defect, how : {
   'second-cluster-serves': ['30', '--faults=bootstrap'],
   # A member ignores that its peer now belongs to another cluster. Symptom: it has no alarm after the refusal.
   'other-cluster-unnoticed': ['30', '--faults=bootstrap'],
+  # Members do not tell each other of backups. Symptom: one does not learn of the last backup.
+  'last-backup-not-shared': ['10'],
   # A restarted member forgets the latest incarnations of the others. Symptom: a member takes part with the disk of an earlier one.
   'runs-forgotten': ['100', '--faults=old'],
   # Metrics wait for the log and state lanes without a limit. Symptom: a scrape is not answered in time.

@@ -15,6 +15,7 @@
 #include "copies.h"
 #include "faults.h"
 #include "impairments.h"
+#include "last_backups.h"
 #include "holds.h"
 #include "machine.h"
 #include "model_times.h"
@@ -228,6 +229,7 @@ static void converge(uint64_t seed) {
     watchers_stop();
     must(run_while(watchers_behind, limit), "a watch is not sent the last changes");
     must(run_while(holds_remain, limit), "a revision stays pinned after all reads have ended");
+    last_backups_check();
     impairments_check(seed);
     clients_check();
     rot_converge();

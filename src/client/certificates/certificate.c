@@ -304,7 +304,7 @@ int run_certificate(struct invocation *invocation, const struct arguments *argum
         if (++action == actions + sizeof actions / sizeof *actions)
             return fail_usage(invocation,
                               "certificate takes authority, node, user, request, sign, install, "
-                              "renew, revoke or show.");
+                              "renew, revoke, rotate or show.");
     if (task.count < action->min || task.count > action->max)
         return fail_usage(invocation, "Usage: raftkvctl certificate %s %s", action->name,
                           action->arguments);

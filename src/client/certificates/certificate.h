@@ -1,6 +1,7 @@
 /*
- * certificates: the command certificate and the files that it manages. Only renewal.h connects to a
- * node. May use core, dbus, transport, output, src/tls/certificates, src/config and src/tls.
+ * certificates: the command certificate and the files that it manages. Only renewal.h and
+ * new_authority.h connect to a node. May use core, dbus, transport, output, src/tls/certificates,
+ * src/config and src/tls.
  */
 #pragma once
 

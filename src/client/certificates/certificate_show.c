@@ -51,6 +51,8 @@ static struct json_object *json_certificate(const char *path,
     json_add_time(object, "from", is_signed, summary->from);
     json_add_time(object, "until", is_signed, summary->until);
     json_add_boolean(object, "ends_soon", certificate_ends_soon(summary, time(NULL)));
+    if (summary->key_id[0])
+        json_add_string(object, "key", summary->key_id);
     return object;
 }
 
@@ -71,12 +73,14 @@ void certificate_list_begin(struct certificate_list *list, const struct output *
                             FILE *warnings) {
     static const char *const headers[] = {"FILE",   "KIND",      "NAME", "UNTIL",
                                           "ISSUER", "ADDRESSES", NULL};
+    static const char *const on_terminal[] = {"FILE",   "KIND",      "NAME", "UNTIL",
+                                              "ISSUER", "ADDRESSES", "KEY",  NULL};
 
     *list = (struct certificate_list){.output = output, .warnings = warnings};
     if (output->json)
         list->shown = json_object_new_array();
     else
-        list->table = table_new(headers);
+        list->table = table_new(output->terminal ? on_terminal : headers);
 }
 
 void certificate_list_add(struct certificate_list *list, const char *path,
@@ -88,6 +92,8 @@ void certificate_list_add(struct certificate_list *list, const char *path,
         add_row(list->table, path, summary);
     else
         json_object_array_add(list->shown, json_certificate(path, summary));
+    if (list->table && list->output->terminal)
+        table_add(list->table, text_cell(summary->key_id));
     if (certificate_ends_soon(summary, now)) {
         _cleanup_free_ char *name = text_cell(summary->identity.name);
 

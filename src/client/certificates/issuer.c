@@ -19,15 +19,17 @@ int authority_create(const char *directory, const char *name, unsigned days, boo
     int r;
 
     identity.name =
-        name ? xstrdup(name) : xasprintf(AUTHORITY_NAME_PREFIX "%.10s", certificate_time(time(NULL)).text);
+        name ? xstrdup(name)
+             : xasprintf(AUTHORITY_NAME_PREFIX "%.10s", certificate_time(time(NULL)).text);
     r = identity_check(&identity, failure);
     if (r == 0 && !replace)
         r = certificate_file_refuse(directory, FILE_AUTHORITIES, failure);
     if (r == 0)
         r = certificate_key_new(&authority.key, failure);
     if (r == 0)
-        r = certificate_new(&identity, authority.key, NULL, days > 0 ? days : AUTHORITY_DAYS_DEFAULT,
-                            &authority.certificate, failure);
+        r = certificate_new(&identity, authority.key, NULL,
+                            days > 0 ? days : AUTHORITY_DAYS_DEFAULT, &authority.certificate,
+                            failure);
     if (r != 0)
         return r;
     certificate_key_to_pem(authority.key, &secret);

@@ -13,6 +13,7 @@
 #include "base/message_ids.h"
 #include "base/saved_endpoints.h"
 #include "client/certificates/certificate.h"
+#include "client/certificates/new_authority.h"
 #include "client/core/endpoints_file.h"
 #include "client/dbus/bus.h"
 #include "client/output/notice.h"
@@ -131,6 +132,25 @@ void renewal_run_if_due(const struct arguments *arguments) {
                 certificate_time(summary.until).text, failure.message);
 }
 
+/* The second question tells the node that this machine is ready. */
+void renewal_follow_rotation(const struct arguments *arguments, struct transport *transport) {
+    _cleanup_free_ char *directory = tls_directory_of_user();
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    uint32_t timeout_ms = arguments->follow ? MEMBERS_INTERVAL_S * 1000 : INCIDENTAL_TIMEOUT_MS;
+    struct failure failure;
+
+    transport_set_deadline(transport, transport_now() + timeout_ms);
+    if (!directory || arguments->bus || !new_authority_ask(directory, transport))
+        return;
+    if (load_renewable(directory, &certificate, &failure) != 0 ||
+        renew(arguments, directory, arguments->timeout_ms, &certificate, &failure) != 0) {
+        warning("Cannot get a certificate of the new CA: %s", failure.message);
+        return;
+    }
+    transport_set_deadline(transport, transport_now() + timeout_ms);
+    new_authority_ask(directory, transport);
+}
+
 /* ---- the endpoints ---- */
 
 /* A lasting connection to the endpoints in client.conf, or to the local node. */
@@ -210,20 +230,23 @@ static unsigned follow_step(const struct arguments *arguments, const char *direc
 }
 
 static _Noreturn void follow(struct arguments *arguments, const char *directory) {
+    struct transport *untracked = new_transport(arguments);
     struct tracker tracker = {0};
     uint64_t step_at = 0;
 
     for (unsigned failures = 0;;) {
-        bool is_tracking = track_members(&tracker, arguments);
+        bool is_tracking;
         unsigned seconds;
 
+        new_authority_take_local(directory);
+        is_tracking = track_members(&tracker, arguments);
         if (transport_left(step_at) == 0) {
             seconds = follow_step(arguments, directory, &failures);
             step_at = transport_now() + (uint64_t)seconds * 1000;
-        } else {
-            seconds = (unsigned)howmany(transport_left(step_at), 1000);
         }
-        sleep(is_tracking ? MIN(seconds, MEMBERS_INTERVAL_S) : seconds);
+        renewal_follow_rotation(arguments, is_tracking ? tracker.transport : untracked);
+        seconds = (unsigned)howmany(transport_left(step_at), 1000);
+        sleep(MIN(seconds, MEMBERS_INTERVAL_S));
     }
 }
 
@@ -284,8 +307,14 @@ int renewal_run(struct invocation *invocation, struct arguments *arguments) {
                         *path = NULL;
     _cleanup_(certificate_free) X509 *certificate = NULL;
     struct failure failure;
-    int r = load_renewable(directory, &certificate, &failure);
+    struct transport *transport;
+    int r;
 
+    new_authority_take_local(directory);
+    transport = new_transport(arguments);
+    renewal_follow_rotation(arguments, transport);
+    transport_free(transport);
+    r = load_renewable(directory, &certificate, &failure);
     if (r == 0 && arguments->follow)
         follow(arguments, directory);
     if (r == 0)

@@ -18,5 +18,8 @@ int renewal_run(struct invocation *invocation, struct arguments *arguments);
 /* After another command: renews the caller's certificate if it is due and the caller owns it. */
 void renewal_run_if_due(const struct arguments *arguments);
 
+/* Moves the caller's files to the new CA, if the node at the transport is replacing its own. */
+void renewal_follow_rotation(const struct arguments *arguments, struct transport *transport);
+
 /* The instance of raftkv-renew@.service for an absolute path (malloc'd). */
 char *renewal_unit_name(const char *directory);

@@ -17,12 +17,16 @@ const struct command commands[] = {
     {"init", "", "Create a cluster on this machine",
      "Sets up the first node of a cluster, with TLS and access control. Creates a CA, certificates "
      "for the node and for you as the user admin, and /etc/raftkv/NAME.conf, and enables and "
-     "starts the unit. Run it as root. It can be repeated after an interruption, and never changes a node "
-     "that has data.\n\n"
-     "The name and address default to this machine's. Others connect to the first --address.",
-     OPTIONS(OPTIONS_OF_NEW_NODE, OPTION_NODE_NAME, OPTION_LIFETIME, OPTION_DIRECTORY), 0, 0,
-     run_init, GROUP_SETUP,
+     "starts the unit. Run it as root. It can be repeated after an interruption. It needs --force "
+     "if another cluster still counts this machine as a member.\n\n"
+     "The name and address default to this machine's. Others connect to the first --address.\n\n"
+     "With --restore, the cluster starts with the data of a backup or an archive. With the saved CA "
+     "in --authority, applications keep their certificates. --force sets existing data aside.",
+     OPTIONS(OPTIONS_OF_NEW_NODE, OPTION_NODE_NAME, OPTION_LIFETIME, OPTION_DIRECTORY,
+             OPTION_RESTORE, OPTION_RESTORE_UNTIL, OPTION_SAVED_AUTHORITY, OPTION_FORCE),
+     0, 0, run_init, GROUP_SETUP,
      "raftkvctl init\n"
+     "raftkvctl init --restore=/srv/raftkv.backup --authority=/srv/authority\n"
      "raftkvctl init --name=db-1 --address=db-1.example --etcd-port=2379"},
     {"invite", "[NAME]", "Print a token for a new node or user",
      "Invites the node NAME, or with --user a person or an application, and prints a token for "
@@ -36,7 +40,9 @@ const struct command commands[] = {
      "Uses a token from \"raftkvctl invite\". If TOKEN is \"-\", it is read from standard input, "
      "where other users cannot see it. The command can be repeated after an interruption.\n\n"
      "For a node, run it as root. It gets a certificate and a copy of the CA, writes "
-     "/etc/raftkv/NAME.conf, enables and starts the unit, and waits until the node is a voter.\n\n"
+     "/etc/raftkv/NAME.conf, enables and starts the unit, and waits until the node is a voter. "
+     "Data from before a removal, recovery or restore is set aside. That needs --force if the "
+     "node's old cluster still works, or is unrelated.\n\n"
      "For a user, it writes a key, a certificate and client.conf to ~/.config/raftkv or "
      "--directory.",
      OPTIONS(OPTIONS_OF_NEW_NODE, OPTION_FILE, OPTION_DIRECTORY, OPTION_FORCE), 0, 1, run_join,
@@ -54,6 +60,18 @@ const struct command commands[] = {
      GROUP_SETUP,
      "raftkvctl leave\n"
      "raftkvctl leave --directory=/etc/shop/raftkv --yes"},
+    {"recover", "", "Go on after the loss of a majority",
+     "Makes this machine's node the only member of a new cluster, and prints a join command for "
+     "each other member. Run it as root on a survivor, and only if a majority of the voters is "
+     "permanently lost: writes that have not reached this node are lost too. The lost machines "
+     "must stay off.\n\n"
+     "It asks for confirmation, keeps a copy of the old data, and can be repeated after an "
+     "interruption. It refuses while there is a leader. Without --force, it also refuses if "
+     "another survivor has newer data. See guide/recovery.md.",
+     OPTIONS(OPTION_NODE_NAME, OPTION_DIRECTORY, OPTION_YES, OPTION_FORCE), 0, 0, run_recover,
+     GROUP_BACKUP,
+     "raftkvctl recover\n"
+     "raftkvctl recover --yes --output=json"},
     {"invitation", "ACTION [ID|NAME]", "List or revoke invitations",
      "Revoking a token does not affect a certificate that was issued for it.\n\n"
      "  list         list the invitations and their states\n"
@@ -255,14 +273,17 @@ const struct command commands[] = {
      "  renew [NODE]            renew a node's certificate, or your own\n"
      "  revoke node|user NAME   revoke all certificates of a node or user\n"
      "  revoke [FILE]           revoke the certificate in a file\n"
+     "  rotate [KEY...]         replace the CA of a cluster from init\n"
      "  show [FILE...]          show certificates and signing requests\n\n"
      "By default, a node's files are in /etc/raftkv/NAME, and yours are in $RAFTKV_TLS or "
-     "~/.config/raftkv. Only renew and revoke replace existing files without --force.\n\n"
+     "~/.config/raftkv. Only renew, revoke and rotate replace existing files without --force.\n\n"
      "If your certificate is from init or an invitation, renew asks the cluster; with --follow it "
-     "keeps running, and does so whenever half of the lifetime is over. No other action connects "
-     "to a node.",
+     "keeps running, and does so whenever half of the lifetime is over.\n\n"
+     "Run rotate as root on a member. It waits for all members and users, and can be repeated; "
+     "--force goes on without them. After a theft, add --stolen: you then confirm each member's "
+     "KEY, and invite all users again.",
      OPTIONS(OPTION_ADDRESS, OPTION_AUTHORITY, OPTION_DAYS, OPTION_DIRECTORY, OPTION_FORCE,
-             OPTION_FOLLOW),
+             OPTION_FOLLOW, OPTION_STOLEN, OPTION_YES, OPTION_NODE_NAME),
      1, INT_MAX, run_certificate, GROUP_ACCESS,
      "raftkvctl certificate authority\n"
      "raftkvctl certificate node db1 --address=db1.example\n"

@@ -65,8 +65,7 @@ OPTION(OPTION_FULL, bool, full, parse_flag, "full", NULL,
 OPTION(OPTION_EXPECTED_INDEX, uint64_t, expected_index, parse_number, "expected-index", "INDEX",
        "Only if this is the current configuration index (see members)")
 OPTION(OPTION_FORCE, bool, force, parse_flag, "force", NULL,
-       "Skip the quorum check; for certificate and join, replace existing files; for leave, delete "
-       "a node that is still a member")
+       "Skip the quorum check or another safety check, or replace existing files")
 OPTION(OPTION_PENDING, bool, pending, parse_flag, "pending", NULL,
        "List the nodes that are waiting to join")
 OPTION(OPTION_NONVOTER, bool, nonvoter, parse_flag, "nonvoter", NULL, "Add the node as a non-voter")
@@ -182,6 +181,8 @@ OPTION(OPTION_DAYS, uint64_t, days, parse_number, "days", "NUMBER",
        "Validity period (default: 365, or 3650 for a CA)", .repeat = REPEAT_OVERRIDES)
 OPTION(OPTION_DIRECTORY, const char *, directory, parse_path, "directory", "DIR",
        "Directory of the key and certificate files", .repeat = REPEAT_OVERRIDES)
+OPTION(OPTION_STOLEN, bool, stolen, parse_flag, "stolen", NULL,
+       "Accept no certificate of the old CA as proof of identity", .exact = true)
 OPTION(OPTION_ACCOUNT, uint32_t, account, parse_account, "account", "ID",
        "Unix user ID that identifies the user on D-Bus")
 
@@ -197,6 +198,12 @@ OPTION(OPTION_METRICS_PORT, uint16_t, metrics_port, parse_port, "metrics-port", 
        "Serve metrics and probes on this port, without TLS")
 OPTION(OPTION_LIFETIME, uint64_t, lifetime_ms, parse_ttl, "lifetime", "TIME",
        "Validity period of the cluster's certificates (default: 365d)")
+OPTION(OPTION_RESTORE, const char *, restore, parse_path, "restore", "PATH",
+       "Start with the data of this backup or archive", .exact = true)
+OPTION(OPTION_RESTORE_UNTIL, struct point, restore_until, parse_point, "until", "POINT",
+       "Restore an archive as of this revision or time", .exact = true)
+OPTION(OPTION_SAVED_AUTHORITY, const char *, saved_authority, parse_path, "authority", "DIR",
+       "Saved copy of the old cluster's /etc/raftkv/authority", .exact = true)
 OPTION(OPTION_INVITEE, const char *, invitee, parse_text, "user", "NAME",
        "Invite this user or application, not a node")
 OPTION(OPTION_ROLE, char *, roles, add_to_list, "role", "ROLE,...",

@@ -31,6 +31,25 @@ bool credentials_trust(const char *directory, const struct invitation_token *tok
     return false;
 }
 
+bool credentials_are_leftover(const struct task *task, const char *directory) {
+    _cleanup_(certificate_summary_deinit) struct certificate_summary summary = {0};
+    _cleanup_(authority_deinit) struct authority authority = {0};
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    struct failure ignored;
+    struct terms terms;
+
+    if (certificate_load(directory, &certificate, &ignored) != 0)
+        return task->arguments->force &&
+               certificate_file_refuse(directory, FILE_CERTIFICATE, NULL) != 0;
+    if (authority_load(authority_directory(task->arguments), &authority, &ignored) == 0 &&
+        certificate_is_signed_by(certificate, authority.certificate))
+        return false;
+    certificate_summarize(certificate, &summary);
+    terms = certificate_terms(certificate, 0);
+    return task->arguments->force || (terms.renewable && terms.invitation == 0 &&
+                                      strcmp(summary.identity.name, ADMINISTRATOR) == 0);
+}
+
 /* The certificate comes last: it is what makes a client use the key. */
 static int save(struct task *task, const char *directory, enum certificate_kind kind, EVP_PKEY *key,
                 X509 *certificate, const struct trust *trust) {
@@ -154,6 +173,15 @@ int credentials_install(struct task *task, const struct marker *marker, enum cer
             return r;
         if (is_new)
             task_report(task, "Saved a copy of the cluster's CA in %s.", authority);
+    }
+    /* The CAs that a user has trusted so far may include a stolen one. */
+    if (kind == CERTIFICATE_USER && task->arguments->force) {
+        const struct buffer text = {.data = (uint8_t *)response->authorities,
+                                    .size = strlen(response->authorities)};
+
+        r = certificate_file_write(marker->directory, FILE_AUTHORITIES, kind, &text, true, failure);
+        if (r != 0)
+            return r;
     }
     return save(task, marker->directory, kind, marker->key, certificate, &trust);
 }

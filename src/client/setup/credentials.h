@@ -5,11 +5,18 @@
 #include "base/user_name.h"
 #include "client/setup/marker.h"
 
-/* The user that init creates, and its role. */
+#define INVITE_AGAIN \
+    "These users need \"raftkvctl invite --user=NAME\", and \"join --force\" on their machines: "
+#define SAVE_AUTHORITY \
+    "Backups hold no CA. Keep a copy of /etc/raftkv/authority in a safe place, for a restore."
+
 /* Whether the directory has tls.crt or tls.key. */
 bool credentials_exist(const char *directory);
 /* Whether the directory's ca.crt has the CA of the token. */
 bool credentials_trust(const char *directory, const struct invitation_token *token);
+/* Whether root's certificate is not of this machine's CA, and may be set aside: an earlier init or
+ * join has left it, as after a purge, or --force was given. */
+bool credentials_are_leftover(const struct task *task, const char *directory);
 
 /* Certifies a key with this machine's CA, and writes both to the directory. The certificate is
  * renewable. */

@@ -11,11 +11,15 @@
 #include "base/without_const.h"
 #include "client/certificates/issuer.h"
 #include "client/setup/credentials.h"
+#include "client/setup/former.h"
+#include "client/setup/restore.h"
 #include "client/setup/machine.h"
 #include "client/setup/new_node.h"
 #include "client/setup/setup.h"
 #include "config/local_nodes.h"
 #include "config/parser.h"
+
+enum { CALLER_WAIT_MS = 2200 }; /* members dial a missing peer at least every 2 s */
 
 /* ---- the name ---- */
 
@@ -58,7 +62,7 @@ static bool is_our_administrator(const struct task *task, const char *directory)
 }
 
 /* Unless an earlier run has left them, existing files are the administrator's own. */
-static int check_files(struct new_node *node, const char *own_directory) {
+static int check_files(struct new_node *node) {
     struct task *task = node->task;
     const char *authority = authority_directory(task->arguments);
     bool is_new = !node->marker.is_resumed;
@@ -80,8 +84,15 @@ static int check_files(struct new_node *node, const char *own_directory) {
                            "%s already exists, so nothing was changed. init creates a new CA, and "
                            "gives its key to all nodes. Move that directory away first.",
                            authority);
+    return 0;
+}
+
+static int check_administrator(struct new_node *node, const char *own_directory) {
+    struct task *task = node->task;
+
     if (certificate_file_refuse(own_directory, FILE_CERTIFICATE, NULL) != 0 &&
-        !is_our_administrator(task, own_directory))
+        !is_our_administrator(task, own_directory) &&
+        !credentials_are_leftover(task, own_directory))
         return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
                            "%s already has a certificate, so nothing was changed. Move it away, or "
                            "choose a directory for the administrator's with --directory=.",
@@ -91,6 +102,30 @@ static int check_files(struct new_node *node, const char *own_directory) {
                            "AllowPlain= or ClientCertificates= would let anyone use the cluster "
                            "before access control is on. Set them after init has finished.");
     return 0;
+}
+
+/* A reinstalled machine has no trace of its cluster, but the other members keep dialling it. */
+static int check_callers(struct new_node *node) {
+    const char *advertised = node->addresses.peer_address, *hosts = node->addresses.listened_hosts;
+    _cleanup_free_ char *address = NULL, *caller = NULL;
+    struct task *task = node->task;
+
+    if (node->marker.is_resumed || task->arguments->force || address_is_loopback(advertised))
+        return 0;
+    if (hosts ? strcmp(hosts, node->addresses.advertised_host) == 0 : *advertised == '[')
+        address = xstrdup(advertised);
+    else
+        address = xasprintf("0.0.0.0%s", strrchr(advertised, ':'));
+    caller = machine_await_caller(address, CALLER_WAIT_MS);
+    if (!caller)
+        return 0;
+    return failure_set(
+        &task->failure, ERROR_ALREADY_EXISTS,
+        "%s is calling this machine's peer port, so a cluster probably counts it as "
+        "a member. Nothing was changed. To return to that cluster, run \"raftkvctl "
+        "member remove %s\" and \"raftkvctl invite\" there, or \"raftkvctl recover\" "
+        "if it has no majority. To create a second cluster, use --force.",
+        caller, task->name);
 }
 
 static int create_authority(struct task *task) {
@@ -114,8 +149,12 @@ static int write_files(struct new_node *node, const char *own_directory) {
     int64_t lifetime = (int64_t)((lifetime_ms ? lifetime_ms : node->options.lifetime_ms) / 1000);
     int r = marker_create(task, &node->marker, CERTIFICATE_NODE);
 
+    if (r == 0 && task->arguments->restore)
+        r = restore_prepare_files(node);
     if (r == 0)
         r = create_authority(task);
+    if (r == 0 && credentials_are_leftover(task, own_directory))
+        r = former_move_credentials(task, own_directory);
     /* Also when the task is resumed, as the earlier certificates may have expired. */
     if (r == 0)
         r = credentials_issue(task, node->marker.directory, &node->identity, node->marker.key,
@@ -188,28 +227,36 @@ static int set_up_cluster(struct new_node *node, const char *own_directory) {
 
 static int set_up(struct new_node *node, const char *own_directory) {
     struct task *task = node->task;
+    bool restores = task->arguments->restore;
     int r;
 
-    if (node->has_data && !node->marker.is_resumed && new_node_was_created_by(node, "init")) {
+    if (!restores && node->has_data && !node->marker.is_resumed &&
+        new_node_was_created_by(node, "init")) {
         r = new_node_plan(node, NULL);
         if (r == 0)
             task_report(task, "Node %s is already set up; nothing was changed.", task->name);
         return r;
     }
-    r = check_files(node, own_directory);
+    r = restores ? restore_check(node) : check_files(node);
     if (r == 0)
-        r = new_node_plan(node, NULL);
+        r = check_administrator(node, own_directory);
+    if (r == 0)
+        r = new_node_plan(node, NULL) ?: check_callers(node);
     if (r == 0)
         r = write_files(node, own_directory);
+    if (r == 0 && restores)
+        r = restore_data(node);
     if (r == 0)
         r = new_node_start(node);
     if (r != 0 || task->awaits)
         return r;
-    r = set_up_cluster(node, own_directory);
+    r = restores ? restore_report(node, own_directory) : set_up_cluster(node, own_directory);
     if (r == 0)
         r = credentials_keep_renewed(task, own_directory);
     if (r == 0)
         r = marker_remove(task, &node->marker, CERTIFICATE_NODE);
+    if (r == 0 && !task->arguments->saved_authority)
+        notice("hint: " SAVE_AUTHORITY);
     if (r == 0)
         task_report(task, "%s is ready. To add a node, run \"raftkvctl invite NAME\".", task->name);
     return r;
@@ -222,6 +269,9 @@ int run_init(struct invocation *invocation, const struct arguments *arguments) {
     struct task task;
     int r;
 
+    if (!arguments->restore &&
+        arguments_have_any(arguments, OPTIONS(OPTION_SAVED_AUTHORITY, OPTION_RESTORE_UNTIL)))
+        return fail_usage(invocation, "--authority and --until require --restore=PATH.");
     task_init(&task, invocation);
     r = arguments->lifetime_ms ? setup_options_check_lifetime(arguments->lifetime_ms, &task.failure)
                                : 0;

@@ -4,34 +4,102 @@
 
 #include "base/address.h"
 #include "client/setup/credentials.h"
+#include "client/setup/former.h"
+#include "client/setup/survivors.h"
 #include "client/setup/join.h"
 #include "client/setup/new_node.h"
 #include "client/setup/units.h"
 #include "client/transport/invitation.h"
 #include "config/parser.h"
+#include "tls/rotation/rotation.h"
 
-/* A node that has lost its data may join its cluster again, and then keeps its configuration. */
+/* In the marker, since the data that has allowed it is moved first. */
+#define REPLACES_FILES "replaces=yes\n"
+
+static bool has_old_data(const struct new_node *node, const struct invitation_token *token) {
+    return node->has_data &&
+           (node->cluster_id != token->cluster_id || !marker_key_is_installed(&node->marker));
+}
+
+/*
+ * A token of the same cluster shows that the node was removed, and one of the same CA that the
+ * cluster was recovered or restored. That may have been a test, so a live cluster is left alone.
+ */
+static int check_old_data(struct new_node *node, const struct invitation_token *token) {
+    struct survivors survivors = {0};
+    struct task *task = node->task;
+
+    if (!new_node_was_created_by(node, NULL))
+        return new_node_refuse_data(node);
+    if (task->arguments->force || node->cluster_id == token->cluster_id)
+        return 0;
+    if (!credentials_trust(node->marker.directory, token))
+        return failure_set(
+            &task->failure, ERROR_ALREADY_EXISTS,
+            "Node %s already has data of cluster %016" PRIx64 ", but the token is "
+            "for another cluster, with another CA. Nothing was changed. If init has "
+            "run on a reinstalled machine, that cluster is empty: invite the machine "
+            "from here instead. To change clusters, use --force, which sets this "
+            "node's data aside.",
+            task->name, node->cluster_id);
+    survivors_find(&survivors, node);
+    if (!survivors.has_majority && !(survivors.leader[0] && survivors.members.count == 1))
+        return 0;
+    return failure_set(
+        &task->failure, ERROR_ALREADY_EXISTS,
+        "The token is for another cluster, and the cluster %016" PRIx64
+        " of %s still has a majority. Nothing was changed, because it may have newer "
+        "writes. To change clusters, use --force, which sets this node's data aside.",
+        node->cluster_id, task->name);
+}
+
+static bool has_other_authority(const char *directory, const struct invitation_token *token) {
+    return !credentials_trust(directory, token) &&
+           (certificate_file_refuse(directory, FILE_AUTHORITIES, NULL) != 0 ||
+            certificate_file_refuse(directory, FILE_AUTHORITY_KEY, NULL) != 0);
+}
+
+/* A node that joins again keeps its configuration. Its cluster may have replaced the CA since. */
 static int check_files(struct new_node *node, const struct invitation_token *token) {
     struct task *task = node->task;
     const char *directory = node->marker.directory;
     const char *authority = authority_directory(task->arguments);
-    bool is_known = node->marker.is_resumed || credentials_trust(directory, token);
+    bool replaces = task->arguments->force || node->cluster_id == token->cluster_id ||
+                    (node->marker.is_resumed && strcmp(node->marker.notes, REPLACES_FILES) == 0);
+    bool is_known = replaces || node->marker.is_resumed || credentials_trust(directory, token);
+    int r = has_old_data(node, token) ? check_old_data(node, token) : 0;
 
-    if (node->has_data &&
-        (!node->marker.is_resumed || !node->text || node->cluster_id != token->cluster_id))
-        return new_node_refuse_data(node);
+    if (r != 0)
+        return r;
     if (node->text && (!is_known || !new_node_was_created_by(node, NULL)))
         return new_node_refuse_file(node, node->file);
     if (!node->text && !node->marker.is_resumed && credentials_exist(directory))
         return new_node_refuse_file(node, directory);
-    if (!credentials_trust(authority, token) &&
-        (certificate_file_refuse(authority, FILE_AUTHORITIES, NULL) != 0 ||
-         certificate_file_refuse(authority, FILE_AUTHORITY_KEY, NULL) != 0))
+    if (has_other_authority(authority, token) && !(replaces && new_node_is_alone(node)))
         return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
                            "%s holds the CA of another cluster, so nothing was changed. Move it "
                            "away first.",
                            authority);
+    if (replaces && !node->marker.notes)
+        node->marker.notes = xstrdup(REPLACES_FILES);
     return 0;
+}
+
+/* A node that has missed the end of a rotation has the right CA, but trusts the old one too. */
+static int set_aside(struct new_node *node, const struct invitation_token *token) {
+    _cleanup_(rotation_deinit) struct rotation rotation = {0};
+    struct task *task = node->task;
+    const char *directory = node->marker.directory;
+    const char *authority = authority_directory(task->arguments);
+    bool is_outdated = has_other_authority(directory, token) ||
+                       rotation_load(&rotation, directory, &task->failure) != 0 ||
+                       rotation_is_unfinished(&rotation);
+    int r = node->has_data ? former_move_data(node) : 0;
+
+    if (r == 0 &&
+        (has_other_authority(authority, token) || (is_outdated && new_node_is_alone(node))))
+        r = former_move_credentials(task, authority);
+    return r == 0 && is_outdated ? former_move_credentials(task, directory) : r;
 }
 
 /* A member that does not answer on its client port either is probably down, which is no obstacle
@@ -86,7 +154,7 @@ static int write_files(struct new_node *node, const struct invitation_token *tok
     if (r != 0)
         return r;
     received = response->use_invitation;
-    r = check_peer_ports(node, received);
+    r = check_peer_ports(node, received) ?: set_aside(node, token);
     if (r == 0)
         r = credentials_install(node->task, &node->marker, CERTIFICATE_NODE, received);
     explicit_bzero(received->authority_key, strlen(received->authority_key));
@@ -124,8 +192,11 @@ static int add_voter(struct task *task, const struct invitation_token *token) {
 static int admit_root(struct new_node *node, const char *directory,
                       const struct invitation_token *token) {
     struct task *task = node->task;
-    int r;
+    bool had_one = credentials_are_leftover(task, directory);
+    int r = had_one ? former_move_credentials(task, directory) : 0;
 
+    if (r != 0)
+        return r;
     if (certificate_file_refuse(directory, FILE_CERTIFICATE, NULL) != 0) {
         if (!credentials_trust(directory, token))
             warning("Your certificate in %s is for another cluster. Move it "
@@ -133,7 +204,7 @@ static int admit_root(struct new_node *node, const char *directory,
                     directory);
         return 0;
     }
-    if (new_node_is_on_bus(node))
+    if (!had_one && new_node_is_on_bus(node))
         return 0;
     r = credentials_issue_administrator(task, directory,
                                         (int64_t)(node->options.lifetime_ms / 1000));
@@ -142,7 +213,7 @@ static int admit_root(struct new_node *node, const char *directory,
 
 static int become_voter(struct new_node *node, const struct invitation_token *token) {
     struct task *task = node->task;
-    int r = node->has_data ? 0 : write_files(node, token);
+    int r = node->has_data && !has_old_data(node, token) ? 0 : write_files(node, token);
 
     if (r == 0)
         r = new_node_start(node);

@@ -57,6 +57,16 @@ static int write_configuration(struct task *task, const char *directory, const c
     return 0;
 }
 
+static bool is_from_token(const char *directory, const struct invitation_token *token) {
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    struct failure ignored;
+
+    return certificate_load(directory, &certificate, &ignored) == 0 &&
+           certificate_terms(certificate, 0).invitation == token->id &&
+           credentials_trust(directory, token);
+}
+
+/* The marker has no key afterwards if there was nothing to do. */
 static int write_files(struct task *task, const struct invitation_token *token,
                        struct marker *marker) {
     const struct identity identity = {CERTIFICATE_USER, .name = task->name};
@@ -67,6 +77,10 @@ static int write_files(struct task *task, const struct invitation_token *token,
 
     if (r != 0)
         return r;
+    if (!marker->is_resumed && is_from_token(directory, token)) {
+        task_report(task, "User %s has already joined; nothing was changed.", task->name);
+        return 0;
+    }
     if (!marker->is_resumed && !task->arguments->force && credentials_exist(directory))
         return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
                            "%s already has a key or certificate, so nothing was changed. Replace "
@@ -135,7 +149,8 @@ int join_as_user(struct task *task, const struct invitation_token *token) {
                                               "line break in its path. Use --directory=.");
     marker.directory = xstrdup(directory);
     r = run_as_owner(write_files, task, token, &marker);
-    if (r == 0)
-        r = credentials_keep_renewed(task, directory);
+    if (r != 0 || !marker.key)
+        return r;
+    r = credentials_keep_renewed(task, directory);
     return r != 0 ? r : run_as_owner(finish, task, token, &marker);
 }

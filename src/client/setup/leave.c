@@ -10,8 +10,6 @@
 #include "base/cleanup.h"
 #include "base/store_text.h"
 #include "client/certificates/renewal.h"
-#include "client/dbus/bus.h"
-#include "client/input/confirmation.h"
 #include "client/setup/credentials.h"
 #include "client/setup/new_node.h"
 #include "client/setup/removal.h"
@@ -31,13 +29,6 @@ struct plan {
     enum membership membership;
     bool deletes_authority, deletes_own;
 };
-
-static int ask(struct task *task) {
-    if (task->arguments->yes || confirmation_ask(stderr))
-        return 0;
-    failure_set(&task->failure, ERROR_INTERNAL, "Nothing was changed.");
-    return -ECANCELED;
-}
 
 /* ---- a user ---- */
 
@@ -83,7 +74,7 @@ static int leave_as_user(struct task *task, const char *directory) {
                 "This deletes the key and certificate in %s. The user stays in the cluster.\n",
                 directory);
     if (r == 0)
-        r = ask(task);
+        r = task_ask(task);
     return r != 0 ? r : forget_user(task, directory);
 }
 
@@ -101,19 +92,6 @@ static bool was_removed(const struct new_node *node) {
     return store_text_get_number((const char *)text.data, "removed", &index) == 0;
 }
 
-/* Root needs no certificate on D-Bus, and has one if the node is not there. */
-static int call_node(struct plan *plan, Request *request, Response **ret) {
-    struct new_node *node = &plan->node;
-    struct transport *transport =
-        new_node_is_on_bus(node) || !plan->own_directory
-            ? transport_bus_new("system", node->task->name, task_deadline(node->task))
-            : new_node_connect(node, plan->own_directory);
-    int r = transport_call_checked(transport, request, ret, &node->task->failure);
-
-    transport_free(transport);
-    return r;
-}
-
 static enum membership find_membership(struct plan *plan) {
     Raftkv__V1__MembersRequest body = RAFTKV__V1__MEMBERS_REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
@@ -128,7 +106,8 @@ static enum membership find_membership(struct plan *plan) {
     if (!node->text && !new_node_is_on_bus(node))
         return MEMBERSHIP_UNKNOWN;
     body.stale = true;
-    if (call_node(plan, REQUEST_OF(MEMBERS, members, &body), &response) != 0)
+    if (new_node_call(&plan->node, plan->own_directory, REQUEST_OF(MEMBERS, members, &body),
+                      &response) != 0)
         return was_removed(node) ? NOT_A_MEMBER : MEMBERSHIP_UNKNOWN;
     for (size_t i = 0; i < response->members->n_members; i++) {
         const Raftkv__V1__Member *member = response->members->members[i];
@@ -173,7 +152,8 @@ static int leave_cluster(struct plan *plan) {
 
     raftkv__v1__remove_server_request__init(&body);
     body.name = task->name;
-    r = call_node(plan, REQUEST_OF(REMOVE_SERVER, remove_server, &body), NULL);
+    r = new_node_call(&plan->node, plan->own_directory,
+                      REQUEST_OF(REMOVE_SERVER, remove_server, &body), NULL);
     /* The node stops when it learns of its removal, which may be before it has responded. */
     deadline = transport_now() + NOTICE_MS;
     while (r != 0 && !was_removed(&plan->node) && transport_left(deadline) > 0)
@@ -329,7 +309,7 @@ static int leave_as_node(struct task *task, struct plan *plan) {
     if (r == 0 && !task->arguments->yes)
         describe(plan);
     if (r == 0)
-        r = ask(task);
+        r = task_ask(task);
     if (r == 0 && plan->membership == MEMBER)
         r = leave_cluster(plan);
     if (r == 0)
@@ -401,10 +381,8 @@ int run_leave(struct invocation *invocation, const struct arguments *arguments) 
     struct task task;
     int r;
 
-    if (!arguments->yes && isatty(STDIN_FILENO) != 1)
-        return fail_usage(invocation,
-                          "leave asks for confirmation, but standard input is not a terminal. Use "
-                          "--yes.");
+    if (task_require_terminal(invocation, "leave") != 0)
+        return EXIT_STATUS_USAGE;
     task_init(&task, invocation);
     task.undoes = true;
     r = choose_node(&task);

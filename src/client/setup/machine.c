@@ -6,6 +6,7 @@
 #include <limits.h>
 #include <net/if.h>
 #include <netinet/in.h>
+#include <poll.h>
 #include <stdio.h>
 
 /* After the headers of libc, whose definitions they leave alone. */
@@ -16,6 +17,8 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/resolver.h"
+#include "client/transport/transport.h"
+#include "tls/tls.h"
 
 enum { INTERFACE_ADDRESSES_MAX = 256 };
 
@@ -253,4 +256,38 @@ bool machine_port_is_taken(const char *address) {
             return true;
     }
     return false;
+}
+
+static bool becomes_readable(int fd, uint64_t deadline) {
+    int left = (int)transport_left(deadline);
+
+    return left > 0 && poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, left) > 0;
+}
+
+char *machine_await_caller(const char *address, unsigned milliseconds) {
+    uint64_t deadline = transport_now() + milliseconds;
+    _cleanup_close_ int fd = -1;
+    struct host_addresses found;
+    const int on = 1;
+
+    if (resolve_endpoint(address, &found) > 0)
+        fd = socket(found.addresses->ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) < 0 ||
+        bind(fd, (struct sockaddr *)found.addresses, sizeof *found.addresses) < 0 ||
+        listen(fd, SOMAXCONN) < 0)
+        return NULL;
+    while (becomes_readable(fd, deadline)) {
+        struct sockaddr_storage from = {0};
+        _cleanup_close_ int caller =
+            accept4(fd, (struct sockaddr *)&from, &(socklen_t){sizeof from}, SOCK_CLOEXEC);
+        char text[INET6_ADDRSTRLEN];
+        uint8_t first;
+
+        if (caller < 0 || !becomes_readable(caller, deadline) || read(caller, &first, 1) != 1 ||
+            !tls_begins_with(first))
+            continue;
+        format_address(&from, text);
+        return xstrdup(text);
+    }
+    return NULL;
 }

@@ -1,4 +1,4 @@
-/* machine: the name, addresses and free ports of this machine. It sends no packets itself. */
+/* machine: the name, addresses and free ports of this machine. It connects to nobody. */
 #pragma once
 
 #include <stdbool.h>
@@ -26,3 +26,6 @@ enum host_place {
 enum host_place machine_locate(const char *host);
 /* Whether a socket is already listening on HOST:PORT. */
 bool machine_port_is_taken(const char *address);
+/* Listens on HOST:PORT for this long, unless it is taken. Returns the IP address (malloc'd) of the
+ * first machine that begins a TLS handshake there, or NULL. */
+char *machine_await_caller(const char *address, unsigned milliseconds);

@@ -13,7 +13,8 @@ static char *marker_path(const char *directory) {
 }
 
 static char *first_line(const struct task *task) {
-    return xasprintf("raftkvctl %s\n", task->arguments->command->name);
+    return xasprintf("raftkvctl %s%s\n", task->arguments->command->name,
+                     task->arguments->restore ? " --restore" : "");
 }
 
 bool marker_exists(const char *directory) {
@@ -43,6 +44,7 @@ int marker_load(struct task *task, const char *directory, struct marker *marker)
     _cleanup_(secret_buffer_deinit) struct buffer text = BUFFER_NULL;
     _cleanup_free_ char *path = marker_path(directory), *line = first_line(task);
     bool is_own;
+    const char *notes, *end;
     int r;
 
     *marker = (struct marker){.directory = xstrdup(directory)};
@@ -57,10 +59,14 @@ int marker_load(struct task *task, const char *directory, struct marker *marker)
     if (!is_own)
         return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
                            "Another command is not finished with %s. Repeat the one that is named "
-                           "in the first line of %s, or run \"raftkvctl leave\".",
+                           "in the first line of %s, or delete that file.",
                            task->name, path);
     marker->is_resumed = true;
     r = certificate_key_from_pem(buffer_bytes(&text), &marker->key, &task->failure);
+    buffer_append(&text, "", 1);
+    notes = (const char *)text.data + strlen(line);
+    end = strstr(notes, "-----BEGIN ");
+    marker->notes = xasprintf("%.*s", end ? (int)(end - notes) : 0, notes);
     return in_file(path, r, &task->failure);
 }
 
@@ -77,8 +83,17 @@ int marker_create(struct task *task, struct marker *marker, enum certificate_kin
     if (r != 0)
         return r;
     buffer_append_text(&text, line);
+    buffer_append_text(&text, marker->notes ?: "");
     certificate_key_to_pem(marker->key, &text);
     return file_replace(marker->directory, MARKER_FILE, 0600, &text, &task->failure);
+}
+
+bool marker_key_is_installed(const struct marker *marker) {
+    _cleanup_(certificate_key_free) EVP_PKEY *key = NULL;
+    struct failure ignored;
+
+    return marker->key && certificate_key_load(marker->directory, &key, &ignored) == 0 &&
+           EVP_PKEY_eq(key, marker->key) == 1;
 }
 
 int marker_remove(struct task *task, struct marker *marker, enum certificate_kind kind) {
@@ -94,5 +109,6 @@ int marker_remove(struct task *task, struct marker *marker, enum certificate_kin
 
 void marker_deinit(struct marker *marker) {
     free(marker->directory);
+    free(marker->notes);
     certificate_key_free(&marker->key);
 }

@@ -13,6 +13,7 @@ struct marker {
     char *directory;
     bool is_resumed; /* an earlier run has created it */
     EVP_PKEY *key;   /* NULL: it does not exist */
+    char *notes;     /* lines that the command needs when it is repeated; may be NULL */
 };
 
 bool marker_exists(const char *directory);
@@ -22,6 +23,8 @@ char *marker_find_node(void);
 int marker_load(struct task *task, const char *directory, struct marker *marker);
 /* Creates it with a new key, unless it exists. */
 int marker_create(struct task *task, struct marker *marker, enum certificate_kind kind);
+/* Whether its key has become tls.key. Until then, any data of the node is from before the task. */
+bool marker_key_is_installed(const struct marker *marker);
 /* Also removes the directory if that is then empty and belongs to a node. */
 int marker_remove(struct task *task, struct marker *marker, enum certificate_kind kind);
 void marker_deinit(struct marker *marker);

@@ -4,10 +4,12 @@
 
 #include "base/address.h"
 #include "base/store_text.h"
+#include "client/certificates/new_authority.h"
 #include "client/dbus/bus.h"
 #include "client/setup/credentials.h"
 #include "client/setup/machine.h"
 #include "client/setup/units.h"
+#include "config/local_nodes.h"
 #include "config/parser.h"
 #include "tls/user.h"
 
@@ -66,6 +68,22 @@ bool new_node_is_on_bus(const struct new_node *node) {
     return response;
 }
 
+/* Root needs no certificate on D-Bus, and has one if the node is not there. */
+int new_node_call(const struct new_node *node, const char *own_directory, Request *request,
+                  Response **ret) {
+    struct transport *transport;
+    int r;
+
+    if (own_directory)
+        new_authority_take_local(own_directory);
+    transport = new_node_is_on_bus(node) || !own_directory
+                    ? transport_bus_new("system", node->task->name, task_deadline(node->task))
+                    : new_node_connect(node, own_directory);
+    r = transport_call_checked(transport, request, ret, &node->task->failure);
+    transport_free(transport);
+    return r;
+}
+
 bool new_node_is_voter(const struct new_node *node) {
     _cleanup_(response_free) Response *response = ask_over_tls(node);
 
@@ -111,11 +129,14 @@ int new_node_start(struct new_node *node) {
 /* ---- what exists ---- */
 
 /* A node that has only waited has no data. One with a damaged identity may have some. */
-static int examine_data(struct new_node *node) {
+int new_node_examine_data(struct new_node *node) {
     _cleanup_free_ char *path = xasprintf("%s/" DIRECTORY_IDENTITY, node->options.data_directory);
     _cleanup_free_ char *text = NULL;
+    char tool[16];
     int r = task_read(node->task, path, &text);
 
+    node->cluster_id = 0;
+    node->is_half_written = text && store_text_get(text, "unfinished", tool, sizeof tool) == 0;
     node->has_data =
         text && (store_text_get_cluster_id(text, &node->cluster_id) < 0 || node->cluster_id != 0);
     return r;
@@ -132,7 +153,22 @@ int new_node_open(struct new_node *node, struct task *task) {
         r = task_read(task, node->file, &node->text);
     if (r == 0)
         r = setup_options_load(&node->options, task->name, node->file, !node->text, &task->failure);
-    return r != 0 ? r : examine_data(node);
+    return r != 0 ? r : new_node_examine_data(node);
+}
+
+int new_node_open_local(struct new_node *node, struct task *task) {
+    _cleanup_free_ struct local_node *nodes = NULL;
+    size_t count = local_nodes_list(&nodes);
+
+    if (task->arguments->name)
+        task->name = xstrdup(task->arguments->name);
+    else if (count <= 1)
+        task->name = count == 1 ? xstrdup(nodes[0].name) : local_node_without_file();
+    if (!task->name)
+        return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
+                           count > 1 ? "This machine has several nodes. Choose one with --name=."
+                                     : "Run this command as root on the machine of a member.");
+    return task_lock(task, CONFIG_DIRECTORY, CERTIFICATE_NODE) ?: new_node_open(node, task);
 }
 
 void new_node_deinit(struct new_node *node) {
@@ -149,10 +185,16 @@ bool new_node_was_created_by(const struct new_node *node, const char *command) {
     return node->text && strncmp(node->text, start, strlen(start)) == 0;
 }
 
+bool new_node_is_alone(const struct new_node *node) {
+    _cleanup_free_ struct local_node *nodes = NULL;
+
+    return local_nodes_list(&nodes) <= (node->text ? 1 : 0);
+}
+
 int new_node_refuse_data(struct new_node *node) {
     return failure_set(&node->task->failure, ERROR_ALREADY_EXISTS,
-                       "Node %s already has data in %s, so nothing was changed. To discard that "
-                       "data, stop the node and remove the directory.",
+                       "Node %s already has data in %s, so nothing was changed. It may be the last "
+                       "copy; \"raftkvctl status\" shows its cluster.",
                        node->task->name, node->options.data_directory);
 }
 

@@ -17,6 +17,7 @@ struct new_node {
     char *text; /* of the file when the task began; NULL: it did not exist */
     struct setup_options options;
     bool has_data;
+    bool is_half_written;            /* a restore or recovery of that data was interrupted */
     uint64_t cluster_id;             /* of its data; 0: none, or unknown */
     struct node_addresses addresses; /* without a file: all of it; with one: peer_address */
     struct identity identity;        /* for its certificate */
@@ -30,9 +31,15 @@ char *new_node_find_waiting(void);
 
 /* Examines what exists of the node, and changes nothing. Needs new_node_deinit(). */
 int new_node_open(struct new_node *node, struct task *task);
+/* The same for the node of --name=, or the only one. It also sets the task's name and lock. */
+int new_node_open_local(struct new_node *node, struct task *task);
+/* Looks at the data again, after it was changed. */
+int new_node_examine_data(struct new_node *node);
 void new_node_deinit(struct new_node *node);
 /* Whether its file was written by this command; NULL: by init or join. */
 bool new_node_was_created_by(const struct new_node *node, const char *command);
+/* Whether this machine has no other node, which might need the CA. */
+bool new_node_is_alone(const struct new_node *node);
 /* These return ERROR_ALREADY_EXISTS with advice. */
 int new_node_refuse_data(struct new_node *node);
 int new_node_refuse_file(struct new_node *node, const char *path);
@@ -48,5 +55,9 @@ int new_node_start(struct new_node *node);
 /* A transport to the node, with the TLS files of this directory. It sets $RAFTKV_TLS. */
 struct transport *new_node_connect(const struct new_node *node, const char *directory);
 bool new_node_is_on_bus(const struct new_node *node);
+/* Sends a request as an administrator: over D-Bus, or with the TLS files in `own_directory`, which
+ * may be NULL. Returns as transport_call_checked(). */
+int new_node_call(const struct new_node *node, const char *own_directory, Request *request,
+                  Response **ret);
 /* Whether it is running, is a voter, and knows a leader. */
 bool new_node_is_voter(const struct new_node *node);

@@ -31,7 +31,8 @@ static int remove_saved_members(struct task *task, const char *directory) {
 
 int remove_credentials(struct task *task, const char *directory, const char *what) {
     static const enum certificate_file files[] = {
-        FILE_KEY, FILE_AUTHORITY_KEY, FILE_CRLS, FILE_ISSUED, FILE_CERTIFICATE, FILE_AUTHORITIES};
+        FILE_KEY,    FILE_AUTHORITY_KEY, FILE_ROTATION,   FILE_CRLS,
+        FILE_ISSUED, FILE_CERTIFICATE,   FILE_AUTHORITIES};
     bool deleted = false;
 
     for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
@@ -103,6 +104,16 @@ static int remove_tree(struct task *task, const char *directory, const char *nam
 }
 
 static int remove_own_file(struct task *task, const char *directory, const struct data_file *file) {
+    _cleanup_free_ char *path = xasprintf("%s/%s", directory, file->name);
+
+    if (strcmp(file->name, DATA_FILE_FORMER) == 0 && !task->arguments->force) {
+        if (access(path, F_OK) == 0)
+            task_report(task,
+                        "Kept %s, which may be the last copy of an earlier cluster's data. Delete "
+                        "it when you no longer need it.",
+                        path);
+        return 0;
+    }
     return remove_tree(task, directory, file->name, DATA_FILE_TEMPORARY)
                ?: remove_tree(task, directory, file->name, "");
 }

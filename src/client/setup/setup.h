@@ -1,6 +1,7 @@
 /*
- * setup: the commands init, invite, invitation, join and leave. It creates only ordinary files and
- * units, and never writes a node's data. May use certificates, core, dbus and transport.
+ * setup: the commands init, invite, invitation, join, leave, recover and "certificate rotate". It
+ * creates only ordinary files and units, and has raftkvd write a node's data. May use certificates,
+ * core, dbus and transport.
  */
 #pragma once
 
@@ -9,6 +10,8 @@
 int run_init(struct invocation *invocation, const struct arguments *arguments);
 int run_join(struct invocation *invocation, const struct arguments *arguments);
 int run_leave(struct invocation *invocation, const struct arguments *arguments);
+int run_recover(struct invocation *invocation, const struct arguments *arguments);
+int run_rotate(struct invocation *invocation, const struct arguments *arguments);
 int run_invite(struct invocation *invocation, const struct arguments *arguments);
 int run_invitation(struct invocation *invocation, const struct arguments *arguments);
 

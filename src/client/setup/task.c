@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "client/input/confirmation.h"
 #include "client/output/json.h"
 
 void task_init(struct task *task, struct invocation *invocation) {
@@ -32,6 +33,8 @@ static void print_result(struct task *task) {
     json_add_string(object, "kind", task->kind);
     json_add_string(object, "name", task->name);
     json_object_object_add(object, "steps", TAKE(task->steps));
+    if (task->tokens)
+        json_object_object_add(object, "tokens", TAKE(task->tokens));
     json_add_boolean(object, "finished", !task->awaits);
     if (task->awaits)
         json_add_string(object, "start", task->awaits);
@@ -49,6 +52,7 @@ int task_end(struct task *task, int r) {
     if (task->lock >= 0)
         close(task->lock);
     json_object_put(task->steps);
+    json_object_put(task->tokens);
     free(task->name);
     free(task->awaits);
     return fail_result(task->invocation, r, &task->failure);
@@ -67,6 +71,21 @@ void task_report(struct task *task, const char *format, ...) {
         return;
     fprintf(output->file, "%s\n", sentence);
     fflush(output->file);
+}
+
+int task_ask(struct task *task) {
+    if (task->arguments->yes || confirmation_ask(stderr))
+        return 0;
+    failure_set(&task->failure, ERROR_INTERNAL, "Nothing was changed.");
+    return -ECANCELED;
+}
+
+int task_require_terminal(struct invocation *invocation, const char *command) {
+    if (invocation->arguments->yes || isatty(STDIN_FILENO) == 1)
+        return 0;
+    return fail_usage(invocation,
+                      "%s asks for confirmation, but standard input is not a terminal. Use --yes.",
+                      command);
 }
 
 int task_fail_errno(struct task *task, const char *path) {

@@ -1,5 +1,5 @@
 /*
- * task: one run of init, join or leave, and the steps that it reports.
+ * task: one run of a command of this folder, and the steps that it reports.
  *
  * Functions that take a task return 0, a positive enum error_code, or a negative errno. For both
  * kinds of error, the task's failure has a message for the user.
@@ -19,6 +19,7 @@ struct task {
     const char *kind; /* "node" or "user" */
     char *name;
     struct json_object *steps;
+    struct json_object *tokens; /* of invitations, by the name of the node; may be NULL */
     char *awaits; /* the command that must be started before the task can finish; NULL: none */
     bool undoes;  /* it also takes over what another command has left unfinished */
     int lock;
@@ -30,6 +31,10 @@ int task_end(struct task *task, int r);
 
 /* Reports what was done, as a sentence. */
 void task_report(struct task *task, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Asks whether to continue, unless --yes was given. -ECANCELED: no. */
+int task_ask(struct task *task);
+/* Returns an exit status, which is not 0 if that question could not be asked. */
+int task_require_terminal(struct invocation *invocation, const char *command);
 /* Reports that a system call has failed for a path. Returns -errno. */
 int task_fail_errno(struct task *task, const char *path);
 /* The end of the time limit for a step that starts now. */

@@ -1,13 +1,12 @@
 #include "client/transport/invitation.h"
 
-#include <endian.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
 #include <sys/param.h>
 
 #include "base/check.h"
-#include "client/transport/tcp_stream.h"
+#include "client/transport/direct.h"
 #include "client/transport/transport.h"
 #include "proto/bytes.h"
 #include "proto/requests.h"
@@ -15,10 +14,8 @@
 enum {
     GREETING_MS = 5000,  /* for connecting to one address, and again for the handshake */
     ATTEMPT_MS = 30000,  /* for the answer of one member, which may hang */
-    ANSWER_MS = 500,     /* the node's deadline is this much earlier, so that its error arrives */
     PATIENCE_MS = 20000, /* for failures that do not look like work in progress */
     RETRY_DELAY_MS = 200,
-    HEADER_SIZE = sizeof(uint32_t),
 };
 
 /* The connection to one member. */
@@ -74,68 +71,24 @@ static int greet(struct attempt *attempt, const struct invitation_token *token,
     return reason ? unreachable(attempt, reason, failure) : 0;
 }
 
-static void send_request(struct attempt *attempt, Raftkv__V1__Request *request) {
-    uint64_t left = transport_left(attempt->deadline);
-    _cleanup_free_ uint8_t *frame = NULL;
-    uint32_t header;
-    size_t size;
-
-    request->id = 1;
-    request->timeout_ms = (uint32_t)MAX(left - MIN(left / 2, ANSWER_MS), 1);
-    frame = pack(&request->base, HEADER_SIZE, &size);
-    header = htobe32((uint32_t)size);
-    memcpy(frame, &header, HEADER_SIZE);
-    tls_seal(attempt->stream.tls, frame, HEADER_SIZE + size);
-    explicit_bzero(frame, HEADER_SIZE + size);
-}
-
-/* The size of the response's frame with its header, as far as it is known. */
-static size_t frame_size(const struct buffer *input) {
-    uint32_t header = 0;
-
-    if (input->size >= HEADER_SIZE)
-        memcpy(&header, input->data, HEADER_SIZE);
-    return HEADER_SIZE + MIN(be32toh(header), CLIENT_FRAME_SIZE_MAX);
-}
-
-static bool is_temporary(const struct attempt *attempt, const Raftkv__V1__Response *response) {
-    enum error_code code = response_code(response);
+static bool is_temporary(const struct attempt *attempt, const struct failure *failure) {
+    enum error_code code = failure->code;
 
     /* The cluster has given up on the node. Another attempt would only add it again. */
-    if (attempt->was_begun && code == ERROR_UNAVAILABLE && !response->error->outcome_unknown)
+    if (attempt->was_begun && code == ERROR_UNAVAILABLE && !failure->outcome_unknown)
         return false;
     return code == ERROR_NO_LEADER || code == ERROR_NOT_LEADER || code == ERROR_TIMEOUT ||
            code == ERROR_BUSY || code == ERROR_UNAVAILABLE;
 }
 
-static int receive_response(struct attempt *attempt, const Raftkv__V1__Request *request,
-                            Raftkv__V1__Response **ret, struct failure *failure) {
-    Raftkv__V1__Response *response;
-    ProtobufCMessage *message;
-    const char *reason = NULL;
+static int call(struct attempt *attempt, Raftkv__V1__Request *request, Raftkv__V1__Response **ret,
+                struct failure *failure) {
+    int r =
+        direct_call(&attempt->stream, attempt->address, request, attempt->deadline, ret, failure);
 
-    while (!reason && attempt->stream.input.size < frame_size(&attempt->stream.input))
-        reason = exchange(attempt, attempt->deadline);
-    if (reason)
-        return failure_set(failure, ERROR_UNAVAILABLE, "%s did not answer: %s.", attempt->address,
-                           reason);
-    if (unpack(&raftkv__v1__response__descriptor, attempt->stream.input.data + HEADER_SIZE,
-               frame_size(&attempt->stream.input) - HEADER_SIZE, &unpack_client_limits, &message,
-               &reason) < 0)
-        return failure_set(failure, ERROR_INTERNAL, "%s: %s", attempt->address, reason);
-    response = (Raftkv__V1__Response *)message;
-    if (!response->error && response_fits(request->body_case, false, response)) {
-        *ret = response;
-        return 0;
-    }
-    if (response->error && response->error->code > 0)
-        failure_set(failure, (enum error_code)response->error->code, "%s",
-                    response->error->message);
-    else
-        failure_set(failure, ERROR_INTERNAL, "%s sent an invalid response.", attempt->address);
-    attempt->may_repeat = is_temporary(attempt, response);
-    raftkv__v1__response__free_unpacked(response, NULL);
-    return (int)failure->code;
+    attempt->may_repeat = r < 0 ? r != -EPROTO : r > 0 && is_temporary(attempt, failure);
+    failure->outcome_unknown = false; /* these requests can always be repeated */
+    return r < 0 ? ERROR_UNAVAILABLE : r;
 }
 
 /* The failures of one pass over the token's addresses. */
@@ -160,10 +113,8 @@ static int try_addresses(const struct invitation_token *token, Raftkv__V1__Reque
         struct failure failure;
         int r = dial(&attempt, &failure) ?: greet(&attempt, token, &failure);
 
-        if (r == 0) {
-            send_request(&attempt, request);
-            r = receive_response(&attempt, request, ret, &pass->answer);
-        }
+        if (r == 0)
+            r = call(&attempt, request, ret, &pass->answer);
         if (r >= 0 && r != ERROR_UNSUPPORTED && !attempt.may_repeat)
             return r;
         if (r < 0)
@@ -171,7 +122,7 @@ static int try_addresses(const struct invitation_token *token, Raftkv__V1__Reque
                      failure.message);
         pass->may_repeat |= attempt.may_repeat;
         pass->in_progress |=
-            r == ERROR_TIMEOUT && transport_left(attempt.deadline) <= 2 * ANSWER_MS;
+            r == ERROR_TIMEOUT && transport_left(attempt.deadline) <= 2 * DIRECT_ANSWER_MS;
         pass->was_begun |= pass->in_progress;
         if (transport_left(deadline) <= RETRY_DELAY_MS)
             break;

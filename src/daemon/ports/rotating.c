@@ -27,8 +27,7 @@ static void log_stage(const struct rotation *rotation) {
     };
 
     journal_with(LOG_NOTICE, (const char *const[]){MESSAGE_ROTATION_STAGE, NULL},
-                 "Replacing the CA with '%s'. %s.",
-                 certificate_label(X509_get_subject_name(rotation->new.certificate)).text,
+                 "Replacing the CA with '%s'. %s.", rotation->name,
                  effects[rotation_stage(rotation)]);
 }
 
@@ -110,15 +109,14 @@ static void describe(struct rotator *rotator, Raftkv__V1__RotateAuthorityRespons
     response->new_certificate = rotation->message->new_certificate;
     response->links_outdated = rotating->ports->links && links_are_outdated(rotating->ports->links);
     response->renews = rotation_renews_users(rotation);
-    if (response->renews)
-        certificate_fingerprint(rotation->new.certificate, ret_fingerprint);
+    memcpy(ret_fingerprint, rotation->fingerprint, SIGNER_HASH_SIZE);
 }
 
 /* ---- the start ---- */
 
-static bool is_credential(enum certificate_file file) {
+static bool is_credential(const char *name) {
     const char *directory = getenv("CREDENTIALS_DIRECTORY");
-    _cleanup_free_ char *path = directory ? certificate_path(directory, file) : NULL;
+    _cleanup_free_ char *path = directory ? xasprintf("%s/%s", directory, name) : NULL;
 
     return path && path_exists(path);
 }
@@ -129,8 +127,7 @@ static const char *find_obstacle(const struct options *options, const char *file
     if (options->etcd_rules || strcmp(options->signing_directory, CONFIG_AUTHORITY_DIRECTORY) != 0)
         return "does not have SigningDirectory=" CONFIG_AUTHORITY_DIRECTORY;
     if (strcmp(file, usual) != 0 || options->tls_certificate[0] || options->tls_authority[0] ||
-        options->tls_revocation_list[0] || is_credential(FILE_CERTIFICATE) ||
-        is_credential(FILE_AUTHORITIES))
+        options->tls_revocation_list[0] || is_credential("tls.crt") || is_credential("ca.crt"))
         return "has its own settings for the paths of its TLS files";
     if (!rotation_files_can_change(options->name))
         return "cannot write to " CONFIG_DIRECTORY ", and was started without raftkv-rotate.socket";

@@ -8,7 +8,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "config/parser.h"
-#include "tls/rotation/rotation.h"
+#include "tls/rotation/stages.h"
 
 #define SOCKET_PATH "/run/raftkv-rotate.socket"
 #define SUCCESS "OK"

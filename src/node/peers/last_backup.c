@@ -73,8 +73,8 @@ static void save(struct node *node) {
     if (last->text || last->saved == last->time)
         return;
     last->saved = last->time;
-    last->text = xasprintf("cluster=%" PRIu64 "\ntime=%" PRIu64 "\n", node->identity.cluster_id,
-                           last->time);
+    last->text =
+        xasprintf("cluster=%" PRIu64 "\ntime=%" PRIu64 "\n", node->identity.cluster_id, last->time);
     last->job = (struct job){.run = write_work, .done = write_done};
     node->host->submit(node->host, LANE_BACKGROUND, &last->job);
 }

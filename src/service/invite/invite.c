@@ -80,7 +80,8 @@ static void deinit(struct service *service) {
     free(TAKE(service->invite));
 }
 
-static const struct request_handler *const handlers[] = {invitation_handlers, guest_handlers, rotation_handlers, NULL};
+static const struct request_handler *const handlers[] = {invitation_handlers, guest_handlers,
+                                                         rotation_handlers, NULL};
 
 const struct feature invite_feature = {
     .handlers = handlers,

@@ -16,6 +16,7 @@
 
 #include "base/error.h"
 #include "base/memory.h"
+#include "tls/certificates/authority.h"
 
 enum certificate_kind {
     CERTIFICATE_OTHER, /* not usable with raftkv */
@@ -58,6 +59,7 @@ struct certificate_summary {
     struct identity identity;
     char *issuer;        /* its common name; NULL for a request */
     int64_t from, until; /* seconds since 1970 */
+    char key_id[33];     /* as certificate_key_id(); empty for a request */
 };
 
 void certificate_summary_deinit(struct certificate_summary *summary);
@@ -91,15 +93,6 @@ struct certificate_text certificate_label(const X509_NAME *name);
 struct certificate_text certificate_time(int64_t seconds);
 /* Identifies its public key for a person: half of the SHA-256 hash, in hexadecimal. */
 struct certificate_text certificate_key_id(const X509 *certificate);
-
-struct authority {
-    X509 *certificate;
-    EVP_PKEY *key;
-};
-
-void authority_deinit(struct authority *authority);
-/* Checks that the CA can sign certificates now. */
-int authority_check(const struct authority *authority, struct failure *failure);
 
 /* Generates an ECDSA key on P-256, which every TLS library supports. */
 int certificate_key_new(EVP_PKEY **ret, struct failure *failure);
@@ -177,5 +170,3 @@ void certificate_request_free(X509_REQ **request);
 void certificate_key_free(EVP_PKEY **key);
 void crl_free(X509_CRL **crl);
 void crls_free(STACK_OF(X509_CRL) * *crls);
-/* Erases the contents, then frees the buffer. */
-void secret_buffer_deinit(struct buffer *buffer);

@@ -21,7 +21,7 @@ char *certificate_path(const char *directory, enum certificate_file file) {
         [FILE_AUTHORITIES] = "ca.crt", [FILE_CERTIFICATE] = "tls.crt",
         [FILE_KEY] = "tls.key",        [FILE_AUTHORITY_KEY] = "ca.key",
         [FILE_CRLS] = "ca.crl",        [FILE_ISSUED] = "issued.crt",
-[FILE_ROTATION] = "rotation",
+        [FILE_ROTATION] = "rotation",
     };
 
     return xasprintf("%s/%s", directory, names[file]);

@@ -138,6 +138,7 @@ void certificate_summarize(X509 *certificate, struct certificate_summary *ret) {
         .until = certificate_seconds(X509_get0_notAfter(certificate)),
     };
     ERR_clear_error();
+    memcpy(ret->key_id, certificate_key_id(certificate).text, sizeof ret->key_id);
 }
 
 void certificate_summarize_request(const X509_REQ *request, struct certificate_summary *ret) {

@@ -7,6 +7,7 @@
 #include "base/cluster/signer.h"
 #include "base/file.h"
 #include "proto/bytes.h"
+#include "tls/certificates/files.h"
 
 void rotation_deinit(struct rotation *rotation) {
     if (rotation->message)
@@ -126,6 +127,8 @@ static int parse(struct rotation *rotation, struct failure *failure) {
     if (!has_private_key(new) || certificate_is_signed_by(rotation->old, new->certificate))
         return failure_set(failure, ERROR_PERMISSION_DENIED,
                            "The new CA must come with its private key, which must be a new one.");
+    certificate_fingerprint(new->certificate, rotation->fingerprint);
+    strcpy(rotation->name, certificate_label(X509_get_subject_name(new->certificate)).text);
     return 0;
 }
 
@@ -134,8 +137,9 @@ int rotation_unpack(struct rotation *rotation, struct bytes packed, struct failu
     const Raftkv__V1__Rotation *message;
     ProtobufCMessage *base;
 
-    if (packed.size > ROTATION_SIZE_MAX || unpack(&raftkv__v1__rotation__descriptor, packed.data,
-                                                  packed.size, &unpack_client_limits, &base, &reason) < 0)
+    if (packed.size > ROTATION_SIZE_MAX ||
+        unpack(&raftkv__v1__rotation__descriptor, packed.data, packed.size, &unpack_client_limits,
+               &base, &reason) < 0)
         return failure_set(failure, ERROR_INVALID_ARGUMENT, "The rotation is invalid: %s.", reason);
     message = rotation->message = (Raftkv__V1__Rotation *)base;
     if (message->stage < STAGE(TRUST) || message->stage > STAGE(FINISHED) ||
@@ -156,14 +160,6 @@ int rotation_load(struct rotation *rotation, const char *directory, struct failu
         return 0;
     return certificate_file_read(path, &packed, failure)
                ?: in_file(path, rotation_unpack(rotation, buffer_bytes(&packed), failure), failure);
-}
-
-int rotation_save(const struct rotation *rotation, const char *directory,
-                  enum certificate_kind kind, struct failure *failure) {
-    _cleanup_(secret_buffer_deinit) struct buffer packed = BUFFER_NULL;
-
-    rotation_pack(rotation->message, &packed);
-    return certificate_file_write(directory, FILE_ROTATION, kind, &packed, true, failure);
 }
 
 /* ---- stages ---- */

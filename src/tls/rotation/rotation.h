@@ -6,7 +6,8 @@
 #pragma once
 
 #include "proto/unpack.h"
-#include "tls/certificates/files.h"
+#include "tls/certificates/authority.h"
+#include "base/cluster/signer.h"
 
 #define STAGE(name) RAFTKV__V1__ROTATION_STAGE__ROTATION_STAGE_##name
 
@@ -17,6 +18,8 @@ struct rotation {
     Raftkv__V1__Rotation *message;
     X509 *old;
     struct authority new;
+    uint8_t fingerprint[SIGNER_HASH_SIZE]; /* of the new CA */
+    char name[SIGNER_NAME_MAX + 1];        /* of the new CA, for messages */
 };
 
 void rotation_deinit(struct rotation *rotation);
@@ -29,8 +32,6 @@ int rotation_unpack(struct rotation *rotation, struct bytes packed, struct failu
 void rotation_pack(const Raftkv__V1__Rotation *message, struct buffer *buffer);
 /* Leaves it zeroed if the directory has none. */
 int rotation_load(struct rotation *rotation, const char *directory, struct failure *failure);
-int rotation_save(const struct rotation *rotation, const char *directory,
-                  enum certificate_kind kind, struct failure *failure);
 
 Raftkv__V1__RotationStage rotation_stage(const struct rotation *rotation);
 bool rotation_is_unfinished(const struct rotation *rotation);
@@ -46,13 +47,3 @@ bool rotation_has_reached(const struct rotation *reached, const struct rotation 
  */
 int rotation_authorize(const struct rotation *wanted, const struct rotation *reached,
                        const uint8_t *fingerprint, struct failure *failure);
-
-/* stages.c */
-
-/* Authorizes a packed rotation by the files in the directories of a node and its CA, and then
- * changes them. It can be repeated after a crash. */
-int rotation_install(struct bytes packed, const char *node, const char *authority,
-                     struct failure *failure);
-/* Replaces tls.crt with one of the new CA if it is of the old one, for the same key and name. */
-int rotation_recertify(const struct rotation *rotation, const char *directory,
-                       enum certificate_kind kind, struct failure *failure);

@@ -4,7 +4,15 @@
 
 #include "base/cleanup.h"
 #include "base/cluster/signer.h"
-#include "tls/rotation/rotation.h"
+#include "tls/rotation/stages.h"
+
+int rotation_save(const struct rotation *rotation, const char *directory,
+                  enum certificate_kind kind, struct failure *failure) {
+    _cleanup_(secret_buffer_deinit) struct buffer packed = BUFFER_NULL;
+
+    rotation_pack(rotation->message, &packed);
+    return certificate_file_write(directory, FILE_ROTATION, kind, &packed, true, failure);
+}
 
 int rotation_recertify(const struct rotation *rotation, const char *directory,
                        enum certificate_kind kind, struct failure *failure) {
@@ -56,8 +64,6 @@ static int change_files(const struct rotation *rotation, const char *node, const
                    ?: rotation_recertify(rotation, node, CERTIFICATE_NODE, failure);
     case STAGE(DROP):
         return authorities_remove(node, CERTIFICATE_NODE, rotation->old, failure);
-    case STAGE(FINISHED): /* until now, another node of this machine may have needed its CRL */
-        return authorities_remove(authority, CERTIFICATE_AUTHORITY, rotation->old, failure);
     default:
         return 0;
     }
@@ -76,8 +82,8 @@ static int authorize(const struct rotation *wanted, const struct rotation *reach
     if (r != 0)
         return r;
     if (!certificate_is_of_node(own) || !certificate_is_signed_by(own, current.certificate))
-        return failure_set(failure, ERROR_UNSUPPORTED, "%s has no node certificate of the CA in %s.",
-                           node, authority);
+        return failure_set(failure, ERROR_UNSUPPORTED,
+                           "%s has no node certificate of the CA in %s.", node, authority);
     certificate_fingerprint(current.certificate, fingerprint);
     return rotation_authorize(wanted, reached, fingerprint, failure);
 }

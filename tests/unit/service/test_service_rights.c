@@ -271,6 +271,7 @@ static const struct {
     {"metrics", "metrics"},
     {"clients", "clients"},
     {"record-backup", "record_backup taken=1"},
+    {"rotate-authority", "rotate_authority"},
     {"members", "members"},
     {"pending", "pending"},
     {"operations", "operations"},

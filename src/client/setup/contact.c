@@ -1,0 +1,125 @@
+#include "client/setup/contact.h"
+
+#include <errno.h>
+
+#include "base/address.h"
+#include "base/check.h"
+#include "base/without_const.h"
+#include "client/transport/direct.h"
+#include "tls/contents.h"
+#include "tls/user.h"
+
+enum { CONNECT_MS = 2000, CALL_MS = 6000 };
+
+struct contact contact_of_node(const struct new_node *node) {
+    struct contact contact = {0};
+
+    strcpy(contact.name, node->task->name);
+    strcpy(contact.address, node->options.endpoint);
+    return contact;
+}
+
+bool contacts_add(struct contacts *contacts, const char *name, const char *address, bool is_voter) {
+    struct contact contact = {.is_voter = is_voter};
+
+    if (contacts->count > MEMBERS_MAX || !member_name_valid(name) || !address_valid(address))
+        return false;
+    strcpy(contact.name, name);
+    strcpy(contact.address, address);
+    contacts->list[contacts->count++] = contact;
+    return true;
+}
+
+static int add_certificate(struct tls_contents *contents, const struct authority *authority,
+                           struct failure *failure) {
+    const struct identity identity = {CERTIFICATE_USER, .name = without_const("raftkvctl")};
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    int r = certificate_key_new(&contents->key, failure);
+
+    if (r == 0)
+        r = certificate_new(&identity, contents->key, authority, 1, &certificate, failure);
+    if (r != 0)
+        return r;
+    contents->chain = sk_X509_new_null();
+    check(X509_add_cert(contents->chain, certificate, X509_ADD_FLAG_UP_REF));
+    return 0;
+}
+
+/* The certificate in the directory of a node with the CA expires, as its renewals are elsewhere. */
+static int load_credentials(const struct new_node *node, const struct authority *spare,
+                            struct tls_credentials **ret, struct failure *failure) {
+    const char *directory = node->marker.directory;
+    _cleanup_free_ char *trusted = certificate_path(directory, FILE_AUTHORITIES);
+    _cleanup_free_ char *certificate = certificate_path(directory, FILE_CERTIFICATE);
+    _cleanup_free_ char *key = certificate_path(directory, FILE_KEY);
+    _cleanup_(tls_contents_deinit) struct tls_contents contents = {0};
+    _cleanup_(authority_deinit) struct authority authority = {0};
+    struct tls_files files = {.authority = trusted};
+    const struct authority *signer = spare;
+    int r;
+
+    if (certificate_file_refuse(directory, FILE_AUTHORITIES, NULL) == 0)
+        return tls_credentials_of_user(ret, failure);
+    if (node->options.renews_certificate &&
+        authority_load(authority_directory(node->task->arguments), &authority, failure) == 0)
+        signer = &authority;
+    if (!signer) {
+        files.certificate = certificate;
+        files.key = key;
+    }
+    r = tls_contents_read(&contents, &files, failure);
+    if (r == 0 && signer)
+        r = add_certificate(&contents, signer, failure);
+    return r != 0 ? r : tls_credentials_new(ret, &contents, &files, failure);
+}
+
+/* Returns NULL, or why the other side is not that member. */
+static const char *identify(struct tcp_stream *stream, const struct tls_credentials *credentials,
+                            struct contact *contact, uint64_t deadline) {
+    struct certificate_text key_id;
+
+    stream->tls = tls_new(credentials, &(struct tls_options){.role = TLS_DIALS_NODE});
+    while (!tls_is_open(stream->tls))
+        if (tcp_stream_exchange(stream, deadline) < 0)
+            return stream->reason;
+    if (!member_name_matches_certificate(contact->name, tls_peer_name(stream->tls)))
+        return "it has the certificate of another node";
+    key_id = certificate_key_id(tls_peer_certificate(stream->tls));
+    if (contact->key_id.text[0] && strcmp(contact->key_id.text, key_id.text) != 0)
+        return "it does not have the expected key";
+    contact->key_id = key_id;
+    return NULL;
+}
+
+int contact_call(const struct new_node *node, const struct authority *spare,
+                 struct contact *contact, Request *request, Response **ret,
+                 struct failure *failure) {
+    _cleanup_(tls_credentials_freep) struct tls_credentials *credentials = NULL;
+    _cleanup_(tcp_stream_close) struct tcp_stream stream = {0};
+    uint64_t deadline = transport_now() + CALL_MS;
+    const char *reason = NULL;
+    int r = load_credentials(node, spare, &credentials, failure);
+
+    if (r != 0)
+        return r;
+    if (tcp_stream_open(&stream, contact->address, CONNECT_MS, CONNECT_MS, deadline) < 0)
+        reason = stream.reason;
+    else if (credentials)
+        reason = identify(&stream, credentials, contact, deadline);
+    else if (contact->key_id.text[0])
+        reason = "this machine's TLS files are gone";
+    if (!reason)
+        return direct_call(&stream, contact->address, request, deadline, ret, failure);
+    failure_set(failure, ERROR_UNAVAILABLE, "%s: %s.", contact->address, reason);
+    return -EHOSTUNREACH;
+}
+
+Response *contact_status(const struct new_node *node, struct contact *contact, bool cluster) {
+    Raftkv__V1__StatusRequest body = RAFTKV__V1__STATUS_REQUEST__INIT;
+    Response *response = NULL;
+
+    body.cluster = cluster;
+    contact_call(node, NULL, contact, REQUEST_OF(STATUS, status, &body), &response,
+                 &node->task->failure);
+    return response;
+}

@@ -1,0 +1,207 @@
+#include "client/setup/former.h"
+
+#include <errno.h>
+#include <fts.h>
+#include <inttypes.h>
+#include <sys/statvfs.h>
+
+#include "base/cleanup.h"
+#include "base/data_files.h"
+#include "base/file.h"
+#include "base/store_text.h"
+#include "client/setup/program.h"
+#include "client/setup/removal.h"
+
+enum {
+    BLOCK_SIZE = 512,               /* of st_blocks */
+    SPARE_BYTES = 64 * 1024 * 1024, /* for the recovery itself */
+};
+
+/* The node's user controls the data directory and its links, so root acts there as that user. */
+struct transfer {
+    struct task *task;
+    struct stat owner;
+    bool copies;
+};
+
+typedef int name_filter(const struct dirent *entry);
+
+/* cp and mv also work between file systems, and share blocks where they can. */
+static int transfer_files(const struct transfer *transfer, const char *from, const char *to,
+                          name_filter *filter) {
+    enum { FIRST = 4 };
+    struct dirent **entries = NULL;
+    int count = scandir(from, &entries, filter, alphasort), r;
+    _cleanup_free_ char **words = NULL;
+
+    if (count < 0)
+        return errno == ENOENT ? 0 : task_fail_errno(transfer->task, from);
+    words = xcalloc(FIRST + (size_t)count + 1, sizeof *words);
+    words[0] = xstrdup(transfer->copies ? "cp" : "mv");
+    words[1] = xstrdup(transfer->copies ? "-af" : "-f");
+    words[2] = xstrdup("-t");
+    words[3] = xstrdup(to);
+    for (int i = 0; i < count; i++) {
+        words[FIRST + i] = xasprintf("%s/%s", from, entries[i]->d_name);
+        free(entries[i]);
+    }
+    free(entries);
+    r = program_run(transfer->task, (const char *[]){"mkdir", "-p", "-m", "700", to, NULL},
+                    &transfer->owner);
+    if (r == 0 && count > 0)
+        r = program_run(transfer->task, (const char *const *)words, &transfer->owner);
+    for (char **word = words; *word; word++)
+        free(*word);
+    return r ?: program_run(transfer->task, (const char *[]){"sync", "-f", to, from, NULL}, NULL);
+}
+
+/* ---- data ---- */
+
+static int is_in_store(const struct dirent *entry) {
+    return !data_file_is_ignored(entry->d_name);
+}
+
+static int is_identity(const struct dirent *entry) {
+    return strcmp(entry->d_name, DIRECTORY_IDENTITY) == 0;
+}
+
+static int is_moved(const struct dirent *entry) {
+    const struct data_file *file = data_file_find(entry->d_name);
+
+    return file && !file->head && !is_identity(entry) && strcmp(file->name, "lock") != 0 &&
+           strcmp(file->name, "ballast") != 0 && strcmp(file->name, DATA_FILE_FORMER) != 0;
+}
+
+/* The name changes only when the node starts, so a repeated command goes on in the same place. */
+static int choose_place(const struct new_node *node, char **ret) {
+    const char *directory = node->options.data_directory;
+    _cleanup_free_ char *path = xasprintf("%s/" DIRECTORY_IDENTITY, directory), *text = NULL;
+    uint64_t member = 0, incarnation;
+    int r = task_read(node->task, path, &text);
+
+    if (r != 0)
+        return r;
+    if (!text || store_text_get_number(text, "member", &member) < 0 ||
+        store_text_get_number(text, "incarnation", &incarnation) < 0)
+        incarnation = (uint64_t)time(NULL);
+    *ret = xasprintf("%s/" DATA_FILE_FORMER "/%016" PRIx64 "-%016" PRIx64 "-%" PRIu64, directory,
+                     node->cluster_id, member, incarnation);
+    return 0;
+}
+
+/* The stores may be mount points or links. The identity shows whose the rest is, and goes last. */
+static int transfer_data(const struct transfer *transfer, const char *directory,
+                         const char *place) {
+    _cleanup_free_ char *ballast = xasprintf("%s/ballast", directory);
+    int r;
+
+    /* It holds no data, and a full disk needs its space for the new directories. */
+    if (!transfer->copies && unlink(ballast) < 0 && errno != ENOENT)
+        return task_fail_errno(transfer->task, ballast);
+    r = transfer_files(transfer, directory, place, is_moved);
+    for (const struct data_file *file = data_files; r == 0 && file->name; file++) {
+        _cleanup_free_ char *from = xasprintf("%s/%s", directory, file->name);
+        _cleanup_free_ char *to = xasprintf("%s/%s", place, file->name);
+
+        if (file->head)
+            r = transfer_files(transfer, from, to, is_in_store);
+    }
+    return r ?: transfer_files(transfer, directory, place, is_identity);
+}
+
+static int set_data_aside(struct new_node *node, bool copies) {
+    struct transfer transfer = {node->task, .copies = copies};
+    const char *directory = node->options.data_directory;
+    _cleanup_free_ char *place = NULL;
+    _cleanup_close_ int lock = -1;
+    struct data_survey survey;
+    int r;
+
+    if (data_files_survey(directory, &survey) == 0 && !survey.has_data)
+        return 0;
+    if (stat(directory, &transfer.owner) < 0)
+        return task_fail_errno(node->task, directory);
+    r = lock_data(node->task, directory, false, &lock) ?: choose_place(node, &place);
+    if (r == 0)
+        r = transfer_data(&transfer, directory, place);
+    if (r == 0)
+        task_report(node->task, "%s the old data to %s.", copies ? "Copied" : "Moved", place);
+    return r;
+}
+
+int former_stop_node(struct new_node *node) {
+    _cleanup_free_ char *unit = xasprintf("raftkv@%s.service", node->task->name);
+    _cleanup_close_ int lock = -1;
+
+    return remove_unit(node->task, unit)
+               ?: lock_data(node->task, node->options.data_directory, false, &lock);
+}
+
+int former_move_data(struct new_node *node) {
+    int r = former_stop_node(node) ?: set_data_aside(node, false);
+
+    return r != 0 ? r : new_node_examine_data(node);
+}
+
+int former_copy_data(struct new_node *node) {
+    return set_data_aside(node, true);
+}
+
+bool former_copy_fits(const struct new_node *node) {
+    _cleanup_free_ char *directory = xstrdup(node->options.data_directory);
+    FTS *tree = fts_open((char *[]){directory, NULL}, FTS_LOGICAL, NULL);
+    uint64_t needed = SPARE_BYTES;
+    struct statvfs disk;
+
+    for (FTSENT *entry; tree && (entry = fts_read(tree));)
+        if (entry->fts_level == 1 &&
+            (!data_file_find(entry->fts_name) || strcmp(entry->fts_name, DATA_FILE_FORMER) == 0))
+            fts_set(tree, entry, FTS_SKIP);
+        else if (entry->fts_info == FTS_F)
+            needed += (uint64_t)entry->fts_statp->st_blocks * BLOCK_SIZE;
+    if (tree)
+        fts_close(tree);
+    return statvfs(directory, &disk) == 0 && (uint64_t)disk.f_bavail * disk.f_frsize >= needed;
+}
+
+/* ---- keys and certificates ---- */
+
+static int is_credential(const struct dirent *entry) {
+    for (enum certificate_file file = 0; file <= FILE_ROTATION; file++) {
+        _cleanup_free_ char *path = certificate_path("", file);
+
+        if (strcmp(path + 1, entry->d_name) == 0)
+            return true;
+    }
+    return false;
+}
+
+static int set_credentials_aside(struct task *task, const char *directory, bool copies) {
+    const struct transfer transfer = {task, .copies = copies};
+    _cleanup_free_ char *absolute = realpath(directory, NULL), *place = NULL;
+    int64_t now = time(NULL);
+    bool has_any = false;
+    int r;
+
+    for (enum certificate_file file = 0; file <= FILE_ROTATION; file++)
+        has_any |= certificate_file_refuse(directory, file, NULL) != 0;
+    if (!absolute || !has_any)
+        return 0;
+    do {
+        free(place);
+        place = xasprintf("%s.former-%s", absolute, certificate_time(now++).text);
+    } while (access(place, F_OK) == 0);
+    r = transfer_files(&transfer, absolute, place, is_credential);
+    if (r == 0)
+        task_report(task, "%s the old keys and certificates to %s.", copies ? "Copied" : "Moved",
+                    place);
+    return r;
+}
+
+int former_move_credentials(struct task *task, const char *directory) {
+    return set_credentials_aside(task, directory, false);
+}
+
+int former_copy_credentials(struct task *task, const char *directory) {
+    return set_credentials_aside(task, directory, true);
+}

@@ -1,0 +1,21 @@
+/*
+ * former: sets aside what a machine has of an earlier cluster. Nothing is deleted, and each step
+ * can be repeated. The data stays inside the data directory, which may be a disk of its own.
+ */
+#pragma once
+
+#include "client/setup/new_node.h"
+
+/* Disables and stops the node's unit, so that a reboot does not start it on half of its data.
+ * Busy: it runs in another way. */
+int former_stop_node(struct new_node *node);
+/* Stops the node, and leaves its data directory as good as empty. */
+int former_move_data(struct new_node *node);
+/* The node must be stopped. */
+int former_copy_data(struct new_node *node);
+/* Whether the disk has room for that copy. */
+bool former_copy_fits(const struct new_node *node);
+
+/* Moves the keys and certificates in a directory, if it has any, to DIRECTORY.former-TIME. */
+int former_move_credentials(struct task *task, const char *directory);
+int former_copy_credentials(struct task *task, const char *directory);

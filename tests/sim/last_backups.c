@@ -1,0 +1,42 @@
+#include "last_backups.h"
+
+#include "machine.h"
+#include "oracle.h"
+#include "proto/requests.h"
+
+enum {
+    TAKEN = 1000,  /* in the past for every clock */
+    LIMIT_S = 150, /* the time is sent again every minute */
+};
+
+static void recorded(void *data, const Raftkv__V1__Response *response) {
+    *(bool *)data = !response->error;
+}
+
+static bool lacks_it(const struct machine *machine) {
+    Raftkv__V1__MemberStatus *status = service_local_status(node_service(machine->node));
+    bool lacks = status->role == RAFTKV__V1__ROLE__ROLE_VOTER && status->leader[0] &&
+                 node_identity(machine->node)->protocol >= PROTOCOL_V8 &&
+                 status->last_backup != TAKEN;
+
+    raftkv__v1__member_status__free_unpacked(status, NULL);
+    return lacks;
+}
+
+void last_backups_check(void) {
+    Raftkv__V1__RecordBackupRequest body = RAFTKV__V1__RECORD_BACKUP_REQUEST__INIT;
+    uint64_t limit = world_now() + LIMIT_S * (uint64_t)SECOND;
+    struct machine *leader = oracle_leader();
+    static bool is_recorded;
+
+    if (!leader)
+        return;
+    body.taken = TAKEN;
+    service_submit_as_node(node_service(leader->node), DOOR_NODE,
+                           REQUEST_OF(RECORD_BACKUP, record_backup, &body), recorded, &is_recorded);
+    machine_turn(leader);
+    for (unsigned i = 1; is_recorded && i <= machine_count; i++)
+        while (machine_up(&machines[i]) && lacks_it(&machines[i]))
+            must(world_now() < limit && world_step(), "%s does not learn of the last backup",
+                 machines[i].name);
+}
