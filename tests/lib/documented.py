@@ -1,11 +1,17 @@
-"""Carries out the commands that docs/guide/recovery.md gives for a disaster, on the nodes of a test."""
+"""Carries out the commands that the manual gives for a disaster, on the nodes of a test."""
 
 import shlex
 
-from documents import blocks, section
+from documents import REPOSITORY, blocks, section
 from lib.cluster import RAFTKVCTL, RAFTKVD, run
 
 GUIDE = "docs/guide/recovery.md"
+BY_HAND = "docs/reference/manual-recovery.md"
+
+
+def block_by_hand(heading):
+    page = BY_HAND if f"\n{heading}\n" in (REPOSITORY / BY_HAND).read_text() else GUIDE
+    return blocks(section(page, heading))[0]
 
 
 class Operator:
@@ -18,16 +24,15 @@ class Operator:
 
     def carry_out(self, heading, adding=()):
         """Then adds the nodes with these names again, empty. Returns what each command printed."""
-        block = blocks(section(GUIDE, heading))[0]
-        [add] = blocks(section(GUIDE, "## Add an empty node"))
+        block, add = block_by_hand(heading), block_by_hand("## Add an empty node")
         return self._run_block(self.adapt(block) + "".join(add.replace("nodeC", name) for name in adding))
 
     def _run_block(self, block):
         return [self._command(shlex.split(line)) for line in block.splitlines()]
 
     def _command(self, words):
-        if words[:2] == ["rm", "-rf"]:
-            return self._node_of(words[2].removeprefix("/var/lib/raftkv/")).remove_data()
+        if words[0] == "mv" and words[2].endswith(".old"):  # which a test may have deleted
+            return self._node_of(words[1].removeprefix("/var/lib/raftkv/")).remove_data()
         if words[0] == "mv":
             data = self._node_of(words[1].removeprefix("/var/lib/raftkv/")).data
             return data.rename(data.with_name(words[2].removeprefix("/var/lib/raftkv/")))

@@ -1,11 +1,14 @@
 """Machines without systemd on a private network, each with its own host name, /etc and /var/lib."""
 
 import json
+import os
+import signal
 import subprocess
 
 from lib.bus import Bus
 from lib.cluster import RAFTKVCTL, RAFTKVD, assert_no_complaint, environment, run
 from lib.processes import die_with_the_tests, start_process
+from lib.terminal import Terminal
 from lib.waiting import LIMIT, PATIENT, wait_until
 
 NAMESPACES = ["--net", "--mount", "--uts"]
@@ -53,6 +56,7 @@ class Machine(Namespaces):
         self.bus, self.nodes = Bus() if with_bus else None, {}
         self.variables = {
             "HOME": str(self.home), "XDG_CONFIG_HOME": "", "RAFTKV_CONFIG": "", "RAFTKV_TLS": "",
+            "PATH": f"{RAFTKVD.parent}:{os.environ['PATH']}",
             "DBUS_SYSTEM_BUS_ADDRESS": self.bus.address if with_bus else f"unix:path={directory}/no-bus",
         }  # fmt: skip
         # An empty /run hides the real machine's systemd.
@@ -73,6 +77,14 @@ class Machine(Namespaces):
         result = self.ctl(*words, **options)
         assert result.returncode == 0, result.stderr
         return json.loads(result.stdout)
+
+    def terminal(self, *words):
+        variables = [f"{name}={value}" for name, value in self.variables.items()]
+        return Terminal(*self.enter, "env", *variables, self.raftkvctl, *words)
+
+    def alarms(self):
+        """The most severe alarm of each member that has one."""
+        return {member["name"]: member["alarm"] for member in self.ok("status")["members"] if member["alarm"]}
 
     def launch(self, name):
         """Starts raftkvd, and waits until it is ready."""
@@ -121,3 +133,44 @@ class Network(Namespaces):
         for machine in self.machines:
             machine.close()
         super().close()
+
+
+def set_up(machine, *command, **options):
+    begun = machine.ok(*command, **options)
+    assert not begun["finished"] and begun["start"] == f"raftkvd {begun['name']}"
+    machine.launch(begun["name"])
+    repeated = machine.ok(*command, **options)
+    assert repeated["finished"] and not set(repeated["steps"]) & set(begun["steps"])
+    return repeated
+
+
+def refusal(result, status):
+    assert result.returncode == status, result.stderr
+    return result.stderr
+
+
+def killed_at(machine, call, number, *command):
+    """Kills the command before its nth use of a system call. Returns whether it got there."""
+    kill = f"--inject={call}:signal=KILL:when={number}"
+    strace = ["strace", "-qq", "--output=/dev/null", f"--trace={call}", kill]
+    result = machine.ctl(*command, wrapper=strace, ASAN_OPTIONS="detect_leaks=0")  # which needs ptrace itself
+    assert result.returncode in (0, -signal.SIGKILL), result.stderr
+    return result.returncode != 0
+
+
+def form_cluster(network, count, **options):
+    """Machines with a node each, and the role app."""
+    first, *others = machines = [network.add(**options) for _ in range(count)]
+    for machine in machines:
+        write(machine.etc / f"{machine.name}.conf.d/patient.conf", "[Raft]", "ElectionTimeoutSec=2s")
+    set_up(first, "init", "--force")  # which does not wait for callers
+    for machine in others:
+        set_up(machine, "join", first.ok("invite", machine.name)["token"])
+    first.ok("role", "set", "app", "read-write:app/")
+    return machines
+
+
+def add_user(network, member, name, role="app"):
+    machine = network.add(with_bus=False)
+    machine.ok("join", member.ok("invite", f"--user={name}", f"--role={role}")["token"])
+    return machine

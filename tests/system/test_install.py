@@ -3,7 +3,6 @@ db-2 runs the latest Debian release."""
 
 import json
 import re
-import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
@@ -11,14 +10,13 @@ from datetime import datetime
 import pytest
 from documents import blocks, form, section
 
-from hosts import Failed, Host, wait_until
+from application import AS_SHOP, SHOP, Load
+from hosts import Host, wait_until
 from roots import pristine_root, suites
 
 LIFETIME = 20  # seconds; a renewal has half of that, even on a busy machine
 ETCD = " --etcd-port=2379"
 OPTIONS = {"raftkvctl init": f"{ETCD} --lifetime={LIFETIME}s", "raftkvctl join TOKEN": ETCD}
-SHOP = "/etc/shop/raftkv"
-AS_SHOP = ["raftkvctl", f"--config={SHOP}/client.conf", "--timeout=60"]
 # What Patroni's etcd3 driver does to hold the leader key. Prints when the node's certificate expires.
 PATRONI = """
 import base64, http.client, json, ssl, sys
@@ -92,31 +90,6 @@ def of_guide(heading):
 
 def forms(text):
     return [form(re.sub(r"raftkv_invite_\S+", "TOKEN", line)) for line in text.splitlines()]
-
-
-class Load:
-    """The application, which opens a new connection for each write; as a context."""
-
-    def __init__(self, host):
-        self.host, self.written, self.failures = host, 0, []
-        self.ended = threading.Event()
-        self.thread = threading.Thread(target=self.write)
-
-    def write(self):
-        while not self.ended.wait(0.05):
-            try:
-                self.host.run(*AS_SHOP, "put", "app/count", self.written + 1, user="www-data")
-                self.written += 1
-            except Failed as failure:
-                self.failures.append(str(failure))
-
-    def __enter__(self):
-        self.thread.start()
-        return self
-
-    def __exit__(self, *_):
-        self.ended.set()
-        self.thread.join()
 
 
 @pytest.fixture(scope="module")

@@ -3,13 +3,12 @@
 import itertools
 import os
 import shutil
-import signal
 
 import pytest
 
 from lib.certificates import openssl
 from lib.cluster import RAFTKVD, make_directory, run
-from lib.machines import Network, write
+from lib.machines import Network, killed_at, refusal, set_up, write
 from lib.small_disks import needs_mounts
 
 pytestmark = needs_mounts
@@ -39,19 +38,6 @@ def machine(network, first):
     first.ctl("member", "remove", made.name)
     for name in list(made.nodes):
         made.stop(name)
-
-
-def set_up(machine, *command, **options):
-    begun = machine.ok(*command, **options)
-    assert not begun["finished"] and begun["start"] == f"raftkvd {begun['name']}"
-    machine.launch(begun["name"])
-    repeated = machine.ok(*command, **options)
-    assert repeated["finished"] and not set(repeated["steps"]) & set(begun["steps"])
-
-
-def refusal(result, status):
-    assert result.returncode == status, result.stderr
-    return result.stderr
 
 
 def files(machine):
@@ -214,7 +200,6 @@ def test_a_node_joins_and_can_do_so_again_after_losing_its_data(first, machine):
     first.ok("member", "remove", machine.name)
     machine.stop(machine.name)
     token = first.ok("invite", machine.name)["token"]
-    assert "already has data" in refusal(machine.ctl("join", token), ALREADY_EXISTS)
     shutil.rmtree(machine.data / machine.name)
     key, before = (machine.etc / machine.name / "tls.key").read_text(), settings(machine)
     machine.launch(machine.name)
@@ -234,6 +219,9 @@ def test_a_user_gets_a_certificate_and_a_configuration(first, machine):
     token = write(machine.directory / "token", first.ok("invite", "--user", "shop", "--role=app")["token"])
     assert "invites the user shop" in machine.ctl("join", f"--file={token}", "--port=1").stderr
     assert machine.ok("join", f"--file={token}")["kind"] == "user"
+    before = files(machine)
+    assert "nothing was changed" in machine.ok("join", f"--file={token}")["steps"][0]
+    assert files(machine) == before
     assert machine.ok("whoami") == {"user": "shop", "roles": ["app"], "administers": False, "open": False}
     assert machine.ctl("invite", "db-9").returncode == PERMISSION_DENIED
 
@@ -319,15 +307,6 @@ def test_wrong_usage_is_refused(first):
 # Interruptions
 
 
-def killed_at(machine, call, number, *command):
-    """Kills the command before its nth use of a system call. Returns whether it got there."""
-    kill = f"--inject={call}:signal=KILL:when={number}"
-    strace = ["strace", "-qq", "--output=/dev/null", f"--trace={call}", kill]
-    result = machine.ctl(*command, wrapper=strace, ASAN_OPTIONS="detect_leaks=0")  # which needs ptrace itself
-    assert result.returncode in (0, -signal.SIGKILL), result.stderr
-    return result.returncode != 0
-
-
 def interrupt_the_files(machine, command):
     """Each file is synced before it gets its name, and its directory afterwards: two calls for each step."""
     for number in itertools.count(1, 2):
@@ -370,7 +349,6 @@ def test_the_join_of_a_user_can_be_repeated_too(first, machine):
         token = first.ok("invite", "--user=bob")["token"]
         if not killed_at(machine, "fsync", number, "join", token):
             break
-        repeated = machine.ctl("join", token)
-        assert repeated.returncode == 0 or "already has a key" in repeated.stderr
+        machine.ok("join", token)
         assert machine.ok("whoami")["user"] == "bob"
     assert number > 8

@@ -1,4 +1,4 @@
-"""docs/guide/recovery.md, followed on machines that init and join have set up."""
+"""docs/reference/manual-recovery.md, followed on machines that init and join have set up."""
 
 import re
 import shutil
@@ -7,7 +7,7 @@ import pytest
 
 from documents import blocks, section
 from lib.cluster import RAFTKVD, run
-from lib.documented import GUIDE
+from lib.documented import GUIDE, block_by_hand
 from lib.machines import Network
 from lib.small_disks import needs_mounts
 
@@ -30,18 +30,12 @@ def set_up(machine, *command):
 
 def follow(heading, kind="", **machines):
     """Runs a section's block. A line without a prompt runs on nodeA."""
-    block = blocks(section(GUIDE, heading), kind)[0]
+    block = blocks(section(GUIDE, heading), kind)[0] if kind else block_by_hand(heading)
     for prompt, line in re.findall(r"^(?:(\w+)# )?(.+)$", block, re.MULTILINE):
         machine = machines[prompt or "nodeA"]
         line = re.sub(r"node[AC]", lambda name: machines[name[0]].name, line)
         program, *words = line.replace("/srv/", "/var/lib/").split()
-        if program == "systemctl":
-            assert words[0] == "stop"
-            if machine.nodes:
-                machine.stop(machine.name)
-        elif program == "rm":
-            run(*machine.enter, program, *words, check=True)
-        elif program == "raftkvd" and len(words) == 1:
+        if program == "raftkvd" and len(words) == 1:
             machine.launch(*words)
         elif program == "raftkvd":
             confirmed = ["--yes"] if "--recover" in words else []
@@ -49,6 +43,8 @@ def follow(heading, kind="", **machines):
         elif words[0] == "invite":
             token = machine.ok(*words)["token"]
         elif words == ["join", "TOKEN"]:
+            if machine.nodes:
+                machine.stop(machine.name)
             set_up(machine, "join", token)
         else:
             machine.ok(*words)

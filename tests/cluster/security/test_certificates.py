@@ -186,7 +186,8 @@ def test_the_documented_commands_work(tmp_path):
     place = tmp_path / "etc"
     nearby = 'ssh() { shift; "$@"; }; systemctl() { :; }; set -eo pipefail; '
     path = f"{RAFTKVCTL.parent}:{os.environ['PATH']}"
-    text = (REPOSITORY / "docs/guide/certificates.md").read_text()
+    pages = ("reference/manual-certificates.md", "guide/certificates.md")
+    text = "".join((REPOSITORY / "docs" / page).read_text() for page in pages)
     for block in blocks(text, "console"):
         for prompt, command, _ in commands(block):
             own = tmp_path / ("root" if prompt == "#" else "alice")

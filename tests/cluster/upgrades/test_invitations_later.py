@@ -1,4 +1,4 @@
-"""A cluster that 0.2.0 has set up gets renewal and invitations, as docs/guide/certificates.md says."""
+"""A cluster that 0.2.0 has set up gets renewal and invitations, as the manual says."""
 
 import os
 
@@ -47,7 +47,7 @@ def test_a_cluster_with_certificates_by_hand_gets_renewal_and_invitations(networ
     first.ok("put", "key", "value")
     first.stop("db1")
 
-    guide = section("docs/guide/certificates.md", "## Add renewal and invitations")
+    guide = section("docs/reference/manual-certificates.md", "## Add renewal and invitations")
     _, on_each_node, for_users = blocks(guide, "sh")
     shell(first, on_each_node, RAFTKVCTL.parent)
     first.launch("db1")

@@ -1,0 +1,204 @@
+"""recover, init --restore, and a set-up that runs again, on machines without systemd.
+tests/system/test_emergencies.py has them with units."""
+
+import itertools
+import os
+import shutil
+
+import pytest
+
+from lib.cluster import RAFTKVD, environment, run
+from lib.machines import Network, add_user, form_cluster, killed_at, refusal, set_up, write
+from lib.processes import start_process
+from lib.small_disks import needs_mounts
+from lib.waiting import LIMIT, wait_until
+
+pytestmark = needs_mounts
+
+USAGE, NOT_FOUND, ALREADY_EXISTS, COMPARE_FAILED, BUSY, UNAVAILABLE = 2, 12, 13, 14, 19, 22
+
+
+@pytest.fixture
+def network(directory):
+    made = Network(directory)
+    yield made
+    made.close()
+
+
+def stop(*machines):
+    for machine in machines:
+        machine.stop(machine.name)
+
+
+def purge(machine):
+    for directory in machine.etc, machine.data:
+        shutil.rmtree(directory)
+        directory.mkdir()
+
+
+def assert_old_data_is_sound(machine):
+    [former] = (machine.data / machine.name / "former").iterdir()
+    file = write(machine.directory / "former.conf", "[Node]", f"DataDirectory={former}")
+    assert "is sound" in run(RAFTKVD, f"--config={file}", "--verify", machine.name).stdout
+
+
+def interrupt(machine, *words):
+    """Each run gets one program further than the one before."""
+    for number in itertools.count(1):
+        if not killed_at(machine, "wait4", number, *words):
+            assert number > 3
+            return
+
+
+def finish(machine, *words):
+    machine.launch(machine.name)
+    result = machine.ok(*words)
+    assert result["finished"]
+    return result
+
+
+def status_on_terminal(machine):
+    with machine.terminal("status") as terminal:
+        return terminal.wait()
+
+
+def test_a_survivor_recovers_and_both_sides_report_the_return_of_the_others(network):
+    first, second, third = form_cluster(network, 3)
+    shop = add_user(network, first, "shop")
+    shop.ok("put", "app/primary", "nobody")
+    third.ok("get", "app/primary")
+    assert "Use --yes" in refusal(third.ctl("recover", input=""), USAGE)
+    assert "has the leader" in refusal(third.ctl("recover", "--yes", "--force"), ALREADY_EXISTS)
+
+    stop(first, second)
+    wait_until("status points to the guide", lambda: "recovery.md" in status_on_terminal(third))
+    assert "recovery.md" in third.ctl("health", "--output=table", "--timeout=1").stderr
+    with third.terminal("recover") as terminal:
+        terminal.wait_for(r"(?s)db-1 is lost.*must stay off.*Continue")
+        os.write(terminal.ours, b"n\n")
+        terminal.wait_for("Nothing was changed")
+    assert "Stop it" in refusal(third.ctl("recover", "--yes"), BUSY)
+    stop(third)
+    interrupt(third, "recover", "--yes")
+    tokens = finish(third, "recover", "--yes")["tokens"]
+    assert_old_data_is_sound(third)
+    shop.ok("put", "--if-value=nobody", "app/primary", "new")
+    assert third.alarms() == {}
+
+    first.launch(first.name)
+    assert "db-3 now belongs to another cluster" in refusal(first.ctl("recover", "--yes"), ALREADY_EXISTS)
+    second.launch(second.name)
+    wait_until("the new side reports it", lambda: third.alarms() == {"db-3": "other-cluster"})
+    wait_until("the old side too", lambda: second.alarms() == dict.fromkeys(tokens, "other-cluster"))
+    second.ok("put", "--if-value=nobody", "app/primary", "old")
+    assert "still has a majority" in refusal(second.ctl("join", tokens["db-2"]), ALREADY_EXISTS)
+
+    stop(first, second)
+    set_up(first, "join", tokens["db-1"])
+    interrupt(second, "join", tokens["db-2"])
+    finish(second, "join", tokens["db-2"])
+    assert_old_data_is_sound(second)
+    assert second.ok("get", "app/primary")["value"] == "new"
+    wait_until("the alarm ends", lambda: third.ctl("health", "--strict").returncode == 0)
+    assert any("last copy" in step for step in second.ok("leave", "--yes")["steps"])
+    assert_old_data_is_sound(second)
+
+
+def test_recover_names_the_survivor_with_newer_data(network):
+    first, second, third = form_cluster(network, 3)
+    first.ok("demote-voter", third.name)
+    third.ok("list")
+    stop(third)
+    assert "does not answer" in refusal(third.ctl("recover", "--yes"), UNAVAILABLE)
+    first.ok("put", "key", "value")
+    stop(first)
+    wait_until("no leader is left", lambda: not any(m["leader"] for m in second.ok("status")["members"]))
+    third.launch(third.name)
+    assert "db-2 has newer data" in refusal(third.ctl("recover", "--yes"), COMPARE_FAILED)
+    assert "Stop it" in refusal(second.ctl("recover", "--yes"), BUSY)
+
+
+def test_a_cluster_is_rebuilt_from_a_backup_with_or_without_its_ca(network, directory):
+    first, second = form_cluster(network, 2)
+    shop, revoked = add_user(network, first, "shop"), add_user(network, first, "revoked")
+    shop.ok("put", "app/colour", "blue")
+    first.ok("certificate", "revoke", "user", "revoked")
+    assert "No backup" in status_on_terminal(second)
+    first.ok("backup", directory / "backup")
+    saved = shutil.copytree(first.etc / "authority", directory / "saved")
+    wait_until("the other member has recorded it", (second.data / "db-2/last-backup").exists)
+    stop(first, second)
+    second.launch(second.name)
+    assert "last backup or archived point is" in status_on_terminal(second)
+    stop(second)
+
+    restore = ["init", f"--restore={directory}/backup"]
+    assert "--force" in refusal(first.ctl(*restore), ALREADY_EXISTS)
+    purge(first)
+    (directory / "cut").write_bytes((directory / "backup").read_bytes()[:-9])
+    assert first.ctl("init", f"--restore={directory}/cut").returncode != 0
+    assert "no ca.key" in refusal(first.ctl(*restore, f"--authority={directory}"), NOT_FOUND)
+    assert "require --restore" in refusal(first.ctl("init", f"--authority={saved}"), USAGE)
+    assert list(first.etc.iterdir()) == []
+    words = [*restore, f"--authority={saved}"]
+    for number in itertools.count(3, 2):
+        if not killed_at(first, "fsync", number, *words):
+            break
+        assert "not finished" in refusal(first.ctl("init"), ALREADY_EXISTS)
+    assert number > 8 and finish(first, *words)
+    assert shop.ok("get", "app/colour")["value"] == "blue"
+    assert "revoked" in revoked.ctl("--endpoints=192.0.2.11:4711", "whoami").stderr
+    set_up(second, "join", first.ok("invite", second.name)["token"])
+    assert "No backup" in status_on_terminal(second)
+
+    stop(first, second)
+    purge(first)
+    assert any(step.endswith(": revoked, shop.") for step in set_up(first, *restore)["steps"])
+    shop.ok("join", "--force", first.ok("invite", "--user=shop")["token"])
+    assert shop.ok("get", "app/colour")["value"] == "blue"
+
+
+def test_a_cluster_is_set_back_to_a_point_of_its_archive(network, directory):
+    [first] = form_cluster(network, 1)
+    archive = directory / "archive"
+    command = [first.raftkvctl, "archive", archive]
+    archiver = start_process(command, directory / "archiver", environment(**first.variables), first.enter)
+    wait_until("there is a base", lambda: list(archive.glob("*.base")))
+    good = first.ok("put", "key", "good")["revision"]
+    first.ok("put", "key", "bad")
+    archiver.terminate()
+    archiver.wait(LIMIT)
+    stop(first)
+    words = ["init", f"--restore={archive}", f"--until={good}", "--force"]
+    interrupt(first, *words)
+    finish(first, *words)
+    assert first.ok("get", "key")["value"] == "good"
+    assert_old_data_is_sound(first)
+
+
+def test_a_set_up_that_runs_again_on_a_reinstalled_machine_destroys_nothing(network):
+    first, second, _ = form_cluster(network, 3)
+    first.ok("put", "orders/1", "paid")
+    stop(first)
+    purge(first)
+    assert "member remove db-1" in refusal(first.ctl("init"), ALREADY_EXISTS)
+    assert list(first.etc.iterdir()) == []
+
+    set_up(first, "init", "--force")
+    advice = refusal(second.ctl("join", first.ok("invite", second.name)["token"]), ALREADY_EXISTS)
+    assert "for another cluster" in advice and not {"remove", "delete", "discard"} & set(advice.split())
+
+    second.ok("member", "remove", first.name)
+    stop(first)
+    set_up(first, "join", "--force", second.ok("invite", first.name)["token"])
+    assert first.ok("get", "orders/1")["value"] == "paid" and list(first.etc.glob("authority.former-*/ca.key"))
+
+
+def test_init_works_after_a_purge(network):
+    [first] = form_cluster(network, 1)
+    key = (first.home / ".config/raftkv/tls.key").read_text()
+    stop(first)
+    purge(first)
+    set_up(first, "init")
+    assert first.ok("whoami")["user"] == "admin"
+    assert [path.read_text() for path in first.home.glob(".config/raftkv.former-*/tls.key")] == [key]
