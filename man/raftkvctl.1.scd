@@ -59,7 +59,7 @@ With *--config*= or _$RAFTKV\_CONFIG_, the default is always 127.0.0.1:4711.
 
 ## Setting up
 
-*init* and *join* print each step, and can be repeated after an interruption. They never change a node that has data, or a file that
+*init* and *join* print each step, and can be repeated after an interruption. They never delete data, or change a file that
 you have written. Without systemd they write the files and name the program to start; repeat the command once it runs. Their JSON output
 has _kind_, _name_, _steps_ and _finished_, and if that is false _start_. They accept no option that selects a connection.
 
@@ -92,6 +92,20 @@ has _kind_, _name_, _steps_ and _finished_, and if that is false _start_. They a
 	*--directory*=_DIR_
 		Directory for the certificate of _admin_. Default: _$RAFTKV\_TLS_ or _~/.config/raftkv_.
 
+	*--restore*=_PATH_
+		Start with the keys, leases, users and roles of this backup or archive, which is verified first. Without *--authority*=, it uses
+		the CA of this machine, or else creates one and lists the users to invite again.
+
+	*--until*=_POINT_
+		Restore an archive as of this revision or time.
+
+	*--authority*=_DIR_
+		A saved copy of the old cluster's _/etc/raftkv/authority_, so that users keep their certificates.
+
+	*--force*
+		Create a cluster although another machine is calling the peer port, as the members do after this one was reinstalled. Set aside
+		your certificate for another cluster, and with *--restore*= the node's data and CA.
+
 *invite* [_NAME_]
 	Invites the node _NAME_, and prints a token for *join*. The token works once, and is a secret until then. It replaces earlier tokens
 	for that node. Needs an administrator, and a node that has the CA's key.
@@ -111,7 +125,8 @@ has _kind_, _name_, _steps_ and _finished_, and if that is false _start_. They a
 
 	For a node, run it as root. It saves the node's certificate and a copy of the CA with its key, writes _/etc/raftkv/NAME.conf_, and
 	enables and starts the unit. It then waits until the node is a voter, by default for up to an hour. It adds no node that cannot reach
-	the peer ports of the running members.
+	the peer ports of the running members. If the node was removed, or its cluster was recovered or restored, it moves the old data to the
+	subdirectory _former_.
 
 	For a user, it saves the key, the certificate and a _client.conf_, and starts a unit that renews the certificate and keeps the
 	endpoints current.
@@ -135,7 +150,8 @@ has _kind_, _name_, _steps_ and _finished_, and if that is false _start_. They a
 		For a user: where to save the files. They belong to the owner of the directory. Default: _$RAFTKV\_TLS_ or _~/.config/raftkv_.
 
 	*--force*
-		For a user: replace an existing key and certificate.
+		For a user: replace an existing key, certificate and _ca.crt_. For a node: set its data and keys aside even if its old cluster
+		still has a majority, or has another CA.
 
 *leave*
 	Undoes *init* or *join* on this machine, after asking for confirmation. As root, it removes the node from its cluster unless that has
@@ -155,7 +171,27 @@ has _kind_, _name_, _steps_ and _finished_, and if that is false _start_. They a
 		Do not ask for confirmation. Required if standard input is not a terminal.
 
 	*--force*
-		Delete the node even if it cannot leave its cluster. If it is the only voter, all keys are lost.
+		Delete the node even if it cannot leave its cluster. If it is the only voter, all keys are lost. Also delete the data that
+		was set aside in _former_.
+
+*recover*
+	Makes this machine's node the only member of a new cluster, after the permanent loss of a majority. As root, it asks all members, and
+	then for confirmation. It stops the node, copies its data to the subdirectory _former_, runs *raftkvd --recover*, starts the node, and
+	prints a *join* command for each other member (in JSON: _tokens_). Writes that have not reached this node are lost. The lost machines
+	must stay off. It always refuses while there is a leader, and can be repeated after an interruption.
+
+	*--name*=_NAME_
+		Name of the node. Default: the machine's only node.
+
+	*--directory*=_DIR_
+		Directory of your certificate, as for *init*. It is needed only without D-Bus.
+
+	*--yes*
+		Do not ask for confirmation. Required if standard input is not a terminal.
+
+	*--force*
+		Go on although the node does not answer or is damaged, a majority is running, another survivor has newer data or belongs to
+		another cluster, or there is no room for the copy.
 
 *invitation* _ACTION_ [_ID_|_NAME_]
 	Manages invitations. The actions are:
@@ -966,7 +1002,7 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 ## Certificates
 
 *certificate* _ACTION_ [_ARGUMENT_...]
-	Manages keys and certificates for mutual TLS. Only *renew* may connect to a node. The actions are:
+	Manages keys and certificates for mutual TLS. Only *renew* and *rotate* may connect to a node. The actions are:
 
 	*authority* [_NAME_]
 		Create a certificate authority (CA).
@@ -1002,9 +1038,15 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 	*revoke* [_FILE_]
 		Revoke the certificate in a file in the same way. If it renews itself, this includes all its renewals.
 
+	*rotate* [_KEY_...]
+		Replace the CA of a cluster from *init*, as root on a member. After a confirmation, all members trust a new CA, users renew
+		their certificates, the members renew theirs, and the old CA is dropped. Administrators on other machines must be invited
+		again, and open invitations end. It waits *--timeout*= for each member, and by default a minute for the users; repeat it to
+		continue. If keys are given, as *show* prints them, every other member must have one of them. The output is like that of *init*.
+
 	*show* [_FILE_...]
 		Show the subject, issuer and expiry date of certificates and signing requests. If a node has renewed the certificate in its
-		file, show the one that it uses.
+		file, show the one that it uses. On a terminal and in JSON, it also shows a hash of the public key.
 
 	*sign*, *install*, *revoke* and *show* read standard input if _FILE_ is omitted or "-".
 
@@ -1014,7 +1056,7 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 	lifetime left.
 
 	The JSON output has the array _certificates_, whose objects have _file_, _kind_, _signed_, _name_, _addresses_, _issuer_, _from_,
-	_until_ and _ends\_soon_. *request* and *sign* always print PEM.
+	_until_, _ends\_soon_ and _key_. *request* and *sign* always print PEM.
 
 	*--address*=_HOST_,...
 		Host names and IP addresses of the node. _localhost_, _127.0.0.1_ and _::1_ are always included. Can be repeated.
@@ -1034,7 +1076,16 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 		retried. The system and user unit _raftkv-renew@DIR.service_ runs this; escape _DIR_ with *systemd-escape --path*.
 
 	*--force*
-		Replace existing files.
+		Replace existing files. For *rotate*: after the waiting, go on without the missing users, and remove the missing members.
+
+	*--stolen*
+		For *rotate*: renew no user's certificate, since a thief could have forged it. With *--yes*, each other member's _KEY_ is required.
+
+	*--yes*
+		For *rotate*: do not ask for confirmation. Required if standard input is not a terminal.
+
+	*--name*=_NAME_
+		For *rotate*: the name of this machine's node, if it has several.
 
 ## Help
 
