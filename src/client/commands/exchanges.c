@@ -78,6 +78,7 @@ static int show_status(struct invocation *invocation, const Response *response) 
     _cleanup_(health_free) Raftkv__V1__Health *health = health_of_status(response->status);
 
     output_status(&invocation->output, response->status, health);
+    output_last_backup(&invocation->output, response->status);
     fflush(invocation->output.file);
     /* A node that is in no cluster yet has no members, and that is no outage. */
     if ((health->state == RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNAVAILABLE ||
@@ -87,6 +88,8 @@ static int show_status(struct invocation *invocation, const Response *response) 
     report_unprotected(response->status);
     if (!invocation->output.json)
         hints_for_alarms(stderr, invocation->output.line_width, response->status);
+    if (!invocation->output.json && health->state == RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNAVAILABLE)
+        hint_for_lost_majority(stderr, response->status);
     return 0;
 }
 

@@ -15,6 +15,8 @@
     "To get one, see \"raftkvctl help invite\" or \"raftkvctl help certificate\". On a node " \
     "from init or join, root can run \"raftkvctl invite --user=admin | raftkvctl join -\"."
 #define SEE_ROLES "See \"raftkvctl whoami\" for your roles, and \"raftkvctl help role\"."
+#define REPLACE_MEMBER "stop it, remove it, move its data directory away, and add it again."
+#define SEE_RECOVERY "If the majority is gone for good, see guide/recovery.md."
 
 /* The first match counts. */
 struct hint {
@@ -47,7 +49,8 @@ static const struct hint of_errors[] = {
      "See \"raftkvctl member list\". To replace that member, run \"raftkvctl member remove NAME\" "
      "first."},
     {ERROR_NO_LEADER, "No leader was",
-     "A majority of the voters must be running and connected. See \"raftkvctl status\"."},
+     "A majority of the voters must be running and connected. See \"raftkvctl "
+     "status\". " SEE_RECOVERY},
     {ERROR_WOULD_LOSE_QUORUM, "are responding",
      "Start the voters that do not answer in \"raftkvctl status\", or remove those first."},
     {ERROR_CONFIGURATION_CONFLICT, "",
@@ -96,10 +99,9 @@ static const struct hint of_addresses[] = {
 static const char *const of_alarms[ALARM_COUNT] = {
     [ALARM_DATA_DIFFERS] =
         "The member's data differs from that of the others. Run \"raftkvctl verify\". If it still "
-        "differs and does not repair itself, stop it, remove it, and add it again with an empty "
-        "data directory.",
-    [ALARM_FILE_DAMAGED] = "The member's journal names the file. Unless it repairs itself, stop "
-                           "it, remove it, and add it again with an empty data directory.",
+        "differs and does not repair itself, " REPLACE_MEMBER,
+    [ALARM_FILE_DAMAGED] =
+        "The member's journal names the file. Unless it repairs itself, " REPLACE_MEMBER,
     [ALARM_REPAIR_BLOCKED] = "The member's journal says what its repair waits for.",
     [ALARM_REPAIRING] = "The member is getting its data from the others. No action is needed.",
     [ALARM_REPAIRED] =
@@ -155,4 +157,17 @@ void hints_for_alarms(FILE *file, size_t line_width, const Raftkv__V1__StatusRes
         if (any_member_has(status, alarm))
             text_print_wrapped(file, line_width, "raftkvctl: hint: Alarm %s: %s", alarm_name(alarm),
                                of_alarms[alarm]);
+}
+
+void hint_for_lost_majority(FILE *file, const Raftkv__V1__StatusResponse *status) {
+    size_t voters = 0, answering = 0;
+
+    for (size_t i = 0; i < status->n_members; i++) {
+        bool is_voter = status->members[i]->role == RAFTKV__V1__ROLE__ROLE_VOTER;
+
+        voters += is_voter;
+        answering += is_voter && status->members[i]->answers;
+    }
+    if (voters > 0 && answering <= voters / 2)
+        fputs("raftkvctl: hint: " SEE_RECOVERY "\n", file);
 }

@@ -12,3 +12,5 @@ void hint_for_error(FILE *file, enum error_code code, const char *message);
 void hint_for_unreachable(FILE *file, const char *message, const char *origin);
 /* For each kind of alarm that a member has. */
 void hints_for_alarms(FILE *file, size_t line_width, const Raftkv__V1__StatusResponse *status);
+/* Points to the guide if no majority of the voters answers. */
+void hint_for_lost_majority(FILE *file, const Raftkv__V1__StatusResponse *status);

@@ -1,6 +1,8 @@
 #include "client/output/output_health.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
+#include <time.h>
 
 #include "base/memory.h"
 #include "client/output/json.h"
@@ -67,4 +69,27 @@ char *health_sentence(const Raftkv__V1__Health *health) {
         sentence = xasprintf("%s %s%c", start, problem, i + 1 < health->n_problems ? ';' : '.');
     }
     return sentence;
+}
+
+void output_last_backup(const struct output *output, const Raftkv__V1__StatusResponse *status) {
+    static const struct {
+        uint64_t seconds;
+        const char *name;
+    } units[] = {{24 * 3600, "days"}, {3600, "h"}, {60, "min"}, {1, "s"}};
+    uint64_t last = status->self->last_backup, now = (uint64_t)time(NULL), age;
+    size_t unit = 0;
+
+    if (!output->terminal || output->json || status->n_members == 0)
+        return;
+    for (size_t i = 0; i < status->n_members; i++)
+        last = MAX(last, status->members[i]->last_backup);
+    if (last == 0) {
+        fputs("No backup of this cluster is known.\n", output->file);
+        return;
+    }
+    age = now - MIN(now, last);
+    while (units[unit].seconds > 1 && age < 2 * units[unit].seconds)
+        unit++;
+    fprintf(output->file, "The last backup or archived point is %" PRIu64 " %s old.\n",
+            age / units[unit].seconds, units[unit].name);
 }

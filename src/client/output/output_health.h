@@ -16,3 +16,5 @@ void json_add_health(struct json_object *object, const Raftkv__V1__Health *healt
 void output_health(const struct output *output, const Raftkv__V1__Health *health);
 /* Returns "The cluster is STATE: PROBLEM; PROBLEM." in a malloc'd string. */
 char *health_sentence(const Raftkv__V1__Health *health);
+/* Prints its age, but only on a terminal. */
+void output_last_backup(const struct output *output, const Raftkv__V1__StatusResponse *status);

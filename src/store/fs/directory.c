@@ -259,7 +259,7 @@ static int check_original(const struct directory *directory, struct failure *fai
     return failure_set(
         failure, ERROR_ALREADY_EXISTS,
         "%s is out of date: node %s has since run on another copy of it. To add this machine to "
-        "the cluster, start it with an empty directory; if %s does not run elsewhere, remove that "
+        "the cluster, move this directory away; if %s does not run elsewhere, remove that "
         "member first. To use the data in a separate cluster, run `raftkvd --recover %s`.",
         directory->path, directory->name, directory->name, directory->name);
 }

@@ -90,6 +90,8 @@ def test_a_cluster_from_a_released_init_keeps_its_certificates_and_invitations(n
         machine.raftkvctl, machine.raftkvd = RAFTKVCTL, RAFTKVD
         machine.launch(machine.name)
         wait_until("it accepts writes", lambda: first.ctl("put", "by", machine.name).returncode == 0)
+        if machine is second:
+            assert "db-1 runs a release before 0.5.0" in second.ctl("certificate", "rotate", "--yes").stderr
     kept = first.ok("invitation", "list")["invitations"]
     assert all(old.items() <= new.items() for old, new in zip(invitations, kept, strict=True))
     assert initialized <= shape(first.ok("init")) | {("start", str)}
