@@ -262,6 +262,8 @@ static int finish(struct transfer *transfer, uint64_t keep) {
     struct failure failure = {0};
     int r = transfer->replaces_others ? verify(transfer, &failure) : 0;
 
+    if (r == 0 && !transfer->rotation)
+        r = target_keep_foreign(&transfer->target, transfer->header.cluster_id);
     if (r == 0)
         r = transfer->rotation ? rotate(transfer, keep) : target_finish(&transfer->target);
     if (r < 0)

@@ -1,12 +1,15 @@
 #include "client/backup/backup_target.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <libgen.h>
 #include <limits.h>
 #include <signal.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/cleanup.h"
+#include "client/output/notice.h"
 #include "client/output/progress.h"
 
 enum { LINKS_MAX = 40 }; /* followed in a row, as by the kernel */
@@ -114,6 +117,27 @@ int target_read_back(struct target *target, const struct backup_visitor *visitor
     if (r == 0)
         backup_summary_deinit(&summary);
     return r;
+}
+
+/* A job may go on after its node has become a new, empty cluster by mistake. */
+int target_keep_foreign(const struct target *target, uint64_t cluster_id) {
+    _cleanup_close_ int fd = target->final ? open(target->final, O_RDONLY | O_CLOEXEC) : -1;
+    _cleanup_(backup_file_deinit) struct backup_file file = {.fd = fd};
+    _cleanup_free_ char *kept = NULL;
+    struct backup_header header;
+    struct failure ignored;
+
+    if (fd < 0 || backup_file_begin(&file, &header, &ignored) != 0)
+        return 0;
+    if (header.cluster_id != cluster_id)
+        kept = xasprintf("%s.%016" PRIx64, target->final, header.cluster_id);
+    backup_header_deinit(&header);
+    if (!kept)
+        return 0;
+    if (rename(target->final, kept) < 0)
+        return -errno;
+    warning("%s was a backup of another cluster, and is kept as %s.", target->path, kept);
+    return 0;
 }
 
 int target_finish(struct target *target) {

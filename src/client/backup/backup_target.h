@@ -18,6 +18,8 @@ int target_write(struct target *target, struct buffer *buffer);
 /* Verifies what is on the disk, not in the page cache. Returns as backup_read(). */
 int target_read_back(struct target *target, const struct backup_visitor *visitor,
                      struct failure *failure);
+/* If the file to be replaced is a backup of another cluster, keeps it as FILE.CLUSTER. */
+int target_keep_foreign(const struct target *target, uint64_t cluster_id);
 /* Syncs the file, and renames it to `final`. */
 int target_finish(struct target *target);
 /* Removes the file unless it was finished. */
