@@ -53,6 +53,26 @@ static void fill_leader(const struct node *node, Raftkv__V1__MemberStatus *statu
         status->leader = xstrdup(leader->name);
 }
 
+static void add_latest_members(const struct node *node, Raftkv__V1__MemberStatus *status) {
+    struct configuration latest;
+
+    if (member_newest_configuration_index(node->member) == member_configuration(node->member)->index)
+        return;
+    member_peers(node->member, &latest);
+    status->latest_members = xcalloc(latest.count, sizeof *status->latest_members);
+    for (size_t i = 0; i < latest.count; i++) {
+        const struct server *server = &latest.servers[i];
+        Raftkv__V1__Member *member = xmalloc(sizeof *member);
+
+        raftkv__v1__member__init(member);
+        member->name = xstrdup(server->name);
+        member->client_address = xstrdup(server->client_address);
+        member->role = server->role == MEMBER_VOTER ? RAFTKV__V1__ROLE__ROLE_VOTER
+                                                    : RAFTKV__V1__ROLE__ROLE_NONVOTER;
+        status->latest_members[status->n_latest_members++] = member;
+    }
+}
+
 void status_fill(void *data, Raftkv__V1__MemberStatus *status) {
     struct node *node = data;
     const struct staging *staging = &node->transfers->staging;
@@ -64,6 +84,7 @@ void status_fill(void *data, Raftkv__V1__MemberStatus *status) {
     history_fill_status(node, status);
     status->last_term = member_last_term(node->member);
     status->last_backup = last_backup_time(node);
+    add_latest_members(node, status);
     status->snapshot_count = node->storage->compaction.stats.count;
     status->snapshot_index = node->storage->compaction.stats.index;
     status->snapshot_milliseconds = node->storage->compaction.stats.duration_ms;

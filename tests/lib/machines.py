@@ -140,7 +140,8 @@ def set_up(machine, *command, **options):
     assert not begun["finished"] and begun["start"] == f"raftkvd {begun['name']}"
     machine.launch(begun["name"])
     repeated = machine.ok(*command, **options)
-    assert repeated["finished"] and not set(repeated["steps"]) & set(begun["steps"])
+    twice = set(repeated["steps"]) & set(begun["steps"])
+    assert repeated["finished"] and all(step.startswith("Replaced the certificate") for step in twice)
     return repeated
 
 

@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "client/commands/commands.h"
+#include "client/core/hints.h"
 #include "client/output/json.h"
 #include "client/output/output_health.h"
 #include "client/output/text.h"
@@ -168,6 +169,10 @@ static int report_unanswered(struct invocation *invocation, int r, bool has_lead
         health = judge_unconfirmed(invocation->transport, r);
     output_unhealthy(&invocation->output, r < 0 ? NULL : error_name(failure->code),
                      failure->message, health);
+    /* Over D-Bus, the node waits for a leader longer than this command does. */
+    if (!has_leader && r == ERROR_TIMEOUT)
+        invocation->failure.advice =
+            xstrdup("raftkvctl: hint: See \"raftkvctl status\". " SEE_RECOVERY "\n");
     return fail_call(invocation, r, NULL, failure);
 }
 

@@ -16,7 +16,6 @@
     "from init or join, root can run \"raftkvctl invite --user=admin | raftkvctl join -\"."
 #define SEE_ROLES "See \"raftkvctl whoami\" for your roles, and \"raftkvctl help role\"."
 #define REPLACE_MEMBER "stop it, remove it, move its data directory away, and add it again."
-#define SEE_RECOVERY "If the majority is gone for good, see guide/recovery.md."
 
 /* The first match counts. */
 struct hint {

@@ -14,3 +14,5 @@ void hint_for_unreachable(FILE *file, const char *message, const char *origin);
 void hints_for_alarms(FILE *file, size_t line_width, const Raftkv__V1__StatusResponse *status);
 /* Points to the guide if no majority of the voters answers. */
 void hint_for_lost_majority(FILE *file, const Raftkv__V1__StatusResponse *status);
+
+#define SEE_RECOVERY "If the majority is gone for good, see guide/recovery.md."

@@ -10,6 +10,7 @@ enum {
     POLL_INTERVAL_US = 100 * 1000,
     SLOW_POLL_INTERVAL_US = 500 * 1000,
     USERS_TIMEOUT_MS = 60 * 1000, /* unless --timeout= is given */
+    SETTLING_MS = 15 * 1000,      /* until the nodes know that all machines of a user have asked */
 };
 
 typedef Raftkv__V1__RotateAuthorityResponse Answer;
@@ -237,8 +238,8 @@ static bool lists(char *const *names, size_t count, const char *name) {
     return false;
 }
 
-/* Returns a malloc'd list, or NULL. */
-static char *find_missing_users(struct rotate *rotate, const char *users) {
+/* Returns a malloc'd list, or NULL. Sets *is_settling if a user in it has just been renewed. */
+static char *find_missing_users(struct rotate *rotate, const char *users, bool *is_settling) {
     _cleanup_free_ char *copy = xstrdup(users);
     char *missing = NULL, *rest = copy, *name;
 
@@ -254,6 +255,7 @@ static char *find_missing_users(struct rotate *rotate, const char *users) {
             is_ready |= answer && lists(answer->ready_users, answer->n_ready_users, name);
             lags |= answer && lists(answer->lagging_users, answer->n_lagging_users, name);
         }
+        *is_settling |= is_ready && lags;
         if (!is_ready || lags)
             word_list_add(&missing, ", ", name);
     }
@@ -265,10 +267,13 @@ int rotate_await_users(struct rotate *rotate, const char *users, char **ret_miss
     uint64_t deadline =
         task->arguments->timeout_given ? task_deadline(task) : transport_now() + USERS_TIMEOUT_MS;
     _cleanup_free_ char *shown = NULL;
+    bool is_settling;
 
     do {
-        char *missing = find_missing_users(rotate, users);
+        char *missing;
 
+        is_settling = false;
+        missing = find_missing_users(rotate, users, &is_settling);
         if (!missing)
             return 0;
         if (!shown || strcmp(shown, missing) != 0)
@@ -276,7 +281,7 @@ int rotate_await_users(struct rotate *rotate, const char *users, char **ret_miss
         free(shown);
         shown = missing;
         usleep(SLOW_POLL_INTERVAL_US);
-    } while (transport_left(deadline) > 0);
+    } while (transport_left(deadline + (is_settling ? SETTLING_MS : 0)) > 0);
     if (!task->arguments->force)
         return failure_set(
             &task->failure, ERROR_TIMEOUT,

@@ -42,38 +42,52 @@ static void note(struct survivors *survivors, size_t i, const MemberStatus *memb
     }
 }
 
+static void list_members(struct contacts *members, const Raftkv__V1__StatusResponse *status) {
+    const MemberStatus *self = status->self;
+
+    members->count = 0;
+    for (size_t i = 0; i < self->n_latest_members; i++)
+        contacts_add(members, self->latest_members[i]->name,
+                     self->latest_members[i]->client_address,
+                     self->latest_members[i]->role == RAFTKV__V1__ROLE__ROLE_VOTER);
+    for (size_t i = 0; self->n_latest_members == 0 && i < status->n_members; i++)
+        contacts_add(members, status->members[i]->name, status->members[i]->client_address,
+                     status->members[i]->role == RAFTKV__V1__ROLE__ROLE_VOTER);
+}
+
+static const MemberStatus *find_linked(const Raftkv__V1__StatusResponse *status, const char *name) {
+    for (size_t i = 0; i < status->n_members; i++)
+        if (status->members[i]->answers && strcmp(status->members[i]->name, name) == 0)
+            return status->members[i];
+    return strcmp(status->self->name, name) == 0 ? status->self : NULL;
+}
+
 /* A member without a link may still answer on its client port, and know of a leader. */
 bool survivors_find(struct survivors *survivors, const struct new_node *node) {
     struct contact self = contact_of_node(node);
     _cleanup_(response_free) Response *own = contact_status(node, &self, true);
-    const MemberStatus *linked[MEMBERS_MAX + 1] = {0};
     struct contacts *members = &survivors->members;
     size_t voters = 0, answering = 0;
     struct log_end newest = {0};
 
     *survivors = (struct survivors){.members = *members};
     if (own) {
-        members->count = 0;
+        list_members(members, own->status);
         newest = (struct log_end){own->status->self->last_term, own->status->self->last_index};
         survivors->is_damaged = is_damaged(own->status->self);
     }
-    for (size_t i = 0; own && i < own->status->n_members; i++) {
-        const MemberStatus *member = own->status->members[i];
-
-        if (contacts_add(members, member->name, member->client_address,
-                         member->role == RAFTKV__V1__ROLE__ROLE_VOTER) &&
-            member->answers)
-            linked[members->count - 1] = member;
-    }
     for (size_t i = 0; i < members->count; i++) {
+        struct contact *contact = &members->list[i];
+        const MemberStatus *member = own ? find_linked(own->status, contact->name) : NULL;
         _cleanup_(response_free) Response *asked =
-            linked[i] ? NULL : contact_status(node, &members->list[i], false);
-        const MemberStatus *member = asked ? asked->status->self : linked[i];
+            member ? NULL : contact_status(node, contact, false);
 
+        if (asked)
+            member = asked->status->self;
         if (member)
             note(survivors, i, member, node->cluster_id, own ? &newest : NULL);
-        voters += members->list[i].is_voter;
-        answering += members->list[i].is_voter && survivors->answers[i];
+        voters += contact->is_voter;
+        answering += contact->is_voter && survivors->answers[i];
     }
     survivors->has_majority = answering > 1 && answering > voters / 2;
     return own;

@@ -93,8 +93,13 @@ def test_a_survivor_recovers_and_both_sides_report_the_return_of_the_others(netw
     second.ok("put", "--if-value=nobody", "app/primary", "old")
     assert "still has a majority" in refusal(second.ctl("join", tokens["db-2"]), ALREADY_EXISTS)
 
-    stop(first, second)
-    set_up(first, "join", tokens["db-1"])
+    stop(first)
+    first.ok("join", tokens["db-1"])
+    first.launch(first.name)
+    journal = first.directory / "db-1.journal"
+    wait_until("the old cluster has called it", lambda: "Refused a link" in journal.read_text())
+    assert first.ok("join", tokens["db-1"])["finished"]
+    stop(second)
     interrupt(second, "join", tokens["db-2"])
     finish(second, "join", tokens["db-2"])
     assert_old_data_is_sound(second)
@@ -179,12 +184,16 @@ def test_a_cluster_is_set_back_to_a_point_of_its_archive(network, directory):
 def test_a_set_up_that_runs_again_on_a_reinstalled_machine_destroys_nothing(network):
     first, second, _ = form_cluster(network, 3)
     first.ok("put", "orders/1", "paid")
+    first.ok("backup", first.directory / "nightly")
     stop(first)
     purge(first)
     assert "member remove db-1" in refusal(first.ctl("init"), ALREADY_EXISTS)
     assert list(first.etc.iterdir()) == []
 
     set_up(first, "init", "--force")
+    first.ok("backup", first.directory / "nightly")
+    [kept] = first.directory.glob("nightly.*")
+    assert b"orders/1" in kept.read_bytes()
     advice = refusal(second.ctl("join", first.ok("invite", second.name)["token"]), ALREADY_EXISTS)
     assert "for another cluster" in advice and not {"remove", "delete", "discard"} & set(advice.split())
 

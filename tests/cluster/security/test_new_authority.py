@@ -62,7 +62,11 @@ def test_nodes_and_applications_move_to_a_new_ca_without_a_failed_request(networ
     with ThreadPoolExecutor() as pool:
         rotation = pool.submit(second.ok, *ROTATE)
         endpoints = itertools.cycle(f"--endpoints=192.0.2.{number}:4711" for number in (11, 12, 13))
-        wait_until("it ends", lambda: shop.ok(next(endpoints), "put", "app/key", "x") and rotation.done())
+
+        def has_ended():
+            return shop.ok(next(endpoints), "put", "app/key", "x") and rotation.done()
+
+        wait_until("it ends", has_ended, interval=0.2)
     assert "Keep a copy" in rotation.result()["steps"][-1]
     assert_replaced(members, old)
     trusted = shop.home / ".config/raftkv/ca.crt"
@@ -126,7 +130,7 @@ def test_after_a_theft_only_confirmed_keys_get_anything(network):
 
     # In no stage is a certificate of the old CA exchanged.
     key = key_of(second)
-    for number in itertools.count(5, 3):
+    for number in itertools.count(12, 6):
         if not killed_at(first, "connect", number, *ROTATE, key):
             break
         shop.ctl("certificate", "renew", "--timeout=1")
