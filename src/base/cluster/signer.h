@@ -29,6 +29,9 @@ struct signer {
     uint64_t lifetime_ms;                  /* of the certificates that it issues */
     struct bytes trusted;                  /* the certificates of all CAs that the node trusts */
     bool is_rotating;                      /* the CA is being replaced */
+    /* Only for a CA from "certificate rotate": a secret that is derived from its key. */
+    bool has_invitation_key;
+    uint8_t invitation_key[SIGNER_HASH_SIZE];
 
     /* Verifies a certificate request, and returns the SHA-256 of its public key. */
     int (*inspect)(const struct signer *signer, struct bytes request,

@@ -266,7 +266,8 @@ static bool is_wanted(const struct call *call, const Raftkv__V1__StoredInvitatio
     const ProtobufCBinaryData hash = call->request->invitations->secret_hash;
 
     return stored->cluster_id == call->service->identity->cluster_id &&
-           (hash.len == 0 || bytes_begin_with(bytes_in(hash), bytes_in(stored->secret_hash)));
+           (hash.len == 0 || (stored->secret_hash.len >= SECRET_HASH_SIZE &&
+                              bytes_begin_with(bytes_in(hash), bytes_in(stored->secret_hash))));
 }
 
 /* An administrator may have kept the tokens. Root on a node needs no user. */

@@ -1,8 +1,10 @@
 #include "service/invite/invite.h"
 
+#include <openssl/hmac.h>
 #include <openssl/sha.h>
 
 #include "base/address.h"
+#include "base/check.h"
 #include "service/core/core.h"
 #include "service/core/protocol.h"
 
@@ -16,7 +18,11 @@ void service_set_metrics_port(struct service *service, unsigned port) {
 
 void invite_hash_secret(const uint8_t secret[static INVITATION_SECRET_SIZE],
                         const struct signer *signer, uint8_t ret[static BOUND_HASH_SIZE]) {
-    SHA256(secret, INVITATION_SECRET_SIZE, ret);
+    if (signer->has_invitation_key)
+        check(HMAC(EVP_sha256(), signer->invitation_key, SIGNER_HASH_SIZE, secret,
+                   INVITATION_SECRET_SIZE, ret, NULL));
+    else
+        SHA256(secret, INVITATION_SECRET_SIZE, ret);
     memcpy(ret + SECRET_HASH_SIZE, signer->fingerprint, SIGNER_HASH_SIZE);
 }
 

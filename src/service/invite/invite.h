@@ -52,7 +52,7 @@ void former_members_flush(struct service *service);
 /*
  * The hash of the secret, followed by the CA's fingerprint, so that a token ends with its CA. The
  * secret is random, so a fast hash without a salt suffices. Before protocol 7, an invitation has
- * only the hash.
+ * only the hash. After a rotation the hash is keyed, so that no earlier record can match it.
  */
 void invite_hash_secret(const uint8_t secret[static INVITATION_SECRET_SIZE],
                         const struct signer *signer, uint8_t ret[static BOUND_HASH_SIZE]);

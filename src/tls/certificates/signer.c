@@ -1,5 +1,8 @@
 #include "tls/certificates/signer.h"
 
+#include <fnmatch.h>
+#include <openssl/core_names.h>
+#include <openssl/hmac.h>
 #include <openssl/sha.h>
 #include <stdio.h>
 #include <time.h>
@@ -227,6 +230,24 @@ static void add_crls(struct loaded *loaded, const struct trust *trust, X509 *aut
     }
 }
 
+/* Such a CA has the time in its name. Earlier releases may use all others, and know no such key. */
+static void derive_invitation_key(struct loaded *loaded) {
+    static const unsigned char purpose[] = "raftkv invitations";
+    const X509_NAME *name = X509_get_subject_name(loaded->authority.certificate);
+    unsigned char secret[SIGNER_HASH_SIZE];
+    BIGNUM *number = NULL;
+
+    loaded->signer.has_invitation_key =
+        fnmatch(AUTHORITY_NAME_PREFIX "[0-9]*T*Z", certificate_label(name).text, 0) == 0 &&
+        EVP_PKEY_get_bn_param(loaded->authority.key, OSSL_PKEY_PARAM_PRIV_KEY, &number) == 1 &&
+        BN_bn2binpad(number, secret, sizeof secret) > 0;
+    if (loaded->signer.has_invitation_key)
+        check(HMAC(EVP_sha256(), secret, sizeof secret, purpose, sizeof purpose,
+                   loaded->signer.invitation_key, NULL));
+    BN_clear_free(number);
+    explicit_bzero(secret, sizeof secret);
+}
+
 int signer_open(struct signer **ret, const char *directory, const struct trust *trust,
                 struct failure *failure) {
     _cleanup_(authority_deinit) struct authority authority = {0};
@@ -249,6 +270,7 @@ int signer_open(struct signer **ret, const char *directory, const struct trust *
         .crls = sk_X509_CRL_new_null(),
     };
     certificate_fingerprint(loaded->authority.certificate, loaded->signer.fingerprint);
+    derive_invitation_key(loaded);
     add_crls(loaded, trust, loaded->authority.certificate);
     for (int i = 0; i < sk_X509_num(trust->authorities); i++)
         certificate_to_pem(sk_X509_value(trust->authorities, i), &loaded->trusted);

@@ -69,7 +69,7 @@ static char *as_string(struct buffer *buffer) {
     return (char *)buffer->data;
 }
 
-/* CRLs name their issuer, so the name has the time, to differ from that of the old CA. */
+/* The time in the name tells it from the old CA in CRLs, and gives signers an invitation key. */
 int rotation_create(struct rotation *rotation, const struct authority *current, bool stolen,
                     uint64_t lifetime_ms, struct failure *failure) {
     _cleanup_(identity_deinit) struct identity identity = {
