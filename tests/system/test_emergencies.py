@@ -40,7 +40,8 @@ def play(site, directory):
         python.chmod(0o755)
         lines += ["[shop]" if name == "web" else "[raftkv]", f"{name} ansible_python_interpreter={python}"]
     (directory / "inventory").write_text("\n".join(lines))
-    (directory / "play.yml").write_text(blocks(section("docs/guide/install.md", "## With Ansible"), "yaml")[0])
+    [text] = blocks(section("docs/guide/install.md", "## With Ansible"), "yaml")
+    (directory / "play.yml").write_text(text)
     variables = {**os.environ, "ANSIBLE_PIPELINING": "1", "HOME": str(directory), "LC_ALL": "C.UTF-8"}
     result = subprocess.run(
         ["ansible-playbook", "--connection=local", "--inventory=inventory", "play.yml"], cwd=directory,
@@ -81,7 +82,8 @@ def replace_the_ca(first, second, third, web):
         await_writes(load)
     assert not load.failures
     new = third.run("cat", "/etc/raftkv/authority/ca.crt")
-    assert new != old and third.run("stat", "-c%U:%G:%a", "/etc/raftkv/authority/ca.key") == "root:raftkv:640\n"
+    assert new != old
+    assert third.run("stat", "-c%U:%G:%a", "/etc/raftkv/authority/ca.key") == "root:raftkv:640\n"
     for host, directory in (web, SHOP), (first, "/root/.config/raftkv"), (first, "/etc/raftkv/db-1"):
         wait_until(f"{directory} has only the new CA", lambda: host.run("cat", f"{directory}/ca.crt") == new)
     await_health(first)

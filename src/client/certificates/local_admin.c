@@ -33,6 +33,18 @@ static bool sign(const char *directory, struct buffer *text) {
     return true;
 }
 
+/* In a rotation, the nodes drop the old CA right after they have installed the new one. */
+static bool has_new_key(const char *authority) {
+    static ino_t known;
+    _cleanup_free_ char *key = certificate_path(authority, FILE_AUTHORITY_KEY);
+    ino_t before = known;
+    struct stat status;
+
+    if (stat(key, &status) == 0)
+        known = status.st_ino;
+    return known != before;
+}
+
 /* Returns a file in memory with a recent certificate and its key, or -1. Its descriptor stays the
  * same, because all clients of the process know it by that. */
 static int current_file(const char *authority) {
@@ -41,7 +53,7 @@ static int current_file(const char *authority) {
     _cleanup_(secret_buffer_deinit) struct buffer text = BUFFER_NULL;
     _cleanup_close_ int fd = -1;
 
-    if (loop_now() < next_at)
+    if (!has_new_key(authority) && loop_now() < next_at)
         return current;
     next_at = loop_now() + INTERVAL_MS;
     fd = memfd_create("certificate", MFD_CLOEXEC);

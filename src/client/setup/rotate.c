@@ -11,6 +11,9 @@
 #include "client/setup/setup.h"
 #include "config/parser.h"
 
+/* Within this time, the units of root on the other members have noticed the new CA. */
+enum { ROOT_RENEWAL_S = 6 };
+
 /* Where the current rotation comes from. */
 enum origin {
     ORIGIN_NEW,     /* it exists only in memory */
@@ -181,8 +184,12 @@ static int move_users(struct rotate *rotate, struct users *users) {
 
     if (rotate->own_directory)
         new_authority_take_local(rotate->own_directory);
-    if (!users->renewing || has_switched(rotate))
+    if (is_stolen(rotate) || has_switched(rotate))
         return 0;
+    if (!users->renewing) {
+        sleep(ROOT_RENEWAL_S);
+        return 0;
+    }
     r = rotate_await_users(rotate, users->renewing, &missing);
     if (r != 0)
         return r;

@@ -200,7 +200,8 @@ def test_a_set_up_that_runs_again_on_a_reinstalled_machine_destroys_nothing(netw
     second.ok("member", "remove", first.name)
     stop(first)
     set_up(first, "join", "--force", second.ok("invite", first.name)["token"])
-    assert first.ok("get", "orders/1")["value"] == "paid" and list(first.etc.glob("authority.former-*/ca.key"))
+    assert first.ok("get", "orders/1")["value"] == "paid"
+    assert list(first.etc.glob("authority.former-*/ca.key"))
 
 
 def test_init_works_after_a_purge(network):

@@ -153,6 +153,16 @@ def test_a_ca_that_another_machine_has_begun_to_install_is_replaced_too(network)
     assert_replaced(members, theirs)
 
 
+def test_root_keeps_its_lock_on_a_member(network):
+    first, second = form_cluster(network, 2)
+    with second.terminal("lock", "job", "--", "sh", "-c", "echo held; read line") as holder:
+        holder.wait_for("held")
+        first.ok(*ROTATE)
+        os.write(holder.ours, b"\n")
+        holder.wait()
+    assert first.ok("list")["items"] == [], "it has released the lock"
+
+
 def test_a_cluster_that_cannot_rotate_is_left_alone(network):
     first, second = form_cluster(network, 2)
     write(second.etc / "db-2.conf.d/own.conf", "[TLS]", "SigningDirectory=")
