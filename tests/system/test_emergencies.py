@@ -20,7 +20,7 @@ ROTATE = ["raftkvctl", "certificate", "rotate", "--yes"]
 
 @pytest.fixture(scope="module")
 def site(work, root, bare_hosts, packages):
-    hosts = {name: Host(work, root, number) for number, name in enumerate(NAMES, 61)}
+    hosts = {name: Host(work, root, number) for number, name in enumerate(NAMES, 81)}
     for name, host in hosts.items():
         host.boot()
         host.write(f"/etc/raftkv/{name}.conf.d/patient.conf", "[Raft]\nElectionTimeoutSec=3s\n")

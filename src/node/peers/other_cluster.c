@@ -70,5 +70,4 @@ void other_cluster_tick(struct node *node) {
         return;
     node->peers->other = (struct other_cluster){0};
     service_set_alarm(node->service, ALARM_OTHER_CLUSTER, NULL);
-    journal(LOG_NOTICE, "The alarm other-cluster has ended.");
 }
