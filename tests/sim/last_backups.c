@@ -3,9 +3,10 @@
 #include "machine.h"
 #include "oracle.h"
 #include "proto/requests.h"
+#include "service/core/call.h"
 
 enum {
-    TAKEN = 1000,  /* in the past for every clock */
+    TAKEN = 100,   /* plausible even if the wall clock is disabled */
     LIMIT_S = 150, /* the time is sent again every minute */
 };
 
