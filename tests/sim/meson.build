@@ -58,7 +58,7 @@ foreach name : [
   'kv/access/access_write', 'kv/write/delete_range', 'kv/mvcc/gaps', 'kv/mvcc/interests', 'kv/core/range', 'kv/mvcc/times',
   'kv/apply', 'kv/invitation_records', 'kv/transaction/compare', 'kv/transaction/transaction', 'kv/write/write',
   'net/frame',
-  'node/peers/rollback', 'raft/divergence', 'raft/lineage',
+  'node/peers/last_backup', 'node/peers/other_cluster', 'node/peers/rollback', 'raft/divergence', 'raft/lineage',
   'node/core/random_id', 'node/forming/agreement', 'node/forming/formation', 'node/forming/restored',
   'node/messages', 'node/peers/admission', 'node/peers/copies', 'node/peers/incarnations',
   'node/peers/second_cluster', 'node/storage/compaction', 'node/storage/history', 'node/storage/storage', 'node/transfer/snapshot_streams',
