@@ -398,7 +398,8 @@ void member_set_capacity(struct member *member, uint16_t capacity) {
 }
 
 void member_require_protocol(struct member *member, uint32_t protocol) {
-    member->membership.required_protocol = protocol;
+    if (protocol > member->membership.required_protocol)
+        member->membership.required_protocol = protocol;
 }
 
 void member_abstain(struct member *member, bool abstains) {

@@ -94,10 +94,13 @@ static void execute_grant_lease(struct call *call) {
         return;
     if (!kv_access_is_open(call->service->access) && !(leases_ready(call) && within_quota(call)))
         return;
-    if (grant->lease == 0 && may_generate_id(call->service))
+    if (grant->lease == 0 && may_generate_id(call->service)) {
+        /* No older node may fill a vacancy between now and when this is applied. */
+        member_require_protocol(call->service->member, PROTOCOL_V8);
         kv_encode_generated_lease(grant->ttl_ms, generate_id(call->service), &data, &size);
-    else
+    } else {
         kv_encode_grant_lease(grant->ttl_ms, grant->lease, &data, &size);
+    }
     write_propose(call, data, size);
 }
 

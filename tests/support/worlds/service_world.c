@@ -201,6 +201,10 @@ uint64_t member_read_index(const struct member *member, uint64_t asking, uint64_
     return world.needs_no_round ? world.view.commit_index : 0;
 }
 
+void member_require_protocol(struct member *member, uint32_t protocol) {
+    (void)member, (void)protocol;
+}
+
 void member_send_commit_index(struct member *member, uint64_t id) {
     (void)member, (void)id;
 }
