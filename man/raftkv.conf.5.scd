@@ -447,13 +447,16 @@ unusable, the node keeps the current ones. systemd credentials change only at a 
 
 # EXAMPLE
 
-The first node of a three-node cluster, reachable from other machines:
+*raftkvctl init* and *raftkvctl join* write a node's file, with its addresses and TLS. Put your own settings into a drop-in, such as
+_/etc/raftkv/db-1.conf.d/local.conf_. This one keeps a day of history, limits the data to 8 GiB, and serves metrics to this machine:
 
 ```
 [Node]
-ListenClients=192.0.2.11:4711
-ListenPeers=192.0.2.11:4712
-Bootstrap=yes
+ListenMetrics=127.0.0.1:4713
+
+[Raft]
+HistorySec=1d
+QuotaBytes=8G
 ```
 
 # SEE ALSO

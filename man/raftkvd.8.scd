@@ -198,7 +198,7 @@ with it. Select them with *journalctl MESSAGE_ID=...*, and use *journalctl -x* f
 invalid UTF-8 are escaped in all messages and fields.
 
 To change the log level of a running node, use *systemctl service-log-level raftkv@NAME debug*. This requires D-Bus; see
-*org.freedesktop.LogControl1*(5). A restart resets the level to _info_.
+*org.freedesktop.LogControl1*(5). A restart resets the level to *LogLevel*=.
 
 Logging never blocks the node. If the journal or standard error cannot accept a message immediately, it is dropped, and
 a later warning reports how many messages were lost.
