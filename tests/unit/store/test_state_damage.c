@@ -33,7 +33,7 @@ static void assert_refused(const char *directory, enum error_code code, const ch
     assert_null(state);
     if (!strstr(failure.message, what))
         fail_msg("'%s' is not in '%s'", what, failure.message);
-    assert_non_null(strstr(failure.message, "member add"));
+    assert_non_null(strstr(failure.message, code == ERROR_INTERNAL ? "member add" : "newer version"));
 }
 
 static int flush(struct state *state, uint64_t *ret_durable) {
