@@ -220,11 +220,20 @@ static bool is_of_this_cluster(const struct node *node, const struct identity *f
     return from->cluster_id != 0 && from->cluster_id == node->identity.cluster_id;
 }
 
+static bool is_copy_of_this_node(const struct node *node, const struct identity *from) {
+    return is_of_this_cluster(node, from) && from->member_id == node->identity.member_id &&
+           from->runs[0] != node->identity.runs[0];
+}
+
 /* Only the leader decides that a node runs on a copy. */
 static bool is_refused(struct node *node, const struct identity *from, bool serving,
                        struct announce_reply *ret) {
     int result = admission_check_identity(node, from, &ret->said);
 
+    if (serving && is_copy_of_this_node(node, from))
+        result = failure_set(&ret->said, ERROR_ALREADY_EXISTS,
+                             "Member %s leads the cluster at %s: this data directory is outdated.",
+                             node->identity.name, node->identity.peer_address);
     ret->copy = serving && result == ERROR_ALREADY_EXISTS;
     return serving ? result != 0 : result == ERROR_INVALID_ARGUMENT;
 }

@@ -5,11 +5,11 @@
  *
  * A node that starts at another address than its configured one has moved, or is a copy. Before it
  * opens any link it probes the configured address, and repeats that until the configuration is
- * updated. It is a copy if another incarnation of itself replies. Without a reply, the original may
- * still have acknowledged entries that the copy lacks. So the node abstains from elections until a
- * leader has sent it the configuration with its new address, and thus all entries committed before.
- * It also stops abstaining after a long time without a leader, because voters that move together
- * may need each other to elect one.
+ * updated. It is a copy if another incarnation of itself replies, unless the members have admitted
+ * this one first. Without a reply, the original may still have acknowledged entries that the copy
+ * lacks. So the node abstains from elections until a leader has sent it the configuration with its
+ * new address, and thus all entries committed before. It also stops abstaining after a long time
+ * without a leader, because voters that move together may need each other to elect one.
  *
  * The other members remember each member's latest incarnation, also across restarts
  * (incarnations.c). They admit a later one once the links to and from the previous one have closed.
@@ -242,6 +242,28 @@ static bool is_this_incarnation(const struct node *node, const struct identity *
            there->runs[0] == node->identity.runs[0];
 }
 
+/* Whether the leader, or a part of every majority, has admitted this incarnation. */
+static bool is_admitted(const struct node *node) {
+    struct configuration members;
+    struct member_view view;
+    size_t unlinked = 0;
+
+    member_get_view(node->member, &view);
+    member_peers(node->member, &members);
+    for (size_t i = 0; i < members.count; i++)
+        unlinked += members.servers[i].role == MEMBER_VOTER &&
+                    (members.servers[i].id == view.id ||
+                     !node->host->linked(node->host, members.servers[i].id));
+    return view.leader != 0 || unlinked <= configuration_voters(&members) / 2;
+}
+
+/* The members refuse the node that came second, and the leader will stop it. If this one stopped
+ * too, neither would be left. */
+static bool came_first(const struct node *node, const struct identity *other) {
+    return !node->peers->copies.undecided && other->protocol >= PROTOCOL_V8 &&
+           !other->standing.accepted && is_admitted(node);
+}
+
 static void answered(void *data, const struct identity *there, const struct failure *failure) {
     struct node *node = data;
     struct copies *copies = &node->peers->copies;
@@ -251,7 +273,7 @@ static void answered(void *data, const struct identity *there, const struct fail
     copies->asking = false;
     copies->ask_at = node->host->now(node->host) + PAUSE_MS;
     if (there && there->member_id == node->identity.member_id &&
-        !is_this_incarnation(node, there)) {
+        !is_this_incarnation(node, there) && !came_first(node, there)) {
         say_copy(there->name, there->peer_address, &found);
         copies_found(node, found.message);
     } else if (copies->undecided && !copies->found) {

@@ -5,6 +5,7 @@ import shutil
 import pytest
 
 from lib.cluster import RAFTKVD, run
+from lib.waiting import wait_until
 
 EXIT_STATUS_COPY = 4
 
@@ -39,6 +40,24 @@ def test_copies_of_all_members_end_and_the_originals_go_on(images):
     cluster.assert_serves()
     cluster.wait_until_all_are_equal()
     assert [node.status().id for node in cluster.nodes] == ids
+
+
+def test_a_copy_stays_if_it_was_admitted_before_its_original_started(make_cluster, make_node, directory):
+    cluster = make_cluster(2)
+    other, [original] = cluster.leader(), cluster.followers()
+    original.stop()
+    # The copy abstains at first, so no leader records its address before the original is back.
+    wait_until("there is no leader", lambda: not other.status().leader)
+    shutil.copytree(original.data, directory / "image" / original.name)
+    copy = make_node(original.name, directory / "image")
+    runs = (other.data / "runs").read_bytes()
+    copy.launch()
+    wait_until("the copy is admitted", lambda: (other.data / "runs").read_bytes() != runs)
+    original.launch()
+    wait_until("one of them exits", lambda: not (original.is_running() and copy.is_running()))
+    assert copy.is_running() and original.wait_for_exit() == EXIT_STATUS_COPY
+    with copy.client() as client:
+        wait_until("the copy serves", lambda: client.put(b"key", b"value"))
 
 
 def test_an_image_can_be_tested_as_a_cluster_of_its_own(images):
