@@ -244,11 +244,13 @@ static int check_majority(const struct node *node, const struct server *damaged,
         return failure_set(
             failure, ERROR_WOULD_LOSE_QUORUM,
             "Waiting for a healthy majority: only %zu of %zu voters are up and undamaged. Start "
-            "the others, or take a backup and replace the damaged members by hand.",
+            "the others. Remove those that are lost, and add new voters.",
             healthy, voters);
     return leads ? 0
                  : failure_set(failure, ERROR_UNAVAILABLE,
-                               "Waiting for an undamaged member to take over the leadership.");
+                               "Waiting for an undamaged member to take over the leadership. If "
+                               "there is none, or it cannot catch up, use raftkvd --salvage on the "
+                               "leader, or restore a backup.");
 }
 
 /* Whether the member has connected again since it got its turn, and has reported its condition. */

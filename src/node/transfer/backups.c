@@ -172,7 +172,10 @@ static void explain(int result, struct failure *failure) {
         failure_set(failure, ERROR_NO_SPACE,
                     "There is no disk space for the old values that the backup needs.");
     else
-        failure_set(failure, ERROR_INTERNAL, "The state can't be read: %s.", strerror(-result));
+        failure_set(failure, ERROR_INTERNAL,
+                    "The state can't be read: %s. Back up another member. If none is intact, use "
+                    "raftkvd --salvage.",
+                    strerror(-result));
 }
 
 /* To a client that has gone before it was told of the backup nobody can give it any more. */
