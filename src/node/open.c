@@ -135,6 +135,7 @@ static int open_stores(struct node *node, const struct node_options *options,
     };
     int result = open_peer_lists(node, options, failure);
 
+    node->transfers->state_path = state.directory;
     if (result == 0)
         result = restored_activate(node, failure) ?: state_open(&node->state, &state, failure);
     if (result == 0)

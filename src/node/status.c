@@ -49,7 +49,7 @@ static void fill_leader(const struct node *node, Raftkv__V1__MemberStatus *statu
     member_get_view(node->member, &view);
     member_peers(node->member, &members);
     leader = configuration_find(&members, view.leader);
-    if (leader && leader->id != view.id)
+    if (leader && leader->id != view.id && !status->leader[0])
         status->leader = xstrdup(leader->name);
 }
 

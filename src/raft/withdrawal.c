@@ -240,7 +240,7 @@ static void advance_as_leader(struct member *member) {
         step_down_for_disk(member, target);
 }
 
-/* It has applied no configuration, and so cannot transfer leadership in the usual way. */
+/* It applies no configuration, and so cannot transfer leadership in the usual way. */
 static void advance_as_log_only_leader(struct member *member) {
     if (repairing_has_passed_log_on(member) ||
         member_now(member) - member->office_since >= LOG_ONLY_TERM * member->election_timeout)

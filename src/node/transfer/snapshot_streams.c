@@ -338,7 +338,7 @@ static void open_done(struct job *job) {
 }
 
 static bool is_in_repair(const struct node *node, uint64_t id) {
-    return member_impairments_of(node->member, id) & IMPAIRMENT_REPAIRING;
+    return member_impairments_of(node->member, id) & (IMPAIRMENT_REPAIRING | IMPAIRMENT_LOG_ONLY);
 }
 
 /* A member that went down during its repair may return during the next one. Only one of them
@@ -362,8 +362,7 @@ void streams_want(void *data, uint64_t id) {
     uint64_t now = node->host->now(node->host), number;
     struct stream *stream = NULL;
 
-    if (node->stopping || now < node->transfers->streams_not_before || find(node, id) ||
-        (member_impairments_of(node->member, id) & IMPAIRMENT_LOG_ONLY))
+    if (node->stopping || now < node->transfers->streams_not_before || find(node, id))
         return;
     /* A repair ends the alarm data-differs, so it must not copy data that has it. */
     if (is_in_repair(node, id) &&

@@ -106,7 +106,7 @@ static int check_last(struct staging *staging, const struct part *part) {
 static void put_chunk(const struct node *node, struct staging *staging) {
     const struct part *part = &staging->queue[(staging->staged + 1) % STREAM_WINDOW];
     const struct state_options options = {
-        .directory = node->directory.state_path,
+        .directory = node->transfers->state_path,
         .file_size = node->limits.state_file_bytes,
     };
 
@@ -264,8 +264,6 @@ static bool may_begin(const struct node *node, uint64_t from,
     const char *reason;
 
     member_get_view(node->member, &view);
-    if (view.impairments & IMPAIRMENT_LOG_ONLY)
-        return false;
     return part->sequence == 1 && view.leader == from && part->index > view.applied_index &&
            part->term > 0 && part->term <= view.term && part->configuration_index > 0 &&
            part->configuration_index <= part->index &&

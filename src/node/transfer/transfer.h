@@ -104,6 +104,7 @@ struct transfers {
     struct stream streams[STREAMS_MAX];
     uint64_t streams_not_before; /* the history could not be read */
     struct staging staging;
+    const char *state_path; /* of the open state, beside which another is staged */
     struct backup backups[BACKUP_PLACES];
 };
 

@@ -9,6 +9,7 @@ enum { DISK_DEAD_MS = 30000 }; /* the unit's WatchdogSec= */
  */
 static bool lacks_data(const struct member_view *view) {
     return view->role == MEMBER_NONE || view->applied_index == 0 ||
+           (view->impairments & IMPAIRMENT_LOG_ONLY) ||
            ((view->impairments & IMPAIRMENT_REPAIRING) && !view->readable);
 }
 

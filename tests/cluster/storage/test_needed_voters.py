@@ -1,6 +1,7 @@
 """Damage on members without which the cluster has no majority."""
 
 import os
+import shutil
 from signal import SIGCONT, SIGHUP, SIGSTOP
 
 import pytest
@@ -49,7 +50,7 @@ def test_reads_of_a_damaged_value_leave_a_needed_voter_running(make_cluster, lea
             with pytest.raises(Refused, match="Use another member"):
                 client.get(b"report", stale=True)
             cluster.put(node, b"other", b"value")
-        assert "can't be read" in ctl(node, "backup", cluster.directory / "backup").stderr
+        assert "Back up another member" in ctl(node, "backup", cluster.directory / "backup").stderr
         wait_until("another member answers", lambda: MARK.decode() in ctl(node, "get", "report").stdout)
         client.call("barrier")  # the connection has never ended
     down.start()
@@ -76,6 +77,63 @@ def test_a_needed_voter_that_cannot_apply_a_write_goes_on_with_its_log(make_clus
     down.start()
     assert_repaired(node)
     assert node.contents() == leader.contents()
+
+
+def test_the_advice_to_replace_a_lost_voter_unblocks_the_repairs(make_cluster):
+    cluster = with_value(make_cluster(3, ["ScrubSec=0"]))
+    cluster.followers()[0].stop()
+    damaged = cluster.running()
+    [lost] = [node for node in cluster.nodes if node not in damaged]
+    for node in damaged:
+        damage_value(node)
+        assert ctl(node, "get", "--stale", "report").returncode != 0
+    says(damaged[0], "Remove those that are lost, and add new voters")
+    cluster.change("remove_server", name=lost.name)
+    new = cluster.make_node()
+    new.start()
+    cluster.add(new)
+    assert_repaired(*damaged)
+
+
+def test_an_intact_state_that_cannot_catch_up_leads_to_advice(make_cluster):
+    cluster = make_cluster(3, ["ScrubSec=0", "[Raft]", "TrailingEntries=1"])
+    behind = cluster.followers()[0]
+    behind.stop()
+    damaged = cluster.running()
+    cluster.put(damaged[0], b"report", VALUE)
+    for node in damaged:
+        cluster.put(node, b"other", b"value")
+    cluster.wait_until_all_are_equal()
+    for node in damaged:
+        wait_until_flushed(node)
+        damage_value(node)
+        assert ctl(node, "get", "--stale", "report").returncode != 0
+    behind.start()
+    says(damaged[0], "it cannot catch up, use raftkvd --salvage")
+    cluster.put(damaged[0], b"later", b"value")
+    assert not any((node.data / "damaged").exists() for node in damaged)
+
+
+def test_a_needed_voter_without_a_state_catches_up_with_a_compacted_log(make_cluster):
+    cluster = make_cluster(3, ["[Raft]", "TrailingEntries=1"])
+    intact, (down, node) = cluster.leader(), cluster.followers()
+    node.stop()
+    for _ in range(5):
+        cluster.put(intact, b"report", VALUE)
+    with intact.client() as client:
+        client.call("snapshot")
+    down.stop()
+    shutil.rmtree(node.data / "state")
+    node.launch()
+    says(node, "is installed")
+    cluster.put(intact, b"later", b"value")
+    assert "is in repair" in ctl(node, "get", "--stale", "report").stderr
+    node.kill()
+    node.launch()
+    cluster.put(intact, b"after a crash", b"value")
+    down.start()
+    assert_repaired(node)
+    assert node.contents() == intact.contents()
 
 
 def test_a_leader_sends_its_state_in_place_of_a_damaged_entry(make_cluster):
