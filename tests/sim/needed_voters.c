@@ -118,6 +118,21 @@ static void store_mark_in_states(void) {
     run_for(2); /* for the merges */
 }
 
+/* Afterwards, no log continues that of the absent member. */
+static void compact_without(struct machine *absent) {
+    keep_down(absent);
+    expect_writes();
+    for (unsigned i = 1; i <= machine_count; i++) {
+        if (!machines[i].node)
+            continue;
+        machines[i].node->limits.snapshot_entries = 2;
+        machines[i].node->limits.trailing_entries = 1;
+    }
+    for (unsigned i = 0; i < 12; i++)
+        put(OTHER_KEY);
+    run_for(2);
+}
+
 static void damage_mark(struct machine *machine) {
     must(damage_text(machine, "state", MARK), "the state of %s lacks a value", machine->name);
 }
@@ -163,11 +178,19 @@ void needed_voter_reads_damage(void) {
 }
 
 void needed_voter_loses_its_state(void) {
+    bool is_behind = chance_one_in(2);
+
+    if (is_behind)
+        compact_without(&machines[1]);
     leave_bare_majority();
-    expect_writes();
+    if (!is_behind)
+        expect_writes();
     damage_remove(&machines[1], "state");
+    scenario_start_at[1] = 0;
     expect_writes();
+    machine_crash_at_write(&machines[1], chance_below(10));
     expect_writes();
+    scenario_heal();
     repair_with_all();
 }
 
@@ -213,10 +236,8 @@ void no_state_is_intact(void) {
     expect_writes();
 }
 
-static bool has_grant(void) {
-    const struct last_repair last = last_repair_read(machines[1].directory);
-
-    return !machines[1].node && last_repair_is_unfinished(&last);
+static bool first_has_grant(void) {
+    return has_grant(&machines[1]);
 }
 
 /* No state on any disk has the barrier, and the others cannot commit it again without n1. */
@@ -225,7 +246,7 @@ void power_fails_after_the_grant(void) {
     damage_remove(&machines[1], "state");
     for (unsigned i = 2; i <= machine_count; i++)
         machines[i].lanes[LANE_MERGE].hangs_until = world_now() + 6 * SECOND;
-    scenario_wait_for(has_grant, 60, "the repair does not begin");
+    scenario_wait_for(first_has_grant, 60, "the repair does not begin");
     for (unsigned i = 2; i <= machine_count / 2 + 1; i++)
         machine_crash(&machines[i], "the power fails");
     leave_bare_majority();

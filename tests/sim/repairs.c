@@ -273,6 +273,16 @@ static void successor_stays_down(void) {
     await_repairs();
 }
 
+bool has_grant(const struct machine *machine) {
+    const struct last_repair last = last_repair_read(machine->directory);
+
+    return !machine->node && last_repair_is_unfinished(&last);
+}
+
+static bool subject_has_grant(void) {
+    return has_grant(subject);
+}
+
 static bool lacks_state(void) {
     return subject->node && (view_of(subject).impairments & IMPAIRMENT_NO_STATE);
 }
@@ -286,9 +296,9 @@ static void leader_fails_meanwhile(void) {
     struct machine *leader;
 
     damage_remove(subject, "state");
-    machine_start(subject);
-    scenario_pass(10 * SECOND);
-    must(!subject->node, "the repair of %s does not begin", subject->name);
+    /* If it was the leader, it may first return to vote in the election. */
+    scenario_wait_for(subject_has_grant, 10, "the repair does not begin");
+    scenario_pass(5 * SECOND);
     machine_start(subject);
     must(lacks_state(), "%s has not kept its log", subject->name);
     scenario_write();

@@ -6,6 +6,8 @@
 
 /* repairs.c */
 bool has_alarm(const struct machine *machine, enum alarm alarm);
+/* Whether it has set its files aside, and is about to be opened again. */
+bool has_grant(const struct machine *machine);
 void await_repairs(void);
 /* Also starts the machines that are due. */
 void run_for(unsigned seconds);
