@@ -78,6 +78,9 @@ at most 0.25 s, and uses the node that answers first. A node of another cluster 
 have failed, as after a restore. If all attempts fail, the most specific error is reported, such as a TLS error rather than a refused
 connection.
 
+An address that is not known to be a member's may be a load balancer, so it is dialed again while earlier attempts are unanswered.
+When a client that follows the members moves to another cluster, its watches fail with Compacted, and its mirrors reload.
+
 If a request is unanswered for 0.5 s, or a watch is silent for 1.5 s, the node has 1 s to confirm its leader. Otherwise the client
 moves to a node that can. A write without a session cannot move with it, and fails soon afterwards with Timeout and _outcome_unknown_.
 

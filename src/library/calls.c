@@ -393,6 +393,8 @@ bool call_answered(struct raftkv_pending *call, Raftkv__V1__Response *response) 
     }
     if (response->error)
         explain_unknown_request(call, response->error);
+    else if (call->needs_leader && response->body_case != RAFTKV__V1__RESPONSE__BODY_PROGRESS)
+        call->connection->served_at = call->connection->heard;
     if (!response->error && response->body_case == RAFTKV__V1__RESPONSE__BODY_PROGRESS)
         give_progress(call, response);
     else if (call->hooks->answered && call->hooks->answered(call, response))

@@ -80,6 +80,7 @@ static void on_turned(struct loop *loop) {
     } while (!TAILQ_EMPTY(&client->ended));
     client->after_callback = LIST_EMPTY(&client->sessions) ? NULL : after_callback;
     spare_trim(client);
+    search_check_handshakes(client);
     leader_check(client, now);
     dispatch(client);
     search_turn(client, now);
@@ -87,7 +88,7 @@ static void on_turned(struct loop *loop) {
         next = TAILQ_NEXT(connection, entry);
         connection_flush(connection);
         connection_check(connection, now);
-        if (connection != client->current && is_idle(connection))
+        if (connection != client->current && !connection->awaits_handshake && is_idle(connection))
             client_close(connection);
     }
     /* Calls that have ended may still point to their connection. */

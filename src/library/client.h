@@ -35,6 +35,7 @@ enum {
     FRAME_HEAD_MAX = 64,
     BUCKETS = 1024,
     CALLS_MAX = 100000,
+    ATTEMPTS_MAX = 8, /* at the same time, to an endpoint that may be a load balancer */
 };
 
 #define CALL_WITHOUT_TIMEOUT UINT32_MAX
@@ -120,7 +121,7 @@ struct endpoint {
     struct raftkv_client *client;
     char *address; /* HOST:PORT */
     enum endpoint_origin origin;
-    struct dial dial;
+    struct dial dials[ATTEMPTS_MAX];
     uint64_t tried; /* the number of its last attempt; 0: none */
     uint64_t retry_at;
     unsigned failures; /* since the client last had a working node */
@@ -146,17 +147,23 @@ struct connection {
     bool probing;      /* for its exact version */
     struct buffer input;
     uint64_t heard;         /* when data last arrived, or a full socket drained */
+    uint64_t served_at;     /* when a call that needs a leader last succeeded */
     uint64_t checked_at;    /* when the last leader check ended */
     uint64_t check_started; /* when the check in flight started; 0: none */
     int unacknowledged;     /* bytes in the socket at that time */
     bool has_answered;      /* a response has arrived */
     bool check_due;         /* a leader check is due at once */
     bool abandoned;         /* kept only for calls that cannot be sent elsewhere */
-    bool on_trial;          /* see search.c */
     enum stage stage;       /* to report if it fails */
+
+    bool on_trial;         /* see search.c */
+    bool awaits_handshake; /* which is its whole trial */
+    bool awaits_leader;    /* the trial's question for the leader is in flight */
+    bool is_accepted;      /* its answer about the members was acceptable */
 
     uint64_t members_at;    /* when to ask for the members again */
     uint64_t members_heard; /* `heard` at the last answer to that */
+    bool in_no_cluster;     /* according to that answer */
 
     bool logs_in;           /* a login or its probe is in flight, ... */
     uint64_t login_started; /* ... since this time */
@@ -249,6 +256,10 @@ void endpoints_refresh(struct raftkv_client *client);
 void endpoints_deinit(struct raftkv_client *client);
 struct endpoint *endpoints_find(const struct raftkv_client *client, const char *address);
 size_t endpoints_count(const struct raftkv_client *client);
+/* How many of its dials are running. */
+size_t endpoint_count_dials(const struct endpoint *endpoint);
+/* How many of its connections are on trial or current. */
+size_t endpoint_count_connections(const struct endpoint *endpoint);
 /* Ends the delays after failed attempts. */
 void endpoints_forget_failures(struct raftkv_client *client);
 /* Has this address dialed. The current node stays until that succeeds. False: it is invalid. */
@@ -262,6 +273,8 @@ void client_leave(struct connection *connection);
 
 /* ---- search.c ---- */
 
+/* Call in each turn, before sending: adopts a connection that has completed its handshake. */
+void search_check_handshakes(struct raftkv_client *client);
 /* Call in each turn: starts the next attempt if one is needed and due. */
 void search_turn(struct raftkv_client *client, uint64_t now);
 /* Call whenever the loop is woken. */
@@ -271,11 +284,13 @@ void search_stop(struct raftkv_client *client);
 
 /* ---- failover.c ---- */
 
-void client_dial_failed(struct endpoint *endpoint, enum stage stage, const struct failure *failure);
+void client_dial_failed(const struct dial *dial, enum stage stage, const struct failure *failure);
 /* Like client_release(), but calls that are safe to repeat move at once. */
 void client_abandon(struct connection *connection, const struct failure *failure);
 /* A better node was found: stops waiting for those that could not confirm a leader. */
 void client_evacuate(struct raftkv_client *client);
+/* The client has moved to another cluster: fails the watches that count in the old revisions. */
+void client_fail_watches(struct raftkv_client *client, const struct failure *failure);
 /* A connection has ended. `untouched`: the node executed none of the unanswered requests. */
 void client_lost(struct connection *connection, const struct failure *failure, bool untouched);
 /* Closes a connection that is not the current one, and has no calls of the program. */

@@ -13,6 +13,7 @@ typedef void (*dial_cb)(struct dial *dial, int fd, const char *reason);
 /* It is valid when zeroed, and can be started again after it has ended. */
 struct dial {
     dial_cb done; /* NULL: idle */
+    void *data;   /* for its owner */
     struct loop *loop;
     unsigned port;
     struct source source;        /* the descriptor of the lookup, then of the connector */

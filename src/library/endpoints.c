@@ -39,7 +39,8 @@ static struct endpoint *add(struct raftkv_client *client, const char *address,
 
 static void drop(struct raftkv_client *client, struct endpoint *endpoint) {
     TAILQ_REMOVE(&client->endpoints, endpoint, entry);
-    dial_deinit(&endpoint->dial);
+    for (size_t i = 0; i < ATTEMPTS_MAX; i++)
+        dial_deinit(&endpoint->dials[i]);
     free(endpoint->address);
     free(endpoint);
 }
@@ -50,6 +51,25 @@ size_t endpoints_count(const struct raftkv_client *client) {
 
     TAILQ_FOREACH(endpoint, &client->endpoints, entry) {
         count += endpoint->origin != ORIGIN_NONE;
+    }
+    return count;
+}
+
+size_t endpoint_count_dials(const struct endpoint *endpoint) {
+    size_t count = 0;
+
+    for (size_t i = 0; i < ATTEMPTS_MAX; i++)
+        count += endpoint->dials[i].done != NULL;
+    return count;
+}
+
+size_t endpoint_count_connections(const struct endpoint *endpoint) {
+    const struct connection *connection;
+    size_t count = 0;
+
+    TAILQ_FOREACH(connection, &endpoint->client->connections, entry) {
+        count += (connection->on_trial || connection == endpoint->client->current) &&
+                 strcmp(connection->address, endpoint->address) == 0;
     }
     return count;
 }
@@ -138,7 +158,7 @@ void endpoints_refresh(struct raftkv_client *client) {
     for (endpoint = TAILQ_FIRST(&client->endpoints); endpoint; endpoint = next) {
         next = TAILQ_NEXT(endpoint, entry);
         if (endpoint->origin == ORIGIN_NONE && endpoint != client->preferred &&
-            !endpoint->dial.done)
+            endpoint_count_dials(endpoint) == 0)
             drop(client, endpoint);
     }
 }

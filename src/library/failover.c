@@ -89,9 +89,11 @@ static void note_failure(struct endpoint *endpoint, enum stage stage, const stru
     give_up_if_exhausted(client);
 }
 
-void client_dial_failed(struct endpoint *endpoint, enum stage stage,
-                        const struct failure *failure) {
-    endpoint->is_exhausted = !endpoint->dial.lookup; /* its name may still be resolved */
+void client_dial_failed(const struct dial *dial, enum stage stage, const struct failure *failure) {
+    struct endpoint *endpoint = dial->data;
+
+    /* Its name may still be resolved, or another attempt may still pass. */
+    endpoint->is_exhausted = !dial->lookup && endpoint_count_connections(endpoint) == 0;
     note_failure(endpoint, stage, failure, false);
 }
 
@@ -105,6 +107,7 @@ static void note_unanswered(const struct connection *connection, const struct fa
      * and so is another cluster that search.c accepts as the last resort. */
     endpoint->is_exhausted =
         endpoint->failures > 0 && failure->code != ERROR_BUSY && failure->code != ERROR_TIMEOUT &&
+        !(connection->stage == STAGE_ANSWER && endpoint_count_connections(endpoint) > 0) &&
         !(connection->stage == STAGE_CLUSTER && endpoint->origin >= ORIGIN_SAVED);
     /* A port that requires TLS ends a plain connection with Unauthenticated. */
     note_failure(endpoint, failure->code == ERROR_UNAUTHENTICATED ? STAGE_TLS : connection->stage,
@@ -156,6 +159,31 @@ void client_evacuate(struct raftkv_client *client) {
             continue;
         limit_writes(&connection->sent);
         limit_writes(&connection->output);
+    }
+}
+
+/* A watch waits for nodes once it has a revision from the cluster. */
+static void fail_watches(struct call_list *list, const struct failure *failure) {
+    struct raftkv_pending *call, *next;
+
+    for (call = TAILQ_FIRST(list); call; call = next) {
+        next = TAILQ_NEXT(call, entry);
+        if (!call->streams || call->is_rest || call->give_up != GIVE_UP_AT_DEADLINE)
+            continue;
+        call->hooks->cancelled(call);
+        call->reached_node = true;
+        client_call_fail(call, failure);
+    }
+}
+
+void client_fail_watches(struct raftkv_client *client, const struct failure *failure) {
+    struct connection *connection;
+
+    fail_watches(&client->waiting, failure);
+    fail_watches(&client->delayed, failure);
+    TAILQ_FOREACH(connection, &client->connections, entry) {
+        fail_watches(&connection->output, failure);
+        fail_watches(&connection->watches, failure);
     }
 }
 

@@ -34,12 +34,14 @@ static void take_answer(void *data, Raftkv__V1__Response **response,
     struct connection *connection = data;
     struct raftkv_client *client = connection->client;
     bool was_silent = !*response && connection->heard <= connection->check_started;
+    /* On a busy node, the check waits behind calls whose success proves as much. */
+    bool has_served = connection->served_at > connection->check_started;
 
     connection->check_started = 0;
     connection->checked_at = loop_now();
     if (connection->source.fd < 0 || (!*response && is_transferring(connection, was_silent)))
         return;
-    if (leader_is_confirmed(failure)) {
+    if (leader_is_confirmed(failure) || (!*response && has_served)) {
         if (client->current == connection && client->seeks_leader)
             search_stop(client);
     } else if (was_silent || client->current != connection) {

@@ -92,8 +92,8 @@ bool session_was_refused(const struct raftkv_session *session);
  * that a write of this kind was not sent. */
 void session_explain_unsent(const struct raftkv_session *session,
                             Raftkv__V1__Request__BodyCase kind, struct failure *failure);
-/* For a client that does nothing else: a renewal gets a sixth of the TTL and is then retried on a
- * new connection, without backing off. */
+/* For a client that does nothing else: it renews every sixth of the TTL. A renewal gets that long,
+ * and is then retried on a new connection, without backing off. */
 void session_set_eager(struct raftkv_session *session);
 /* The lease is valid for at least its TTL from this time (loop_now()). */
 uint64_t session_confirmed_at(const struct raftkv_session *session);

@@ -28,6 +28,19 @@ char *members_list_addresses(const Raftkv__V1__MembersResponse *response) {
     return list_addresses(response, false) ?: list_addresses(response, true);
 }
 
+/* The new cluster would accept a revision of the old one as soon as it has reached that number. */
+static void change_cluster(struct connection *connection, uint64_t cluster_id) {
+    struct failure failure = {0};
+
+    failure_set(&failure, ERROR_COMPACTED,
+                "The cluster at %s was restored or replaced, so the watch cannot resume; list the "
+                "keys again.",
+                connection->address);
+    client_fail_watches(connection->client, &failure);
+    connection->client->cluster_id = cluster_id;
+    connection->client->configuration_index = 0;
+}
+
 void members_learn(struct connection *connection, const Raftkv__V1__MembersResponse *response) {
     struct raftkv_client *client = connection->client;
     _cleanup_free_ char *list = members_list_addresses(response);
@@ -35,6 +48,9 @@ void members_learn(struct connection *connection, const Raftkv__V1__MembersRespo
                      response->configuration_index < client->configuration_index;
 
     connection->members_at = loop_now() + INTERVAL_MS;
+    connection->in_no_cluster = response->cluster_id == 0 && response->n_members == 0;
+    if (client->cluster_id && response->cluster_id && response->cluster_id != client->cluster_id)
+        change_cluster(connection, response->cluster_id);
     if (!client->follow_members || !list || response->cluster_id == 0 ||
         (is_behind && connection->on_trial))
         return;

@@ -38,6 +38,12 @@ static void tell(struct raftkv_mirror *mirror, const struct raftkv_item *before,
     callback_leave(mirror->client, started);
 }
 
+static bool is_same_item(const struct raftkv_item *a, const struct raftkv_item *b) {
+    return a->modify_revision == b->modify_revision && a->create_revision == b->create_revision &&
+           a->version == b->version && a->lease == b->lease &&
+           keys_compare(a->value, b->value) == 0;
+}
+
 /* Stores a version of a key, unless the same or a newer one is already known. */
 static void take_item(struct raftkv_mirror *mirror, const Raftkv__V1__KeyValue *message,
                       bool deleted) {
@@ -45,12 +51,11 @@ static void take_item(struct raftkv_mirror *mirror, const Raftkv__V1__KeyValue *
     struct ordered_entry *entry = ordered_put(&mirror->items, item.key);
     struct raftkv_item before = entry->item;
     bool was_deleted = entry->deleted;
-    /* A reload finds older values if the cluster was restored from a backup. */
-    bool rolled_back =
-        entry->round != mirror->round && item.modify_revision < before.modify_revision;
+    /* A reload cannot go by revisions, because the cluster may have been restored or replaced. */
+    bool is_replaced = entry->round != mirror->round && !is_same_item(&item, &before);
 
     entry->round = mirror->round;
-    if (item.modify_revision > before.modify_revision || rolled_back) {
+    if (item.modify_revision > before.modify_revision || is_replaced) {
         entry->item = item_duplicate(&item);
         entry->deleted = deleted;
         if (!was_deleted || !deleted)
@@ -231,7 +236,7 @@ static void begin_list(struct raftkv_mirror *mirror) {
     raftkv_pending_cancel(mirror->listing);
     mirror->round++;
     mirror->listed = false;
-    mirror->revision = 0;
+    mirror->revision = mirror->applying = 0;
     ask_for_page(mirror, (ProtobufCBinaryData){0});
 }
 

@@ -7,10 +7,15 @@
  * 2. A new connection is on trial: it asks for the members, and carries no password or call. The
  *    answer shows that the node runs, and to which cluster it belongs. Addresses are reused, and
  *    one such as 127.0.0.1 means another node on each machine.
- * 3. If the last node was silent or had no leader, the new one must also confirm a leader.
+ * 3. If the last node was silent or had no leader, the new one must also confirm a leader. Both
+ *    questions share one round trip.
  * 4. The first connection to pass becomes the current one, and the other attempts are cancelled.
  *
- * With only one endpoint there is nothing to choose, so there is no trial.
+ * Attempts to the same address overlap too, unless it is known to be a member's: a load balancer
+ * may choose another node each time.
+ *
+ * With only one endpoint, the trial is just the TLS handshake, if any, until a node has been
+ * silent.
  */
 #include <string.h>
 #include <sys/param.h>
@@ -23,11 +28,21 @@ enum {
     PREFERRED_DELAY_MS = 750,
     FIRST_DELAY_MS = 250,
     FURTHER_DELAY_MS = 100,
+    URGENT_DELAY_MS = 50, /* after a failed health check, which has taken half of the time */
 
-    TRIAL_MS = 2000, /* doubled after each of the first two failures */
-    PROXY_TRIALS_MAX = 3,
+    /* The same for the next attempt to the same address. */
+    PROXY_DELAY_MS = 250,
+    UNKNOWN_DELAY_MS = 500, /* it is more likely a distant or busy node */
+
+    TRIAL_MS = 2000,             /* doubled after each of the first two failures */
+    LEADERLESS_ATTEMPTS_MAX = 3, /* replaces ATTEMPTS_MAX while the current node answers */
     REFRESH_MS = 1000,
 };
+
+static void stop_dials(struct endpoint *endpoint) {
+    for (size_t i = 0; i < ATTEMPTS_MAX; i++)
+        dial_stop(&endpoint->dials[i]);
+}
 
 void search_stop(struct raftkv_client *client) {
     struct connection *connection, *next;
@@ -37,7 +52,7 @@ void search_stop(struct raftkv_client *client) {
     client->preferred = NULL;
     client->attempt_at = client->refresh_at = 0;
     TAILQ_FOREACH(endpoint, &client->endpoints, entry) {
-        dial_stop(&endpoint->dial);
+        stop_dials(endpoint);
     }
     for (connection = TAILQ_FIRST(&client->connections); connection; connection = next) {
         next = TAILQ_NEXT(connection, entry);
@@ -52,7 +67,7 @@ static void adopt(struct connection *connection) {
 
     if (endpoint)
         endpoint->tried = ++client->attempts; /* when it fails, all others come first */
-    connection->on_trial = false;
+    connection->on_trial = connection->awaits_handshake = false;
     search_stop(client);
     client->current = connection;
     connection_log_in(connection);
@@ -65,7 +80,8 @@ static void take_leader(void *data, Raftkv__V1__Response **response,
     struct connection *connection = data;
 
     (void)response;
-    if (!connection->on_trial)
+    connection->awaits_leader = false;
+    if (!connection->on_trial || !connection->is_accepted)
         return;
     /* A node without a leader is better than none, but no better than the current one. */
     if (!leader_is_confirmed(failure) && connection->client->current) {
@@ -74,6 +90,16 @@ static void take_leader(void *data, Raftkv__V1__Response **response,
     }
     client_evacuate(connection->client);
     adopt(connection);
+}
+
+static bool needs_leader(const struct raftkv_client *client) {
+    return client->seeks_leader && endpoints_count(client) > 1;
+}
+
+static void ask_for_leader(struct connection *connection) {
+    if (!connection->awaits_leader)
+        connection_ask_for_leader(connection, take_leader);
+    connection->awaits_leader = true;
 }
 
 static bool all_others_have_failed(const struct endpoint *endpoint) {
@@ -120,14 +146,41 @@ static void take_members(void *data, Raftkv__V1__Response **response,
     }
     if (!failure)
         members_learn(connection, (*response)->members);
-    if (connection->client->seeks_leader)
-        connection_ask_for_leader(connection, take_leader);
+    connection->is_accepted = true;
+    if (needs_leader(connection->client))
+        ask_for_leader(connection);
     else
         adopt(connection);
 }
 
+static void begin_trial(struct connection *connection, const struct endpoint *endpoint) {
+    const struct raftkv_client *client = connection->client;
+
+    connection->on_trial = true;
+    if (endpoint->origin != ORIGIN_GIVEN || endpoints_count(client) > 1 || client->seeks_leader) {
+        members_ask(connection, (uint32_t)TRIAL_MS << MIN(endpoint->failures, 2), take_members);
+        if (needs_leader(client))
+            ask_for_leader(connection);
+    } else if (connection->tls) {
+        connection->awaits_handshake = true;
+    } else {
+        adopt(connection);
+    }
+}
+
+void search_check_handshakes(struct raftkv_client *client) {
+    struct connection *connection;
+
+    TAILQ_FOREACH(connection, &client->connections, entry) {
+        if (connection->awaits_handshake && tls_is_open(connection->tls)) {
+            adopt(connection);
+            return;
+        }
+    }
+}
+
 static void on_dialled(struct dial *dial, int fd, const char *reason) {
-    struct endpoint *endpoint = container_of(dial, struct endpoint, dial);
+    struct endpoint *endpoint = dial->data;
     struct raftkv_client *client = endpoint->client;
     struct connection *connection = NULL;
     struct failure failure = {0};
@@ -137,32 +190,40 @@ static void on_dialled(struct dial *dial, int fd, const char *reason) {
     else
         connection = connection_new(client, fd, endpoint->address, &failure);
     if (!connection) {
-        client_dial_failed(endpoint, fd < 0 ? STAGE_DIAL : STAGE_TLS, &failure);
+        stop_dials(endpoint); /* their timeouts would count against later calls */
+        client_dial_failed(dial, fd < 0 ? STAGE_DIAL : STAGE_TLS, &failure);
         return;
     }
     TAILQ_INSERT_TAIL(&client->connections, connection, entry);
-    if (endpoint->origin == ORIGIN_GIVEN && endpoints_count(client) == 1) {
-        adopt(connection);
-        return;
-    }
-    connection->on_trial = true;
-    members_ask(connection, (uint32_t)TRIAL_MS << MIN(endpoint->failures, 2), take_members);
+    begin_trial(connection, endpoint);
 }
 
 /* ---- attempts ---- */
 
-/* Behind an address that is no member's, a load balancer may choose another node each time. */
-static bool has_room(const struct endpoint *endpoint) {
+static size_t attempts_allowed(const struct endpoint *endpoint) {
     const struct raftkv_client *client = endpoint->client;
-    bool is_proxy = client->members && !endpoint_list_has(client->members, endpoint->address);
-    const struct connection *connection;
-    size_t count = 0;
 
-    TAILQ_FOREACH(connection, &client->connections, entry) {
-        count += (connection->on_trial || connection == client->current) &&
-                 strcmp(connection->address, endpoint->address) == 0;
+    if (!client->members)
+        return client->current || endpoint->origin == ORIGIN_NONE ? 1 : ATTEMPTS_MAX;
+    if (endpoint_list_has(client->members, endpoint->address))
+        return 1;
+    return client->current ? LEADERLESS_ATTEMPTS_MAX : ATTEMPTS_MAX;
+}
+
+/* Returns the dial for another attempt, or NULL if there is no room for one. */
+static struct dial *find_dial(struct endpoint *endpoint) {
+    struct dial *idle = NULL;
+
+    if (endpoint_count_dials(endpoint) + endpoint_count_connections(endpoint) >=
+        attempts_allowed(endpoint))
+        return NULL;
+    for (struct dial *dial = endpoint->dials; dial < endpoint->dials + ATTEMPTS_MAX; dial++) {
+        if (dial->lookup) /* one thread is enough for a slow resolver */
+            return dial->done ? NULL : dial;
+        if (!dial->done)
+            idle = dial;
     }
-    return !endpoint->dial.done && count < (is_proxy ? PROXY_TRIALS_MAX : 1);
+    return idle;
 }
 
 static struct endpoint *choose(struct raftkv_client *client, uint64_t now) {
@@ -170,7 +231,7 @@ static struct endpoint *choose(struct raftkv_client *client, uint64_t now) {
 
     TAILQ_FOREACH(endpoint, &client->endpoints, entry) {
         /* While there is a current node, each failed health check permits one round. */
-        if (endpoint->origin == ORIGIN_NONE || !has_room(endpoint) ||
+        if (endpoint->origin == ORIGIN_NONE || !find_dial(endpoint) ||
             (client->current && endpoint->failures > 0))
             continue;
         if (endpoint->retry_at > now)
@@ -183,12 +244,14 @@ static struct endpoint *choose(struct raftkv_client *client, uint64_t now) {
 
 static void attempt(struct endpoint *endpoint, uint64_t now, uint64_t delay) {
     struct raftkv_client *client = endpoint->client;
+    struct dial *dial = find_dial(endpoint);
 
     endpoint->tried = ++client->attempts;
-    endpoint->retry_at = now + FIRST_DELAY_MS;
+    endpoint->retry_at = now + (client->members ? PROXY_DELAY_MS : UNKNOWN_DELAY_MS);
     client->attempt_at = now + delay;
     loop_wake(&client->loop, client->attempt_at);
-    dial_address(&endpoint->dial, &client->loop, endpoint->address, on_dialled);
+    dial->data = endpoint;
+    dial_address(dial, &client->loop, endpoint->address, on_dialled);
 }
 
 /* Calls that have to stay with a silent node count too; see client_evacuate(). */
@@ -201,7 +264,7 @@ static bool is_needed(const struct raftkv_client *client) {
 void search_turn(struct raftkv_client *client, uint64_t now) {
     struct endpoint *endpoint = TAKE(client->preferred);
 
-    if (endpoint && has_room(endpoint))
+    if (endpoint && find_dial(endpoint))
         attempt(endpoint, now, PREFERRED_DELAY_MS);
     if (!is_needed(client))
         return;
@@ -214,7 +277,9 @@ void search_turn(struct raftkv_client *client, uint64_t now) {
         endpoints_refresh(client);
     }
     endpoint = choose(client, now);
-    if (endpoint)
+    if (endpoint && client->seeks_leader)
+        attempt(endpoint, now, URGENT_DELAY_MS);
+    else if (endpoint)
         attempt(endpoint, now, client->attempt_at == 0 ? FIRST_DELAY_MS : FURTHER_DELAY_MS);
 }
 
@@ -222,6 +287,7 @@ void search_woken(struct raftkv_client *client) {
     struct endpoint *endpoint;
 
     TAILQ_FOREACH(endpoint, &client->endpoints, entry) {
-        dial_woken(&endpoint->dial);
+        for (size_t i = 0; i < ATTEMPTS_MAX; i++)
+            dial_woken(&endpoint->dials[i]);
     }
 }

@@ -144,10 +144,15 @@ static uint64_t certain_until(const struct raftkv_session *session) {
     return session->confirmed_at + session->ttl_ms - session->ttl_ms / 6;
 }
 
+/* Either way, half of the TTL is left for a renewal before the program stops its work. */
+static uint64_t renewal_interval(const struct raftkv_session *session) {
+    return session->ttl_ms / RENEWALS / (session->eager ? 2 : 1);
+}
+
 static void note_renewed(struct raftkv_session *session, uint64_t sent_at) {
     if (sent_at > session->confirmed_at)
         session->confirmed_at = sent_at;
-    session->renew_at = session->confirmed_at + session->ttl_ms / RENEWALS;
+    session->renew_at = session->confirmed_at + renewal_interval(session);
     session->state =
         certain_until(session) > loop_now() ? RAFTKV_SESSION_ALIVE : RAFTKV_SESSION_UNSURE;
 }
@@ -165,17 +170,19 @@ static void take_renewal(struct raftkv_session *session, const Raftkv__V1__Respo
 }
 
 static uint32_t renewal_timeout(const struct raftkv_session *session) {
-    uint64_t share = session->ttl_ms / RENEWALS / (session->eager ? 2 : 1);
+    uint64_t share = renewal_interval(session);
 
     return share < session->client->timeout_ms ? (uint32_t)share : session->client->timeout_ms;
 }
 
 static void reconnect_at_once(const struct raftkv_session *session, const struct failure *failure) {
     struct raftkv_client *client = session->client;
+    /* A connection that has begun its login since then has not seen the renewal. */
+    bool was_asked = client->current && client->current->login_started <= client->sent_at;
 
     if (!client->reached_node)
         endpoints_forget_failures(client);
-    else if (client->current && loop_now() - client->sent_at >= renewal_timeout(session) / 2)
+    else if (was_asked && loop_now() - client->sent_at >= renewal_timeout(session) / 2)
         client_abandon(client->current, failure);
 }
 
@@ -234,15 +241,26 @@ static void take_granted(void *data, Raftkv__V1__Response **response,
     number_writes(session);
 }
 
+/* The search for a node does not count, or a renewal could time out while its answer is on the way.
+ * After further tries it does end, because a new one starts without their growing delays. */
+static void on_renewal_sending(struct raftkv_pending *call) {
+    if (call->tries <= 1)
+        call_set_deadline(call, loop_now() + renewal_timeout(call->receiver.data));
+}
+
 static struct raftkv_pending *renew(struct raftkv_session *session, struct raftkv_client *through,
                                     call_taker take) {
+    static const struct call_hooks hooks = {.sending = on_renewal_sending};
     Raftkv__V1__RenewLeasesRequest body = RAFTKV__V1__RENEW_LEASES_REQUEST__INIT;
+    struct raftkv_pending *call;
 
     body.leases = &session->lease;
     body.n_leases = 1;
-    return client_call_new(through, REQUEST_OF(RENEW_LEASES, renew_leases, &body),
-                           renewal_timeout(session),
-                           (struct receiver){.take = take, .data = session});
+    call =
+        client_call_new(through, REQUEST_OF(RENEW_LEASES, renew_leases, &body),
+                        renewal_timeout(session), (struct receiver){.take = take, .data = session});
+    call->hooks = &hooks;
+    return call;
 }
 
 static void revoke(const struct raftkv_session *session) {

@@ -149,11 +149,27 @@ static bool is_node_behind(const struct raftkv_pending *call, const Raftkv__V1__
            (!*error->leader_name || loop_now() - call->sent_at >= REFUSED_AT_ONCE_MS);
 }
 
+/* The node has entered a cluster since it was asked. A new connection finds out which one. */
+static void ask_again(struct raftkv_pending *call) {
+    struct failure failure = {0};
+
+    failure_set(&failure, ERROR_UNAVAILABLE, "%s is not known to be in the same cluster.",
+                call->connection->address);
+    watch_end(call);
+    client_release(call->connection);
+    call_lost(call, &failure, false);
+}
+
 static bool watch_answered(struct raftkv_pending *call, Raftkv__V1__Response *response) {
     struct connection *connection = call->connection;
     struct watch *watch = call->owner;
     struct failure failure;
 
+    if (!response->error && connection->in_no_cluster && call->client->cluster_id) {
+        ask_again(call);
+        response_release(response);
+        return true;
+    }
     if (!response->error) {
         take_events(call, response);
         return true;

@@ -3,6 +3,7 @@
 import socket
 import struct
 import threading
+import time
 
 from lib.client import Client
 from lib.protocol import raftkv
@@ -91,6 +92,17 @@ class FakeNode:
         else:
             response.put.revision = 1
         return response
+
+
+class BusyNode(FakeNode):
+    """Answers ten requests a second, in order."""
+
+    def __init__(self):
+        super().__init__("busy")
+
+    def _answer(self, request):
+        time.sleep(0.1)
+        return raftkv.Response(id=request.id, **{request.WhichOneof("body"): {}})
 
 
 class ForgetfulNode(FakeNode):

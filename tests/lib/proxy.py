@@ -12,6 +12,7 @@ class Proxy:
         self.passes = threading.Event()  # cleared: nothing comes through any more, and nothing is closed
         self.passes.set()
         self.allowance = math.inf  # bytes after which `passes` is cleared
+        self.swallows = 0  # further connections that lead nowhere, as to the hung backends of a load balancer
         self.connections = 0  # accepted so far
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.address = "127.0.0.1:%d" % self.listener.getsockname()[1]
@@ -56,6 +57,11 @@ class Proxy:
                 near, _ = self.listener.accept()
             except OSError:
                 return
+            if self.swallows > 0:
+                with self.lock:
+                    self.swallows -= 1
+                    self.sockets.append(near)
+                continue
             try:
                 far = socket.create_connection(("127.0.0.1", self.target))
             except OSError:

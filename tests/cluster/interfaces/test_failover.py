@@ -4,13 +4,14 @@ import socket
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
+from pathlib import Path
 
 import pytest
 
 from lib.client import Refused
 from lib.cluster import BUILD, RAFTKVCTL, environment, free_port, run
-from lib.fake_node import FakeNode
+from lib.fake_node import BusyNode, FakeNode
 from lib.locks import Program, queue, waits_for
 from lib.proxy import Proxy
 from lib.waiting import PATIENT, wait_until
@@ -56,6 +57,78 @@ def test_attempts_overlap(cluster, kind):
         dead = ",".join("%s:%d" % listener.getsockname() for listener in ports)
         result = run(USER, f"{dead},{cluster.nodes[0].client_address}", "put", "key", "value", "15000")
     assert result.stdout.startswith("ok ")
+
+
+def test_the_first_connection_gets_past_the_hung_backends_of_a_balancer(secured):
+    secured.start(1)
+    with Proxy(secured.cluster.nodes[0].client_port) as balancer:
+        balancer.swallows = 5
+        words = f"--endpoints={balancer.address}", "put", "key", "value"
+        result = run(RAFTKVCTL, *words, variables={"RAFTKV_TLS": str(secured.user)})
+    assert result.returncode == 0, result.stderr
+
+
+def test_dials_overlap_when_a_balancer_forwards_packets_to_a_dead_machine(directory):
+    full = socket.create_server(("127.0.0.1", 0), backlog=0)
+    with full, socket.create_connection(full.getsockname()):
+        port = full.getsockname()[1]
+        syn_sent = f":{port:04X} 02 "
+        with start(directory, f"127.0.0.1:{port}", "lock", "job", "--retry", "--", "true"):
+            wait_until("three dials run", lambda: Path("/proc/net/tcp").read_text().count(syn_sent) >= 3)
+
+
+def test_the_next_node_is_asked_for_its_leader_without_a_further_round_trip(directory):
+    with closing(FakeNode("stalls")) as first, closing(FakeNode("silent")) as second:
+        with start(directory, f"{first.address},{second.address}", "watch", "key"):
+            wait_until("it asks", lambda: any(one.HasField("verify_leader") for one in second.requests))
+
+
+def test_a_lock_is_renewed_twice_within_a_third_of_its_ttl(make_cluster, directory):
+    cluster = make_cluster(1)
+    (node,) = cluster.nodes
+
+    def renews_twice():
+        time.sleep(1)  # of the 2 s between renewals
+        began = time.monotonic()
+        wait_for_renewal(node, holder)
+        wait_for_renewal(node, holder)
+        return time.monotonic() - began < 3.8
+
+    with start(directory, node.client_address, "lock", "job", "--ttl=12", "--", "sleep", "600") as holder:
+        waits_for(cluster, "locks/job/", 1)
+        wait_until("two renewals are that close", renews_twice)
+
+
+@pytest.mark.parametrize("is_created", [True, False], ids=["created", "still-empty"])
+def test_a_watch_does_not_resume_in_a_new_store(make_cluster, directory, is_created):
+    old, new = make_cluster(1), make_cluster(1)
+    node = new.nodes[0] if is_created else new.make_node()
+    revision = old.put(old.nodes[0], b"key", b"old").revision
+
+    def overtake():
+        while new.put(node, b"other", b"").revision < revision + 10:
+            pass
+
+    overtake() if is_created else node.start()
+    with (
+        Proxy(old.nodes[0].client_port) as tunnel,
+        start(directory, tunnel.address, "watch", "key", f"--from-revision={revision}") as watch,
+    ):
+        watch.lines(1)
+        tunnel.target = node.client_port
+        old.nodes[0].kill()
+        if not is_created:
+            wait_until("it has reached the empty node", lambda: tunnel.connections > 1)
+            with node.client() as client:
+                client.call("create_cluster")
+            overtake()
+        assert watch.wait() != 0 and "was restored or replaced" in watch.said()
+
+
+def test_a_node_that_works_through_a_backlog_keeps_its_writes():
+    with closing(BusyNode()) as first, closing(BusyNode()) as second:
+        result = run(USER, f"{first.address},{second.address}", "many", "50")
+    assert result.stdout == "answered 50, failed 0\n"
 
 
 def test_the_most_telling_error_is_reported():

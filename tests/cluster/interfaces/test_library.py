@@ -13,6 +13,7 @@ from lib.cluster import BUILD, RAFTKVCTL, Cluster, Node, environment, free_port,
 from lib.documented import raftkvd
 from lib.fake_node import FakeNode
 from lib.protocol import raftkv
+from lib.proxy import Proxy
 from lib.waiting import SANITIZED, wait_until
 
 USER = BUILD / "tests/lib/programs/library-user"
@@ -280,6 +281,20 @@ def test_a_mirror_reloads_after_a_restore(make_cluster: Callable[[int], Cluster]
         cluster.put(node, b"mirror/end", b"new")
         copy = [mirroring.line().split()[:2] for _ in range(2)]
         assert copy == [["mirror/a", "saved"], ["mirror/end", "new"]]
+
+
+def test_a_mirror_reloads_from_a_store_with_equal_revisions(make_cluster: Callable[[int], Cluster]) -> None:
+    old, new = make_cluster(1), make_cluster(1)
+    for cluster, value in (old, b"old"), (new, b"new"):
+        while cluster.put(cluster.nodes[0], b"mirror/a", value).revision < 10:
+            pass
+    new.put(new.nodes[0], b"mirror/end", b"new")
+    with Proxy(old.nodes[0].client_port) as tunnel:
+        with Watching(tunnel.address, "mirror", "mirror/", "mirror/end") as mirroring:
+            assert mirroring.line().startswith("exact ")
+            tunnel.target = new.nodes[0].client_port
+            old.nodes[0].kill()
+            assert mirroring.line().split()[:2] == ["mirror/a", "new"]
 
 
 # ---- leases and sessions ----
