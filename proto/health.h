@@ -30,3 +30,6 @@ bool health_has_alarm(const Raftkv__V1__MemberStatus *member, enum alarm alarm);
 /* The leader's rule for refusing writes: a voter is full, and those that answer and have space are
  * no majority. */
 bool health_lacks_space(const Raftkv__V1__StatusResponse *status);
+
+/* How the alarm of a repair begins if the node has no data at all. */
+#define CAUSE_EMPTY_DIRECTORY "the data directory is empty"

@@ -2,7 +2,7 @@
  * recover: makes this machine's node the only member of a new cluster, after the loss of a
  * majority.
  *
- * 1. Asks all members, and then the operator.
+ * 1. Asks all members, then the operator, and then the members again.
  * 2. Writes the old cluster's id and members to the marker, which a repeated command goes by.
  * 3. Stops the node, copies its data aside, and runs "raftkvd --recover".
  * 4. Starts the node, and invites the other members.
@@ -17,6 +17,10 @@
 #include "client/setup/setup.h"
 #include "client/setup/survivors.h"
 #include "client/setup/units.h"
+
+#define SALVAGE                                                                                 \
+    "run \"raftkvd --salvage=FILE %s\" on its machine, and restore that file with \"raftkvctl " \
+    "init --restore=FILE\""
 
 enum { POLL_INTERVAL_US = 200 * 1000 };
 
@@ -87,7 +91,9 @@ static int check_survivors(struct recovery *recovery) {
     struct task *task = recovery->node.task;
     bool answers = survey(recovery);
 
-    recovery->copies = former_copy_fits(&recovery->node);
+    /* The cluster has come back since an interrupted attempt. */
+    if (survivors->leader[0] && recovery->node.marker.is_resumed)
+        marker_remove(task, &recovery->node.marker, CERTIFICATE_NODE);
     if (survivors->leader[0])
         return failure_set(
             &task->failure, ERROR_ALREADY_EXISTS,
@@ -100,6 +106,12 @@ static int check_survivors(struct recovery *recovery) {
         return failure_set(&task->failure, ERROR_UNAVAILABLE,
                            "%s does not answer, so it is not known whether its cluster has a "
                            "leader. Start the node, or use --force.",
+                           task->name);
+    if (survivors->is_outsider)
+        return failure_set(&task->failure, ERROR_UNAVAILABLE,
+                           "%s was removed or cannot take part in its cluster, so it is not known "
+                           "whether that has a leader. Run \"raftkvctl status\" on another member. "
+                           "If no other is left, use --force.",
                            task->name);
     if (survivors->in_another[0])
         return failure_set(
@@ -116,11 +128,18 @@ static int check_survivors(struct recovery *recovery) {
                            "%s has newer data than %s. Run this command there, or use --force to "
                            "give up those writes.",
                            survivors->newest, task->name);
+    if (survivors->newest_damaged[0])
+        return failure_set(
+            &task->failure, ERROR_COMPARE_FAILED,
+            "%s may have newer writes than %s, but its data is damaged. To keep them, "
+            "stop that node, " SALVAGE ". To give them up, use --force.",
+            survivors->newest_damaged, task->name, survivors->newest_damaged);
     if (survivors->is_damaged)
         return failure_set(&task->failure, ERROR_COMPARE_FAILED,
                            "The data of %s is damaged or incomplete; see \"raftkvctl status\". Use "
-                           "another survivor, a backup, or --force.",
-                           task->name);
+                           "another survivor, a backup, or --force. To keep what is readable, stop "
+                           "the node, " SALVAGE ".",
+                           task->name, task->name);
     if (!recovery->copies)
         return failure_set(&task->failure, ERROR_NO_SPACE,
                            "%.300s has no room for a copy of its data. Free some space, or use "
@@ -144,21 +163,35 @@ static void describe(const struct recovery *recovery) {
     fputs("The lost machines must stay off, or they may serve the old data again.\n", stderr);
 }
 
+/* --force may have been given for another reason. */
+static void warn_of_newer(const char *survivor) {
+    if (survivor[0])
+        warning("%s may have newer writes, which --force gives up.", survivor);
+}
+
+static int confirm(struct recovery *recovery) {
+    struct task *task = recovery->node.task;
+
+    warn_of_newer(recovery->survivors.newest);
+    warn_of_newer(recovery->survivors.newest_damaged);
+    if (task->arguments->yes)
+        return 0;
+    describe(recovery);
+    /* Members may return while the question is open. */
+    return task_ask(task) ?: check_survivors(recovery);
+}
+
 static int prepare(struct recovery *recovery) {
     struct new_node *node = &recovery->node;
-    struct task *task = node->task;
-    int r = check_survivors(recovery);
+    int r;
 
-    /* The cluster has come back since an interrupted attempt. */
-    if (recovery->survivors.leader[0] && node->marker.is_resumed)
-        marker_remove(task, &node->marker, CERTIFICATE_NODE);
+    recovery->copies = former_copy_fits(node);
+    r = check_survivors(recovery) ?: confirm(recovery);
     if (r != 0)
         return r;
-    if (!task->arguments->yes)
-        describe(recovery);
     if (!node->marker.notes)
         node->marker.notes = format_notes(recovery);
-    r = task_ask(task) ?: marker_create(task, &node->marker, CERTIFICATE_NODE);
+    r = marker_create(node->task, &node->marker, CERTIFICATE_NODE);
     if (r == 0)
         r = former_stop_node(node);
     return r == 0 && recovery->copies ? former_copy_data(node) : r;
@@ -209,9 +242,12 @@ static int rewrite_data(struct recovery *recovery) {
 
     if (r == 0 && node->cluster_id == recovery->old_cluster_id)
         r = prepare(recovery);
-    if (r == 0)
-        r = program_run(task, (const char *[]){daemon, "--recover", "--yes", task->name, NULL},
-                        NULL);
+    if (r != 0)
+        return r;
+    r = program_run(task, (const char *[]){daemon, "--recover", "--yes", task->name, NULL}, NULL);
+    if (r != 0)
+        notice("hint: If the data is damaged, use another survivor or a backup. Or " SALVAGE ".",
+               task->name);
     return r != 0 ? r : new_node_examine_data(node);
 }
 

@@ -7,11 +7,13 @@
 struct survivors {
     struct contacts members; /* including this node */
     bool answers[MEMBERS_MAX + 1];
-    bool has_majority;                    /* of several voters */
-    bool is_damaged;                      /* this node's data is not to be trusted */
-    char leader[MEMBER_NAME_MAX + 1];     /* that a voter knows of */
-    char newest[MEMBER_NAME_MAX + 1];     /* whose log is newer than this node's */
-    char in_another[MEMBER_NAME_MAX + 1]; /* that now belongs to another cluster */
+    bool has_majority; /* of several voters */
+    bool is_damaged;   /* this node's data is not to be trusted */
+    bool is_outsider;  /* this node does not name the members, as after its removal */
+    char leader[MEMBER_NAME_MAX + 1];         /* that a voter knows of */
+    char newest[MEMBER_NAME_MAX + 1];         /* whose log is newer than this node's */
+    char newest_damaged[MEMBER_NAME_MAX + 1]; /* with damaged data, whose log may be newer */
+    char in_another[MEMBER_NAME_MAX + 1];     /* that now belongs to another cluster */
 };
 
 /*

@@ -8,6 +8,7 @@
 #include "node/repair/repair.h"
 #include "node/storage/storage.h"
 #include "node/transfer/transfer.h"
+#include "proto/health.h"
 #include "proto/requests.h"
 #include "service/condition.h"
 
@@ -23,8 +24,8 @@ static enum damage find_damage(const struct node *node, const char **ret_cause) 
     const struct scrub_status *scrub = &node->storage->scrubbing.status;
 
     if (node->peers->outdated || has_lost_directory(node)) {
-        *ret_cause = node->peers->outdated ? "the data directory is out of date"
-                                           : "the data directory is empty";
+        *ret_cause =
+            node->peers->outdated ? "the data directory is out of date" : CAUSE_EMPTY_DIRECTORY;
         return DAMAGE_MEMBER;
     }
     if (node->repair_policy == REPAIR_NO || node->identity.cluster_id == 0)
