@@ -72,8 +72,9 @@ static int is_moved(const struct dirent *entry) {
            strcmp(file->name, "ballast") != 0 && strcmp(file->name, DATA_FILE_FORMER) != 0;
 }
 
-/* The name changes only when the node starts, so a repeated command goes on in the same place. */
-static int choose_place(const struct new_node *node, char **ret) {
+/* The name changes only when the node starts, so a repeated command goes on in the same place.
+ * A copy has a place of its own, because the same data may be moved later. */
+static int choose_place(const struct new_node *node, bool copies, char **ret) {
     const char *directory = node->options.data_directory;
     _cleanup_free_ char *path = xasprintf("%s/" DIRECTORY_IDENTITY, directory), *text = NULL;
     uint64_t member = 0, incarnation;
@@ -84,8 +85,8 @@ static int choose_place(const struct new_node *node, char **ret) {
     if (!text || store_text_get_number(text, "member", &member) < 0 ||
         store_text_get_number(text, "incarnation", &incarnation) < 0)
         incarnation = (uint64_t)time(NULL);
-    *ret = xasprintf("%s/" DATA_FILE_FORMER "/%016" PRIx64 "-%016" PRIx64 "-%" PRIu64, directory,
-                     node->cluster_id, member, incarnation);
+    *ret = xasprintf("%s/" DATA_FILE_FORMER "/%016" PRIx64 "-%016" PRIx64 "-%" PRIu64 "%s",
+                     directory, node->cluster_id, member, incarnation, copies ? "-copy" : "");
     return 0;
 }
 
@@ -121,7 +122,7 @@ static int set_data_aside(struct new_node *node, bool copies) {
         return 0;
     if (stat(directory, &transfer.owner) < 0)
         return task_fail_errno(node->task, directory);
-    r = lock_data(node->task, directory, false, &lock) ?: choose_place(node, &place);
+    r = lock_data(node->task, directory, false, &lock) ?: choose_place(node, copies, &place);
     if (r == 0)
         r = transfer_data(&transfer, directory, place);
     if (r == 0)

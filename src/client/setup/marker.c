@@ -6,8 +6,6 @@
 #include "base/cleanup.h"
 #include "config/parser.h"
 
-#define MARKER_FILE "unfinished"
-
 static char *marker_path(const char *directory) {
     return xasprintf("%s/" MARKER_FILE, directory);
 }
@@ -40,6 +38,18 @@ char *marker_find_node(void) {
     return name;
 }
 
+static bool starts_with(const struct buffer *text, const char *line) {
+    return text->size >= strlen(line) && memcmp(text->data, line, strlen(line)) == 0;
+}
+
+/* A recovery of damaged data never finishes. The way out is a command that sets that data aside. */
+static bool takes_over(const struct task *task, const struct buffer *text) {
+    bool replaces_data =
+        task->arguments->restore || strcmp(task->arguments->command->name, "join") == 0;
+
+    return task->undoes || (replaces_data && starts_with(text, "raftkvctl recover\n"));
+}
+
 int marker_load(struct task *task, const char *directory, struct marker *marker) {
     _cleanup_(secret_buffer_deinit) struct buffer text = BUFFER_NULL;
     _cleanup_free_ char *path = marker_path(directory), *line = first_line(task);
@@ -53,8 +63,8 @@ int marker_load(struct task *task, const char *directory, struct marker *marker)
     r = certificate_file_read(path, &text, &task->failure);
     if (r != 0)
         return r;
-    is_own = text.size >= strlen(line) && memcmp(text.data, line, strlen(line)) == 0;
-    if (!is_own && task->undoes)
+    is_own = starts_with(&text, line);
+    if (!is_own && takes_over(task, &text))
         return 0;
     if (!is_own)
         return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
@@ -70,9 +80,17 @@ int marker_load(struct task *task, const char *directory, struct marker *marker)
     return in_file(path, r, &task->failure);
 }
 
-int marker_create(struct task *task, struct marker *marker, enum certificate_kind kind) {
+int marker_save(struct task *task, const struct marker *marker) {
     _cleanup_(secret_buffer_deinit) struct buffer text = BUFFER_NULL;
     _cleanup_free_ char *line = first_line(task);
+
+    buffer_append_text(&text, line);
+    buffer_append_text(&text, marker->notes ?: "");
+    certificate_key_to_pem(marker->key, &text);
+    return file_replace(marker->directory, MARKER_FILE, 0600, &text, &task->failure);
+}
+
+int marker_create(struct task *task, struct marker *marker, enum certificate_kind kind) {
     int r;
 
     if (marker->key)
@@ -80,12 +98,7 @@ int marker_create(struct task *task, struct marker *marker, enum certificate_kin
     r = certificate_directory_create(marker->directory, kind, &task->failure);
     if (r == 0)
         r = certificate_key_new(&marker->key, &task->failure);
-    if (r != 0)
-        return r;
-    buffer_append_text(&text, line);
-    buffer_append_text(&text, marker->notes ?: "");
-    certificate_key_to_pem(marker->key, &text);
-    return file_replace(marker->directory, MARKER_FILE, 0600, &text, &task->failure);
+    return r != 0 ? r : marker_save(task, marker);
 }
 
 bool marker_key_is_installed(const struct marker *marker) {

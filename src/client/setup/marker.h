@@ -9,6 +9,8 @@
 
 #include "client/setup/task.h"
 
+#define MARKER_FILE "unfinished"
+
 struct marker {
     char *directory;
     bool is_resumed; /* an earlier run has created it */
@@ -23,6 +25,8 @@ char *marker_find_node(void);
 int marker_load(struct task *task, const char *directory, struct marker *marker);
 /* Creates it with a new key, unless it exists. */
 int marker_create(struct task *task, struct marker *marker, enum certificate_kind kind);
+/* Writes an existing marker again, with its current notes. */
+int marker_save(struct task *task, const struct marker *marker);
 /* Whether its key has become tls.key. Until then, any data of the node is from before the task. */
 bool marker_key_is_installed(const struct marker *marker);
 /* Also removes the directory if that is then empty and belongs to a node. */
