@@ -94,17 +94,19 @@ has _kind_, _name_, _steps_ and _finished_, and if that is false _start_. They a
 
 	*--restore*=_PATH_
 		Start with the keys, leases, users and roles of this backup or archive, which is verified first. Without *--authority*=, it uses
-		the CA of this machine, or else creates one and lists the users to invite again.
+		the CA of this machine, or else creates one and lists the users to invite again. Once an unfinished run has restored the data, the
+		command refuses a different backup or point.
 
 	*--until*=_POINT_
 		Restore an archive as of this revision or time.
 
 	*--authority*=_DIR_
-		A saved copy of the old cluster's _/etc/raftkv/authority_, so that users keep their certificates.
+		A saved copy of the old cluster's _/etc/raftkv/authority_, so that users keep their certificates. If this machine has another
+		CA, which may have replaced the saved one, you must move that away first, even with *--force*.
 
 	*--force*
 		Create a cluster although another machine is calling the peer port, as the members do after this one was reinstalled. Set aside
-		your certificate for another cluster, and with *--restore*= the node's data and CA.
+		your certificate for another cluster, and with *--restore*= the node's data.
 
 *invite* [_NAME_]
 	Invites the node _NAME_, and prints a token for *join*. The token works once, and is a secret until then. It replaces earlier tokens
@@ -178,7 +180,8 @@ has _kind_, _name_, _steps_ and _finished_, and if that is false _start_. They a
 	Makes this machine's node the only member of a new cluster, after the permanent loss of a majority. As root, it asks all members, and
 	then for confirmation. It stops the node, copies its data to the subdirectory _former_, runs *raftkvd --recover*, starts the node, and
 	prints a *join* command for each other member (in JSON: _tokens_). Writes that have not reached this node are lost. The lost machines
-	must stay off. It always refuses while there is a leader, and can be repeated after an interruption.
+	must stay off. It always refuses if it finds a leader, and can be repeated after an interruption. If the data turns out to be
+	damaged, go on with *join* or *init --restore*=.
 
 	*--name*=_NAME_
 		Name of the node. Default: the machine's only node.
@@ -190,7 +193,7 @@ has _kind_, _name_, _steps_ and _finished_, and if that is false _start_. They a
 		Do not ask for confirmation. Required if standard input is not a terminal.
 
 	*--force*
-		Go on although the node does not answer or is damaged, a majority is running, another survivor has newer data or belongs to
+		Go on although the node does not answer, was removed or is damaged, a majority is running, another survivor has newer data or belongs to
 		another cluster, or there is no room for the copy.
 
 *invitation* _ACTION_ [_ID_|_NAME_]
@@ -1076,7 +1079,7 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 		retried. The system and user unit _raftkv-renew@DIR.service_ runs this; escape _DIR_ with *systemd-escape --path*.
 
 	*--force*
-		Replace existing files. For *rotate*: after the waiting, go on without the missing users, and remove the missing members.
+		Replace existing files. For *rotate*: after the waiting, go on without the missing users, and remove the members that are down.
 
 	*--stolen*
 		For *rotate*: renew no user's certificate, since a thief could have forged it. With *--yes*, each other member's _KEY_ is required.

@@ -3,12 +3,18 @@
 #include <inttypes.h>
 
 #include "backup/backup_source.h"
+#include "base/store_text.h"
 #include "client/setup/credentials.h"
 #include "client/setup/former.h"
 #include "client/setup/program.h"
+#include "tls/rotation/stages.h"
 
 /* In the marker, since a repeated command finds the CA that the first has created. */
 #define CREATES_AUTHORITY "authority=new\n"
+
+static bool has_note(const struct new_node *node, const char *line) {
+    return node->marker.notes && strstr(node->marker.notes, line);
+}
 
 static bool is_restored(const struct new_node *node) {
     return node->has_data && !node->is_half_written && marker_key_is_installed(&node->marker);
@@ -43,11 +49,22 @@ static int load_authority(struct task *task, struct authority *authority) {
 
 /* ---- checks ---- */
 
-static int check_source(struct task *task) {
+/* Returns the marker's line for --restore= and --until=. */
+static char *format_request(const struct arguments *arguments) {
+    _cleanup_free_ char *path = realpath(arguments->restore, NULL);
+
+    return xasprintf("request=%" PRIu64 " %" PRId64 " %s\n", arguments->restore_until.revision,
+                     arguments->restore_until.time, path ?: arguments->restore);
+}
+
+/* *ret_contents (malloc'd) gets the marker's lines that tell this data from other data. */
+static int check_source(const struct new_node *node, char **ret_contents) {
+    struct task *task = node->task;
     const char *path = task->arguments->restore;
     const struct backup_source_options options = {.until = task->arguments->restore_until};
     _cleanup_(backup_source_close) struct backup_source source = {0};
     _cleanup_free_ char *daemon = NULL;
+    const struct backup_summary *summary = &source.keys.summary;
     struct stat status;
     int r = program_find_daemon(task, &daemon);
 
@@ -60,10 +77,52 @@ static int check_source(struct task *task) {
                            "%.300s must be a regular file, or the directory of an archive.", path);
     r = backup_source_open(&source, path, &options, &task->failure)
             ?: backup_keys_verify(&source.keys, &task->failure);
-    if (r == 0)
+    if (r != 0)
+        return in_file(path, r, &task->failure);
+    if (!is_restored(node))
         task_report(task, "Checked %s: %" PRIu64 " keys at revision %" PRIu64 ".", path,
-                    source.keys.summary.records, source.keys.summary.header.snapshot.index);
-    return in_file(path, r, &task->failure);
+                    summary->records, summary->header.snapshot.index);
+    *ret_contents =
+        xasprintf("cluster=%" PRIu64 "\nrevision=%" PRIu64 "\nbytes=%" PRIu64 "\n",
+                  summary->header.cluster_id, summary->header.snapshot.index, summary->bytes);
+    return 0;
+}
+
+static int plan_restore(struct new_node *node, bool creates_authority) {
+    _cleanup_free_ char *request = format_request(node->task->arguments), *contents = NULL;
+    int r = check_source(node, &contents);
+
+    if (r != 0)
+        return r;
+    free(node->marker.notes);
+    node->marker.notes =
+        xasprintf("%s%s%s", creates_authority ? CREATES_AUTHORITY : "", contents, request);
+    return 0;
+}
+
+/* --force does not start again: it is often part of the repeated command, and the node may have
+ * served clients since. */
+static int check_same_source(struct new_node *node) {
+    struct task *task = node->task;
+    _cleanup_free_ char *request = format_request(task->arguments), *contents = NULL;
+    uint64_t revision = 0;
+    struct stat status;
+    int r;
+
+    /* The same source may be gone by now, or be an archive that has grown. */
+    if (has_note(node, request) &&
+        (stat(task->arguments->restore, &status) < 0 || S_ISDIR(status.st_mode)))
+        return 0;
+    r = check_source(node, &contents);
+    if (r != 0 || has_note(node, contents))
+        return r;
+    (void)store_text_get_number(node->marker.notes, "revision", &revision);
+    return failure_set(
+        &task->failure, ERROR_ALREADY_EXISTS,
+        "An unfinished run has already restored other data, so nothing was changed. "
+        "To finish it, name the same backup, or the same archive with --until=%" PRIu64
+        ". To set that data aside and start again, delete %s/" MARKER_FILE " and use --force.",
+        revision, node->marker.directory);
 }
 
 int restore_check(struct new_node *node) {
@@ -86,7 +145,14 @@ int restore_check(struct new_node *node) {
     r = load_authority(task, &authority);
     if (r != 0)
         return r;
-    if (is_of_other_authority(own, authority.certificate) && !(force && new_node_is_alone(node)))
+    if (!node->marker.is_resumed && certificate_file_refuse(own, FILE_AUTHORITIES, NULL) == 0 &&
+        certificate_file_refuse(own, FILE_AUTHORITY_KEY, NULL) != 0)
+        return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
+                           "%s has a CA's key but no ca.crt, so nothing was changed. Put that file "
+                           "back, or move the directory away.",
+                           own);
+    /* Even with --force, which is needed on any machine that still has data. */
+    if (is_of_other_authority(own, authority.certificate))
         return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
                            "%s holds another CA, which may have replaced the saved one. Nothing "
                            "was changed. Leave out --authority=, or move that directory away.",
@@ -97,12 +163,23 @@ int restore_check(struct new_node *node) {
                            "The CA in %s is not shared with nodes, so nothing was changed. To give "
                            "its key to all nodes, name it with --authority=.",
                            own);
-    if (!authority.certificate && !node->marker.notes)
-        node->marker.notes = xstrdup(CREATES_AUTHORITY);
-    return is_restored(node) ? 0 : check_source(task);
+    if (is_restored(node))
+        return check_same_source(node);
+    return plan_restore(node, !authority.certificate || has_note(node, CREATES_AUTHORITY));
 }
 
 /* ---- changes ---- */
+
+/* Some users may already have certificates of its new CA. */
+static int install_rotation(struct task *task, const X509 *authority) {
+    _cleanup_(rotation_deinit) struct rotation rotation = {0};
+    int r = rotation_load(&rotation, task->arguments->saved_authority, &task->failure);
+
+    if (r != 0 || !rotation.message || X509_cmp(rotation.old, authority) != 0)
+        return r;
+    return rotation_save(&rotation, authority_directory(task->arguments), CERTIFICATE_AUTHORITY,
+                         &task->failure);
+}
 
 static int install_authority(struct task *task, const struct authority *authority) {
     _cleanup_(buffer_deinit) struct buffer certificate = BUFFER_NULL, crl = BUFFER_NULL;
@@ -111,8 +188,6 @@ static int install_authority(struct task *task, const struct authority *authorit
     const char *own = authority_directory(task->arguments);
     int r = crls_load(task->arguments->saved_authority, &crls, &task->failure);
 
-    if (r == 0 && is_of_other_authority(own, authority->certificate))
-        r = former_move_credentials(task, own);
     if (r != 0)
         return r;
     certificate_to_pem(authority->certificate, &certificate);
@@ -121,6 +196,8 @@ static int install_authority(struct task *task, const struct authority *authorit
         crl_to_pem(sk_X509_CRL_value(crls, i), &crl);
     r = authority_install(own, buffer_bytes(&certificate), buffer_bytes(&crl), buffer_bytes(&key),
                           &task->failure);
+    if (r == 0)
+        r = install_rotation(task, authority->certificate);
     if (r == 0)
         task_report(task, "Installed the saved CA in %s.", own);
     return r;
@@ -131,6 +208,9 @@ int restore_prepare_files(struct new_node *node) {
     struct task *task = node->task;
     int r = load_authority(task, &authority);
 
+    /* The earlier run may have had another source. */
+    if (r == 0 && node->marker.is_resumed && !is_restored(node))
+        r = marker_save(task, &node->marker);
     /* Even a node that has only waited has an identity, which a restore does not replace. */
     if (r == 0 && !(node->has_data && marker_key_is_installed(&node->marker)))
         r = former_move_data(node);
@@ -188,8 +268,10 @@ int restore_report(struct new_node *node, const char *own_directory) {
                 "\"raftkvctl --bus=system --node=%s user set " ADMINISTRATOR " ROLE\", or log in "
                 "with --user=.",
                 task->name);
-    if (task->arguments->saved_authority ||
-        strcmp(node->marker.notes ?: "", CREATES_AUTHORITY) != 0)
+    if (certificate_file_refuse(authority_directory(task->arguments), FILE_ROTATION, NULL) != 0)
+        task_report(task, "The CA was being replaced. Finish that with \"raftkvctl certificate "
+                          "rotate\", so that all users can connect.");
+    else if (task->arguments->saved_authority || !has_note(node, CREATES_AUTHORITY))
         task_report(task, "The CA is unchanged, so users keep their certificates.");
     else if (names)
         task_report(task, "The CA is new. " INVITE_AGAIN "%s.", names);
