@@ -10,6 +10,7 @@
 #include "config/parser.h"
 #include "proto/bytes.h"
 #include "tls/certificates/crl.h"
+#include "tls/rotation/replaced.h"
 #include "tls/rotation/stages.h"
 
 /* NULL: the directory is not the caller's, or has no certificate that renews itself. */
@@ -25,33 +26,59 @@ static X509 *load_own(const char *directory) {
     return TAKE(certificate);
 }
 
-/* A revoked key may be in other hands. */
-static bool may_recertify(X509 *own, const struct rotation *rotation) {
-    _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
-    struct failure ignored;
+/* ---- root on a member ---- */
 
-    if (!certificate_is_signed_by(own, rotation->old) ||
-        crls_load(CONFIG_AUTHORITY_DIRECTORY, &crls, &ignored) != 0)
-        return false;
+static bool any_lists(STACK_OF(X509_CRL) * crls, X509 *certificate) {
     for (int i = 0; i < sk_X509_CRL_num(crls); i++)
-        if (crl_lists(sk_X509_CRL_value(crls, i), own))
-            return false;
-    return true;
+        if (crl_lists(sk_X509_CRL_value(crls, i), certificate))
+            return true;
+    return false;
+}
+
+/* Moves from any CA that this machine has dropped to the one that it signs with. */
+static int catch_up(const char *directory, X509 *own, const struct rotation *latest,
+                    const struct trust *replaced, struct failure *failure) {
+    _cleanup_(authority_deinit) struct authority current = {0};
+    X509 *issuer = certificates_find_issuer(replaced->authorities, own);
+    int r = 0;
+
+    /* This fails in the middle of a switch. */
+    if (authority_load(CONFIG_AUTHORITY_DIRECTORY, &current, failure) != 0 ||
+        certificates_contain(replaced->authorities, current.certificate))
+        return 0;
+    if (issuer) {
+        const struct rotation missed = {.message = latest->message, .old = issuer, .new = current};
+
+        r = rotation_recertify(&missed, directory, CERTIFICATE_USER, failure);
+    } else if (!certificate_is_signed_by(own, current.certificate)) {
+        return 0;
+    }
+    for (int i = 0; r == 0 && i < sk_X509_num(replaced->authorities); i++)
+        r = authorities_remove(directory, CERTIFICATE_USER, sk_X509_value(replaced->authorities, i),
+                               failure);
+    return r;
 }
 
 static void take_from_node(const char *directory, const char *node) {
     _cleanup_(certificate_free) X509 *own = load_own(directory);
     _cleanup_(rotation_deinit) struct rotation rotation = {0};
+    _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
+    _cleanup_(trust_deinit) struct trust replaced = {0};
     struct failure failure;
     int r;
 
-    if (!own || rotation_load(&rotation, node, &failure) != 0 ||
-        rotation_stage(&rotation) < STAGE(RENEW) ||
-        !(certificate_is_signed_by(own, rotation.new.certificate) || may_recertify(own, &rotation)))
+    if (!own || rotation_load(&rotation, node, &failure) != 0 || !rotation.message)
         return;
-    r = rotation_recertify(&rotation, directory, CERTIFICATE_USER, &failure);
-    if (r == 0 && rotation_stage(&rotation) >= STAGE(DROP))
-        r = authorities_remove(directory, CERTIFICATE_USER, rotation.old, &failure);
+    /* In this order, because the node may be moving a CRL from the first file to the second. */
+    r = crls_load(CONFIG_AUTHORITY_DIRECTORY, &crls, &failure)
+            ?: replaced_load(CONFIG_AUTHORITY_DIRECTORY, &replaced, &failure);
+    /* A revoked key may be in other hands. */
+    if (any_lists(crls, own) || any_lists(replaced.crls, own))
+        return;
+    if (r == 0)
+        r = catch_up(directory, own, &rotation, &replaced, &failure);
+    if (r == 0 && rotation_stage(&rotation) >= STAGE(RENEW))
+        r = rotation_recertify(&rotation, directory, CERTIFICATE_USER, &failure);
     if (r != 0)
         warning("Cannot move your certificate to the new CA: %s", failure.message);
 }
@@ -67,6 +94,8 @@ void new_authority_take_local(const char *directory) {
             take_from_node(directory, dirname(found.gl_pathv[i]));
     globfree(&found);
 }
+
+/* ---- other users ---- */
 
 static Response *ask(const char *directory, X509 *own, struct transport *transport) {
     Raftkv__V1__RotateAuthorityRequest body = RAFTKV__V1__ROTATE_AUTHORITY_REQUEST__INIT;
@@ -90,24 +119,58 @@ static Response *ask(const char *directory, X509 *own, struct transport *transpo
     return response;
 }
 
+/* `old` is that of the node's latest rotation, or NULL. A node begins another rotation, or joins,
+ * only after all members have dropped the CA before. */
+static bool has_dropped(const Raftkv__V1__RotateAuthorityResponse *node, const X509 *old,
+                        const X509 *authority) {
+    uint8_t fingerprint[SIGNER_HASH_SIZE];
+
+    if (old && X509_cmp(old, authority) == 0)
+        return node->stage >= STAGE(DROP);
+    certificate_fingerprint(authority, fingerprint);
+    return node->authority.len == sizeof fingerprint &&
+           memcmp(node->authority.data, fingerprint, sizeof fingerprint) != 0;
+}
+
+static int drop_replaced(const char *directory, X509 *own,
+                         const Raftkv__V1__RotateAuthorityResponse *node, const X509 *old,
+                         struct failure *failure) {
+    _cleanup_free_ char *path = certificate_path(directory, FILE_REPLACED);
+    _cleanup_(trust_deinit) struct trust replaced = {0};
+    int r = replaced_load(directory, &replaced, failure), dropped = 0;
+
+    for (int i = 0; r == 0 && i < sk_X509_num(replaced.authorities); i++) {
+        X509 *authority = sk_X509_value(replaced.authorities, i);
+
+        if (certificate_is_signed_by(own, authority) || !has_dropped(node, old, authority))
+            continue;
+        r = authorities_remove(directory, CERTIFICATE_USER, authority, failure);
+        dropped++;
+    }
+    if (r == 0 && dropped > 0 && dropped == sk_X509_num(replaced.authorities))
+        unlink(path);
+    return r;
+}
+
 bool new_authority_ask(const char *directory, struct transport *transport) {
     _cleanup_(certificate_free) X509 *own = load_own(directory), *old = NULL, *new = NULL;
     _cleanup_(response_free) Response *response = own ? ask(directory, own, transport) : NULL;
     const Raftkv__V1__RotateAuthorityResponse *node = response ? response->rotate_authority : NULL;
     struct failure failure;
-    bool is_due;
-    int r = 0;
+    bool is_due, has_moved;
+    int r;
 
-    if (!node || node->stage < STAGE(RENEW) ||
-        certificate_from_pem(text_bytes(node->old_certificate), &old, &failure) != 0 ||
-        certificate_from_pem(text_bytes(node->new_certificate), &new, &failure) != 0)
+    if (!node || (node->stage != STAGE(NONE) &&
+                  (certificate_from_pem(text_bytes(node->old_certificate), &old, &failure) != 0 ||
+                   certificate_from_pem(text_bytes(node->new_certificate), &new, &failure) != 0)))
         return false;
-    is_due = node->renews && certificate_is_signed_by(own, old);
-    if (!is_due && !certificate_is_signed_by(own, new))
-        return false;
-    if (node->renews)
-        r = authorities_add_one(directory, CERTIFICATE_USER, new, &failure);
-    else if (node->stage >= STAGE(DROP))
+    is_due = old && node->renews && certificate_is_signed_by(own, old);
+    has_moved = new &&certificate_is_signed_by(own, new);
+    r = drop_replaced(directory, own, node, old, &failure);
+    if (r == 0 && node->renews && (is_due || has_moved))
+        r = replaced_add(directory, CERTIFICATE_USER, old, &failure)
+                ?: authorities_add_one(directory, CERTIFICATE_USER, new, &failure);
+    else if (r == 0 && has_moved && node->stage >= STAGE(DROP))
         r = authorities_remove(directory, CERTIFICATE_USER, old, &failure);
     if (r != 0)
         warning("Cannot follow the replacement of the CA: %s", failure.message);

@@ -31,8 +31,8 @@ static int remove_saved_members(struct task *task, const char *directory) {
 
 int remove_credentials(struct task *task, const char *directory, const char *what) {
     static const enum certificate_file files[] = {
-        FILE_KEY,    FILE_AUTHORITY_KEY, FILE_ROTATION,   FILE_CRLS,
-        FILE_ISSUED, FILE_CERTIFICATE,   FILE_AUTHORITIES};
+        FILE_KEY,    FILE_AUTHORITY_KEY, FILE_ROTATION,    FILE_CRLS,
+        FILE_ISSUED, FILE_REPLACED,      FILE_CERTIFICATE, FILE_AUTHORITIES};
     bool deleted = false;
 
     for (size_t i = 0; i < sizeof files / sizeof *files; i++) {

@@ -15,6 +15,7 @@ enum certificate_file {
     FILE_AUTHORITY_KEY, /* ca.key */
     FILE_CRLS,          /* ca.crl */
     FILE_ISSUED,        /* issued.crt: the certificates that a CA has issued */
+    FILE_REPLACED,      /* replaced.crt: CAs that rotations have replaced; never trusted */
     FILE_ROTATION,      /* rotation: the latest replacement of the CA, with the new key */
 };
 

@@ -1,6 +1,6 @@
 lib_rotation = static_library(
   'rotation',
-  ['rotation.c', 'stages.c'],
+  ['replaced.c', 'rotation.c', 'stages.c'],
   dependencies: [dep_proto, openssl],
   include_directories: includes,
   link_with: lib_certificates,

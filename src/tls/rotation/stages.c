@@ -4,6 +4,7 @@
 
 #include "base/cleanup.h"
 #include "base/cluster/signer.h"
+#include "tls/rotation/replaced.h"
 #include "tls/rotation/stages.h"
 
 int rotation_save(const struct rotation *rotation, const char *directory,
@@ -54,16 +55,32 @@ static int replace_authority(const struct authority *new, const char *directory,
     return r != 0 ? r : authority_share(directory, failure);
 }
 
+/* Another node of this machine may drop the old CA, and with it the shared CRL, before this one. */
+static int copy_crls(const char *authority, const char *node, struct failure *failure) {
+    _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
+
+    return crls_load(authority, &crls, failure) ?: crls_add(node, CERTIFICATE_NODE, crls, failure);
+}
+
+static int drop_authority(X509 *old, const char *node, const char *authority,
+                          struct failure *failure) {
+    int r = replaced_add(authority, CERTIFICATE_AUTHORITY, old, failure);
+
+    if (r == 0)
+        r = authorities_remove(node, CERTIFICATE_NODE, old, failure);
+    return r != 0 ? r : authorities_remove(authority, CERTIFICATE_AUTHORITY, old, failure);
+}
+
 static int change_files(const struct rotation *rotation, const char *node, const char *authority,
                         struct failure *failure) {
     switch (rotation_stage(rotation)) {
     case STAGE(TRUST):
         return authorities_add_one(node, CERTIFICATE_NODE, rotation->new.certificate, failure);
     case STAGE(SWITCH):
-        return replace_authority(&rotation->new, authority, failure)
+        return copy_crls(authority, node, failure) ?: replace_authority(&rotation->new, authority, failure)
                    ?: rotation_recertify(rotation, node, CERTIFICATE_NODE, failure);
     case STAGE(DROP):
-        return authorities_remove(node, CERTIFICATE_NODE, rotation->old, failure);
+        return drop_authority(rotation->old, node, authority, failure);
     default:
         return 0;
     }
