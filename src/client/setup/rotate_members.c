@@ -61,7 +61,34 @@ static bool has_reached(const Answer *answer, const Raftkv__V1__Rotation *rotati
                          answer->stage >= rotation->stage);
 }
 
-/* Repeats the request until it has had its effect. ERROR_TIMEOUT: it has not. */
+static bool is_linked(const struct rotate *rotate, const char *name) {
+    struct contact self = contact_of_node(&rotate->node);
+    _cleanup_(response_free) Response *own = contact_status(&rotate->node, &self, true);
+
+    for (size_t i = 0; own && i < own->status->n_members; i++)
+        if (strcmp(own->status->members[i]->name, name) == 0)
+            return own->status->members[i]->answers;
+    return false;
+}
+
+/* If only this command cannot reach a member, the fault may well be on this machine. */
+static int give_up(struct rotate *rotate, struct participant *member, const char *reason) {
+    const char *name = member->contact.name;
+    bool is_down = !is_self(rotate, member) && !is_linked(rotate, name);
+
+    member->is_left_out = is_down && rotate->node.task->arguments->force;
+    if (member->is_left_out)
+        return 0;
+    return failure_set(
+        &rotate->node.task->failure, ERROR_TIMEOUT, "Still waiting for member %s. %.230s %s", name,
+        reason,
+        is_down
+            ? "Repeat this command when it is back, or use --force to remove it from the cluster."
+            : "It is running, so --force does not remove it. Check the clocks of both machines, "
+              "the firewall, and its journal.");
+}
+
+/* Repeats the request until it has had its effect, or the member is left out. */
 static int await(struct rotate *rotate, struct participant *member,
                  Raftkv__V1__Rotation *rotation) {
     struct task *task = rotate->node.task;
@@ -85,23 +112,11 @@ static int await(struct rotate *rotate, struct participant *member,
             return failure_set(&task->failure, member->failure.code, "%s: %.400s", name,
                                member->failure.message);
         if (is_late)
-            return failure_set(&task->failure, ERROR_TIMEOUT,
-                               "Still waiting for member %s. %.250s Repeat this command when it is "
-                               "back, or use --force to remove it from the cluster.",
-                               name, r != 0 ? member->failure.message : "Its disk is slow.");
+            return give_up(rotate, member, r != 0 ? member->failure.message : "Its disk is slow.");
         if (r != 0 && !has_told)
             notice("Waiting for member %s. %s", name, member->failure.message);
         has_told |= r != 0;
     }
-}
-
-static int await_or_leave_out(struct rotate *rotate, struct participant *member,
-                              Raftkv__V1__Rotation *rotation) {
-    int r = await(rotate, member, rotation);
-
-    member->is_left_out =
-        r == ERROR_TIMEOUT && rotate->node.task->arguments->force && !is_self(rotate, member);
-    return member->is_left_out ? 0 : r;
 }
 
 static int remove_member(struct rotate *rotate, struct participant *member) {
@@ -177,7 +192,7 @@ int rotate_find_members(struct rotate *rotate) {
             member->contact.key_id = certificate_key_id(own);
             has_self = true;
         }
-        r = await_or_leave_out(rotate, member, NULL);
+        r = await(rotate, member, NULL);
         if (r == 0 && !member->is_left_out)
             r = check_answer(rotate, member);
     }
@@ -200,8 +215,7 @@ int rotate_remove_left_out(struct rotate *rotate) {
 int rotate_reach(struct rotate *rotate, Raftkv__V1__RotationStage stage) {
     rotate->rotation.message->stage = stage;
     FOR_EACH_MEMBER(member, rotate) {
-        int r =
-            member->joined_later ? 0 : await_or_leave_out(rotate, member, rotate->rotation.message);
+        int r = member->joined_later ? 0 : await(rotate, member, rotate->rotation.message);
 
         if (r == 0 && member->is_left_out)
             r = remove_member(rotate, member);

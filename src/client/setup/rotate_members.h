@@ -26,11 +26,11 @@ struct rotate {
 void rotate_deinit(struct rotate *rotate);
 
 /* Lists the members with their keys, and checks that they can take part. It sends no secret, and
- * changes nothing. With --force, those that do not answer are marked as left out. */
+ * changes nothing. With --force, those that are down are marked as left out. */
 int rotate_find_members(struct rotate *rotate);
 /* Removes those members from the cluster. */
 int rotate_remove_left_out(struct rotate *rotate);
-/* Takes all members to a stage. With --force, it removes those that do not answer. */
+/* Takes all members to a stage. With --force, it removes those that are down. */
 int rotate_reach(struct rotate *rotate, Raftkv__V1__RotationStage stage);
 /* Waits until these users, separated by ", ", have the new CA. With --force, *ret_missing
  * (malloc'd) lists those that do not. */
