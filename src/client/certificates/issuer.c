@@ -22,6 +22,11 @@ int authority_create(const char *directory, const char *name, unsigned days, boo
         name ? xstrdup(name)
              : xasprintf(AUTHORITY_NAME_PREFIX "%.10s", certificate_time(time(NULL)).text);
     r = identity_check(&identity, failure);
+    if (r == 0 && !replace && certificate_file_refuse(directory, FILE_AUTHORITY_KEY, NULL) != 0)
+        r = failure_set(failure, ERROR_ALREADY_EXISTS,
+                        "%.300s/ca.key already exists, and may be the last copy of that CA's key. "
+                        "Move the directory away, or save it before --force replaces it.",
+                        directory);
     if (r == 0 && !replace)
         r = certificate_file_refuse(directory, FILE_AUTHORITIES, failure);
     if (r == 0)

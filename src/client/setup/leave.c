@@ -162,8 +162,12 @@ static int leave_cluster(struct plan *plan) {
         task_report(task, "Removed %s from its cluster.", task->name);
         return 0;
     }
-    if (!task->arguments->force)
+    if (!task->arguments->force) {
+        notice("hint: If the cluster works without %s, run \"raftkvctl member remove %s\" on "
+               "another node. Once it is removed, use --force here.",
+               task->name, task->name);
         return r;
+    }
     warning("%s", task->failure.message);
     plan->membership = MEMBERSHIP_UNKNOWN;
     return 0;
@@ -286,7 +290,7 @@ static int make_plan(struct plan *plan) {
                            "nothing was changed.%s",
                            node->file, node->marker.directory,
                            node->has_data ? " The node has data. Use \"raftkvctl member remove\", "
-                                            "disable its unit, and delete its files by hand. To "
+                                            "disable its unit, and move its files away. To "
                                             "delete only a user's files, use --directory=."
                                           : "");
     if (node->text && !new_node_was_created_by(node, NULL))
