@@ -1,17 +1,21 @@
 """Machines without systemd on a private network, each with its own host name, /etc and /var/lib."""
 
+import ctypes
 import json
 import os
 import signal
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 from lib.bus import Bus
+from lib.client import Client
 from lib.cluster import RAFTKVCTL, RAFTKVD, assert_no_complaint, environment, run
 from lib.processes import die_with_the_tests, start_process
 from lib.terminal import Terminal
 from lib.waiting import LIMIT, PATIENT, wait_until
 
 NAMESPACES = ["--net", "--mount", "--uts"]
+QUICK_INIT = ["init", "--force"]  # on a new machine, this only skips the wait for calls from members
 
 
 def write(path, *lines, mode=0o644):
@@ -81,6 +85,17 @@ class Machine(Namespaces):
     def terminal(self, *words):
         variables = [f"{name}={value}" for name, value in self.variables.items()]
         return Terminal(*self.enter, "env", *variables, self.raftkvctl, *words)
+
+    def client(self, tls):
+        """Connects to the machine's node, from a thread that has entered its network namespace."""
+
+        def connect():
+            with open(f"/proc/{self.holder.pid}/ns/net") as namespace:
+                assert ctypes.CDLL(None).setns(namespace.fileno(), 0) == 0
+            return Client(4711, tls=tls)
+
+        with ThreadPoolExecutor(1) as thread:
+            return thread.submit(connect).result()
 
     def alarms(self):
         """The most severe alarm of each member that has one."""
@@ -164,7 +179,7 @@ def form_cluster(network, count, **options):
     first, *others = machines = [network.add(**options) for _ in range(count)]
     for machine in machines:
         write(machine.etc / f"{machine.name}.conf.d/patient.conf", "[Raft]", "ElectionTimeoutSec=2s")
-    set_up(first, "init", "--force")  # which does not wait for callers
+    set_up(first, *QUICK_INIT)
     for machine in others:
         set_up(machine, "join", first.ok("invite", machine.name)["token"])
     first.ok("role", "set", "app", "read-write:app/")
