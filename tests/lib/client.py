@@ -73,7 +73,7 @@ class Client:
 
     # Requests
 
-    def send(self, kind, timeout_ms=0, **fields):
+    def send(self, kind, /, timeout_ms=0, **fields):
         """Sends a request without waiting for the answer. Returns its id."""
         self.last_id += 1
         request = raftkv.Request(id=self.last_id, timeout_ms=timeout_ms)
@@ -86,7 +86,7 @@ class Client:
     def receive(self):
         return raftkv.Response.FromString(self.receive_frame())
 
-    def call(self, kind, timeout_ms=0, **fields):
+    def call(self, kind, /, timeout_ms=0, **fields):
         """Sends a request and returns the body of its answer, or raises Refused."""
         request_id = self.send(kind, timeout_ms, **fields)
         response = self.receive()

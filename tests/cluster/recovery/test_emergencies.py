@@ -8,6 +8,7 @@ import shutil
 import pytest
 
 from lib.cluster import RAFTKVD, environment, run
+from lib.damage import flip
 from lib.machines import Network, add_user, form_cluster, killed_at, refusal, set_up, write
 from lib.processes import start_process
 from lib.small_disks import needs_mounts
@@ -109,6 +110,63 @@ def test_a_survivor_recovers_and_both_sides_report_the_return_of_the_others(netw
     assert_old_data_is_sound(second)
 
 
+def damage(machine):
+    files = list(machine.data.glob(f"{machine.name}/state/*/*.keys"))
+    assert files
+    for file in files:
+        flip(file, 100)
+
+
+def test_recover_notices_a_majority_that_returns_while_it_asks(network):
+    first, second = form_cluster(network, 2)
+    stop(first)
+    with second.terminal("recover") as terminal:
+        terminal.wait_for("Continue")
+        first.launch(first.name)
+        second.ok("put", "key", "value")
+        os.write(terminal.ours, b"y\n")
+        terminal.wait_for("needs no recovery")
+    assert not list(second.etc.rglob("unfinished"))
+
+
+def test_a_removed_node_does_not_recover_beside_its_cluster(network):
+    first, second = form_cluster(network, 2)
+    first.ok("member", "remove", second.name)
+    second.nodes[second.name].wait(LIMIT)
+    second.launch(second.name)
+    assert "was removed" in refusal(second.ctl("recover", "--yes"), UNAVAILABLE)
+    assert not list(second.etc.rglob("unfinished"))
+
+
+@pytest.mark.long
+def test_a_node_whose_repair_is_blocked_learns_how_to_leave(network):
+    first, second = form_cluster(network, 2)
+    first.ok("demote-voter", second.name)
+    second.ok("snapshot")
+    stop(second)
+    damage(second)
+    first.ok("member", "remove", second.name)
+    second.launch(second.name)
+    assert "use --force here" in second.ctl("leave", "--yes").stderr
+
+
+def test_a_restore_and_a_join_follow_a_recovery_that_has_failed(network, directory):
+    members = first, second = form_cluster(network, 2)
+    first.ok("put", "key", "value")
+    first.ok("backup", directory / "backup")
+    for member in members:
+        member.ok("snapshot")
+    stop(*members)
+    for member in members:
+        damage(member)
+        assert "--salvage" in refusal(member.ctl("recover", "--yes", "--force"), 1)
+    set_up(first, "init", f"--restore={directory}/backup", "--force")
+    set_up(second, "join", first.ok("invite", second.name)["token"])
+    assert second.ok("get", "key")["value"] == "value"
+    for member in members:
+        assert len(list(member.data.glob("*/former/*/identity"))) == 2
+
+
 def test_recover_names_the_survivor_with_newer_data(network):
     first, second, third = form_cluster(network, 3)
     first.ok("demote-voter", third.name)
@@ -116,11 +174,24 @@ def test_recover_names_the_survivor_with_newer_data(network):
     stop(third)
     assert "does not answer" in refusal(third.ctl("recover", "--yes"), UNAVAILABLE)
     first.ok("put", "key", "value")
+    second.ok("snapshot")
     stop(first)
     wait_until("no leader is left", lambda: not any(m["leader"] for m in second.ok("status")["members"]))
     third.launch(third.name)
     assert "db-2 has newer data" in refusal(third.ctl("recover", "--yes"), COMPARE_FAILED)
     assert "Stop it" in refusal(second.ctl("recover", "--yes"), BUSY)
+
+    stop(second)
+    damage(second)
+    second.launch(second.name)
+    assert "--salvage=FILE db-2" in refusal(third.ctl("recover", "--yes"), COMPARE_FAILED)
+    assert "db-2 may have newer writes" in refusal(third.ctl("recover", "--yes", "--force"), BUSY)
+
+    stop(second)
+    shutil.rmtree(second.data / second.name)
+    second.launch(second.name)
+    wait_until("it waits for a repair", second.alarms)
+    assert "Stop it" in refusal(third.ctl("recover", "--yes"), BUSY), "an empty node has nothing to salvage"
 
 
 def test_a_cluster_is_rebuilt_from_a_backup_with_or_without_its_ca(network, directory):
@@ -176,9 +247,47 @@ def test_a_cluster_is_set_back_to_a_point_of_its_archive(network, directory):
     stop(first)
     words = ["init", f"--restore={archive}", f"--until={good}", "--force"]
     interrupt(first, *words)
+    assert f"--until={good}." in refusal(first.ctl(*words[:2], "--force"), ALREADY_EXISTS)
     finish(first, *words)
     assert first.ok("get", "key")["value"] == "good"
     assert_old_data_is_sound(first)
+
+
+def test_an_unfinished_restore_never_passes_for_that_of_another_backup(network, directory):
+    [first] = form_cluster(network, 1)
+    for name in "early", "late":
+        first.ok("put", "key", name)
+        first.ok("backup", directory / name)
+    stop(first)
+    early, late = (["init", "--force", f"--restore={directory / name}"] for name in ("early", "late"))
+    assert killed_at(first, "wait4", 1, *late)
+    first.ok(*early)
+    first.ok(*early)
+    assert "restored other data" in refusal(first.ctl(*late), ALREADY_EXISTS)
+    shutil.copy(directory / "late", directory / "early")
+    assert "delete /etc/raftkv/db-1/unfinished" in refusal(first.ctl(*early), ALREADY_EXISTS)
+    (first.etc / "db-1/unfinished").unlink()
+    first.ok(*late)
+    (directory / "late").unlink()
+    finish(first, *late)
+    assert first.ok("get", "key")["value"] == "late"
+
+
+def test_a_restore_does_not_replace_the_ca_of_the_machine(network, directory):
+    [first] = form_cluster(network, 1)
+    first.ok("backup", directory / "backup")
+    saved = shutil.copytree(first.etc / "authority", directory / "saved")
+    first.ok("certificate", "rotate", "--yes", "--stolen")
+    stop(first)
+    restore = ["init", f"--restore={directory}/backup", "--force"]
+    assert "holds another CA" in refusal(first.ctl(*restore, f"--authority={saved}"), ALREADY_EXISTS)
+    assert "last copy" in refusal(first.ctl("certificate", "authority"), ALREADY_EXISTS)
+    (first.etc / "authority/ca.crt").unlink()
+    assert "key but no ca.crt" in refusal(first.ctl(*restore), ALREADY_EXISTS)
+    (first.etc / "authority").rename(directory / "moved")
+    first.ok(*restore, f"--authority={saved}")
+    finish(first, *restore, f"--authority={saved}")
+    assert first.ok("whoami")["administers"]
 
 
 def test_a_set_up_that_runs_again_on_a_reinstalled_machine_destroys_nothing(network):

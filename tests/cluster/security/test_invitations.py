@@ -1,6 +1,5 @@
 """Invitations at the level of the protocol: tokens, guests, and what becomes of their secrets."""
 
-import base64
 import shutil
 import ssl
 import struct
@@ -15,6 +14,7 @@ from lib.client import Client, Refused
 from lib.cluster import RAFTKVCTL, RAFTKVD, Cluster, run
 from lib.protocol import raftkv
 from lib.secured import Secured, ask, reload, says
+from lib.tokens import proof_of
 from lib.waiting import PATIENT, wait_until
 
 NODE, USER = raftkv.INVITATION_KIND_NODE, raftkv.INVITATION_KIND_USER
@@ -61,17 +61,6 @@ def call(node, kind, /, **fields):
     if response.HasField("error"):
         raise Refused(response.error)
     return getattr(response, response.WhichOneof("body"))
-
-
-def proof_of(token):
-    text = token.removeprefix("raftkv_invite_").upper()
-    content = base64.b32decode(text + "=" * (-len(text) % 8))
-    (cluster_id,), at, number = struct.unpack(">Q", content[34:42]), 42, 0
-    while True:
-        number |= (content[at] & 127) << 7 * (at - 42)
-        at += 1
-        if content[at - 1] < 128:
-            return {"cluster_id": cluster_id, "id": number, "secret": content[at:][:16]}
 
 
 def invite(node, name, kind=USER, **fields):

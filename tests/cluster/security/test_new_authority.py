@@ -1,5 +1,7 @@
 """certificate rotate, on machines without systemd. docs/internals/rotation.md says what must hold."""
 
+import hashlib
+import hmac
 import itertools
 import os
 import shutil
@@ -7,15 +9,20 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from lib.certificates import client_context, openssl
+from lib.client import Refused
 from lib.cluster import environment
 from lib.machines import Network, add_user, form_cluster, killed_at, refusal, set_up, write
 from lib.processes import start_process
+from lib.protocol import raftkv
 from lib.small_disks import needs_mounts
+from lib.tokens import proof_of
 from lib.waiting import LIMIT, wait_until
 
 pytestmark = needs_mounts
 
 TIMEOUT, PERMISSION_DENIED, UNSUPPORTED = 17, 24, 27
+TRUST, RENEW, SWITCH, DROP, FINISHED = range(1, 6)
 ROTATE = ["certificate", "rotate", "--yes"]
 
 
@@ -51,6 +58,39 @@ def assert_locked_out(user, member):
     """Even if it trusts the new CA."""
     write(user.home / ".config/raftkv/ca.crt", authority(member))
     assert "does not trust the CA of our certificate" in user.ctl("whoami", "--timeout=2").stderr
+
+
+def files_of(machine):
+    return machine.home / ".config/raftkv"
+
+
+def begin_rotation(member, *options):
+    """Returns a rotation that the command has saved, but not sent."""
+    saved = member.etc / "authority/rotation"
+    for number in itertools.count(1):
+        assert killed_at(member, "fsync", number, *ROTATE, *options)
+        if saved.exists():
+            return raftkv.Rotation.FromString(saved.read_bytes())
+
+
+def send(member, rotation, **changes):
+    """Returns the node's stage in this rotation, or the message of its refusal."""
+    fields = {field.name: value for field, value in rotation.ListFields()} | changes
+    try:
+        with member.client(client_context(member.etc / member.name)) as client:
+            answer = client.call("rotate_authority", rotation=fields)
+    except Refused as refused:
+        return refused.code != "BUSY" and refused.message
+    return answer.new_certificate == rotation.new_certificate and answer.stage
+
+
+def reach(member, rotation, *stages):
+    for stage in stages:
+        wait_until(f"it is in stage {stage}", lambda: send(member, rotation, stage=stage) == stage)
+
+
+def reason_against(member, rotation, **changes):
+    return wait_until("it is refused", lambda: send(member, rotation, **changes))
 
 
 def test_nodes_and_applications_move_to_a_new_ca_without_a_failed_request(network):
@@ -118,12 +158,13 @@ def test_after_a_theft_only_confirmed_keys_get_anything(network):
     assert "not among the arguments" in refusal(first.ctl(*ROTATE, "--stolen"), PERMISSION_DENIED)
 
     # The node at that address gets another key, with a valid certificate, after the list was shown.
-    with first.terminal("certificate", "rotate", "--stolen", "--timeout=3") as terminal:
+    with first.terminal("certificate", "rotate", "--stolen", "--timeout=3", "--force") as terminal:
         terminal.wait_for(rf"(?s)db-2 .* {key}.*admin, shop.*Continue")
         second.ok("certificate", "node", second.name, "--force")
         restart(second)
+        second.ok("put", "linked", "again")
         os.write(terminal.ours, b"y\n")
-        terminal.wait_for("Still waiting for member db-2.*does not have the expected key")
+        terminal.wait_for("Still waiting for member db-2.*does not have the expected key.*does not remove it")
     assert "impostor" in refusal(first.ctl(*ROTATE, key), PERMISSION_DENIED)
     assert "impostor" in refusal(first.ctl(*ROTATE), PERMISSION_DENIED), "it remembers --stolen"
     assert not (second.etc / "db-2/rotation").exists()
@@ -151,6 +192,124 @@ def test_a_ca_that_another_machine_has_begun_to_install_is_replaced_too(network)
     first.ok(*ROTATE, "--stolen", key_of(second))
     assert theirs and authority(first) != old
     assert_replaced(members, theirs)
+
+
+def test_a_node_accepts_only_a_ca_that_its_own_has_endorsed(network):
+    [first], [other] = form_cluster(network, 1), form_cluster(network, 1)
+    old, genuine, foreign = authority(first), begin_rotation(first), begin_rotation(other)
+    assert "does not sign with" in reason_against(first, foreign)
+    for endorsement in b"", foreign.endorsement, genuine.endorsement:
+        assert "not endorsed" in reason_against(first, foreign, old_certificate=old, endorsement=endorsement)
+    assert "next stage is 1" in reason_against(first, genuine, stage=DROP)
+    assert (first.etc / "db-1/ca.crt").read_text() == old
+    reach(first, genuine, TRUST)
+
+
+def test_the_old_key_yields_neither_the_new_key_nor_a_new_certificate(network):
+    """With that key, one can have the certificate of any user, and create invitations beforehand."""
+    [first] = form_cluster(network, 1)
+    users = add_user(network, first, "shop"), add_user(network, first, "admin", "admin")
+    old, old_key = authority(first), (first.etc / "authority/ca.key").read_text()
+    guest = client_context(first.etc / first.name, shown=False)
+    guest.set_alpn_protocols(["raftkv-invitation"])
+    proof = proof_of(first.ok("invite", "db-9")["token"])
+    request = first.directory / "request"
+    openssl("req", "-new", "-key", first.etc / "authority/ca.key", "-subj", "/CN=db-9", "-out", request)
+    use = {"proof": proof, "certificate_request": request.read_text(), "peer_address": "192.0.2.19:4712"}
+    with first.client(guest) as client:
+        assert client.call("use_invitation", **use).authority_key == old_key
+    rotation = begin_rotation(first, "--stolen")
+    guest.load_verify_locations(cadata=rotation.new_certificate)
+
+    def assert_gets_nothing(files, stage):
+        write(files / "ca.crt", old, rotation.new_certificate)
+        certificate = (files / "tls.crt").read_text()
+        with first.client(client_context(files)) as client:
+            assert b"PRIVATE KEY" not in client.call("rotate_authority").SerializeToString()
+            with pytest.raises(Refused, match="PERMISSION_DENIED"):
+                client.call("create_invitation", kind=raftkv.INVITATION_KIND_NODE, name="db-8")
+            if stage == SWITCH:
+                with pytest.raises(Refused, match="not issued by"):
+                    client.call("renew_certificate", certificate=certificate)
+                return
+            renewed = client.call("renew_certificate", certificate=certificate).certificate
+        openssl("verify", "-CAfile", write(files / "old", old), write(files / "renewed", renewed))
+
+    for stage in TRUST, RENEW, SWITCH, DROP, FINISHED:
+        assert "its private key" in reason_against(first, rotation, stage=stage, new_key=old_key)
+        reach(first, rotation, stage)
+        # Nothing has revoked the invitation here, as if it were hidden from the command.
+        with first.client(guest) as client, pytest.raises(Refused, match="PERMISSION_DENIED"):
+            client.call("use_invitation", **use)
+        for user in users:
+            if stage < DROP:
+                assert_gets_nothing(files_of(user), stage)
+            else:
+                assert_locked_out(user, first)
+
+
+def test_an_invitation_of_the_new_ca_cannot_be_computed_without_its_key(network, directory):
+    [first] = form_cluster(network, 1)
+    first.ok(*ROTATE, "--stolen")
+    secret = proof_of(first.ok("invite", "db-9")["token"])["secret"]
+    stored = b"".join(file.read_bytes() for file in first.data.glob("db-1/log/log.*"))
+    openssl("ec", "-in", first.etc / "authority/ca.key", "-outform", "DER", "-out", directory / "key")
+    private = (directory / "key").read_bytes()[7:39]  # RFC 5915
+    key = hmac.digest(private, b"raftkv invitations\0", "sha256")
+    assert hmac.digest(key, secret, "sha256") in stored and hashlib.sha256(secret).digest() not in stored
+
+
+def test_a_user_who_misses_the_end_of_a_rotation_still_drops_its_old_ca(network, directory):
+    [first] = form_cluster(network, 1)
+    shop = add_user(network, first, "shop")
+    shop.ok("certificate", "authority", f"--directory={directory}/unrelated")
+    trusted, unrelated = files_of(shop) / "ca.crt", (directory / "unrelated/ca.crt").read_text()
+    trusted.write_text(unrelated + authority(first))
+    for _ in range(2):
+        rotation = begin_rotation(first)
+        reach(first, rotation, TRUST, RENEW)
+        shop.ok("certificate", "renew")
+        assert trusted.read_text() == unrelated + rotation.old_certificate + rotation.new_certificate
+        reach(first, rotation, SWITCH)
+        first.ok(*ROTATE)
+    shop.ok("certificate", "renew")
+    assert trusted.read_text() == unrelated + authority(first)
+    assert not (files_of(shop) / "replaced.crt").exists()
+
+
+def test_a_restored_cluster_finishes_the_rotation_that_was_saved_with_its_ca(network, directory):
+    [first] = form_cluster(network, 1)
+    shop = add_user(network, first, "shop")
+    reach(first, begin_rotation(first), TRUST, RENEW)
+    shop.ok("certificate", "renew")
+    first.ok("backup", directory / "backup")
+    first.stop(first.name)
+    saved = (first.etc / "authority").rename(directory / "saved")
+    shutil.rmtree(first.etc / first.name)
+    restore = ["init", f"--restore={directory}/backup", f"--authority={saved}", "--force"]
+    first.ok(*restore)
+    first.launch(first.name)
+    assert any("certificate rotate" in step for step in first.ok(*restore)["steps"])
+    with ThreadPoolExecutor() as pool:
+        rotation = pool.submit(first.ok, *ROTATE)
+        wait_until("it ends", lambda: shop.ctl("whoami", "--timeout=1") and rotation.done(), interval=0.3)
+    assert rotation.result() and shop.ok("put", "app/key", "value")
+
+
+def test_root_catches_up_with_several_rotations_unless_it_was_revoked(network, directory):
+    members = first, second = form_cluster(network, 2, with_bus=False)
+    old, key, revoked = authority(first), key_of(second), directory / "revoked"
+    second.ok("join", f"--directory={revoked}", first.ok("invite", "--user=admin")["token"])
+    second.ok("certificate", "revoke", revoked / "tls.crt")
+    certificate = (revoked / "tls.crt").read_text()
+    for _ in range(2):
+        first.ok(*ROTATE, "--stolen", key)
+    assert_replaced(members, old)
+    assert (files_of(second) / "ca.crt").read_text() == authority(first)
+    assert second.ctl("certificate", "renew", f"--directory={revoked}", "--timeout=1").returncode != 0
+    assert (revoked / "tls.crt").read_text() == certificate
+    restart(second)
+    assert "CRL" not in (second.directory / "db-2.journal").read_text()
 
 
 def test_root_keeps_its_lock_on_a_member(network):

@@ -74,6 +74,16 @@ def check_singleton_units(directory, built):
     check_soundness(directory, *instances)
 
 
+def check_rotate_units(directory, service, socket):
+    """The service runs as root, and reads what any process of the group raftkv sends."""
+    template = Path(directory) / service.name
+    template.write_text(re.sub(r"=/\S*/raftkv-rotate\n", "=/bin/true\n", service.read_text()))
+    instance = shutil.copy(template, template.with_name("raftkv-rotate@1.service"))
+    assert "\nSocketGroup=raftkv\nSocketMode=0660\n" in socket.read_text()
+    check_exposure(instance)
+    check_soundness(directory, instance, shutil.copy(socket, directory))
+
+
 def check_etcd_unit(directory, service):
     """It must never stop an etcd that runs on the machine."""
     copy, text = Path(directory) / service.name, service.read_text()
@@ -112,6 +122,9 @@ def main():
         check_backup_units(directory, backup, timer)
         check_archive_unit(directory, archive, backup)
         check_renew_unit(directory, renew)
+        check_rotate_units(
+            directory, unit.with_name("raftkv-rotate@.service"), timer.with_name("raftkv-rotate.socket")
+        )
         check_etcd_unit(directory, unit.with_name("raftkv-etcd.service"))
     check_catalog(catalog, ids)
 
