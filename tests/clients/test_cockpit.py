@@ -285,7 +285,7 @@ def test_members_are_added_and_removed_and_leadership_is_transferred(page, clust
     page.shows(f"{node.name} has not joined a cluster")
     page.go("overview", node=cluster.leader().name)
     page.click("Add member")
-    page.shows("Invite node under Invitations", "dialog")
+    page.shows("Invite node instead", "dialog")
     page.fill(member=node.name, address=node.peer_address)
     node.pause()
     page.submit("Add")

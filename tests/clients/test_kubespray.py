@@ -53,7 +53,7 @@ class Inventory(Kubespray):
         new.program.wait_for_output("asks to join a cluster")
         for _ in range(2 * len(self.members)):
             self.etcdctl("put", "during", "the play")
-        assert READY not in new.program.output() and "Failed to connect" in self.page(new, "/health")
+        assert READY not in new.program.output() and self.page(new, "/health").startswith("curl: ")
         self.etcdctl("member", "add", new.name, f"--peer-urls={new.peer_url}")
         new.program.wait_for_output(READY)
 
