@@ -45,7 +45,7 @@ def test_a_start_asks_for_time_before_it_is_ready(make_node, manager):
     node.launch(NOTIFY_SOCKET=str(manager.path))
     assert int(manager.wait_for("EXTEND_TIMEOUT_USEC")["EXTEND_TIMEOUT_USEC"]) >= 10_000_000
     ready = manager.wait_for("READY")
-    assert "term" in ready["STATUS"] or "waiting" in ready["STATUS"]
+    assert "term" in ready["STATUS"] or "catching up" in ready["STATUS"]
     node.stop()
     assert int(manager.wait_for("STOPPING")["EXTEND_TIMEOUT_USEC"]) > 10_000_000
 
