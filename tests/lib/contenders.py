@@ -10,7 +10,7 @@ from threading import Event
 from typing import Any, NamedTuple
 
 from documents import REPOSITORY
-from lib.cluster import RAFTKVCTL, Cluster, Node, environment
+from lib.cluster import RAFTKVCTL, Cluster, Node, environment, free_port
 from lib.processes import die_with_the_tests
 from lib.proxy import Proxy
 from lib.waiting import LIMIT, wait_until
@@ -178,8 +178,9 @@ class Contenders:
 class Network:
     """Nodes whose ports for peers have proxies in front, so that one can be cut off from the others."""
 
-    def __init__(self, cluster: Cluster, size: int = 3) -> None:
-        """Starts the nodes of a cluster that has none yet."""
+    def __init__(self, cluster: Cluster, size: int = 3, hidden: bool = False) -> None:
+        """Starts the nodes of a cluster that has none yet. If they are `hidden`, the member list does not
+        lead clients to them, so that clients too can be cut off."""
         self.passes = {f"node{chr(ord('A') + i)}": Event() for i in range(size)}
         self.proxies = {}
         for name, passes in self.passes.items():
@@ -187,6 +188,8 @@ class Network:
             node = cluster.make_node(name, bootstrap=not cluster.nodes)
             proxy = self.proxies[name] = Proxy(node.peer_port, self.passes)
             node.settings = (f"AdvertisePeers={proxy.address}", *node.settings)
+            if hidden:
+                node.settings = (f"AdvertiseClients=127.0.0.1:{free_port()}", *node.settings)
             node.write_configuration()
             node.start()
             if cluster.nodes:

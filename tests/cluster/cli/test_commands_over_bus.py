@@ -12,6 +12,7 @@ LOCAL = {"backup-etcd", "certificate", "check", "help"}  # they ask no raftkv no
 ELSEWHERE = {"accept", "reject", "watch", "lock", "elect"}
 ELSEWHERE |= {"metrics", "clients"}  # test_metrics.py
 ELSEWHERE |= {"singleton"}  # tests/system/test_singleton.py
+ELSEWHERE |= {"recover"}  # test_emergencies.py
 ELSEWHERE |= {"archive"}  # test_archiver.py
 ELSEWHERE |= {"init", "join", "leave", "invite", "invitation"}  # test_setup.py, test_leave.py
 

@@ -102,7 +102,7 @@ def test_programs_take_one_lock_in_turn_while_leaders_and_holders_fail(make_clus
     chance = random.Random(seed)
     print(f"seed {seed}")
     cluster = make_cluster(0)
-    network = Network(cluster)
+    network = Network(cluster, hidden=True)
     began, happened = time.monotonic(), collections.Counter()
 
     def replaced(leader):
