@@ -7,6 +7,8 @@ import shutil
 
 import pytest
 
+from lib.certificates import client_context
+from lib.client import Refused
 from lib.cluster import RAFTKVD, environment, run
 from lib.damage import flip
 from lib.machines import Network, add_user, form_cluster, killed_at, refusal, set_up, write
@@ -110,6 +112,14 @@ def test_a_survivor_recovers_and_both_sides_report_the_return_of_the_others(netw
     assert_old_data_is_sound(second)
 
 
+def reports_its_cluster(machine):
+    try:
+        with machine.client(client_context(machine.etc / machine.name)) as client:
+            return client.call("status").self.cluster_id != 0
+    except (OSError, EOFError, Refused):
+        return False
+
+
 def damage(machine):
     files = list(machine.data.glob(f"{machine.name}/state/*/*.keys"))
     assert files
@@ -184,6 +194,8 @@ def test_recover_names_the_survivor_with_newer_data(network):
     stop(second)
     damage(second)
     second.launch(second.name)
+    # It does not answer for a moment while its stand-in gives way.
+    wait_until("it votes with its log", lambda: reports_its_cluster(second))
     assert "--salvage=FILE db-2" in refusal(third.ctl("recover", "--yes"), COMPARE_FAILED)
     assert "db-2 may have newer writes" in refusal(third.ctl("recover", "--yes", "--force"), BUSY)
 
