@@ -162,7 +162,8 @@ static void describe(const struct rotate *rotate, const struct users *users, enu
                 users->locked_out);
     fputs(is_stolen(rotate)
               ? "Check that the list has exactly your members. Compare each key with that of\n"
-                "\"raftkvctl certificate show " CONFIG_DIRECTORY "/NAME/tls.crt\" on its machine.\n"
+                "\"raftkvctl -o json certificate show " CONFIG_DIRECTORY
+                "/NAME/tls.crt\" on its machine.\n"
               : "If somebody may be using the old CA's key, stop here and use --stolen.\n",
           stderr);
 }
