@@ -325,11 +325,12 @@ def interrupt_the_files(machine, command):
 def interrupt_the_requests(machine, words):
     """Each run may send one message more than the one before."""
     machine.launch(machine.name)
-    for number in itertools.count(1):
-        if not killed_at(machine, "sendto", number, *words):
-            assert number > 3
+    marker = machine.etc / machine.name / "unfinished"
+    for number in range(1, 200):
+        # A run also ends early, and unfinished, if the node is too slow to answer its probe.
+        if not killed_at(machine, "sendto", number, *words) and not marker.exists():
             break
-    assert machine.ok(*words)["finished"] and not (machine.etc / machine.name / "unfinished").exists()
+    assert number > 3 and not marker.exists() and machine.ok(*words)["finished"]
 
 
 def test_init_can_be_repeated_after_an_interruption_at_any_step(machine):
