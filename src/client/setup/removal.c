@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <glob.h>
 #include <sys/file.h>
 #include <unistd.h>
 
@@ -29,6 +30,18 @@ static int remove_saved_members(struct task *task, const char *directory) {
     return members && unlink(path) < 0 ? task_fail_errno(task, path) : 0;
 }
 
+/* They may be the last copy of another cluster's CA, so they stay. */
+static void warn_of_former_credentials(const char *directory) {
+    _cleanup_free_ char *pattern = xasprintf("%s.former-*", directory);
+    glob_t found;
+
+    if (glob(pattern, 0, NULL, &found) != 0)
+        return;
+    for (size_t i = 0; i < found.gl_pathc; i++)
+        warning("%s still holds earlier keys. Delete it unless you need them.", found.gl_pathv[i]);
+    globfree(&found);
+}
+
 int remove_credentials(struct task *task, const char *directory, const char *what) {
     static const enum certificate_file files[] = {
         FILE_KEY,    FILE_AUTHORITY_KEY, FILE_ROTATION,    FILE_CRLS,
@@ -45,6 +58,7 @@ int remove_credentials(struct task *task, const char *directory, const char *wha
     }
     if (deleted)
         task_report(task, "Deleted %s in %s.", what, directory);
+    warn_of_former_credentials(directory);
     return remove_saved_members(task, directory);
 }
 

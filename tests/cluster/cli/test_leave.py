@@ -82,7 +82,9 @@ def test_a_member_leaves_after_asking_and_can_join_again(network, first, with_bu
     assert answering(machine, b"y\n").returncode == 0
     assert names(first) == ["db-1"] and remains(machine) == []
     assert machine.ctl("leave", "--yes").returncode == NOT_FOUND
-    join(first, machine).ok("leave", "--yes")
+    former = write(machine.etc / "authority.former-2026/ca.key")
+    left = join(first, machine).ctl("leave", "--yes")
+    assert left.returncode == 0 and "authority.former-2026 still holds" in left.stderr and former.exists()
 
 
 def test_the_first_machine_leaves_as_leader_and_the_last_only_by_force(network):
