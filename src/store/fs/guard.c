@@ -19,7 +19,7 @@ static struct watched {
     char *head; /* the path of a file that shows that the directory has data */
     int fd;     /* keeps the inode number from being reused */
 } watched[WATCHED_MAX];
-static size_t count;
+static _Atomic size_t count; /* raised only when the new one is complete */
 static void (*on_replaced)(const char *reason);
 
 static void watch(const char *path, const char *head) {
@@ -32,11 +32,13 @@ static void watch(const char *path, const char *head) {
     if (fd < 0)
         return;
     check(count < WATCHED_MAX);
-    watched[count++] = (struct watched){xstrdup(path), xasprintf("%s/%s", path, head), fd};
+    watched[count] = (struct watched){xstrdup(path), xasprintf("%s/%s", path, head), fd};
+    count++;
 }
 
 void guard_watch(const char *path, bool with_stores, void (*replaced)(const char *reason)) {
-    on_replaced = replaced;
+    if (count == 0)
+        on_replaced = replaced;
     watch(path, DIRECTORY_IDENTITY);
     for (const struct data_file *file = data_files; with_stores && file->name; file++) {
         _cleanup_free_ char *store = file->head ? xasprintf("%s/%s", path, file->name) : NULL;

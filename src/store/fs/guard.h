@@ -6,7 +6,7 @@
  * ends instead, and the next one opens what is there. A directory that was only deleted does not
  * end it, because the node may hold the last copy of the data.
  *
- * The guard belongs to the process. Call guard_watch() and guard_end() only while no lane runs.
+ * The guard belongs to the process. Call guard_end() only while no lane runs.
  */
 #pragma once
 
