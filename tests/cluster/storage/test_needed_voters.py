@@ -136,7 +136,8 @@ def test_a_needed_voter_without_a_state_catches_up_with_a_compacted_log(make_clu
     assert node.contents() == intact.contents()
 
 
-def test_a_leader_sends_its_state_in_place_of_a_damaged_entry(make_cluster):
+def test_a_leader_sends_its_state_in_place_of_a_damaged_entry(make_cluster, monkeypatch):
+    monkeypatch.setenv("LSAN_OPTIONS", "detect_leaks=0")  # Berkeley DB leaks a log that it has failed to open
     cluster = make_cluster(3, ["ScrubSec=0", *PATIENT])
     leader, (behind, down) = cluster.leader(), cluster.followers()
     behind.stop()
