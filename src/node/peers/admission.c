@@ -18,13 +18,21 @@ static int check_against_configuration(const struct node *node, const struct ide
     const struct configuration *configuration = member_configuration(node->member);
     const struct server *named = configuration_find_name(configuration, from->name);
     const struct server *server = configuration_find(configuration, from->member_id);
+    const struct server *listed = server;
+    struct configuration peers;
     struct member_view view;
 
     member_get_view(node->member, &view);
-    if (server && strcmp(server->name, from->name) != 0)
+    /* A joining node keeps the name under which it gets its first entries. The entry that adds it
+     * may not be applied here yet. */
+    if (!listed && from->cluster_id == 0) {
+        member_peers(node->member, &peers);
+        listed = configuration_find(&peers, from->member_id);
+    }
+    if (listed && strcmp(listed->name, from->name) != 0)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "Member %016llx is named %s in the configuration, but calls itself %s.",
-                           (unsigned long long)from->member_id, server->name, from->name);
+                           (unsigned long long)from->member_id, listed->name, from->name);
     if (!server && named && !server_is_vacant(named) &&
         (from->cluster_id == 0 || view.serving || DEFECT(REPLACED_MEMBER_LOCKED_OUT)))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
