@@ -73,8 +73,8 @@ bool member_needs_snapshot(const struct member *member, uint64_t id) {
 
     if (!member_is_leader(member) || raft_match_index(&member->raft, id, &match) != 0)
         return false;
-    return (libraft_needs_snapshot(&member->raft, match) || repairing_needs_state(member, id, match) ||
-            space_offers_state(member, id));
+    return (libraft_needs_snapshot(&member->raft, match) ||
+            repairing_needs_state(member, id, match) || space_offers_state(member, id));
 }
 
 bool follower_is_near(const struct member *member, uint64_t id) {

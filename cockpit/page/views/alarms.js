@@ -13,7 +13,8 @@ const ADVICE = {
     "quota-near": "The data is close to its quota. Delete keys, or raise QuotaBytes=.",
     "no-space-for-snapshot": "The disk has no room to receive a snapshot. Free some space.",
     "old-ca-trusted": "The replacement of the CA is not finished. Repeat raftkvctl certificate rotate.",
-    "other-cluster": "Members from before a recovery or restore are running. Stop the cluster that you do not want to keep.",
+    "other-cluster":
+        "Members from before a recovery or restore are running. Stop the cluster that you do not want to keep.",
     overloaded: "Clients ask for more large reads than this member can serve. Run raftkvctl clients.",
     "repair-blocked": "This member is damaged, and its repair cannot go on. Run raftkvctl status.",
     repaired: "This member has repaired itself. Check its disk, its memory and the kernel log.",
