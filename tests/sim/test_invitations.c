@@ -328,10 +328,10 @@ static void a_token_that_works_twice_is_found(void **fixture) {
 
     (void)fixture;
     defect_chosen = DEFECT_TOKEN_WORKS_TWICE;
-    for (uint64_t seed = 1; passes(seed, output); seed++)
+    /* A seed may fail earlier, when the second key has displaced the first. */
+    for (uint64_t seed = 1; passes(seed, output) || !strstr(output, "worked twice"); seed++)
         assert_true(seed < 10);
     defect_chosen = NO_DEFECT;
-    assert_non_null(strstr(output, "worked twice"));
 }
 
 int main(int argc, char **argv) {
