@@ -75,6 +75,8 @@ def test_the_commands_of_the_front_page_work(host):
         assert Node("nodeB", host).call("KV.Get", "s", "colour").startswith('st "blue"')
     finally:
         host.run("sh", "-c", "systemctl stop 'raftkv@*' && rm -rf /etc/raftkv/* /var/lib/raftkv/*")
+        # nodeB may have taken over from nodeA, and the tour searches the journal for that.
+        host.run("sh", "-c", "journalctl --sync && journalctl --rotate --vacuum-size=1")
 
 
 def test_the_tour_goes_as_shown(host):
