@@ -367,7 +367,8 @@ class Faults:
 
 
 def hand_over(machines, name, faults):
-    seed = int(os.environ.get("RAFTKV_SINGLETON_SEED") or os.environ.get("RAFTKV_ROTATION") or 1)
+    rotation = os.environ.get("RAFTKV_ROTATION", "all")
+    seed = int(os.environ.get("RAFTKV_SINGLETON_SEED") or (1 if rotation == "all" else rotation))
     print(f"RAFTKV_SINGLETON_SEED={seed}")
     unit, times = service(machines, name), defaultdict(list)
     each(lambda host: host.run("systemctl", "enable", "--now", unit.supervisor), machines)
