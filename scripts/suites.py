@@ -14,7 +14,7 @@ import lint
 import unrun
 from builds import REPOSITORY, build, build_libraft
 
-LONG_FOLDERS = ["cluster", "etcd", "clients"]
+LONG_FOLDERS = ["cluster", "etcd", "clients", "system"]
 # How many files pytest runs at once. Tests wait most of the time, and those of one file share their nodes.
 WORKERS = {"cluster": 6, "etcd": 4, "clients": 3}
 
@@ -200,8 +200,10 @@ def run_long(run: Run) -> None:
     except subprocess.CalledProcessError as error:
         run.counts.fail(f"the preparation of other systems: {error}")
     for folder in LONG_FOLDERS:
-        run_pytest(run, folder, ["-m", "long"], own_network(), RAFTKV_BUILD=str(directory))
-    run_system(run, "long")
+        if folder == "system":
+            run_system(run, "long")
+        else:
+            run_pytest(run, folder, ["-m", "long"], own_network(), RAFTKV_BUILD=str(directory))
 
 
 def build_releases(run: Run) -> None:
