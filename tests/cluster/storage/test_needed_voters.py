@@ -31,6 +31,12 @@ def damage_value(node, files="state/*/*.values"):
     flip(file, file.read_bytes().index(MARK))
 
 
+def fill_a_log_file(cluster):
+    """A compaction removes only whole files. This is also more than the cache of entries holds."""
+    for _ in range(10):
+        cluster.put(cluster.leader(), b"filler", os.urandom(MIB))
+
+
 def assert_repaired(*nodes):
     for node in nodes:
         says(node, FINISHED)
@@ -100,6 +106,7 @@ def test_an_intact_state_that_cannot_catch_up_leads_to_advice(make_cluster):
     behind = cluster.followers()[0]
     behind.stop()
     damaged = cluster.running()
+    fill_a_log_file(cluster)
     cluster.put(damaged[0], b"report", VALUE)
     for node in damaged:
         cluster.put(node, b"other", b"value")
@@ -115,11 +122,11 @@ def test_an_intact_state_that_cannot_catch_up_leads_to_advice(make_cluster):
 
 
 def test_a_needed_voter_without_a_state_catches_up_with_a_compacted_log(make_cluster):
-    cluster = make_cluster(3, ["[Raft]", "TrailingEntries=1"])
+    cluster = make_cluster(3, [*PATIENT, "[Raft]", "TrailingEntries=1"])
     intact, (down, node) = cluster.leader(), cluster.followers()
     node.stop()
-    for _ in range(5):
-        cluster.put(intact, b"report", VALUE)
+    cluster.put(intact, b"report", VALUE)
+    fill_a_log_file(cluster)
     with intact.client() as client:
         client.call("snapshot")
     down.stop()
@@ -142,8 +149,7 @@ def test_a_leader_sends_its_state_in_place_of_a_damaged_entry(make_cluster, monk
     leader, (behind, down) = cluster.leader(), cluster.followers()
     behind.stop()
     cluster.put(leader, b"report", VALUE)
-    for _ in range(10):  # more than the cache of entries holds
-        cluster.put(leader, b"filler", os.urandom(MIB))
+    fill_a_log_file(cluster)
     down.stop()
     damage_value(leader, "log/log.*")
     behind.start()
