@@ -334,7 +334,8 @@ def test_a_stranger_moves_no_member(cluster):
 def test_a_stranger_that_announces_itself_is_refused(cluster, node):
     for changes in ({"cluster_id": 0xDEAD}, {"name": "nodeA", "cluster_id": 0}, {"member_id": node.status().id}):
         answer = answer_to(node, hello(cluster, purpose=peer.LINK_PURPOSE_ANNOUNCE, **changes))
-        assert Refused(answer.welcome.announced.error).code == "INVALID_ARGUMENT"
+        is_copy_of_leader = "member_id" in changes and node is cluster.leader()
+        assert Refused(answer.welcome.announced.error).code == ("ALREADY_EXISTS" if is_copy_of_leader else "INVALID_ARGUMENT")
 
 
 def test_a_half_open_hello_is_closed_after_its_time(cluster):
