@@ -52,7 +52,7 @@ static int setup(void **state) {
     node->storage = xcalloc(1, sizeof *node->storage);
     node->transfers = xcalloc(1, sizeof *node->transfers);
     node->transfers->node = node;
-    node->directory.state_path = directory;
+    node->transfers->state_path = directory;
     node->directory.ballast = ballast_open(directory); /* there is none */
     node->transfers->staging.number = STREAM;
     node->transfers->staging.from = LEADER;
