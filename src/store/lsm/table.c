@@ -42,6 +42,11 @@ struct table_node {
 /* Makes what was written before it visible to other lanes. Cheaper than an assignment. */
 #define PUBLISH(place, value) atomic_store_explicit(&(place), value, memory_order_release)
 
+/* gcc 12 does not load an atomic pointer atomically if it is subscripted directly. */
+static version_pointer *versions_of(const struct table_node *node) {
+    return atomic_load_explicit(&node->versions, memory_order_acquire);
+}
+
 struct slot {
     struct table_node *node;
     uint32_t hash;
@@ -221,7 +226,7 @@ void table_prefetch(const struct table *table, uint32_t hash, unsigned depth) {
     else if (depth == 1)
         prefetch_bytes(slot->node, 2 * sizeof *slot->node);
     else if (slot->hash == hash && slot->node->count > 0)
-        prefetch_bytes(slot->node->versions[slot->node->count - 1], sizeof(struct version));
+        prefetch_bytes(versions_of(slot->node)[slot->node->count - 1], sizeof(struct version));
 }
 
 /* ---- changes ---- */
@@ -273,7 +278,7 @@ static void grow_versions(struct table *table, struct table_node *node) {
     node->capacity = 2 * node->capacity + 2;
     versions = take(table, &table->node_memory, node->capacity * sizeof(void *));
     for (uint32_t i = 0; i < node->count; i++)
-        atomic_init(&versions[i], node->versions[i]);
+        atomic_init(&versions[i], versions_of(node)[i]);
     PUBLISH(node->versions, versions);
 }
 
@@ -292,7 +297,7 @@ static void append(struct table *table, struct table_node *node, const struct ve
         memcpy(version + 1, from->record.value, size);
     if (place.index == node->capacity)
         grow_versions(table, node);
-    PUBLISH(node->versions[place.index], version);
+    PUBLISH(versions_of(node)[place.index], version);
     PUBLISH(node->count, place.index + 1);
     if (version->value_id)
         buffer_append(values_of(table, version), &place, sizeof place);
@@ -311,18 +316,18 @@ void table_inherit(struct table *table, struct table_node *node, const struct ro
 
 /* The row number of one of `count` versions, or 0 if it is not part of the history. */
 static uint64_t number_of(const struct table_node *node, uint32_t index, uint32_t count) {
-    const struct version *version = node->versions[index];
+    const struct version *version = versions_of(node)[index];
     uint64_t end;
 
     if (index + 1 == count)
         return node->key.number;
-    end = node->versions[index + 1]->since;
+    end = versions_of(node)[index + 1]->since;
     return version->deleted || version->since == end ? 0 : end;
 }
 
 uint64_t table_add_version(struct table *table, struct table_node *node,
                            const struct state_record *record, uint64_t revision) {
-    const struct version *previous = node->count > 0 ? node->versions[node->count - 1] : NULL;
+    const struct version *previous = node->count > 0 ? versions_of(node)[node->count - 1] : NULL;
     struct version version = {.since = revision, .deleted = !record};
     struct ended_version ended;
 
@@ -355,7 +360,7 @@ const struct row_key *table_undo_last(struct table *table) {
     check(table->undo_log.size > 0);
     table->undo_log.size -= sizeof undo;
     memcpy(&undo, table->undo_log.data + table->undo_log.size, sizeof undo);
-    version = undo.node->versions[--undo.node->count];
+    version = versions_of(undo.node)[--undo.node->count];
     if (version->value_id)
         values_of(table, version)->size -= sizeof(struct version_place);
     table->ended.size = undo.ended_size;
@@ -371,10 +376,10 @@ void table_keep(struct table *table) {
 
 static void make_row(const struct table_node *node, uint32_t index, uint32_t count,
                      struct row *ret) {
-    const struct version *version = node->versions[index];
+    const struct version *version = versions_of(node)[index];
 
     *ret = (struct row){node->key, version->record, version->value_id, version->deleted,
-                        !node->versions[0]->inherited};
+                        !versions_of(node)[0]->inherited};
     ret->key.number = number_of(node, index, count);
 }
 
@@ -390,7 +395,7 @@ bool table_node_latest(const struct table_node *node, struct row *ret) {
 static void enter(struct table_cursor *cursor, const struct table_node *node, bool last) {
     cursor->node = node;
     cursor->count = node->count;
-    while (cursor->count > 0 && node->versions[cursor->count - 1]->sequence >= cursor->savepoint)
+    while (cursor->count > 0 && versions_of(node)[cursor->count - 1]->sequence >= cursor->savepoint)
         cursor->count--;
     cursor->index = cursor->count > 0 && (last || !cursor->with_old) ? cursor->count - 1 : 0;
 }
@@ -400,7 +405,7 @@ static void skip_versions(struct table_cursor *cursor, uint64_t end) {
     for (uint32_t high = cursor->count; cursor->index + 1 < high;) {
         uint32_t middle = (cursor->index + high) / 2;
 
-        if (cursor->node->versions[middle]->since < end)
+        if (versions_of(cursor->node)[middle]->since < end)
             cursor->index = middle;
         else
             high = middle;
@@ -422,8 +427,8 @@ __attribute__((always_inline)) static inline void prefetch(const struct table_no
         return;
     if (node->next[0])
         prefetch_bytes(node->next[0], 2 * sizeof *node);
-    __builtin_prefetch(&node->versions[with_old ? count - 1 : 0]->since);
-    prefetch_bytes(node->versions[with_old ? 0 : count - 1], VERSION_BYTES);
+    __builtin_prefetch(&versions_of(node)[with_old ? count - 1 : 0]->since);
+    prefetch_bytes(versions_of(node)[with_old ? 0 : count - 1], VERSION_BYTES);
 }
 
 bool table_cursor_step(struct table_cursor *cursor, bool backwards) {
