@@ -85,7 +85,7 @@ static void send_trial(struct connection *connection) {
 static void take_status(void *data, Raftkv__V1__Response **response,
                         const struct failure *failure) {
     /* Only nodes of version 6 or later can restrict the status. They check options themselves. */
-    if (*response && needs_login(failure))
+    if (needs_login(failure) && *response)
         conclude(data, PROTOCOL_V6);
     else if (failure)
         try_another_connection(data, failure);

@@ -18,10 +18,8 @@ static struct term_span *last_span(const struct lineage *lineage) {
 }
 
 void lineage_add(struct lineage *lineage, struct term_span span) {
-    struct term_span *last = last_span(lineage);
-
-    if (last && last->term == span.term) {
-        last->last = span.last;
+    if (lineage->count > 0 && last_span(lineage)->term == span.term) {
+        last_span(lineage)->last = span.last;
         return;
     }
     if (lineage->count == lineage->capacity) {

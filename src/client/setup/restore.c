@@ -114,7 +114,7 @@ static int check_same_source(struct new_node *node) {
         (stat(task->arguments->restore, &status) < 0 || S_ISDIR(status.st_mode)))
         return 0;
     r = check_source(node, &contents);
-    if (r != 0 || has_note(node, contents))
+    if (!contents || has_note(node, contents))
         return r;
     (void)store_text_get_number(node->marker.notes, "revision", &revision);
     return failure_set(

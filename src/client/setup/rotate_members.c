@@ -15,10 +15,10 @@ enum {
 
 typedef Raftkv__V1__RotateAuthorityResponse Answer;
 
-#define FOR_EACH_MEMBER(member, rotate)                          \
-    for (struct participant *member = (rotate)->members;         \
-         member < (rotate)->members + (rotate)->count; member++) \
-        if (!member->is_left_out)
+#define FOR_EACH_MEMBER(member, rotate)                              \
+    for (struct participant * (member) = (rotate)->members;          \
+         (member) < (rotate)->members + (rotate)->count; (member)++) \
+        if (!(member)->is_left_out)
 
 void rotate_deinit(struct rotate *rotate) {
     for (size_t i = 0; i < rotate->count; i++)

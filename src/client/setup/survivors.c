@@ -116,7 +116,7 @@ bool survivors_find(struct survivors *survivors, const struct new_node *node) {
             member = asked->status->self;
         if (member)
             note(survivors, i, member, node->cluster_id, own ? &newest : NULL);
-        if (asked && hides_log(member))
+        if (asked && member && hides_log(member))
             strcpy(survivors->newest_damaged, contact->name);
         voters += contact->is_voter;
         answering += contact->is_voter && survivors->answers[i];

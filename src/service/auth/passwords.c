@@ -132,26 +132,31 @@ static struct password_job *take_next(struct password_queue *queue) {
 static void submit_next(struct service *service) {
     struct password_queue *queue = &service->auth->passwords;
     struct password_job *work;
+    struct list answered;
 
+    list_init(&answered);
     while ((work = take_next(queue))) {
         if (!work->checked ||
             !verified_find(&queue->verified, stored_hash(work), work->password, &work->secret)) {
             queue->running = &work->job;
             service->host->submit(service->host, LANE_PASSWORDS, queue->running);
-            return;
+            break;
         }
         work->call->phase = &phase_routing;
         work->checked(work->call, work->revision, &work->secret);
-        job_free(work);
+        list_append(&answered, &work->link);
     }
+    LIST_DRAIN (struct password_job, finished, &answered, link)
+        job_free(finished);
 }
 
 static void done(struct job *job) {
     struct password_job *work = container_of(job, struct password_job, job);
     struct call *call = work->call;
-    struct password_queue *queue = call->service ? &call->service->auth->passwords : NULL;
 
-    if (queue && queue->running == job) {
+    if (call->service && call->service->auth->passwords.running == job) {
+        struct password_queue *queue = &call->service->auth->passwords;
+
         queue->running = NULL;
         if (call->ended && !queue->took_newest)
             queue->newest_first = NEWEST_FIRST_MAX;
