@@ -29,6 +29,7 @@ static void init(struct service *service, const struct service_options *options)
 
 static void deinit(struct service *service) {
     password_queue_deinit(&service->auth->passwords);
+    free(service->auth->ticket_uses);
     free(TAKE(service->auth));
 }
 

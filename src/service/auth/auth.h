@@ -33,7 +33,8 @@ struct renewals {
     uint64_t users[RENEWALS_PER_SECOND]; /* StoredUser.id; 0: none */
 };
 
-enum { TICKET_USE_SETS = 1024, TICKET_USES_IN_SET = 4 };
+/* With 50,000 tickets in use, it is still unlikely that any set overflows. */
+enum { TICKET_USE_SETS = 4096, TICKET_USES_IN_SET = 32 };
 
 /* When a valid ticket was last presented to this node. */
 struct ticket_use {
@@ -47,5 +48,5 @@ struct auth {
     struct renewals renewals;
     uint64_t ticket_lifetime_ms; /* 0: unlimited */
     bool renews_tickets;
-    struct ticket_use ticket_uses[TICKET_USE_SETS][TICKET_USES_IN_SET];
+    struct ticket_use (*ticket_uses)[TICKET_USES_IN_SET]; /* the sets; NULL until the first use */
 };

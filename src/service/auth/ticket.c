@@ -153,10 +153,14 @@ static bool has_expired(const struct service *service, uint64_t issued) {
 /* The ticket's slot, or else the least recently used one of its set, or NULL if uses do not count.
  * The holder of a ticket that was pushed out logs in again. */
 static struct ticket_use *find_use(const struct service *service, uint64_t ticket) {
-    struct ticket_use *set = service->auth->ticket_uses[ticket % TICKET_USE_SETS], *oldest = set;
+    struct auth *auth = service->auth;
+    struct ticket_use *set, *oldest;
 
-    if (!service->auth->renews_tickets)
+    if (!auth->renews_tickets)
         return NULL;
+    if (!auth->ticket_uses)
+        auth->ticket_uses = xcalloc(TICKET_USE_SETS, sizeof *auth->ticket_uses);
+    oldest = set = auth->ticket_uses[ticket % TICKET_USE_SETS];
     for (struct ticket_use *use = set; use < set + TICKET_USES_IN_SET; use++) {
         if (use->ticket == ticket)
             return use;

@@ -6,8 +6,9 @@
 #include <sys/param.h>
 
 #include "base/check.h"
+#include "base/limits.h"
 
-enum { ENTRIES_MAX = 4096 };
+enum { ENTRIES_MAX = USERS_MAX };
 
 /* The two halves of one digest. In the table, the second is combined with the secret by XOR. */
 struct verified_password {

@@ -12,6 +12,7 @@
 #include "proto/bytes.h"
 #include "proto/requests.h"
 #include "service/auth/ticket.h"
+#include "service/auth/verified.h"
 #include "service/feature_list.h"
 #include "service/core/known_roles.h"
 #include "service/watch/watcher.h"
@@ -627,6 +628,39 @@ static void a_ticket_is_bound_to_its_cluster_and_time(void **state) {
     }
     world.now += 1000;
     assert_false(is_valid(bound));
+}
+
+static void the_tickets_of_a_fleet_last_while_they_are_used(void **state) {
+    enum { AGENTS = 10000, LIFETIME_MS = 300 * 1000 };
+    static char tickets[AGENTS][TICKET_MAX + 1];
+    const struct ticket_secret secret = {{1}};
+    Raftkv__V1__PasswordHash *password = new_message(&raftkv__v1__password_hash__descriptor);
+
+    (void)state;
+    have_users(10, "writes-a", WRITER);
+    password->hash = bytes_field_of(xstrdup("hash"));
+    password->ticket_hash = ticket_hash_new(&secret);
+    give_writer_password(password);
+    service_use_etcd_access_rules(world.service);
+    ticket_set_lifetime(world.service, LIFETIME_MS, true);
+    for (size_t i = 0; i < AGENTS; i++, world.now++)
+        ticket_issue(world.service, "writer", &secret, tickets[i]);
+    for (int round = 0; round < 2; round++) {
+        world.now += LIFETIME_MS / 2;
+        for (size_t i = 0; i < AGENTS; i++)
+            assert_true(is_valid(tickets[i]));
+    }
+}
+
+static void the_verified_passwords_of_all_users_are_remembered(void **state) {
+    _cleanup_(verified_deinit) struct verified_passwords verified = {0};
+    struct ticket_secret secret = {{1}};
+
+    (void)state;
+    verified_add(&verified, text_bytes("first"), "password", &secret);
+    for (size_t i = 1; i < USERS_MAX; i++)
+        verified_add(&verified, (struct bytes){(const uint8_t *)&i, sizeof i}, "password", &secret);
+    assert_true(verified_find(&verified, text_bytes("first"), "password", &secret));
 }
 
 /* ---- ranges ---- */
@@ -1279,6 +1313,8 @@ int main(void) {
                                         world_setup, world_teardown),
         IN_A_WORLD(the_leader_checks_an_unbound_ticket_too),
         IN_A_WORLD(a_ticket_is_bound_to_its_cluster_and_time),
+        IN_A_WORLD(the_tickets_of_a_fleet_last_while_they_are_used),
+        IN_A_WORLD(the_verified_passwords_of_all_users_are_remembered),
         cmocka_unit_test(no_user_can_take_all_leases),
         cmocka_unit_test(each_request_is_for_those_whom_the_documentation_names),
         cmocka_unit_test(each_kind_of_request_is_in_the_documentation),
