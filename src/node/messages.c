@@ -53,8 +53,10 @@ static int receive_raft(struct node *node, uint64_t from, Raftkv__V1__PeerMessag
 static void note_forwarded(struct node *node, uint64_t from, uint64_t id) {
     struct known_member *known = known_find(node, from);
 
-    if (known)
-        known->last_forward_id = id;
+    if (!known)
+        return;
+    known->last_forward_id = id;
+    known->forwards_forgotten = false;
 }
 
 static void say_farewell(struct node *node, const struct known_member *known) {

@@ -253,7 +253,7 @@ uint32_t known_member_protocol(void *data, uint64_t member_id);
 /* The newest protocol that all members support; 0 if that of any member is unknown. */
 uint32_t known_common_protocol(void *data);
 uint32_t known_present_protocol(void *data);
-/* Records a hello. If the table is full, it replaces the oldest. */
+/* Records a hello. If the table is full, it replaces the oldest of a node that is no member. */
 void known_remember(struct node *node, const struct identity *from);
 
 /* incarnations.c */

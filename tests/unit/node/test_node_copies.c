@@ -230,14 +230,39 @@ static void a_copy_elects_nobody_before_a_leader_has_moved_it(void **state) {
     }
 }
 
-static void a_member_stays_known_however_many_other_nodes_come_and_go(void **state) {
+static void fill_known_members(void) {
     struct identity other = {.incarnation = 1, .protocol = PROTOCOL_MAX};
 
-    (void)state;
     world_pass(1000);
     for (other.member_id = 1; other.member_id <= KNOWN_MEMBERS_MAX; other.member_id++)
         known_remember(world_node(1), &other);
+}
+
+static void a_member_stays_known_however_many_other_nodes_come_and_go(void **state) {
+    (void)state;
+    fill_known_members();
     assert_int_equal(known_common_protocol(world_node(1)), PROTOCOL_MAX);
+}
+
+static bool has_farewell;
+
+static bool note_farewell(unsigned from, unsigned to, Raftkv__V1__PeerMessage *message) {
+    has_farewell |=
+        from == 1 && to == 4 && message->body_case == RAFTKV__V1__PEER_MESSAGE__BODY_FAREWELL;
+    return true;
+}
+
+static void a_member_that_is_added_after_many_others_gets_a_farewell(void **state) {
+    (void)state;
+    fill_known_members();
+    world_boot(4);
+    assert_int_equal(world_add_voter(1, 4), ERROR_OK);
+    assert_true(world_run(world_agrees, 5000));
+    assert_int_equal(world_put(4, "key", 10), ERROR_OK);
+    world.filter = note_farewell;
+    assert_true(world_shut_down(1));
+    world_settle();
+    assert_true(has_farewell);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, start_three, world_teardown)
@@ -246,6 +271,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(an_old_copy_is_refused_by_nodes_that_were_restarted_since),
         TEST(a_member_stays_known_however_many_other_nodes_come_and_go),
+        TEST(a_member_that_is_added_after_many_others_gets_a_farewell),
         TEST(an_original_is_told_where_a_copy_has_taken_its_place),
         TEST(a_copy_beside_the_original_ends_before_it_takes_part),
         TEST(a_copy_ends_when_the_original_comes_back_to_its_address),
