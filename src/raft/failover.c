@@ -76,19 +76,22 @@ void member_note_restart(struct member *member, uint64_t id) {
  * When a fast link turns slow, TCP's window is still large, and the leader's heartbeats wait in the
  * kernel behind a large value. The arriving bytes then stand in for them. This heartbeat says
  * nothing about the log, and the reply keeps the leader from stepping down. Reads do not depend on
- * heartbeats.
+ * heartbeats. The kernel of a leader that has died goes on sending, but closes the other link.
  */
 void member_receive_part(struct member *member, uint64_t from) {
     Raftkv__V1__AppendEntries heartbeat = RAFTKV__V1__APPEND_ENTRIES__INIT;
+    const struct leader_log known = member->leader_log;
     const char *reason;
 
     if (libraft_followed_leader(&member->raft) != from || member->expelled ||
         DEFECT(PARTS_OF_MESSAGES_IGNORED) ||
-        member_now(member) < member->leader_heard + member->heartbeat * 3 / 2)
+        member_now(member) < member->leader_heard + member->heartbeat * 3 / 2 ||
+        !member->host->linked(member->host, from))
         return;
     heartbeat.term = member->raft.current_term;
     (void)member_receive(member, from, PEER_MESSAGE_OF(APPEND_ENTRIES, append_entries, &heartbeat),
                          &reason);
+    member->leader_log = known;
 }
 
 uint64_t failover_timeout(const struct member *member) {

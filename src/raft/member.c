@@ -229,6 +229,7 @@ void member_note_access(struct member *member, uint64_t revision) {
 static void note_leader(struct member *member, const Raftkv__V1__AppendEntries *append) {
     member_note_access(member, append->access_revision);
     lag_note_commit(member, append->leader_commit);
+    member->leader_log.reported_at = member_now(member);
     member->leader_log.commit_index = append->leader_commit;
     if (append->term > member->leader_log.term ||
         append->leader_last_index > member->leader_log.index) {

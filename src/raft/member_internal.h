@@ -289,9 +289,10 @@ struct member {
 
     uint64_t next_cookie;  /* identifies a load or a request for an identity */
     struct change *change; /* the membership change or transfer in progress, or NULL */
-    struct {
+    struct leader_log {
         uint64_t term, index;
         uint64_t commit_index;
+        uint64_t reported_at; /* host time */
     } leader_log; /* the highest last index that the leader of that term has reported */
 
     /* The state of each file. */

@@ -112,6 +112,7 @@ bool member_is_removed(const struct member *member) {
 void member_get_statistics(const struct member *member, struct member_statistics *ret) {
     *ret = member->statistics;
     ret->leader_heard = member->leader_heard;
+    ret->log_reported = member->leader_log.reported_at;
 }
 
 const struct raft_server *member_newest_server(const struct member *member, uint64_t id) {

@@ -32,7 +32,7 @@ static bool is_in_the_future(const struct service *service, const struct watch *
         return view->serving && member_hears_majority(service->member);
     member_get_statistics(service->member, &statistics);
     return view->leader_last_index > 0 && watch->next.revision > view->leader_last_index + 1 &&
-           statistics.leader_heard > watch->requested_at;
+           statistics.log_reported > watch->requested_at;
 }
 
 static void end_early(struct service *service, struct watch *watch) {

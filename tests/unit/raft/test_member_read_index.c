@@ -174,11 +174,63 @@ static void after_a_pause_even_a_slower_follower_applies_without_delay(void **st
     assert_int_equal(follower->applied, proposal.proposal.index);
 }
 
+static void receive_parts(uint64_t from, uint64_t ms) {
+    for (uint64_t end = world.now + ms; world.now < end; world_pass(HEARTBEAT_MS / 2))
+        for (uint64_t id = 1; id <= 3; id++)
+            if (id != from)
+                member_receive_part(world_node(id)->member, from);
+}
+
+static bool silence_leader(const struct world_message *message,
+                           const Raftkv__V1__PeerMessage *peer) {
+    (void)peer;
+    return message->from != world_leader();
+}
+
+static void parts_of_a_message_keep_the_leader_but_confirm_and_report_nothing(void **state) {
+    const struct member *follower;
+    struct leader_log before;
+    uint64_t leader;
+
+    (void)state;
+    start(3);
+    world_pass(ELECTION_MS);
+    leader = world_leader();
+    follower = world_node(world_other_than(leader))->member;
+    before = follower->leader_log;
+    world.filter = silence_leader;
+    member_confirm(world_node(leader)->member, &confirmation);
+    receive_parts(leader, 5 * ELECTION_MS);
+    assert_int_equal(confirmed + refused, 0);
+    assert_memory_equal(&follower->leader_log, &before, sizeof before);
+    world.filter = NULL;
+    world_pass(HEARTBEAT_MS);
+    assert_int_equal(confirmed, 1);
+}
+
+static bool hears_all(struct host *host, uint64_t id) {
+    (void)host, (void)id;
+    return true;
+}
+
+static void parts_from_a_dead_leader_do_not_delay_the_election(void **state) {
+    uint64_t leader = world_start_stable(3);
+
+    (void)state;
+    world_crash(leader);
+    for (uint64_t id = 1; id <= 3; id++)
+        world_node(id)->host.base.hears = hears_all;
+    receive_parts(leader, 3 * ELECTION_MS / 2);
+    assert_true(world_has_leader());
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, world_teardown)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_leader_that_is_cut_off_confirms_nothing),
+        TEST(parts_of_a_message_keep_the_leader_but_confirm_and_report_nothing),
+        TEST(parts_from_a_dead_leader_do_not_delay_the_election),
         TEST(after_a_pause_even_a_slower_follower_applies_without_delay),
         TEST(a_confirmation_gives_the_index_that_was_committed_when_it_began),
         TEST(the_quickest_voter_is_asked_first_and_the_others_soon_after),
