@@ -97,6 +97,8 @@ void member_confirm(struct member *member, struct proposal *proposal) {
     struct confirmation *confirmation = &member->confirmation;
     uint64_t now = member_now(member);
 
+    if (!needs_answers(member))
+        confirmation->waits_since = now;
     if (confirmation->first) {
         confirmation->last->next = proposal;
     } else {
@@ -144,6 +146,11 @@ uint64_t confirm_deadline(const struct member *member) {
     return needs_answers(member) ? member->confirmation.ask_at : UINT64_MAX;
 }
 
+bool confirm_is_overdue(const struct member *member) {
+    return member_now(member) - member->confirmation.waits_since > member->election_timeout / 2 &&
+           needs_answers(member) && !DEFECT(UNCONFIRMED_TIME_COUNTS);
+}
+
 void confirm_asked(struct member *member, uint64_t from, const Raftkv__V1__ConfirmTerm *confirm) {
     Raftkv__V1__TermConfirmed confirmed = RAFTKV__V1__TERM_CONFIRMED__INIT;
 
@@ -170,6 +177,8 @@ void confirm_answered(struct member *member, uint64_t from,
     if (place == voters->count)
         voters->ids[voters->count++] = from;
     confirmation->answered[place] = confirmed->round;
+    if (is_confirmed(member, confirmed->round))
+        confirmation->waits_since = member_now(member);
 }
 
 void confirm_deinit(struct member *member) {

@@ -57,7 +57,8 @@ bool member_hears_majority(const struct member *member) {
                  (member_progress(member, newest->servers[i].id, &match, &last_contact) &&
                   member_now(member) - last_contact < 3 * member->heartbeat);
     }
-    return member_is_leader(member) && heard > voters / 2;
+    /* Followers also reply to the parts of a large message, behind which all else waits. */
+    return member_is_leader(member) && heard > voters / 2 && !confirm_is_overdue(member);
 }
 
 uint64_t follower_lag(const struct member *member, uint64_t id) {

@@ -178,7 +178,7 @@ struct member_statistics {
     uint64_t log_reported; /* the same for a message that says where the leader's log ends */
 };
 void member_get_statistics(const struct member *member, struct member_statistics *ret);
-/* Leader only: a majority of the voters has answered its last heartbeats. */
+/* Leader only: a majority of the voters has answered its last heartbeats and rounds. */
 bool member_hears_majority(const struct member *member);
 /* The committed configuration (applied here). */
 const struct configuration *member_configuration(const struct member *member);

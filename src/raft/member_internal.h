@@ -208,6 +208,7 @@ struct confirmation {
     uint64_t ended;                /* the number of the round before the first */
     uint64_t term, round;          /* of the last */
     uint64_t started_at, ask_at;
+    uint64_t waits_since; /* for a majority to confirm a further round */
     struct voter_set voters;
     uint64_t answered[MEMBERS_MAX]; /* by each of those: its latest round */
     struct voter_set quickest; /* only these are asked next; empty: all */
@@ -423,6 +424,8 @@ void withdrawal_note_candidate(struct member *member, const struct raft_request_
 /* confirm.c */
 void confirm_advance(struct member *member);
 uint64_t confirm_deadline(const struct member *member);
+/* Whether rounds are in flight, and none has been confirmed for longer than a round trip takes. */
+bool confirm_is_overdue(const struct member *member);
 void confirm_asked(struct member *member, uint64_t from, const Raftkv__V1__ConfirmTerm *confirm);
 void confirm_answered(struct member *member, uint64_t from,
                       const Raftkv__V1__TermConfirmed *confirmed);

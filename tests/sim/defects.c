@@ -19,6 +19,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_CHANGES_READ_STALE] = "changes-read-stale",
     [DEFECT_NEWCOMER_VOTES_AT_ONCE] = "newcomer-votes-at-once",
     [DEFECT_QUOTA_REFUSES_SHRINKING] = "quota-refuses-shrinking",
+    [DEFECT_UNCONFIRMED_TIME_COUNTS] = "unconfirmed-time-counts",
     [DEFECT_STALE_READ] = "stale-read",
     [DEFECT_WATCH_SKIPS_AT_THE_SWITCH] = "watch-skips-at-the-switch",
     [DEFECT_WATCH_SILENT_WITHOUT_LEADER] = "watch-silent-without-leader",

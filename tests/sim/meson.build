@@ -445,7 +445,9 @@ endforeach
 test_slow_links = executable(
   'test_slow_links',
   ['scenario_main.c', 'scenario.c', 'slow_links.c', 'defects.c'],
-  objects: lib_defects.extract_objects('../../src/raft/failover.c', '../../src/raft/send.c', '../../src/node/transfer/snapshot_streams.c'),
+  objects: lib_defects.extract_objects(
+    '../../src/raft/confirm.c', '../../src/raft/failover.c', '../../src/raft/send.c', '../../src/node/transfer/snapshot_streams.c',
+  ),
   c_args: ['-DRAFTKV_DEFECTS'],
   link_whole: lib_sim,
   link_args: sim_link_args,
@@ -456,7 +458,8 @@ test_slow_links = executable(
 test('slow-links', test_slow_links, args: ['1', '12'], suite: 'sim', timeout: 300)
 # Heartbeats wait behind entries; a follower ignores the parts of a large message. Symptom of both: a follower does not hear its leader.
 # Heartbeats that overtake entries are rejected; chunks are repeated after a second. Symptom of both: a link carries too much.
-foreach defect : ['heartbeat-behind-entries', 'parts-of-messages-ignored', 'entries-sent-again', 'chunks-sent-again']
+# The lease clock runs while no round is confirmed. Symptom: a lease expires while its renewal waits.
+foreach defect : ['unconfirmed-time-counts', 'heartbeat-behind-entries', 'parts-of-messages-ignored', 'entries-sent-again', 'chunks-sent-again']
   test('finds-' + defect, test_slow_links, args: ['1', '30', defect], suite: ['sim', 'without-sanitizers'], timeout: 300)
 endforeach
 

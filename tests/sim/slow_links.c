@@ -2,7 +2,7 @@
  * Large values and a snapshot on links of 0.5 to 1 Mbit/s, with round trips of up to 300 ms. The
  * leader and its followers must hear each other all the time, the term must stay, and each transfer
  * must take about the bytes and the time that it needs. The links are so slow because the oracle
- * reads the whole state after each write.
+ * reads the whole state after each write. A lease must last while its renewals wait behind a value.
  */
 #include <inttypes.h>
 
@@ -21,6 +21,7 @@ enum {
     CHATTER = 1000,       /* bytes a second of heartbeats and small writes */
     LEEWAY = 3 * SECOND,  /* for round trips, disks and new connections */
     SMALL_EVERY = 500 * MS,
+    TTL_MS = 2000,
 };
 
 static struct {
@@ -30,6 +31,8 @@ static struct {
     uint64_t puts;
     uint64_t target; /* the index that the absent member has to reach */
     bool stored;
+    uint64_t lease;
+    bool holds_lease, awaits_lease;
 } story;
 
 static struct member_view view_of(const struct machine *machine) {
@@ -79,6 +82,34 @@ static void put(struct machine *machine, unsigned key, size_t size, service_repl
     requests_free(request);
 }
 
+static void note_lease(void *data, const Raftkv__V1__Response *response) {
+    (void)data;
+    must(!response->error, "a request for a lease fails: %s", response->error->message);
+    if (story.lease == 0)
+        story.lease = response->grant_lease->lease;
+    else
+        must(response->renew_leases->n_ended == 0, "a lease expires while its renewal waits");
+    story.awaits_lease = false;
+}
+
+/* Like a client that has one renewal in flight at most. */
+static void hold_lease(void) {
+    Raftkv__V1__Request *request;
+
+    if (story.awaits_lease)
+        return;
+    request = story.lease ? requests_renew_lease(story.lease) : requests_grant_lease(TTL_MS, 0);
+    story.awaits_lease = true;
+    scenario_ask(story.leader, request, note_lease);
+    requests_free(request);
+}
+
+static void pass_with_lease(void) {
+    if (story.holds_lease)
+        hold_lease();
+    scenario_pass(SMALL_EVERY);
+}
+
 /* Writes small values until `done`, which needs `bytes` to cross `hops` links in turn. */
 static void transfer(bool (*done)(void), const struct machine *to, uint64_t bytes, unsigned hops) {
     uint64_t start = world_now(), before = network_sent(story.leader->number, to->number), sent;
@@ -89,9 +120,10 @@ static void transfer(bool (*done)(void), const struct machine *to, uint64_t byte
              "%" PRIu64 " bytes take more than %" PRIu64 " ms, and need %" PRIu64, bytes,
              (world_now() - start) / MS, needed / MS);
         put(story.leader, SMALL_KEY, 16, ignore_response);
-        scenario_pass(SMALL_EVERY);
+        pass_with_lease();
     }
-    scenario_pass(SECOND);
+    pass_with_lease();
+    pass_with_lease();
     sent = network_sent(story.leader->number, to->number) - before;
     must(sent <= bytes + bytes / 20 + (world_now() - start) * CHATTER / SECOND,
          "%" PRIu64 " bytes are sent to %s, which needs %" PRIu64, sent, to->name, bytes);
@@ -186,7 +218,10 @@ void scenario_run(void) {
         story.watched[i] = &machines[i] != story.leader && &machines[i] != absent();
     last_index = view_of(story.leader).last_index;
     machine_crash(absent(), "the power fails");
+    story.holds_lease = true;
+    pass_with_lease();
     bytes = write_large_values();
+    story.holds_lease = false;
     if (compacts)
         compact_past(last_index + 1);
 
