@@ -328,7 +328,7 @@ static uint64_t end_of_sendable(const struct member *member, const struct pipeli
 
 static bool window_is_full(const struct member *member, const struct pipeline *pipeline,
                            uint64_t match) {
-    return pipeline->state == PIPELINE_OPEN &&
+    return pipeline->state == PIPELINE_OPEN && !DEFECT(UNCONFIRMED_BYTES_UNLIMITED) &&
            entries_bytes(&member->entries, match + 1, pipeline->next) >= UNCONFIRMED_BYTES_MAX;
 }
 

@@ -3,7 +3,6 @@
  * must end its watches and stop being ready. The other members must do neither, and the follower
  * must serve again once it has caught up.
  */
-#include "admin.h"
 #include "network.h"
 #include "oracle.h"
 #include "requests.h"
@@ -88,13 +87,7 @@ static void set_reserve(struct machine *machine, uint64_t bytes) {
 }
 
 static void form_cluster(void) {
-    machine_count = VOTERS;
-    for (unsigned i = 1; i <= VOTERS; i++)
-        machine_init(&machines[i], i);
-    machines[1].bootstrap = true;
-    scenario_start_those_due();
-    admin_start(VOTERS, false);
-    scenario_wait_for(admin_settled, 60, "the cluster does not form");
+    scenario_form_cluster(VOTERS, NULL);
     scenario_wait_for(all_are_ready, 10, "the members do not become ready");
 }
 

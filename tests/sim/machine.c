@@ -528,6 +528,7 @@ void machine_start(struct machine *machine) {
         .history_changes = machine->history_changes,
         .history_revisions = machine->history_revisions,
         .history_bytes = machine->history_bytes,
+        .history_keeps_recent = machine->history_keeps_recent,
         .quota_bytes = machine->quota_bytes,
         .read_slice_work = machine->number % 2 ? 20 : 0, /* a few keys, or the default */
         .reserve_bytes = machine->reserve_bytes,

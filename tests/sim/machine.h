@@ -71,6 +71,7 @@ struct machine {
     unsigned auto_promote_voters; /* 0: silent voters are not replaced */
     uint64_t auto_promote_after;  /* ms */
     uint64_t history_ms, history_changes, history_revisions, history_bytes;
+    bool history_keeps_recent;
     uint64_t quota_bytes;
     uint64_t reserve_bytes;    /* 0: the default */
     uint32_t delete_step_keys; /* 0: the default */

@@ -63,7 +63,7 @@ foreach name : [
   'node/messages', 'node/peers/admission', 'node/peers/copies', 'node/peers/incarnations',
   'node/peers/second_cluster', 'node/storage/compaction', 'node/storage/history', 'node/storage/storage', 'node/transfer/snapshot_streams',
   'raft/adding', 'raft/apply', 'raft/codec', 'raft/entries', 'raft/failover', 'raft/guard', 'raft/lag', 'raft/member', 'raft/send',
-  'raft/promotion', 'raft/repairing', 'raft/withdrawal', 'raft/write',
+  'raft/promotion', 'raft/repairing', 'raft/space', 'raft/withdrawal', 'raft/write',
   'node/peers/repair_replies', 'node/repair/start', 'node/repair/steps', 'node/storage/scrubbing', 'store/repair/set_aside',
   'service/core/read_queue', 'service/core/flow_control', 'service/core/forward', 'service/core/known_roles', 'service/core/pinning',
   'service/condition', 'service/core/read_batch', 'service/core/reader_lanes',
@@ -494,6 +494,34 @@ test_quotas = executable(
 test('quotas', test_quotas, args: ['1', '10'], suite: 'sim', timeout: 300)
 # Above the quota, a put of a shorter value is refused too. Symptom: the state differs from the model.
 test('finds-quota-refuses-shrinking', test_quotas, args: ['1', '30', 'quota-refuses-shrinking'], suite: ['sim', 'without-sanitizers'], timeout: 300)
+
+# Each scenario with its number of seeds, the file that has its defects, and those.
+foreach name, how : {
+  # Unconfirmed entries are limited only in number. Symptom: the follower holds too many bytes.
+  'slow_follower': ['1', 'raft/send', ['unconfirmed-bytes-unlimited']],
+  # The default size of the history is a strict limit. Symptom: what was deleted is gone before its time.
+  'large_deletes': ['6', 'node/storage/history', ['large-delete-compacted']],
+  # The leader does not offer its state, or never releases withheld entries. Symptom of both: the member stays behind.
+  'full_member': ['6', 'raft/space', ['full-member-gets-no-state', 'full-member-gets-no-deletes']],
+  # The lease clock is saved every 30 s, whatever the TTL. Symptom: a crash extends a lease too much.
+  'idle_leases': ['6', 'service/lease/checkpoints', ['lease-clock-saved-rarely']],
+}
+  scenario = executable(
+    'test_' + name,
+    ['scenario_main.c', 'scenario.c', name + '.c', 'defects.c'],
+    objects: lib_defects.extract_objects('../../src/@0@.c'.format(how[1])),
+    c_args: ['-DRAFTKV_DEFECTS'],
+    link_whole: lib_sim,
+    link_args: sim_link_args,
+    link_with: [node_libraries, lib_peer],
+    dependencies: [dep_proto, node_dependencies],
+    include_directories: includes,
+  )
+  test(name.replace('_', '-'), scenario, args: ['1', how[0]], suite: 'sim', timeout: 300)
+  foreach defect : how[2]
+    test('finds-' + defect, scenario, args: ['1', '30', defect], suite: ['sim', 'without-sanitizers'], timeout: 300)
+  endforeach
+endforeach
 
 test_retention = executable(
   'test_retention',

@@ -3,7 +3,6 @@
  * new leader may find the data above its own. All must apply what the model does, and the data must
  * never exceed the largest quota, however many puts are in flight.
  */
-#include "admin.h"
 #include "node/storage/storage.h"
 #include "oracle.h"
 #include "requests.h"
@@ -39,22 +38,14 @@ static bool has_refused(void) {
     return refused > 0;
 }
 
-static void form_cluster(void) {
-    machine_count = VOTERS;
-    for (unsigned i = 1; i <= VOTERS; i++) {
-        machine_init(&machines[i], i);
-        machines[i].bootstrap = i == 1;
-        machines[i].snapshot_entries = chance_between(5, 50);
-        machines[i].trailing_entries = chance_between(1, 10);
-        machines[i].quota_bytes = QUOTA_MAX / i;
-    }
-    scenario_start_those_due();
-    admin_start(VOTERS, false);
-    scenario_wait_for(admin_settled, 60, "the cluster does not form");
+static void configure(struct machine *machine) {
+    machine->snapshot_entries = chance_between(5, 50);
+    machine->trailing_entries = chance_between(1, 10);
+    machine->quota_bytes = QUOTA_MAX / machine->number;
 }
 
 void scenario_run(void) {
-    form_cluster();
+    scenario_form_cluster(VOTERS, configure);
     scenario_wait_for(has_refused, 60, "no put is refused");
     for (unsigned round = 0; round < ROUNDS; round++) {
         for (uint64_t steps = chance_between(10, 60); steps > 0; steps--) {

@@ -306,6 +306,10 @@ Raftkv__V1__Request *requests_put(uint64_t number, unsigned key, size_t size) {
     return new_request(number, RAFTKV__V1__REQUEST__BODY_PUT, new_put(number, key, size));
 }
 
+Raftkv__V1__Request *requests_delete(uint64_t number, unsigned key) {
+    return new_request(number, RAFTKV__V1__REQUEST__BODY_DELETE, new_delete(key));
+}
+
 Raftkv__V1__Request *requests_get(uint64_t number, unsigned key) {
     return new_request(number, RAFTKV__V1__REQUEST__BODY_GET, new_get(key));
 }

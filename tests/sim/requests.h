@@ -16,6 +16,7 @@ struct requests_options {
 Raftkv__V1__Request *requests_draw(const struct requests_options *options, uint64_t number,
                                    uint64_t answered);
 Raftkv__V1__Request *requests_put(uint64_t number, unsigned key, size_t size);
+Raftkv__V1__Request *requests_delete(uint64_t number, unsigned key);
 Raftkv__V1__Request *requests_get(uint64_t number, unsigned key);
 Raftkv__V1__Request *requests_list(uint64_t answered);
 /* The next page of a list, as large as the last one. */

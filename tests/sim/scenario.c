@@ -1,9 +1,11 @@
 #include "scenario.h"
 
+#include "admin.h"
 #include "base/memory.h"
 #include "network.h"
 #include "oracle.h"
 #include "proto/copy.h"
+#include "requests.h"
 
 uint64_t scenario_start_at[MACHINES_MAX + 1];
 
@@ -33,6 +35,19 @@ void scenario_wait_for(bool (*condition)(void), unsigned seconds, const char *co
         scenario_start_those_due();
         scenario_pass(100 * MS);
     }
+}
+
+void scenario_form_cluster(unsigned voters, void (*configure)(struct machine *machine)) {
+    machine_count = voters;
+    for (unsigned i = 1; i <= voters; i++) {
+        machine_init(&machines[i], i);
+        machines[i].bootstrap = i == 1;
+        if (configure)
+            configure(&machines[i]);
+    }
+    scenario_start_those_due();
+    admin_start(voters, false);
+    scenario_wait_for(admin_settled, 60, "the cluster does not form");
 }
 
 void scenario_isolate(unsigned number, bool isolated) {
@@ -78,6 +93,23 @@ void scenario_ask(struct machine *machine, Raftkv__V1__Request *request, service
     service_handle_for(node_service(machine->node), message_copy(&request->base),
                        &(struct service_caller){.door = "", .asker.machine = true, .reply = reply});
     machine_turn(machine);
+}
+
+static bool has_succeeded;
+
+static void note_success(void *data, const Raftkv__V1__Response *response) {
+    (void)data;
+    must(!response->error, "a request fails: %s", response->error->message);
+    has_succeeded = true;
+}
+
+void scenario_complete(Raftkv__V1__Request *request) {
+    must(oracle_leader(), "there is no leader");
+    has_succeeded = false;
+    scenario_ask(oracle_leader(), request, note_success);
+    requests_free(request);
+    while (!has_succeeded)
+        scenario_pass(MS);
 }
 
 void scenario_write(void) {

@@ -22,6 +22,9 @@ void scenario_pass(uint64_t time);
 void scenario_start_those_due(void);
 void scenario_wait_for(bool (*condition)(void), unsigned seconds, const char *complaint);
 
+/* Forms a cluster of so many voters. `configure` changes the settings of each, and may be NULL. */
+void scenario_form_cluster(unsigned voters, void (*configure)(struct machine *machine));
+
 void scenario_isolate(unsigned number, bool isolated);
 /* A crash, pause or partition, or the end of all partitions. */
 void scenario_inject_fault(void);
@@ -30,6 +33,8 @@ void scenario_heal(void);
 
 /* As an administrator. There is no reply if the machine crashes. */
 void scenario_ask(struct machine *machine, Raftkv__V1__Request *request, service_reply reply);
+/* Sends the request to the leader, frees it, and waits until it has succeeded. */
+void scenario_complete(Raftkv__V1__Request *request);
 /* Gives the oracle committed entries that a later leader must have. */
 void scenario_write(void);
 

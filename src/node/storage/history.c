@@ -340,7 +340,8 @@ static struct retention find_retention(struct node *node, enum compactor compact
 
     if (compactor == COMPACTOR_FALLBACK)
         return retention_as_fallback(configured);
-    if (history->keeps_recent && history->extent.state.bytes > configured.bytes)
+    if (history->keeps_recent && history->extent.state.bytes > configured.bytes &&
+        !DEFECT(LARGE_DELETE_COMPACTED))
         configured = retention_keeping_recent(configured, space);
     /* The tail of a full disk must not protect changes that have expired anyway. */
     if (disks_are_full && configured.tail.changes == 0 && configured.revisions == 0 &&

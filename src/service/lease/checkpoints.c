@@ -235,7 +235,7 @@ static void propose(struct service *service, bool completes_handover) {
 
 /* What a crash may add to the shortest saved lease, less the time until the next review. */
 static uint64_t longest_period(const struct checkpoints *checkpoints) {
-    uint64_t periods = 0;
+    uint64_t periods = DEFECT(LEASE_CLOCK_SAVED_RARELY) ? CLOCK_PERIODS_MAX : 0;
 
     while (periods < CLOCK_PERIODS_MAX && checkpoints->saved_by_period[periods] == 0)
         periods++;

@@ -1,0 +1,57 @@
+/*
+ * A member without disk space is sent no large values, and the deletes that would free it come
+ * after them. It must catch up without further writes: from a snapshot if the remaining data fits
+ * into the reserve, even after faults, and otherwise from the log.
+ */
+#include "oracle.h"
+#include "requests.h"
+#include "scenario.h"
+
+enum { VOTERS = 3, VALUE_SIZE = 8000, KEYS = 12, RESERVE = 5 * VALUE_SIZE, GROUP_ENTRIES = 256 };
+
+void scenario_check(void) {
+}
+
+static void configure(struct machine *machine) {
+    machine->reserve_bytes = RESERVE;
+    machine->log_file_size = 16384; /* the reserve is at least two files */
+    machine->history_ms = 2000;
+}
+
+/* No disk is as large as this reserve. */
+static void fill(struct machine *machine) {
+    machine_crash(machine, "its settings change");
+    machine->reserve_bytes = UINT64_C(1) << 50;
+    scenario_pass(SECOND);
+    scenario_wait_for(oracle_agree, 60, "the full member does not return");
+    scenario_pass(3 * SECOND);
+}
+
+void scenario_run(void) {
+    bool fits = chance_one_in(2);
+    uint64_t number = 0, installs;
+
+    scenario_form_cluster(VOTERS, configure);
+    for (unsigned key = 0; key < KEYS; key++)
+        scenario_complete(requests_put(++number, key, VALUE_SIZE));
+    /* The leader knows the size of entries only in groups, so start a new one. */
+    while (model_last() < GROUP_ENTRIES)
+        scenario_complete(requests_put(++number, KEYS, 24));
+    scenario_wait_for(oracle_agree, 60, "the members do not agree");
+    fill(&machines[oracle_leader()->number % VOTERS + 1]);
+    scenario_complete(requests_put(++number, KEYS, VALUE_SIZE));
+    scenario_pass(chance_between(2, 12) * SECOND);
+    must(!oracle_agree(), "the full member is sent a large value");
+
+    installs = oracle_figures()->installs;
+    for (unsigned key = fits ? 1 : KEYS / 2; key < KEYS; key++)
+        scenario_complete(requests_delete(++number, key));
+    for (uint64_t faults = fits ? chance_below(8) : 0; faults > 0; faults--) {
+        scenario_start_those_due();
+        scenario_inject_fault();
+        scenario_pass(SECOND);
+    }
+    scenario_heal();
+    scenario_wait_for(oracle_agree, 60, "the full member does not get the deletes");
+    must(fits || oracle_figures()->installs == installs, "a snapshot exceeds the reserve");
+}
