@@ -65,12 +65,6 @@ struct pipeline {
     uint64_t link_epoch; /* in which that was sent */
     uint64_t large_at;   /* index of a value that the server has no room for; 0: none */
     uint64_t released_until; /* values up to this index are sent although it has no room */
-    struct withholding {     /* space.c; valid while `index` is large_at */
-        uint64_t index;
-        uint64_t peak_bytes; /* of the leader's state since then */
-        uint64_t offer_at;   /* host time */
-        bool offers_state;
-    } withholding;
     bool loading;
     uint64_t cookie; /* of the load under way */
 };
@@ -79,6 +73,12 @@ struct pipeline {
 struct sender {
     uint64_t id;
     struct pipeline pipeline;
+    struct withholding { /* space.c; outlasts pipelines, and is valid while `index` is large_at */
+        uint64_t index;
+        uint64_t peak_bytes; /* of the leader's state since then */
+        uint64_t offer_at;   /* host time */
+        bool offers_state;
+    } withholding;
     uint64_t heartbeat_at;  /* host time of the next one; 0: libraft has not asked for any */
     uint64_t last_contact;  /* host time of its last answer; 0: never */
     uint64_t commit_index;  /* up to which it was sent that entries are committed */

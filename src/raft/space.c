@@ -168,8 +168,8 @@ enum { OFFER_MS = 5000 };
 bool space_offers_state(const struct member *member, uint64_t id) {
     const struct sender *sender = member_sender(member, id);
 
-    return sender && sender->pipeline.withholding.offers_state &&
-           sender->pipeline.withholding.index == sender->pipeline.large_at;
+    return sender && sender->withholding.offers_state &&
+           sender->withholding.index == sender->pipeline.large_at;
 }
 
 /*
@@ -180,7 +180,7 @@ bool space_offers_state(const struct member *member, uint64_t id) {
 static void relieve(struct member *member, struct sender *sender, uint64_t state_bytes,
                     uint64_t reserve) {
     struct pipeline *pipeline = &sender->pipeline;
-    struct withholding *withholding = &pipeline->withholding;
+    struct withholding *withholding = &sender->withholding;
     uint64_t now = member_now(member);
     uint64_t withheld =
         entries_bytes(&member->entries, pipeline->large_at, member->applied_index + 1);

@@ -1,7 +1,7 @@
 /*
  * A member without disk space is sent no large values, and the deletes that would free it come
  * after them. It must catch up without further writes: from a snapshot if the remaining data fits
- * into the reserve, even after faults, and otherwise from the log.
+ * into the reserve, even after faults, and otherwise from the log, even if it was down meanwhile.
  */
 #include "oracle.h"
 #include "requests.h"
@@ -30,6 +30,7 @@ static void fill(struct machine *machine) {
 void scenario_run(void) {
     bool fits = chance_one_in(2);
     uint64_t number = 0, installs;
+    struct machine *full;
 
     scenario_form_cluster(VOTERS, configure);
     for (unsigned key = 0; key < KEYS; key++)
@@ -38,12 +39,17 @@ void scenario_run(void) {
     while (model_last() < GROUP_ENTRIES)
         scenario_complete(requests_put(++number, KEYS, 24));
     scenario_wait_for(oracle_agree, 60, "the members do not agree");
-    fill(&machines[oracle_leader()->number % VOTERS + 1]);
+    full = &machines[oracle_leader()->number % VOTERS + 1];
+    fill(full);
     scenario_complete(requests_put(++number, KEYS, VALUE_SIZE));
     scenario_pass(chance_between(2, 12) * SECOND);
     must(!oracle_agree(), "the full member is sent a large value");
 
     installs = oracle_figures()->installs;
+    if (chance_one_in(2)) {
+        machine_crash(full, "the power fails");
+        scenario_start_at[full->number] = world_now() + chance_below(10) * SECOND;
+    }
     for (unsigned key = fits ? 1 : KEYS / 2; key < KEYS; key++)
         scenario_complete(requests_delete(++number, key));
     for (uint64_t faults = fits ? chance_below(8) : 0; faults > 0; faults--) {

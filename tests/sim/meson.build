@@ -519,7 +519,7 @@ foreach name, how : {
   )
   test(name.replace('_', '-'), scenario, args: ['1', how[0]], suite: 'sim', timeout: 300)
   foreach defect : how[2]
-    test('finds-' + defect, scenario, args: ['1', '30', defect], suite: ['sim', 'without-sanitizers'], timeout: 300)
+    test('finds-' + defect, scenario, args: ['1', '100', defect], suite: ['sim', 'without-sanitizers'], timeout: 300)
   endforeach
 endforeach
 
