@@ -496,18 +496,19 @@ test('quotas', test_quotas, args: ['1', '10'], suite: 'sim', timeout: 300)
 test('finds-quota-refuses-shrinking', test_quotas, args: ['1', '30', 'quota-refuses-shrinking'], suite: ['sim', 'without-sanitizers'], timeout: 300)
 
 # Each scenario with its number of seeds, the file that has its defects, and those.
-foreach name, how : {
+foreach program, how : {
   # Unconfirmed entries are limited only in number. Symptom: the follower holds too many bytes.
-  'slow_follower': ['1', 'raft/send', ['unconfirmed-bytes-unlimited']],
+  'test_slow_follower': ['1', 'raft/send', ['unconfirmed-bytes-unlimited']],
   # The default size of the history is a strict limit. Symptom: what was deleted is gone before its time.
-  'large_deletes': ['6', 'node/storage/history', ['large-delete-compacted']],
+  'test_large_deletes': ['6', 'node/storage/history', ['large-delete-compacted']],
   # The leader does not offer its state, or never releases withheld entries. Symptom of both: the member stays behind.
-  'full_member': ['6', 'raft/space', ['full-member-gets-no-state', 'full-member-gets-no-deletes']],
+  'test_full_member': ['6', 'raft/space', ['full-member-gets-no-state', 'full-member-gets-no-deletes']],
   # The lease clock is saved every 30 s, whatever the TTL. Symptom: a crash extends a lease too much.
-  'idle_leases': ['6', 'service/lease/checkpoints', ['lease-clock-saved-rarely']],
+  'test_idle_leases': ['6', 'service/lease/checkpoints', ['lease-clock-saved-rarely']],
 }
+  name = program.replace('test_', '')
   scenario = executable(
-    'test_' + name,
+    program,
     ['scenario_main.c', 'scenario.c', name + '.c', 'defects.c'],
     objects: lib_defects.extract_objects('../../src/@0@.c'.format(how[1])),
     c_args: ['-DRAFTKV_DEFECTS'],
