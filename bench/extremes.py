@@ -10,7 +10,7 @@ from queue import SimpleQueue
 
 from etcd_api import ALL_KEYS, EtcdApi, find_leader
 from scenarios import Rows, Scenario, each, running
-from sides import WITH_ETCD_PORT, BenchSide
+from sides import WITH_ETCD_PORT, BenchSide, NewMember, Raftkv, wait_until
 from storage import resized
 
 EVENT = "put to event at a follower, ms"
@@ -18,6 +18,12 @@ SORTED = "a range of 300,000 keys by revision, CPU s"
 LOGIN = "a repeated login, CPU ms"
 TRICKLE = "a put every 2 s, GB written a day"
 LEASE = "one idle lease, GB written a day"
+COPIES = ("a backup", "a new member, on the leader", "a new member, on itself")
+AMOUNTS = ("1 GB", "10 GB")  # with the default of --objects
+
+
+def copy_title(copy: str, amount: str) -> str:
+    return f"{copy}, at {amount}, CPU s for each GB"
 
 
 def cpu_seconds(side: BenchSide, work: Callable[[], object]) -> float:
@@ -118,20 +124,36 @@ def quiet_writes(options: Namespace) -> Rows:
         yield TRICKLE, written_a_day(sides, steps, lambda api: api.start_put(60).result())
 
 
-def large_backup(options: Namespace) -> Rows:
+def new_member_seconds(side: Raftkv) -> tuple[float, float]:
+    """The CPU time of the leader and of the new member."""
+
+    def catch_up() -> None:
+        wait_until("adding a member", lambda: side.control("add-nonvoter", new.title, new.peer))
+        side.control("put", "added", new.peer)
+        while new.control("get", "added", "--stale").get("value") != new.peer:
+            time.sleep(0.5)
+
+    with NewMember("new", side.options) as new:
+        seconds = cpu_seconds(side, catch_up), new.wait_until_idle()
+        side.control("member", "remove", new.title)
+    return seconds
+
+
+def large_copies(options: Namespace) -> Rows:
     """Not etcd, whose quota is 8 GiB."""
     size = 4000
     count = resized(options, 250000, size).objects
     with running(options, 0, 0, nodes=1, only=("raftkv",)) as sides:
         for side in sides:
-            for first, end in (0, count), (count, 10 * count):
+            assert isinstance(side, Raftkv)
+            for amount, (first, end) in zip(AMOUNTS, [(0, count), (count, 10 * count)]):
                 load_scattered(side, first, end, size)
-                seconds = cpu_seconds(side, EtcdApi(side.etcd_endpoints[0]).backup_bytes)
-                gigabytes = end * size / 1e9
-                yield f"a backup of {gigabytes:g} GB, CPU s for each GB", {side.title: seconds / gigabytes}
+                backup = cpu_seconds(side, EtcdApi(side.etcd_endpoints[0]).backup_bytes)
+                for copy, seconds in zip(COPIES, [backup, *new_member_seconds(side)]):
+                    yield copy_title(copy, amount), {side.title: seconds / (end * size / 1e9)}
 
 
 ALL: dict[str, Scenario] = {
     scenario.__name__.replace("_", "-"): scenario
-    for scenario in (quiet_events, sorted_range, logins, quiet_writes, large_backup)
+    for scenario in (quiet_events, sorted_range, logins, quiet_writes, large_copies)
 }

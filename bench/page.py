@@ -84,6 +84,14 @@ def print_tables(facts: dict[str, str], figures: Figures) -> None:
         print_head(heading, "etcd", "raftkv", "raftkv : etcd", *others.values())
         for title in rows_of(heading):
             print_row(title, *map(cell, [*compared(figures, title), *map(figures[title].get, others)]))
+    print_copies(figures)
+
+
+def print_copies(figures: Figures) -> None:
+    print_head("CPU seconds for each GB", *extremes.AMOUNTS, " : ".join(reversed(extremes.AMOUNTS)))
+    for copy in extremes.COPIES:
+        small, large = (figures[extremes.copy_title(copy, size)].get("raftkv") for size in extremes.AMOUNTS)
+        print_row(copy, *map(cell, [small, large, large / small if small and large else None]))
 
 
 def advantages(figures: Figures, heading: str) -> dict[str, float]:

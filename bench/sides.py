@@ -380,6 +380,19 @@ class RaftkvWithGrpc(Raftkv):
     program = "etcd-bench"
 
 
+class NewMember(Raftkv):
+    """An empty node that waits to be added to a cluster."""
+
+    def start(self) -> None:
+        client, self.peer = self.addresses(2)
+        self.native_endpoints, file = [client], self.directory / "new.conf"
+        file.write_text(
+            f"[Node]\nListenClients={client}\nListenPeers={self.peer}\nDataDirectory={self.directory}/data\n"
+        )
+        daemon = str(self.options.build / "src/daemon/raftkvd")
+        self.spawn(self.title, [daemon, self.title, f"--config={file}", "--bus=none"])
+
+
 class Baseline(Raftkv):
     """Another build of raftkvd, such as an earlier release."""
 
