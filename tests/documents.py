@@ -41,8 +41,13 @@ def examples(page):
     return [(command, shown) for block in listed for _, command, shown in commands(block)]
 
 
+# The manual shows the status as a terminal does.
+STATUS_ON_TERMINAL = "NO_COLOR=1 script --quiet --return --command 'raftkvctl status' /dev/null < /dev/null"
+
+
 def form(line):
     """A line without what differs from run to run: ids, numbers and the width of columns."""
+    line = re.sub(r"^(History: from revision \d+),.*", r"\1", line)  # the units of its age and size vary
     line = re.sub(r"\b[0-9a-f]{16}\b", "ID", line)
     return " ".join(re.sub(r"\d+([.,]\d+)*", "N", line).split())
 

@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 
 import pytest
-from documents import blocks, form, section
+from documents import STATUS_ON_TERMINAL, blocks, form, section
 
 from application import AS_SHOP, SHOP, Load
 from hosts import Host, wait_until
@@ -67,7 +67,7 @@ class Site:
                 self.token = found[0]
                 self.tokens.append(self.token)
             if command == "raftkvctl status":  # a member may not have met the others yet
-                wait_until(shown, lambda: forms(host.run("bash", "-c", script)) == forms(shown))
+                wait_until(shown, lambda: forms(host.run("bash", "-c", STATUS_ON_TERMINAL)) == forms(shown))
             else:
                 assert forms(said) == forms(shown), f"{command}: {said}"
 

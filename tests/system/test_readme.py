@@ -2,7 +2,7 @@
 what the page shows, but for numbers, ids and times."""
 
 import pytest
-from documents import blocks, commands, form, section
+from documents import STATUS_ON_TERMINAL, blocks, commands, form, section
 
 from cluster import Node
 from hosts import Host, wait_until
@@ -87,6 +87,7 @@ def test_the_tour_goes_as_shown(host):
             continue
         # The journal gets what is said a moment later, and a follower the last commit.
         if command.startswith(("journalctl", "raftkvctl status")):
+            command = command.replace("raftkvctl status", STATUS_ON_TERMINAL)
             wait_until(f"{command} shows {shown}", lambda: as_shown(host.run("bash", "-c", command).splitlines(), shown))
             continue
         said = host.run("bash", "-c", command).splitlines()

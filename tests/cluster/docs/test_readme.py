@@ -5,7 +5,7 @@ import re
 import socket
 from pathlib import Path
 
-from documents import REPOSITORY, blocks, commands, form, section
+from documents import REPOSITORY, STATUS_ON_TERMINAL, blocks, commands, form, section
 from lib.cluster import BUILD, RAFTKVD, assert_no_complaint, free_port, run
 from lib.shell import Shell
 from lib.waiting import wait_until
@@ -39,7 +39,7 @@ class Reader:
         said = shell.run(self.own(command))
         # How others are is asked of them, and the last commit is told them a little later.
         if shown and "raftkvctl status" in command:
-            wait_until(f"the status is {shown}", lambda: as_shown(shell.run("raftkvctl status")))
+            wait_until(f"the status is {shown}", lambda: as_shown(shell.run(STATUS_ON_TERMINAL)))
         else:
             assert as_shown(said), f"{command}: {said}"
 
