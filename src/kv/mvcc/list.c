@@ -9,12 +9,14 @@
 
 #include <sys/param.h>
 
+#include "base/prefetch.h"
 #include "kv/mvcc/item.h"
 
 enum {
     HEAP_WORK = 4,                               /* of one insertion or removal */
     ITEM_OVERHEAD = sizeof(struct kv_item) + 16, /* with that of malloc() */
     SMALL_VALUE_MAX = 256, /* keeping such a value is cheaper than looking it up later */
+    PREFETCHED_ITEMS = 8,
 };
 
 /* ---- a binary heap, with the item that sorts last at index 0 ---- */
@@ -35,8 +37,8 @@ static int order_by(Raftkv__V1__SortTarget target, const struct kv_item *a,
 }
 
 /* Whether `a` comes before `b` in the list. */
-static bool sorts_before(const struct kv_list_options *options, const struct kv_item *a,
-                         const struct kv_item *b) {
+static inline bool sorts_before(const struct kv_list_options *options, const struct kv_item *a,
+                                const struct kv_item *b) {
     int order = order_by(options->sort, a, b);
 
     if (order == 0)
@@ -54,21 +56,22 @@ static void heap_push(const struct kv_list_options *options, struct kv_item *ite
     items[hole] = item;
 }
 
-/* Moves the top to items[count - 1], and leaves a heap of the items before it. */
+/* Moves the top to items[count - 1], and leaves a heap of the items before it. The item that this
+ * displaces nearly always belongs at the bottom, so the search for its place starts there. */
 static void heap_pop(const struct kv_list_options *options, struct kv_item *items, size_t count) {
     struct kv_item item = items[--count];
     size_t hole = 0;
 
     items[count] = items[0];
     for (size_t child = 1; child < count; child = 2 * hole + 1) {
-        if (child + 1 < count && sorts_before(options, &items[child], &items[child + 1]))
-            child++;
-        if (!sorts_before(options, &item, &items[child]))
-            break;
+        if (4 * child + 11 <= count)
+            prefetch_bytes(&items[4 * child + 3], 8 * sizeof *items); /* two levels further down */
+        child += child + 1 < count && sorts_before(options, &items[child], &items[child + 1]);
         items[hole] = items[child];
         hole = child;
     }
     items[hole] = item;
+    heap_push(options, items, hole + 1);
 }
 
 /* ---- pages ---- */
@@ -323,6 +326,22 @@ int kv_list(struct kv_slice *slice, const struct kv_list_options *options, struc
     return r;
 }
 
+static int copy_with_value(const struct page *page, const struct kv_item *from,
+                           struct kv_item *ret) {
+    struct kv_item item = *from;
+
+    if (!page->options->keys_only && from->omitted_size > 0) {
+        struct state_record record;
+        int r = kv_lookup(page->slice, item_key(from), false, &record);
+
+        if (r != 0)
+            return r;
+        item = item_borrow(item_key(from), &record, true);
+    }
+    *ret = item_copy_to(&item, arena_take(&page->list->memory, item.key_size + item.value_size));
+    return 0;
+}
+
 int kv_list_take(struct kv_slice *slice, const struct kv_list_options *options,
                  const struct kv_list *ahead, size_t first, struct kv_list *list) {
     struct page page = {slice, options, list, list->unfinished};
@@ -333,7 +352,7 @@ int kv_list_take(struct kv_slice *slice, const struct kv_list_options *options,
     while (first + list->count < ahead->count) {
         const struct kv_item *next = &ahead->items[first + list->count];
         struct kv_item item;
-        int r = 0;
+        int r;
 
         if (!has_room(options, list, next)) {
             set_next(list, item_key(next));
@@ -341,10 +360,9 @@ int kv_list_take(struct kv_slice *slice, const struct kv_list_options *options,
         }
         if (slice->work == 0)
             return KV_AGAIN;
-        if (options->keys_only || next->omitted_size == 0)
-            item = item_copy(next);
-        else
-            r = kv_get(slice, item_key(next), &item);
+        if (first + list->count + PREFETCHED_ITEMS < ahead->count)
+            prefetch_bytes(next[PREFETCHED_ITEMS].key, SMALL_VALUE_MAX);
+        r = copy_with_value(&page, next, &item);
         if (r != 0)
             return r;
         kv_slice_spend(slice, 1 + next->value_size / KV_BYTES_PER_WORK);

@@ -5,7 +5,7 @@
 
 #include "base/arena.h"
 #include "base/check.h"
-#include "store/lsm/file/prefetch.h"
+#include "base/prefetch.h"
 
 enum {
     LEVELS_MAX = 12,

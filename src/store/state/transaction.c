@@ -3,7 +3,6 @@
 
 #include "base/check.h"
 #include "base/defect.h"
-#include "store/lsm/file/prefetch.h"
 
 static struct state_savepoint savepoint(const struct state *state) {
     return (struct state_savepoint){state->header, table_savepoint(state->tables[STATE_ACTIVE])};

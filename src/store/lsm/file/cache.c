@@ -1,6 +1,6 @@
 #include "store/lsm/file/cache.h"
 
-#include "store/lsm/file/prefetch.h"
+#include "base/prefetch.h"
 
 enum { BYTES_PER_BUCKET = 512, BUCKETS_PER_REFUSAL = 4, LARGEST_SHARE = 8 };
 

@@ -42,6 +42,8 @@ void block_cache_add(struct block_cache *cache, struct block *block);
 struct block *block_cache_peek(struct block_cache *cache, uint64_t file_number, uint64_t offset);
 void block_cache_remove(struct block_cache *cache, struct block *block);
 
+/* A lookup follows pointers. Each pass over a batch of lookups prefetches one step further. */
+enum { PREFETCH_DEPTHS = 3 };
 /* Prefetches a small block's bucket (depth 0), its header (1) or its data (2). */
 void block_cache_prefetch(struct block_cache *cache, uint64_t file_number, uint64_t offset,
                           unsigned depth);

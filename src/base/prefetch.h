@@ -3,9 +3,6 @@
 
 #include <stddef.h>
 
-/* A lookup follows pointers. Each pass over a batch of lookups prefetches one step further. */
-enum { PREFETCH_DEPTHS = 3 };
-
 /* Without inlining, gcc takes the function for one without effect and drops the call. */
 __attribute__((always_inline)) static inline void prefetch_bytes(const void *data, size_t size) {
     enum { LINE = 64 };
