@@ -139,6 +139,13 @@ static int flush(struct loader *loader) {
     return r;
 }
 
+/* The history stays in small files, which expire one by one. */
+static size_t table_limit(const struct loader *loader, const struct row_key *key) {
+    return key->space == SPACE_KEYS && key->number == ROW_CURRENT
+               ? lasting_value_file_size(loader->layout, &loader->sizes)
+               : loader->sizes.file;
+}
+
 /* Each old version gets a node of its own, so the order of items does not matter. */
 static int add(struct loader *loader, const struct row_key *key,
                const struct state_record *record) {
@@ -152,7 +159,7 @@ static int add(struct loader *loader, const struct row_key *key,
     table_keep(loader->table);
     if (key->number == ROW_CURRENT && table_node_latest(node, &row))
         lsm_header_count(&loader->layout->header, &row, 1);
-    return table_bytes(loader->table) >= loader->sizes.file ? flush(loader) : 0;
+    return table_bytes(loader->table) >= table_limit(loader, key) ? flush(loader) : 0;
 }
 
 static int add_row(void *loader, const struct row *row) {

@@ -340,6 +340,22 @@ static void the_history_of_a_received_state_expires_file_by_file(void **fixture)
     assert_in_range(merged_bytes() - merged, 0, history / 4);
 }
 
+static void the_values_of_a_large_received_state_are_not_written_again(void **fixture) {
+    enum { SMALL_FILE_SIZE = 32 * 1024, SIZE = 1000, TOTAL = 400 * SMALL_FILE_SIZE };
+    uint64_t merged;
+
+    (void)fixture;
+    for (uint64_t i = 0; i < TOTAL / SIZE; i++)
+        put(i, SIZE);
+    settle(MERGE_QUIET);
+    state_close(test.state);
+    test.options.file_size = SMALL_FILE_SIZE;
+    test.state = open_state_with(&test.options);
+    merged = merged_bytes();
+    replace_by_a_received_copy();
+    assert_in_range(merged_bytes() - merged, 0, TOTAL / 10);
+}
+
 static int count_opens(const struct system_call *call) {
     test.opens += strstr(call->name, "open") != NULL;
     return SYSTEM_CALL_IS_MADE;
@@ -375,6 +391,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_list_of_values_of_400_bytes_reads_at_most_twice_its_size),
         TEST(a_snapshot_of_more_files_than_can_be_open_does_not_open_one_for_each_value),
+        TEST(the_values_of_a_large_received_state_are_not_written_again),
         TEST(a_list_of_values_of_1_kib_reads_at_most_twice_its_size),
         TEST(a_list_of_values_of_4_kib_reads_at_most_twice_its_size),
         TEST(a_list_of_many_value_files_reads_each_page_once),

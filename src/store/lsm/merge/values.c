@@ -208,6 +208,10 @@ static bool wants_fewer_files(const struct merge_step *step, uint64_t weight) {
            layout->header.live_bytes > weight / 4 && lsm_has_format_6(layout->header.protocol);
 }
 
+size_t lasting_value_file_size(const struct layout *layout, const struct lsm_sizes *sizes) {
+    return (layout->values.count < FILES_TOLERATED / 4 ? 1 : READ_FILES_MAX) * sizes->file;
+}
+
 int merge_values(struct merge_step *step) {
     const struct file_list *values = &step->layout->values;
     const struct file_entry *best = NULL;
