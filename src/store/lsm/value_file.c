@@ -104,12 +104,8 @@ int lookup_value(struct file_cursor *cursor, const struct layout *layout, struct
 
     if (!entry)
         return -EIO;
-    if (cursor->blocks[LEVEL_ROOT] &&
-        cursor->blocks[LEVEL_ROOT]->file_number != entry->file->number)
-        file_cursor_deinit(cursor);
-    cursor->file = entry->file;
     key = entry_key(entry->file, SPACE_VALUES, row);
-    r = file_cursor_seek(cursor, &key, false);
+    r = file_cursor_seek_value(cursor, entry->file, &key);
     if (r < 0)
         return r;
     if (r != 0 || file_cursor_key(cursor).space != SPACE_VALUES ||

@@ -4,12 +4,13 @@
 
 #include "store/lsm/file/pages_internal.h"
 
-enum { WINDOW_SIZE_MAX = 64 * 1024, MEMORY_MAX = 32 * 1024 * 1024 };
+enum { WINDOW_SIZE_MAX = 64 * 1024, MEMORY_MAX = 32 * 1024 * 1024, POSITIONS_MAX = 1024 };
 
 struct window {
     uint64_t file_number; /* 0: unused */
     uint64_t start, end;
     uint8_t *data;
+    struct index_position position;
 };
 
 struct read_ahead {
@@ -31,19 +32,22 @@ struct read_ahead *read_ahead_new(struct pages *pages, size_t files) {
 }
 
 struct read_ahead *read_ahead_free(struct read_ahead *ahead) {
-    for (size_t i = 0; ahead && i < ahead->slots; i++)
+    for (size_t i = 0; ahead && i < ahead->slots; i++) {
         free(ahead->windows[i].data);
+        block_unref(ahead->windows[i].position.root);
+        block_unref(ahead->windows[i].position.index);
+    }
     free(ahead);
     return NULL;
 }
 
-static struct window *window_of(struct read_ahead *ahead, const struct file *file) {
-    size_t i = file->number % ahead->slots;
+static struct window *window_of(struct read_ahead *ahead, uint64_t file_number) {
+    size_t i = file_number % ahead->slots;
 
-    while (ahead->windows[i].file_number != 0 && ahead->windows[i].file_number != file->number)
+    while (ahead->windows[i].file_number != 0 && ahead->windows[i].file_number != file_number)
         i = (i + 1) % ahead->slots;
     if (ahead->windows[i].file_number == 0)
-        ahead->windows[i] = (struct window){file->number, .data = xmalloc(ahead->window_size)};
+        ahead->windows[i] = (struct window){file_number, .data = xmalloc(ahead->window_size)};
     return &ahead->windows[i];
 }
 
@@ -57,7 +61,7 @@ bool read_ahead_copy(struct read_ahead *ahead, const struct file *file, uint64_t
         size > ahead->window_size / 2 || offset > file->root.offset ||
         size > file->root.offset - offset)
         return false;
-    window = window_of(ahead, file);
+    window = window_of(ahead, file->number);
     if (offset < window->start || offset + size > window->end) {
         size_t length = MIN(ahead->window_size, file->root.offset - offset);
 
@@ -68,4 +72,8 @@ bool read_ahead_copy(struct read_ahead *ahead, const struct file *file, uint64_t
     }
     memcpy(data, window->data + (offset - window->start), size);
     return true;
+}
+
+struct index_position *read_ahead_position(struct read_ahead *ahead, uint64_t file_number) {
+    return ahead->slots / 2 <= POSITIONS_MAX ? &window_of(ahead, file_number)->position : NULL;
 }

@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include "store/lsm/file/block.h"
 #include "store/lsm/file/pages.h"
 
 struct read_ahead;
@@ -15,3 +16,12 @@ struct read_ahead *read_ahead_free(struct read_ahead *ahead);
 /* Copies stored bytes, and may wait for the disk. False: the caller has to read them itself. */
 bool read_ahead_copy(struct read_ahead *ahead, const struct file *file, uint64_t offset,
                      uint8_t *data, size_t size);
+
+/* Where the reader was in a file's index. It owns references to the blocks, which may be NULL. */
+struct index_position {
+    struct block *root, *index;
+    size_t in_root, in_index;
+};
+
+/* NULL if there are too many files to keep a position for each. */
+struct index_position *read_ahead_position(struct read_ahead *ahead, uint64_t file_number);

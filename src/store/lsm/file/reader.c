@@ -157,6 +157,42 @@ int file_cursor_find_block(struct file_cursor *cursor, const struct row_key *key
     return child_address(cursor, LEVEL_INDEX, ret);
 }
 
+/* Exchanges the cursor's position with the one that was saved for this file. */
+static void swap_position(struct file_cursor *cursor, uint64_t file_number) {
+    struct read_ahead *ahead = cursor->reader->ahead;
+    struct index_position *saved = ahead ? read_ahead_position(ahead, file_number) : NULL;
+    const struct index_position own = {cursor->blocks[LEVEL_ROOT], cursor->blocks[LEVEL_INDEX],
+                                       cursor->positions[LEVEL_ROOT],
+                                       cursor->positions[LEVEL_INDEX]};
+
+    if (!saved)
+        return;
+    cursor->blocks[LEVEL_ROOT] = saved->root;
+    cursor->blocks[LEVEL_INDEX] = saved->index;
+    cursor->positions[LEVEL_ROOT] = saved->in_root;
+    cursor->positions[LEVEL_INDEX] = saved->in_index;
+    *saved = own;
+}
+
+int file_cursor_seek_value(struct file_cursor *cursor, const struct file *file,
+                           const struct row_key *key) {
+    const struct block *root = cursor->blocks[LEVEL_ROOT];
+    int r;
+
+    if (root && root->file_number != file->number) {
+        swap_position(cursor, root->file_number);
+        file_cursor_deinit(cursor);
+        swap_position(cursor, file->number);
+    }
+    cursor->file = file;
+    if (!step_to_nearby_block(cursor, key))
+        return file_cursor_seek(cursor, key, false);
+    r = load_level(cursor, LEVEL_DATA);
+    if (r == 0)
+        cursor->positions[LEVEL_DATA] = last_position(cursor, LEVEL_DATA);
+    return r;
+}
+
 int file_cursor_row(const struct file_cursor *cursor, struct row *ret) {
     struct row_key key = file_cursor_key(cursor);
 

@@ -62,6 +62,9 @@ int file_cursor_step(struct file_cursor *cursor, bool backwards);
  * of the blocks that follow the previous result. The cursor must seek before it has an entry. */
 int file_cursor_find_block(struct file_cursor *cursor, const struct row_key *key,
                            struct block_address *ret);
+/* Like a seek forwards, for a cursor that moves between value files. */
+int file_cursor_seek_value(struct file_cursor *cursor, const struct file *file,
+                           const struct row_key *key);
 
 /* These point into blocks[LEVEL_DATA]. */
 static inline struct row_key file_cursor_key(const struct file_cursor *cursor) {
