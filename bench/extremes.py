@@ -1,11 +1,13 @@
 """The scenarios of bench/compare on quiet clusters and on large amounts, through etcd's protocol."""
 
+import os
 import statistics
 import sys
 import time
 from argparse import Namespace
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from queue import SimpleQueue
 
 from etcd_api import ALL_KEYS, EtcdApi, find_leader
@@ -124,6 +126,15 @@ def quiet_writes(options: Namespace) -> Rows:
         yield TRICKLE, written_a_day(sides, steps, lambda api: api.start_put(60).result())
 
 
+def uncached_seconds(side: BenchSide, work: Callable[[], object]) -> float:
+    """Otherwise the page cache would hold all of a small state, and a part of a large one."""
+    side.wait_until_idle()
+    for path in side.directory.rglob("*.values"):
+        with suppress(FileNotFoundError), path.open("rb") as file:
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+    return cpu_seconds(side, work)
+
+
 def new_member_seconds(side: Raftkv) -> tuple[float, float]:
     """The CPU time of the leader and of the new member."""
 
@@ -134,7 +145,7 @@ def new_member_seconds(side: Raftkv) -> tuple[float, float]:
             time.sleep(0.5)
 
     with NewMember("new", side.options) as new:
-        seconds = cpu_seconds(side, catch_up), new.wait_until_idle()
+        seconds = uncached_seconds(side, catch_up), new.wait_until_idle()
         side.control("member", "remove", new.title)
     return seconds
 
@@ -148,7 +159,7 @@ def large_copies(options: Namespace) -> Rows:
             assert isinstance(side, Raftkv)
             for amount, (first, end) in zip(AMOUNTS, [(0, count), (count, 10 * count)]):
                 load_scattered(side, first, end, size)
-                backup = cpu_seconds(side, EtcdApi(side.etcd_endpoints[0]).backup_bytes)
+                backup = uncached_seconds(side, EtcdApi(side.etcd_endpoints[0]).backup_bytes)
                 for copy, seconds in zip(COPIES, [backup, *new_member_seconds(side)]):
                     yield copy_title(copy, amount), {side.title: seconds / (end * size / 1e9)}
 
