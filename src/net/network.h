@@ -42,6 +42,10 @@ struct handshakes {
     struct deadline deadline; /* of the first */
     uint64_t turn;            /* of the loop, ... */
     uint64_t spent;           /* ... in which they took so many nanoseconds */
+
+    TAILQ_HEAD(, secure) queue; /* those that wait for their first step */
+    struct turn_task admit;     /* takes some from the queue */
+    bool is_behind;             /* a step has been deferred since it last ran */
 };
 
 struct network {

@@ -1,5 +1,7 @@
 #include "net/secure.h"
 
+#include <sys/ioctl.h>
+
 #include "base/check.h"
 #include "base/limits.h"
 #include "net/connection.h"
@@ -9,6 +11,7 @@ enum {
     READ_SIZE = 4096,          /* per read, until the handshake is complete */
     TURN_NS = 5 * 1000 * 1000, /* time for handshakes in one turn of the loop */
     SLOW_MS = 1000,            /* a younger handshake is never evicted */
+    ADMITTED_MAX = 8,          /* from the queue in one turn */
 };
 
 #define NEEDS_TLS "the connection is plain, and this port requires TLS"
@@ -18,6 +21,9 @@ enum {
 static void stop_counting(struct connection *c) {
     struct handshakes *handshakes = &c->network->handshakes;
 
+    if (c->secure.admission == ADMISSION_QUEUED)
+        TAILQ_REMOVE(&handshakes->queue, &c->secure, queue_entry);
+    c->secure.admission = ADMISSION_NONE;
     if (!c->secure.counted)
         return;
     c->secure.counted = false;
@@ -56,13 +62,21 @@ static void on_deadline(struct deadline *deadline) {
         deadline_start(network, deadline, first->since + HANDSHAKE_TIMEOUT_MS - now);
 }
 
+static bool has_input(struct secure *secure) {
+    const struct connection *c = container_of(secure, struct connection, secure);
+    uv_os_fd_t fd;
+    int unread;
+
+    return secure->waiting.size > 0 || (uv_fileno((const uv_handle_t *)&c->tcp, &fd) == 0 &&
+                                        ioctl(fd, FIONREAD, &unread) == 0 && unread > 0);
+}
+
 /* Evicts the oldest handshake only if it is waiting for the other side. When all clients of a
  * failed node reconnect at once, they are waiting for this node, and none is evicted. */
 static void evict_oldest_handshake(struct handshakes *handshakes, uint64_t now) {
     struct secure *oldest = TAILQ_FIRST(&handshakes->under_way);
 
-    if (handshakes->count > handshakes->max && now - oldest->since >= SLOW_MS &&
-        oldest->waiting.size == 0)
+    if (handshakes->count > handshakes->max && now - oldest->since >= SLOW_MS && !has_input(oldest))
         give_up(oldest, "too many TLS handshakes are in progress, and this is the oldest");
 }
 
@@ -92,8 +106,54 @@ static bool may_step(struct network *network) {
     return handshakes->spent < TURN_NS;
 }
 
+/* Admits at least one, so that handshakes with many steps cannot keep new ones out. */
+static void admit_some(struct turn_task *task) {
+    struct network *network = container_of(task, struct network, handshakes.admit);
+    struct handshakes *handshakes = &network->handshakes;
+    unsigned count = handshakes->is_behind ? 1 : ADMITTED_MAX;
+    struct secure *next;
+
+    handshakes->is_behind = false;
+    while (count-- > 0 && (next = TAILQ_FIRST(&handshakes->queue))) {
+        struct connection *c = container_of(next, struct connection, secure);
+
+        TAILQ_REMOVE(&handshakes->queue, next, queue_entry);
+        next->admission = ADMISSION_GRANTED;
+        start_counting(c);
+        connection_touch(c);
+    }
+    if (!TAILQ_EMPTY(&handshakes->queue))
+        network_at_turn_end(network, task);
+}
+
+/* Returns whether the next step of a handshake has to wait. If so, it gets a later turn. */
+static bool defer_step(struct connection *c) {
+    struct handshakes *handshakes = &c->network->handshakes;
+    struct secure *secure = &c->secure;
+    bool is_new = secure->admission == ADMISSION_NONE;
+
+    if (!secure->counted)
+        return secure->admission == ADMISSION_QUEUED;
+    if (may_step(c->network) && (!is_new || TAILQ_EMPTY(&handshakes->queue))) {
+        secure->admission = ADMISSION_GRANTED;
+        return false;
+    }
+    if (is_new) {
+        stop_counting(c); /* the time in the queue is not the other side's fault */
+        secure->admission = ADMISSION_QUEUED;
+        TAILQ_INSERT_TAIL(&handshakes->queue, secure, queue_entry);
+        network_at_turn_end(c->network, &handshakes->admit);
+    } else {
+        handshakes->is_behind = true;
+        connection_touch(c);
+    }
+    return true;
+}
+
 void secure_network_init(struct network *network, size_t handshakes_max) {
     TAILQ_INIT(&network->handshakes.under_way);
+    TAILQ_INIT(&network->handshakes.queue);
+    network->handshakes.admit.run = admit_some;
     network->handshakes.max = handshakes_max;
     network->handshakes.deadline.passed = on_deadline;
 }
@@ -171,11 +231,6 @@ static struct tls *new_tls(const struct connection *c) {
     return tls_new(rules->credentials, &options);
 }
 
-static void put_off(struct connection *c, const uint8_t *data, size_t size) {
-    buffer_append(&c->secure.waiting, data, size);
-    connection_touch(c);
-}
-
 enum secure_result secure_receive(struct connection *c, const uint8_t **data, size_t *size) {
     struct secure *secure = &c->secure;
     struct buffer *plain = &c->network->plain;
@@ -189,8 +244,8 @@ enum secure_result secure_receive(struct connection *c, const uint8_t **data, si
     if (secure->state == SECURE_PLAIN)
         return SECURE_DATA;
     secure->answered = secure->answered || tls_begins_with(**data);
-    if (secure->counted && !may_step(c->network)) {
-        put_off(c, *data, *size);
+    if (defer_step(c)) {
+        buffer_append(&secure->waiting, *data, *size);
         return SECURE_NOTHING;
     }
     if (!secure->tls)

@@ -4,7 +4,8 @@
  * calls this.
  *
  * Any client can start a handshake, so their number, their duration and their share of each turn of
- * the loop are limited.
+ * the loop are limited. When more arrive than a turn has time for, new ones wait in a queue while
+ * the others finish. Otherwise all would begin, and many would time out half done.
  */
 #pragma once
 
@@ -47,6 +48,8 @@ struct secure {
     bool refused;              /* further input is ignored */
     enum { RECHECK_NONE, RECHECK_QUEUED, RECHECK_AFTER_HANDSHAKE } recheck;
     LIST_ENTRY(secure) recheck_entry; /* of network->to_recheck */
+    enum { ADMISSION_NONE, ADMISSION_QUEUED, ADMISSION_GRANTED } admission;
+    TAILQ_ENTRY(secure) queue_entry; /* of network->handshakes.queue */
 };
 
 /* What a port accepts, and the credentials with which it dials. */

@@ -3,9 +3,10 @@
 import resource
 import socket
 import ssl
+import time
 from contextlib import ExitStack, suppress
 from pathlib import Path
-from signal import SIGHUP
+from signal import SIGCONT, SIGHUP, SIGSTOP
 
 import pytest
 
@@ -180,6 +181,25 @@ def test_thousands_of_unfinished_handshakes_leave_the_node_serving(node):
                 client.put(b"key", b"%d" % number)
                 assert client.get(b"key") == b"%d" % number
         wait_until("a new client gets in", node.status)
+
+
+@pytest.mark.long
+def test_a_handshake_does_not_time_out_while_it_waits_for_the_node(node):
+    hello = client_hello(node.tls)
+    with ExitStack() as stack:
+        stack.callback(node.send_signal, SIGCONT)
+        node.send_signal(SIGSTOP)
+        address = ("127.0.0.1", node.client_port)
+        clients = [stack.enter_context(socket.create_connection(address, LIMIT)) for _ in range(500)]
+        for client in clients:
+            client.sendall(hello)
+        node.send_signal(SIGCONT)
+        assert clients[0].recv(1)
+        node.send_signal(SIGSTOP)
+        time.sleep(11)  # longer than a handshake may take
+        node.send_signal(SIGCONT)
+        answered = sum(client.recv(1) != b"" for client in clients)
+        assert answered > 450  # a few had just left the queue
 
 
 def test_a_client_turns_from_a_node_that_answers_no_handshake(node, secured):
