@@ -1,14 +1,27 @@
 #include "net/http/recycler.h"
 
+#include <sys/mman.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "base/memory.h"
 
 enum { SIZE_STEP = 64, RECYCLED_SIZE_MAX = RECYCLED_SIZES * SIZE_STEP, BYTES_MAX = 256 * 1024 };
 
+enum {
+    LARGE_SIZE = 16 * 1024,
+    /* Numbers of large blocks. A few are not worth the system calls, and the kernel allows a
+     * process about 65,000 mappings. */
+    MAPPED_FROM = 100,
+    MAPPED_UNTIL = 30000,
+};
+
 struct recycled_block {
-    struct recycled_block *next;
+    union {
+        struct recycled_block *next; /* of a small block that is free */
+        bool is_mapped;              /* of a large block */
+    };
     size_t size; /* of the data */
     _Alignas(max_align_t) uint8_t data[];
 };
@@ -19,6 +32,31 @@ static struct recycled_block *block_of(void *data) {
 
 static struct recycled_block **list_for(struct recycler *recycler, size_t size) {
     return size <= RECYCLED_SIZE_MAX ? &recycler->free[size / SIZE_STEP - 1] : NULL;
+}
+
+static struct recycled_block *new_large_block(struct recycler *recycler, size_t size) {
+    size_t count = recycler->large_blocks++, total = sizeof(struct recycled_block) + size;
+    struct recycled_block *block = MAP_FAILED;
+
+    if (count >= MAPPED_FROM && count < MAPPED_UNTIL && sysconf(_SC_PAGESIZE) < LARGE_SIZE)
+        block = mmap(NULL, total, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (block == MAP_FAILED) {
+        block = xmalloc(total);
+        block->is_mapped = false;
+        return block;
+    }
+    /* Adjacent mappings merge, and a huge page would make all of them resident. */
+    (void)madvise(block, total, MADV_NOHUGEPAGE);
+    block->is_mapped = true;
+    return block;
+}
+
+static void free_large_block(struct recycler *recycler, struct recycled_block *block) {
+    recycler->large_blocks--;
+    if (block->is_mapped)
+        (void)munmap(block, sizeof *block + block->size);
+    else
+        free(block);
 }
 
 static void *take(size_t size, void *data) {
@@ -33,7 +71,7 @@ static void *take(size_t size, void *data) {
         *list = block->next;
         recycler->bytes -= size;
     } else {
-        block = xmalloc(sizeof *block + size);
+        block = size < LARGE_SIZE ? xmalloc(sizeof *block + size) : new_large_block(recycler, size);
         block->size = size;
     }
     return block->data;
@@ -46,6 +84,10 @@ static void give_back(void *memory, void *data) {
     if (!memory)
         return;
     block = block_of(memory);
+    if (block->size >= LARGE_SIZE) {
+        free_large_block(recycler, block);
+        return;
+    }
     list = list_for(recycler, block->size);
     if (!list || recycler->bytes + block->size > BYTES_MAX) {
         free(block);

@@ -1,6 +1,9 @@
 /*
  * recycler: an allocator for libnghttp2, which takes and returns seven small blocks for each
  * request. malloc() caches only a few of each size, too few for a connection's concurrent requests.
+ *
+ * libnghttp2 also keeps a buffer of 16 KiB for each connection. Only headers and control frames are
+ * written to it, so in a mapping of its own, all but its first page need no memory.
  */
 #pragma once
 
@@ -12,6 +15,7 @@ enum { RECYCLED_SIZES = 4 };
 struct recycler {
     struct recycled_block *free[RECYCLED_SIZES];
     size_t bytes;
+    size_t large_blocks; /* in use */
 };
 
 nghttp2_mem recycler_allocator(struct recycler *recycler);
