@@ -1,6 +1,6 @@
 /*
  * Messages between members, as libraft gets to see them: PeerMessage bytes through unpack() and
- * codec_decode().
+ * codec_decode(). A lineage in them survives a round trip, and a merge with that of a log.
  *
  * Input: the bytes of one PeerMessage.
  */
@@ -8,7 +8,9 @@
 
 #include "base/limits.h"
 #include "fuzz.h"
+#include "proto/bytes.h"
 #include "raft/codec.h"
+#include "raft/lineage.h"
 
 enum { SENDER = 2, MEMORY_FACTOR = 64, MEMORY_AROUND = 4096 };
 
@@ -95,6 +97,41 @@ static void compare_with_protobuf_c(const Raftkv__V1__PeerMessage *peer, const u
     raftkv__v1__peer_message__free_unpacked(expected, NULL);
 }
 
+static struct bytes lineage_in(const Raftkv__V1__PeerMessage *peer) {
+    if (peer->body_case == RAFTKV__V1__PEER_MESSAGE__BODY_APPEND_ENTRIES)
+        return bytes_in(peer->append_entries->lineage);
+    if (peer->body_case == RAFTKV__V1__PEER_MESSAGE__BODY_REQUEST_VOTE)
+        return bytes_in(peer->request_vote->lineage);
+    if (peer->body_case == RAFTKV__V1__PEER_MESSAGE__BODY_INSTALL_SNAPSHOT)
+        return bytes_in(peer->install_snapshot->lineage);
+    return (struct bytes){0};
+}
+
+static void check_round_trip(const struct lineage *lineage) {
+    const struct lineage_part all = {.last = UINT64_MAX, .terms = LINEAGE_TERMS_MAX};
+    _cleanup_(buffer_deinit) struct buffer encoded = BUFFER_NULL;
+    _cleanup_(lineage_deinit) struct lineage again = {0};
+
+    lineage_encode(lineage, all, &encoded);
+    check(lineage_decode(buffer_bytes(&encoded), &again) == 0);
+    check(again.count == lineage->count || again.count == LINEAGE_TERMS_MAX);
+    check(again.committed == lineage->committed && !lineage_compare(lineage, &again).contradicts);
+}
+
+static void look_at_lineage(struct bytes bytes) {
+    _cleanup_(lineage_deinit) struct lineage lineage = {0}, log = {0};
+
+    if (lineage_decode(bytes, &lineage) < 0) {
+        check(lineage.count == 0);
+        return;
+    }
+    check_round_trip(&lineage);
+    lineage_add(&log, (struct term_span){.term = 2, .id = TERM_ID_UNKNOWN, .first = 5, .last = 6});
+    lineage_add(&log, (struct term_span){.term = 3, .id = 33, .first = 7, .last = 9});
+    lineage_merge(&log, &lineage);
+    check_round_trip(&log);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     Raftkv__V1__PeerMessage *peer = decode(data, size);
     struct raft_message message;
@@ -104,6 +141,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (!peer)
         return 0;
     compare_with_protobuf_c(peer, data, size);
+    look_at_lineage(lineage_in(peer));
     r = codec_decode(peer, SENDER, "sender", &message, &reason);
     if (r == 0) {
         look_at_message(&message);

@@ -1,5 +1,5 @@
 /*
- * The small files of a data directory: identity, current, floor, synced.
+ * The small files of a data directory: see the table at the end.
  *
  * Input: 1 byte (which file; with the highest bit set the content is given its checksum first), the
  * content.
@@ -9,9 +9,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/address.h"
 #include "fuzz.h"
 #include "store/fs/directory.h"
+#include "store/fs/last_address.h"
 #include "store/log/log_synced.h"
+#include "store/repair/repair.h"
+#include "store/scrub/scrub_record.h"
 #include "store/state/current.h"
 #include "store/fs/sync.h"
 
@@ -89,6 +93,51 @@ static void take_synced(const char *where) {
     check(log_synced_read(where, &again) == 0 && again == sequence);
 }
 
+static void check_same_request(const struct repair_request *a, const struct repair_request *b) {
+    check(a->damage == b->damage && a->cluster_id == b->cluster_id &&
+          a->member_id == b->member_id && a->count == b->count && strcmp(a->cause, b->cause) == 0);
+}
+
+static void take_wanted_repair(const char *where) {
+    struct wanted_repair wanted = wanted_repair_read(where), again;
+
+    if (wanted.request.damage == DAMAGE_NONE)
+        return;
+    check(wanted_repair_write(where, &wanted) == 0);
+    again = wanted_repair_read(where);
+    check_same_request(&wanted.request, &again.request);
+    check(wanted.unusable == again.unusable && wanted.has_failed == again.has_failed &&
+          wanted.log_only == again.log_only && wanted.granted_at == again.granted_at);
+}
+
+static void take_last_repair(const char *where) {
+    struct last_repair last = last_repair_read(where), again;
+
+    if (last.request.damage == DAMAGE_NONE)
+        return;
+    check(last_repair_write(where, &last) == 0);
+    again = last_repair_read(where);
+    check_same_request(&last.request, &again.request);
+    check(last.finished == again.finished && last.time == again.time);
+}
+
+static void take_scrub(const char *where) {
+    _cleanup_(scrub_record_deinit) struct scrub_record record = {0}, again = {0};
+
+    record = scrub_record_read(where);
+    check(record.kind <= ITEM_KINDS && scrub_record_write(where, &record) == 0);
+    again = scrub_record_read(where);
+    check(record.kind == again.kind && record.finished_at == again.finished_at &&
+          record.finding_count == again.finding_count);
+}
+
+static void take_address(const char *where) {
+    char address[ADDRESS_MAX + 1];
+
+    last_address_read(where, address);
+    check(!address[0] || address_valid(address));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     static const struct {
         const char *name;
@@ -96,10 +145,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     } files[] = {{"identity", take_identity},
                  {"current", take_current},
                  {"floor", take_floor},
-                 {LOG_SYNCED_NAME, take_synced}};
+                 {LOG_SYNCED_NAME, take_synced},
+                 {REPAIR_WANTED_FILE, take_wanted_repair},
+                 {REPAIR_LAST_FILE, take_last_repair},
+                 {SCRUB_RECORD_NAME, take_scrub},
+                 {"peer-address", take_address}};
     struct input input = {data, size};
     uint8_t first = take_byte(&input);
-    size_t which = (first & 0x7f) % 4;
+    size_t which = (first & 0x7f) % (sizeof files / sizeof *files);
     const char *where = fuzz_directory();
 
     if (first & 0x80) {

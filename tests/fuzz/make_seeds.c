@@ -156,6 +156,12 @@ static void add_hello(struct buffer *stream) {
 
     raftkv__v1__hello__init(&hello);
     hello_put_identity(&message, &identity);
+    message.last_term = 3;
+    message.last_index = 100;
+    message.accepted = true;
+    message.contradicted = 33;
+    message.n_refused_runs = 2;
+    message.refused_runs = (uint64_t[]){5, 6};
     hello.identity = welcome.identity = &message;
     hello.purpose = RAFTKV__V1__LINK_PURPOSE__LINK_PURPOSE_MEMBER;
     frame.body_case = RAFTKV__V1__LINK_FRAME__BODY_HELLO;
@@ -252,9 +258,13 @@ static void configurations(void) {
     }
 }
 
+/* The committed index, then the term, ID, first and last index of each span. */
+static const uint8_t lineage[] = {5, 1, 1, 1, 2, 2, 22, 3, 6, 3, 33, 7, 100};
+
 static void write_message(const struct raft_message *message) {
+    const struct codec_sender sender = {.last_index = 100, .lineage = {lineage, sizeof lineage}};
     size_t size;
-    uint8_t *data = codec_encode(message, &(struct codec_sender){.last_index = 100}, &size);
+    uint8_t *data = codec_encode(message, &sender, &size);
 
     write_seed("peer_message", data, size);
     free(data);
@@ -297,6 +307,7 @@ static void streams(void) {
 
     configuration_encode(&configuration, &install.configuration.data, &install.configuration.len);
     install.term = 4;
+    install.lineage = bytes_field(lineage, sizeof lineage);
     install.last_index = 100;
     install.last_term = 3;
     install.configuration_index = 7;
@@ -328,10 +339,13 @@ static void streams(void) {
 static void peer_messages(void) {
     struct configuration configuration = some_configuration(3);
     struct raft_message message = {.type = RAFT_APPEND_ENTRIES_RESULT};
+    Raftkv__V1__LastBackup backup = RAFTKV__V1__LAST_BACKUP__INIT;
     char command[] = "command";
     uint8_t *data;
     size_t size;
 
+    backup.time = 1800000000;
+    write_peer(RAFTKV__V1__PEER_MESSAGE__BODY_LAST_BACKUP, &backup);
     write_append(RAFT_COMMAND, command, sizeof command, 2);
     configuration_encode(&configuration, &data, &size);
     write_append(RAFT_CHANGE, data, size, 1);
@@ -458,6 +472,14 @@ static void small_files(void) {
     write_text("small_files", 0x03, "sequence\x8c\xef\x3f\x64"); /* with its CRC-32C */
     write_text("small_files", 0x02,
                "member=4711\nfirst=2\nfile=3\nsequence=99\nchecksum=00000000\n");
+    for (uint8_t repair = 0x84; repair <= 0x85; repair++)
+        write_text("small_files", repair,
+                   "damage=1\ncluster=7\nmember=4711\ncount=1\nfinal=1\ntime=99\ncause=A table.\n"
+                   "failed=1\nlog-only=1\n");
+    write_text("small_files", 0x86,
+               "finished=9\nkind=1\nnumber=2\noffset=3\nlog-offset=4\nlog-sequence=5\n"
+               "damaged-0=log/floor\nerror-0=74\n");
+    write_text("small_files", 0x87, "address=[::1]:4712\n");
 }
 
 static void commands(void) {
@@ -602,6 +624,7 @@ int main(int count, char **arguments) {
     top = arguments[1];
     tls();
     seeds_of_tls_files();
+    seeds_of_setup_files();
     client_frames();
     seeds_of_http();
     seeds_of_invitations();

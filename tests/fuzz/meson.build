@@ -38,6 +38,7 @@ fuzz_targets = {
   'peer_message': [[], fuzz_raft, fuzz_raft_dependencies, 50000, 4096],
   'record': [[], fuzz_store, fuzz_store_dependencies, 50000, 2048],
   'rpc_message': [[], [lib_rpc, lib_proto, lib_base], [dep_etcd_proto], 30000, 2048],
+  'setup_files': [[], client_libraries, [dep_proto, client_dependencies], 2000, 2048],
   'small_files': [[], fuzz_store, fuzz_store_dependencies, 5000, 1024],
   'snapshot': [['chunks.c'], fuzz_store, fuzz_store_dependencies, 20000, 2048],
   'text': [[], [lib_dbus_mapping, lib_client, lib_daemon, lib_base], [dep_proto, libsystemd, libuv], 30000, 512],
@@ -48,7 +49,7 @@ fuzz_targets = {
 fuzz_seeds = executable(
   'fuzz-seeds',
   ['make_seeds.c', 'seeds_archive.c', 'seeds_etcd_snapshot.c', 'seeds_http.c', 'seeds_invitation.c', 'seeds_snapshot.c', 'seeds_tls_files.c'],
-  link_with: [lib_fuzz, lib_etcd_sample, lib_etcd_settings, lib_tls, lib_certificates, lib_peer, lib_kv, lib_raft, lib_store, lib_daemon, lib_format, lib_proto, lib_proto_generated, lib_base],
+  link_with: [lib_fuzz, lib_etcd_sample, lib_etcd_settings, lib_rotation, lib_tls, lib_certificates, lib_peer, lib_kv, lib_raft, lib_store, lib_daemon, lib_format, lib_proto, lib_proto_generated, lib_base],
   dependencies: [dep_proto, libraft, libprotobuf_c, libdb, libuv, openssl, threads],
   include_directories: includes,
   link_args: ['-fsanitize=fuzzer-no-link'],

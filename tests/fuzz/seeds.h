@@ -28,3 +28,12 @@ enum invitation_part { PART_TOKEN, PART_TOKEN_FIELDS, PART_REQUEST, PART_DER_REQ
 
 /* seeds_tls_files.c */
 void seeds_of_tls_files(void);
+enum setup_file {
+    SETUP_ROTATION,
+    SETUP_REPLACED,
+    SETUP_MARKER,
+    SETUP_ENDPOINTS,
+    SETUP_MEMBERS,
+    SETUP_FILES,
+};
+void seeds_of_setup_files(void);

@@ -1,10 +1,12 @@
-/* Seeds for fuzz_tls_files.c: the valid files of a node, as DER and as text. */
+/* Seeds for fuzz_tls_files.c and fuzz_setup_files.c: the valid files of a node. */
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
+#include "base/saved_endpoints.h"
 #include "fuzz.h"
 #include "seeds.h"
 #include "tls/certificates/certificates.h"
+#include "tls/rotation/rotation.h"
 
 enum { FILES = 4, VERBATIM = 4 };
 
@@ -87,4 +89,32 @@ void seeds_of_tls_files(void) {
     write_seed("tls_files", text.data, text.size);
     for (int i = 0; i < FILES; i++)
         buffer_deinit(&files[i]);
+}
+
+void seeds_of_setup_files(void) {
+    _cleanup_free_ char *missing = xasprintf("%s/" SAVED_MEMBERS_FILE, fuzz_directory());
+    _cleanup_free_ char *members = saved_members_revise(missing, "a:1 [::1]:2");
+    _cleanup_(certificates_free) STACK_OF(X509) *revoked = sk_X509_new_null();
+    _cleanup_(authority_deinit) struct authority authority = {0};
+    _cleanup_(rotation_deinit) struct rotation rotation = {0};
+    _cleanup_(crl_free) X509_CRL *crl = NULL;
+    struct buffer files[SETUP_FILES] = {0};
+
+    check(members && certificate_key_new(&authority.key, NULL) == 0);
+    authority.certificate = issue(CERTIFICATE_AUTHORITY, "ours", authority.key, NULL);
+    check(crl_new(&authority, NULL, revoked, NULL, &crl, NULL) == 0);
+    check(rotation_create(&rotation, &authority, false, 60000, NULL) == 0);
+    rotation_pack(rotation.message, &files[SETUP_ROTATION]);
+    certificate_to_pem(authority.certificate, &files[SETUP_REPLACED]);
+    crl_to_pem(crl, &files[SETUP_REPLACED]);
+    buffer_append_text(&files[SETUP_MARKER], "raftkvctl join\na note\n");
+    certificate_key_to_pem(authority.key, &files[SETUP_MARKER]);
+    buffer_append_text(&files[SETUP_ENDPOINTS],
+                       "# Created by \"raftkvctl join\".\n[Client]\n" SAVED_MEMBERS_COMMENT
+                       "a:1 b:1\nEndpoints=a:1 b:1 [::1]:2\n");
+    buffer_append_text(&files[SETUP_MEMBERS], members);
+    for (size_t i = 0; i < SETUP_FILES; i++) {
+        write_with("setup_files", &(uint8_t){(uint8_t)i}, 1, files[i].data, files[i].size);
+        buffer_deinit(&files[i]);
+    }
 }
