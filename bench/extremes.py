@@ -8,8 +8,8 @@ from argparse import Namespace
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from queue import SimpleQueue
 
+import go_bench
 from etcd_api import ALL_KEYS, EtcdApi, find_leader
 from scenarios import Rows, Scenario, each, running
 from sides import WITH_ETCD_PORT, BenchSide, NewMember, Raftkv, wait_until
@@ -45,22 +45,9 @@ def load_scattered(side: BenchSide, first: int, end: int, size: int) -> None:
 
 def event_milliseconds(side: BenchSide) -> float:
     leader = find_leader(side.etcd_endpoints)
-    writer, watcher = EtcdApi(side.etcd_endpoints[leader]), EtcdApi(side.etcd_endpoints[leader - 1])
-    requests: SimpleQueue[bytes] = SimpleQueue()
-    requests.put(watcher.types["WatchRequest"](create_request={"key": b"probe"}).SerializeToString())
-    events = watcher.channel.stream_stream("/etcdserverpb.Watch/Watch")(iter(requests.get, b""))
-    next(events)
-    times = []
-    for _ in range(int(50 * side.options.seconds)):
-        time.sleep(0.02)
-        begun = time.monotonic()
-        put = writer.start_put(60)
-        next(events)
-        times.append(time.monotonic() - begun)
-        put.result()
-    requests.put(b"")
-    events.cancel()
-    return 1000 * statistics.median(times)
+    nodes = f"--endpoints={side.etcd_endpoints[leader]}", f"--watched={side.etcd_endpoints[leader - 1]}"
+    count = max(1, int(50 * side.options.seconds))
+    return 1000 * float(go_bench.run(side, "quiet-events", *nodes, f"--objects={count}")["median"])
 
 
 def quiet_events(options: Namespace) -> Rows:
@@ -77,7 +64,7 @@ def sorting_seconds(side: BenchSide) -> float:
             sys.exit(f"compare: the sorted range of {side.title} is wrong")
 
     load_scattered(side, 0, count, side.options.object_size)
-    return cpu_seconds(side, read)
+    return statistics.median(cpu_seconds(side, read) for _ in range(side.options.rounds))
 
 
 def sorted_range(options: Namespace) -> Rows:

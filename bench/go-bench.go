@@ -17,6 +17,7 @@ import (
 	"log"
 	"math/rand"
 	"os"
+	"sort"
 	"strconv"
 	"strings"
 	"sync"
@@ -54,13 +55,15 @@ var (
 	valueSize   = flag.Int("value-size", 3000, "the bytes of an object")
 	oldRevision = flag.Int64("old-revision", 0, "the revision that the work \"create\" printed")
 	batched     = flag.Bool("in-transactions", false, "create and overwrite the objects more quickly")
+	watched     = flag.String("watched", "", "the node that sends the events of the work \"quiet-events\"")
 	tlsFiles    = flag.String("certificates", "", "for mutual TLS: a directory with ca.crt, tls.crt and tls.key")
 
 	ctx      = context.Background()
 	client   *clientv3.Client
 	noise    = make([]byte, valueOffsets+largeSize)
-	received int64 // bytes of the objects' keys and values
-	items    int   // that have passed through a queue, or connections
+	received int64   // bytes of the objects' keys and values
+	items    int     // that have passed through a queue, or connections
+	median   float64 // seconds
 )
 
 func require(holds bool, format string, values ...interface{}) {
@@ -374,7 +377,26 @@ func broadcast() {
 	})
 }
 
+// quietEvents writes to the endpoint, with pauses, and times each event at the watched node.
+func quietEvents() {
+	watcher := must(clientv3.New(clientv3.Config{Endpoints: []string{*watched}}))
+	events := watcher.Watch(ctx, "probe", clientv3.WithCreatedNotify())
+	require((<-events).Created, "the watch was not created")
+	seconds, written := make([]float64, *objects), make(chan int64)
+	for i := range seconds {
+		time.Sleep(20 * time.Millisecond)
+		begun := time.Now()
+		go func() { written <- must(client.Put(ctx, "probe", "")).Header.Revision }()
+		got := (<-events).Events
+		seconds[i] = time.Since(begun).Seconds()
+		require(len(got) == 1 && got[0].Kv.ModRevision == <-written, "wrong events: %v", got)
+	}
+	sort.Float64s(seconds)
+	median = seconds[len(seconds)/2]
+}
+
 var works = map[string]func(){
+	"quiet-events": quietEvents,
 	"create":       func() { putObjects(created) },
 	"overwrite":    func() { putObjects(overwritten) },
 	"list":         func() { list(root, 0, *objects, overwritten, 0, 0) },
@@ -413,6 +435,7 @@ func main() {
 		"seconds":  time.Since(begun).Seconds(),
 		"bytes":    received,
 		"items":    items,
+		"median":   median,
 		"revision": must(client.Get(ctx, "probe")).Header.Revision,
 	})
 }

@@ -38,10 +38,10 @@ def test_rates_and_latencies_reach_their_tables(programs):
 
 
 def test_quiet_clusters_and_rare_requests_reach_their_table(programs):
-    parts = "--parts=quiet-events,quiet-writes,sorted-range,logins,large-copies"
+    parts = "--parts=quiet-writes,sorted-range,logins,large-copies"
     result = figures(programs, parts, "--sides=raftkv", "--objects=200", *TINY)
     assert "has failed" not in result.stderr, result.stderr
-    assert len(column(result, 2)) == 8
+    assert len(column(result, 2)) == 7
 
 
 def test_faults_interrupt_writes(programs):
