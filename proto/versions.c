@@ -92,6 +92,8 @@ static const struct {
     {&raftkv__v1__update_invitation_request__descriptor, 5, 6},
     {&raftkv__v1__use_invitation_request__descriptor, 4, 6},
     {&raftkv__v1__member_update__descriptor, 4, 7},
+    {&raftkv__v1__rotate_authority_request__descriptor, 2, 8},
+    {&raftkv__v1__rotation__descriptor, 7, 8},
 };
 
 uint32_t field_protocol(const ProtobufCMessageDescriptor *message, uint32_t number) {
