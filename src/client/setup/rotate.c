@@ -24,11 +24,13 @@ enum origin {
 /* Lists with commas; NULL: nobody. */
 struct users {
     char *renewing, *locked_out;
+    char *missing; /* those of the renewing ones that --force has left behind */
 };
 
 static void users_deinit(struct users *users) {
     free(users->renewing);
     free(users->locked_out);
+    free(users->missing);
 }
 
 /* ---- the plan ---- */
@@ -180,7 +182,6 @@ static bool has_switched(const struct rotate *rotate) {
 
 static int move_users(struct rotate *rotate, struct users *users) {
     struct task *task = rotate->node.task;
-    _cleanup_free_ char *missing = NULL;
     int r;
 
     if (rotate->own_directory)
@@ -191,12 +192,11 @@ static int move_users(struct rotate *rotate, struct users *users) {
         sleep(ROOT_RENEWAL_S);
         return 0;
     }
-    r = rotate_await_users(rotate, users->renewing, &missing);
+    free(TAKE(users->missing));
+    r = rotate_await_users(rotate, users->renewing, &users->missing);
     if (r != 0)
         return r;
-    if (missing)
-        word_list_add(&users->locked_out, ", ", missing);
-    else
+    if (!users->missing)
         task_report(task, "The users have certificates of the new CA.");
     if (!task->arguments->yes)
         fputs("Now restart the programs that read their TLS files only at their start.\n", stderr);
@@ -286,6 +286,8 @@ static int replace_authority(struct rotate *rotate) {
         r = run_stages(rotate, &users);
     if (r != 0)
         return r;
+    if (users.missing)
+        word_list_add(&users.locked_out, ", ", users.missing);
     if (users.locked_out)
         task_report(task, "Root keeps its access on the members. " INVITE_AGAIN "%s.",
                     users.locked_out);

@@ -301,7 +301,7 @@ int rotate_await_users(struct rotate *rotate, const char *users, char **ret_miss
             &task->failure, ERROR_TIMEOUT,
             "Still waiting for these users: %.250s. Both CAs remain valid. Run "
             "\"raftkvctl certificate renew\" on their machines, or use --force to go "
-            "on without them.",
+            "on without them. A user whose certificates are revoked cannot renew.",
             shown);
     *ret_missing = TAKE(shown);
     return 0;
