@@ -175,9 +175,7 @@ static bool may_lead(const Raftkv__V1__StatusResponse *status, const struct surv
 /* On a slow network, answers may be missing although the cluster serves. */
 static bool is_undecided(const Raftkv__V1__StatusResponse *status, const struct survey *survey) {
     if (survey->leader)
-        return survey->following <= survey->voters / 2 &&
-               survey->leader->applied_index >= survey->due_index &&
-               may_lead(status, survey, survey->leader);
+        return survey->following <= survey->voters / 2 && may_lead(status, survey, survey->leader);
     for (size_t i = 0; i < status->n_members; i++)
         if (is_late(status->members[i]) && may_lead(status, survey, status->members[i]))
             return true;

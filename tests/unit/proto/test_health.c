@@ -146,12 +146,12 @@ static void late_answers_prove_no_outage_while_a_leader_is_known(void **state) {
     assert_health("unavailable", 0, "1 of 5 voters answer");
 }
 
-static void a_leader_with_late_followers_judges_by_its_own_writes(void **state) {
+static void a_slow_write_and_late_followers_prove_no_outage(void **state) {
     (void)state;
     make_late(1, COUNT);
     assert_health("unknown", 0, "too few answers");
     members[0].due_index = APPLIED + 1;
-    assert_health("unavailable", 0, "1 of 5 voters answer");
+    assert_health("unknown", 0, "too few answers");
 }
 
 static void the_leader_may_reach_voters_that_this_node_does_not(void **state) {
@@ -176,7 +176,7 @@ int main(void) {
         cmocka_unit_test_setup(a_member_that_is_not_ready_is_not_relied_on, setup),
         cmocka_unit_test_setup(the_tolerated_failures_follow_from_the_links, setup),
         cmocka_unit_test_setup(late_answers_prove_no_outage_while_a_leader_is_known, setup),
-        cmocka_unit_test_setup(a_leader_with_late_followers_judges_by_its_own_writes, setup),
+        cmocka_unit_test_setup(a_slow_write_and_late_followers_prove_no_outage, setup),
         cmocka_unit_test_setup(the_leader_may_reach_voters_that_this_node_does_not, setup),
     };
 
