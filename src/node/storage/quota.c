@@ -8,6 +8,7 @@ enum {
     NEAR_PERCENT = 80,
     NEAR_END_PERCENT = 75,
     RELIEF_FRACTION = 256, /* of the quota has to be freed to end the alarm quota-reached */
+    CALM_MS = 5000,        /* or the data has grown again, and no write was refused for this long */
 };
 
 static const struct {
@@ -38,8 +39,10 @@ void data_quota_applied(struct node *node, const struct service_batch *batch) {
     struct data_quota *quota = &node->storage->quota;
 
     for (size_t i = 0; quota->bytes > 0 && i < batch->count; i++)
-        if (batch->results[i].code == ERROR_NO_SPACE)
+        if (batch->results[i].code == ERROR_NO_SPACE) {
             quota->refused_bytes = state_get_room(node->state).live_bytes;
+            quota->refused_at = node->host->now(node->host);
+        }
 }
 
 /* No write crosses a quota that is in force, so larger data is older than the quota. */
@@ -68,12 +71,16 @@ static void report(struct node *node, enum quota_level level, uint64_t size) {
 void data_quota_update(struct node *node) {
     struct data_quota *quota = &node->storage->quota;
     uint64_t size = quota->bytes > 0 ? state_get_room(node->state).live_bytes : 0;
-    enum quota_level level = find_level(quota, size);
+    enum quota_level level;
 
+    if (quota->refused_bytes > 0 && size > quota->refused_bytes &&
+        node->host->now(node->host) >= quota->refused_at + CALM_MS)
+        quota->refused_bytes = 0;
+    level = find_level(quota, size);
     service_set_data_quota(node->service, level == QUOTA_SUSPENDED ? 0 : quota->bytes);
     if (level != QUOTA_REACHED)
         quota->refused_bytes = 0;
     if (level != quota->level)
-        report(node, level, size);
+        report(node, level, state_get_room(node->state).live_bytes);
     quota->level = level;
 }

@@ -17,6 +17,7 @@ struct data_quota {
     uint64_t bytes;         /* 0: none */
     bool spares_larger;     /* as in struct node_options */
     uint64_t refused_bytes; /* the size of the data when a write was last refused; 0: none was */
+    uint64_t refused_at;
     enum quota_level level;
 };
 

@@ -49,6 +49,17 @@ def test_only_growth_is_refused_and_only_until_keys_are_deleted(make_cluster):
     cluster.wait_until_all_are_equal()
 
 
+def test_the_alarm_ends_if_only_one_write_was_too_large(make_cluster):
+    cluster = make_cluster(1, ["[Raft]", "QuotaBytes=100000"])
+    with cluster.leader().client() as client:
+        fill(client, 0, 8)
+        with pytest.raises(Refused, match="NO_SPACE"):
+            client.put(b"large", 3 * VALUE)
+        wait_for_alarm(cluster, "quota-reached")
+        fill(client, 8, 9)
+        wait_for_alarm(cluster, "quota-near")
+
+
 def test_a_reload_stops_a_client_and_lets_it_go_on(make_cluster):
     cluster = make_cluster(1)
     node = cluster.leader()
