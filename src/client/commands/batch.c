@@ -312,6 +312,11 @@ static int try_write(struct batch *batch, bool *ret_again) {
         batch->absent_since = 0;
         *ret_again = true;
     }
+    if (refusal == ERROR_NO_SPACE && batch->tolerates_no_space) {
+        for (size_t i = 0; i < message->count; i++)
+            message->parts[i].item->outcome = BATCH_NO_SPACE;
+        return 0;
+    }
     if (refusal == ERROR_NOT_FOUND)
         status = drop_unusable_leases(batch, ret_again);
     if (status != 0 || *ret_again)

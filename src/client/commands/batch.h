@@ -13,6 +13,7 @@ enum batch_outcome {
     BATCH_WRITTEN,
     BATCH_CONFLICT, /* the key is not as expected */
     BATCH_LEASE_GONE,
+    BATCH_NO_SPACE,
 };
 
 /* The key in the cluster, compared with the result of a write. */
@@ -38,6 +39,7 @@ struct batch {
     /* If not 0, a missing key must have been missing since this revision. Reset with a warning if
      * the cluster cannot tell. */
     uint64_t absent_since;
+    bool tolerates_no_space; /* that refusal is an outcome, and no error */
 
     struct batch_item items[BATCH_ITEMS_MAX];
     size_t count, bytes;

@@ -133,6 +133,10 @@ static int write_batch(struct revert *revert) {
         const struct batch_item *item = &batch->items[i];
         enum key_action action = revert_action_of(item);
 
+        if (item->outcome == BATCH_NO_SPACE) {
+            status = revert_plan_postpone(&revert->plan, item);
+            continue;
+        }
         if (item->outcome == BATCH_LEASE_GONE)
             action = ACTION_SKIP_LEASE;
         else if (item->outcome == BATCH_CONFLICT && item->state != BATCH_SAME)
@@ -148,10 +152,10 @@ static int write_batch(struct revert *revert) {
     return status;
 }
 
-static int write_plan(struct revert *revert) {
+static int write_steps(struct revert *revert, uint64_t count) {
     int status = 0;
 
-    for (uint64_t i = 0; status == 0 && i < revert->plan.steps; i++) {
+    for (uint64_t i = 0; status == 0 && i < count; i++) {
         struct plan_step step;
 
         status = revert_plan_next(&revert->plan, &step);
@@ -165,6 +169,20 @@ static int write_plan(struct revert *revert) {
             batch_append(revert->batch, &step.item);
     }
     return status != 0 ? status : write_batch(revert);
+}
+
+/* A batch for which there is no space waits until the end, since later ones may free some. */
+static int write_plan(struct revert *revert) {
+    struct revert_plan *plan = &revert->plan;
+    int status;
+
+    revert->batch->tolerates_no_space = plan->counts.of[ACTION_RESTORE] < plan->writes;
+    status = write_steps(revert, plan->steps);
+    if (status != 0 || plan->postponed_steps == 0)
+        return status;
+    revert->batch->tolerates_no_space = false;
+    revert_plan_resume(plan);
+    return write_steps(revert, plan->postponed_steps);
 }
 
 static int carry_out(struct revert *revert) {

@@ -21,7 +21,6 @@ struct planner {
         uint64_t id;
         struct lease_identity found;
     } leases[KNOWN_LEASES];
-    struct buffer record;
 };
 
 static int find_out_if_foreign(struct revert_plan *plan, const struct key_stream *before) {
@@ -75,27 +74,31 @@ static int check_lease(struct planner *planner, const Raftkv__V1__KeyValue *old,
     return status;
 }
 
-static int store_step(struct planner *planner, const struct plan_step *step) {
+static int store_step(struct revert_plan *plan, struct sorter *store,
+                      const struct plan_step *step) {
     const struct step_header header = {step->action, step->item.lease, step->item.expected};
-    struct revert_plan *plan = planner->plan;
     struct failure failure = {0};
 
+    plan->record.size = 0;
+    buffer_append(&plan->record, &header, sizeof header);
+    if (step->action != ACTION_SKIP_LEASE)
+        buffer_append(&plan->record, step->item.value.data, step->item.value.size);
+    if (sorter_add(store, step->item.key, buffer_bytes(&plan->record), &failure) != 0)
+        return fail_local(plan->invocation, "%s", failure.message);
+    return 0;
+}
+
+static void count_step(struct revert_plan *plan, const struct plan_step *step) {
     if (plan->steps < PLAN_EXAMPLES_MAX) {
         plan->examples[plan->steps].action = step->action;
         buffer_append(&plan->examples[plan->steps].key, step->item.key.data, step->item.key.size);
     }
     plan->steps++;
     plan->counts.of[step->action]++;
-    planner->record.size = 0;
-    buffer_append(&planner->record, &header, sizeof header);
     if (step->action != ACTION_SKIP_LEASE) {
         plan->writes++;
         plan->writes_size += batch_item_size(&step->item);
-        buffer_append(&planner->record, step->item.value.data, step->item.value.size);
     }
-    if (sorter_add(plan->store, step->item.key, buffer_bytes(&planner->record), &failure) != 0)
-        return fail_local(plan->invocation, "%s", failure.message);
-    return 0;
 }
 
 enum key_action revert_action_of(const struct batch_item *item) {
@@ -123,7 +126,8 @@ static int add_step(struct planner *planner, const Raftkv__V1__KeyValue *old,
     if (status != 0)
         return status;
     step.action = usable ? revert_action_of(&step.item) : ACTION_SKIP_LEASE;
-    return store_step(planner, &step);
+    count_step(planner->plan, &step);
+    return store_step(planner->plan, planner->plan->store, &step);
 }
 
 int revert_plan_make(struct revert_plan *plan, struct invocation *invocation) {
@@ -150,7 +154,6 @@ int revert_plan_make(struct revert_plan *plan, struct invocation *invocation) {
         if (status == 0)
             status = comparison_next(&comparison);
     }
-    buffer_deinit(&planner.record);
     return status;
 }
 
@@ -173,8 +176,21 @@ int revert_plan_next(struct revert_plan *plan, struct plan_step *ret) {
     return 0;
 }
 
+int revert_plan_postpone(struct revert_plan *plan, const struct batch_item *item) {
+    if (plan->postponed_steps++ == 0)
+        plan->postponed = sorter_new(temporary_directory(), SORTER_MEMORY_DEFAULT);
+    return store_step(plan, plan->postponed, &(struct plan_step){revert_action_of(item), *item});
+}
+
+void revert_plan_resume(struct revert_plan *plan) {
+    sorter_free(plan->store);
+    plan->store = TAKE(plan->postponed);
+}
+
 void revert_plan_deinit(struct revert_plan *plan) {
     for (size_t i = 0; i < PLAN_EXAMPLES_MAX; i++)
         buffer_deinit(&plan->examples[i].key);
     sorter_free(plan->store);
+    sorter_free(plan->postponed);
+    buffer_deinit(&plan->record);
 }

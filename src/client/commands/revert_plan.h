@@ -31,13 +31,18 @@ struct revert_plan {
         struct buffer key;
     } examples[PLAN_EXAMPLES_MAX]; /* the first steps */
 
-    struct sorter *store;
+    struct sorter *store, *postponed;
+    uint64_t postponed_steps;
+    struct buffer record;
 };
 
 /* Takes the keys and the point from the arguments. */
 int revert_plan_make(struct revert_plan *plan, struct invocation *invocation);
 /* Call it once for each step. They are in key order, and valid until the next call. */
 int revert_plan_next(struct revert_plan *plan, struct plan_step *ret);
+int revert_plan_postpone(struct revert_plan *plan, const struct batch_item *item);
+/* After the last step, makes revert_plan_next() go on with the postponed ones. */
+void revert_plan_resume(struct revert_plan *plan);
 void revert_plan_deinit(struct revert_plan *plan);
 
 /* The action of an item that is written. */

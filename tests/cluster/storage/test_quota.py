@@ -60,6 +60,24 @@ def test_the_alarm_ends_if_only_one_write_was_too_large(make_cluster):
         wait_for_alarm(cluster, "quota-near")
 
 
+def test_revert_restores_keys_that_fit_only_after_its_deletes(make_cluster):
+    node = make_cluster(1, ["[Raft]", "QuotaBytes=9000"]).leader()
+    ctl = [RAFTKVCTL, f"--endpoints={node.client_address}"]
+
+    def create(prefix):
+        for first in range(0, 800, 100):
+            lines = (f"put {prefix}{number:03} value\n" for number in range(first, first + 100))
+            assert run(*ctl, "txn", input="".join(lines)).returncode == 0
+
+    create("k/a")
+    before, revision = run(*ctl, "list", "--keys-only").stdout, node.status().applied_index
+    run(*ctl, "delete", "--prefix=k/")
+    create("k/b")
+    result = run(*ctl, "revert", "--prefix=k/", f"--to={revision}", "--yes")
+    assert result.returncode == 0, result.stderr
+    assert "k/a799" in before and run(*ctl, "list", "--keys-only").stdout == before
+
+
 def test_a_reload_stops_a_client_and_lets_it_go_on(make_cluster):
     cluster = make_cluster(1)
     node = cluster.leader()
