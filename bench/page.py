@@ -88,7 +88,7 @@ def print_tables(facts: dict[str, str], figures: Figures) -> None:
 
 
 def print_copies(figures: Figures) -> None:
-    print_head("CPU seconds for each GB", *extremes.AMOUNTS, " : ".join(reversed(extremes.AMOUNTS)))
+    print_head("CPU seconds for each GB", *(f"at {size}" for size in extremes.AMOUNTS), "ratio")
     for copy in extremes.COPIES:
         small, large = (figures[extremes.copy_title(copy, size)].get("raftkv") for size in extremes.AMOUNTS)
         print_row(copy, *map(cell, [small, large, large / small if small and large else None]))
