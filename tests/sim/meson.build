@@ -139,7 +139,7 @@ foreach defect, how : {
   # A scrub accepts a page with a wrong checksum. Symptom: no alarm names the decayed file.
   'scrub-ignores-pages': ['100'],
   # A start ignores the findings of the last incarnation. Symptom: the alarm is gone after a crash.
-  'damage-forgotten': ['30'],
+  'damage-forgotten': ['200'],
   # The old state is removed before current names the new one. Symptom: the state does not open.
   'switch-not-atomic': ['400', '--faults=crash,lag'],
   # A restart after installing a snapshot keeps the old log. Symptom: the log ends below the state, or contradicts it.
