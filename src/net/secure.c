@@ -22,7 +22,7 @@ static void stop_counting(struct connection *c) {
     struct handshakes *handshakes = &c->network->handshakes;
 
     if (c->secure.admission == ADMISSION_QUEUED)
-        TAILQ_REMOVE(&handshakes->queue, &c->secure, queue_entry);
+        TAILQ_REMOVE(&handshakes->queue, &c->secure, entry);
     c->secure.admission = ADMISSION_NONE;
     if (!c->secure.counted)
         return;
@@ -117,7 +117,7 @@ static void admit_some(struct turn_task *task) {
     while (count-- > 0 && (next = TAILQ_FIRST(&handshakes->queue))) {
         struct connection *c = container_of(next, struct connection, secure);
 
-        TAILQ_REMOVE(&handshakes->queue, next, queue_entry);
+        TAILQ_REMOVE(&handshakes->queue, next, entry);
         next->admission = ADMISSION_GRANTED;
         start_counting(c);
         connection_touch(c);
@@ -141,7 +141,7 @@ static bool defer_step(struct connection *c) {
     if (is_new) {
         stop_counting(c); /* the time in the queue is not the other side's fault */
         secure->admission = ADMISSION_QUEUED;
-        TAILQ_INSERT_TAIL(&handshakes->queue, secure, queue_entry);
+        TAILQ_INSERT_TAIL(&handshakes->queue, secure, entry);
         network_at_turn_end(c->network, &handshakes->admit);
     } else {
         handshakes->is_behind = true;

@@ -35,10 +35,11 @@ struct schemes {
 
 struct secure {
     enum secure_state state;
+    enum { ADMISSION_NONE, ADMISSION_QUEUED, ADMISSION_GRANTED } admission;
     struct tls *tls;           /* NULL: none yet */
     bool answered;             /* the other side speaks TLS */
     bool counted;              /* in network->handshakes */
-    TAILQ_ENTRY(secure) entry; /* in that list */
+    TAILQ_ENTRY(secure) entry; /* in that list, or in its queue */
     uint64_t since;            /* when it was added to that list */
     struct buffer waiting;     /* input deferred to a later turn of the loop */
     bool admits_guests;        /* the owner may set it before input arrives; see tls_is_guest() */
@@ -48,8 +49,6 @@ struct secure {
     bool refused;              /* further input is ignored */
     enum { RECHECK_NONE, RECHECK_QUEUED, RECHECK_AFTER_HANDSHAKE } recheck;
     LIST_ENTRY(secure) recheck_entry; /* of network->to_recheck */
-    enum { ADMISSION_NONE, ADMISSION_QUEUED, ADMISSION_GRANTED } admission;
-    TAILQ_ENTRY(secure) queue_entry; /* of network->handshakes.queue */
 };
 
 /* What a port accepts, and the credentials with which it dials. */
