@@ -41,6 +41,10 @@ static inline bool sorts_before(const struct kv_list_options *options, const str
                                 const struct kv_item *b) {
     int order = order_by(options->sort, a, b);
 
+    /* The keys of a transaction tie. The scan has ordered them, and reading them misses the cache.
+     */
+    if (order == 0 && a->position > 0 && b->position > 0)
+        order = order_of(a->position, b->position);
     if (order == 0)
         return bytes_compare(item_key(a), item_key(b)) < 0;
     return options->reverse ? order > 0 : order < 0;
@@ -210,6 +214,7 @@ static bool add_to_heap(void *data, const uint8_t *key, size_t key_size,
     struct kv_list *list = page->list;
 
     list->examined++;
+    item.position = list->examined <= UINT32_MAX ? (uint32_t)list->examined : 0;
     if (!kv_list_matches(options, record) ||
         (listing->after.key && !sorts_before(options, &listing->after, &item)) ||
         (listing->before.key && !sorts_before(options, &item, &listing->before)))

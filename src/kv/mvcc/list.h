@@ -19,8 +19,9 @@ struct kv_item {
     uint64_t create_revision;
     uint64_t modify_revision;
     uint64_t version;
-    uint64_t lease;      /* 0: none */
-    size_t omitted_size; /* of the value, in a list with `with_sizes` */
+    uint64_t lease;        /* 0: none */
+    uint32_t omitted_size; /* of the value, in a list with `with_sizes` */
+    uint32_t position;     /* private: in the scan of a sorted list; 0: unknown */
 };
 void kv_item_deinit(struct kv_item *item);
 
