@@ -56,6 +56,11 @@ class Archiver:
         """Those of the kind "base", "changes" or "gap", oldest first."""
         return sorted(self.place.glob(f"*.{kind}"), key=lambda file: numbers_in(file.name))
 
+    def files_with(self, revision):
+        """The files that hold this change. After the end of its minute, a combined one holds it too."""
+        spans = {file: numbers_in(file.name) for file in self.files("changes")}
+        return [file for file, numbers in spans.items() if numbers[3] < revision <= numbers[6]]
+
     def wait_until_it_has(self, revision):
         """Until the last file of changes, or the last base, has reached it."""
 

@@ -79,7 +79,9 @@ def test_points_in_a_gap_or_behind_a_fault_are_refused_with_the_nearest(make_clu
     assert_refused(copy, place, first - 1, "the archive begins after it", [first])
     assert_refused(copy, place, last + 1, "the archive ends before it", [last])
 
-    middle = next(file for file in archiver.files("changes") if end_of(file)[1] == two)
+    middle, *combined = sorted(archiver.files_with(two), key=lambda file: file.stat().st_size)
+    for file in combined:
+        file.unlink()
     for harm, complaint in (lambda: flip(middle, 60), middle.name), (middle.unlink, "are missing"):
         harm()
         assert_refused(copy, place, three, "a file is missing or damaged", [one, resumed])

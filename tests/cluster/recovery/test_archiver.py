@@ -334,8 +334,13 @@ def test_a_missing_file_of_changes_leads_to_a_new_base(make_cluster, directory):
         archiver.wait_until_it_says("Saved a base")
         revision = cluster.put(node, b"key", b"").revision
         archiver.wait_until_it_has(revision)
-        next(file for file in archiver.files("changes") if end_of(file)[1] == revision).unlink()
-        archiver.wait_until_it_says(f"Saved a base at revision {revision}:")
+
+        def is_replaced():
+            for file in archiver.files_with(revision):
+                file.unlink(missing_ok=True)
+            return f"Saved a base at revision {revision}:" in archiver.said()
+
+        wait_until("a base replaces the missing change", is_replaced)
 
 
 @needs_mounts
