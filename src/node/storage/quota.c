@@ -8,7 +8,7 @@ enum {
     NEAR_PERCENT = 80,
     NEAR_END_PERCENT = 75,
     RELIEF_FRACTION = 256, /* of the quota has to be freed to end the alarm quota-reached */
-    CALM_MS = 5000,        /* or the data has grown again, and no write was refused for this long */
+    CALM_MS = 30000,       /* or no write was refused for this long */
 };
 
 static const struct {
@@ -24,6 +24,9 @@ static const struct {
     [QUOTA_SUSPENDED] = {LOG_WARNING,
                          "the quota is not enforced, because the data is already larger", NULL,
                          "The quota takes effect once the data is within it."},
+    [QUOTA_UNSUPPORTED] = {LOG_WARNING,
+                           "the quota is not enforced, because a member may be too old for it",
+                           NULL, "The quota takes effect once all members run 0.5.0 or later."},
 };
 
 void data_quota_configure(struct node *node, uint64_t bytes, bool spares_larger) {
@@ -73,10 +76,11 @@ void data_quota_update(struct node *node) {
     uint64_t size = quota->bytes > 0 ? state_get_room(node->state).live_bytes : 0;
     enum quota_level level;
 
-    if (quota->refused_bytes > 0 && size > quota->refused_bytes &&
-        node->host->now(node->host) >= quota->refused_at + CALM_MS)
+    if (quota->refused_bytes > 0 && node->host->now(node->host) >= quota->refused_at + CALM_MS)
         quota->refused_bytes = 0;
     level = find_level(quota, size);
+    if (level == QUOTA_REACHED && !service_members_speak(node->service, PROTOCOL_V8))
+        level = QUOTA_UNSUPPORTED;
     service_set_data_quota(node->service, level == QUOTA_SUSPENDED ? 0 : quota->bytes);
     if (level != QUOTA_REACHED)
         quota->refused_bytes = 0;

@@ -7,8 +7,10 @@ import pytest
 from lib.client import Refused
 from lib.cluster import RAFTKVCTL, run
 from lib.etcd_command import Member
-from lib.waiting import wait_until
+from lib.releases import build_release
+from lib.waiting import PATIENT, wait_until
 
+WITHOUT_QUOTA = "d694d49f"
 VALUE = bytes(9998)  # 10,000 bytes with its key
 
 
@@ -56,8 +58,21 @@ def test_the_alarm_ends_if_only_one_write_was_too_large(make_cluster):
         with pytest.raises(Refused, match="NO_SPACE"):
             client.put(b"large", 3 * VALUE)
         wait_for_alarm(cluster, "quota-reached")
-        fill(client, 8, 9)
-        wait_for_alarm(cluster, "quota-near")
+        client.put(b"00", VALUE)
+    wait_for_alarm(cluster, "quota-near")
+
+
+def test_no_refusal_is_reported_while_a_member_is_too_old(make_cluster):
+    cluster = make_cluster(1, ["[Raft]", "QuotaBytes=30000", *PATIENT])
+    new, old = cluster.leader(), cluster.make_node()
+    old.program, old.settings = build_release(WITHOUT_QUOTA) / "src/daemon/raftkvd", PATIENT
+    old.write_configuration()
+    old.start()
+    cluster.add(old)
+    with new.client() as client:
+        fill(client, 0, 5)
+    wait_until("it explains why", lambda: "takes effect once all members run 0.5.0" in new.said())
+    assert new.status().alarm == "quota-near" and "are refused. Delete" not in new.said()
 
 
 def test_revert_restores_keys_that_fit_only_after_its_deletes(make_cluster):
