@@ -1271,7 +1271,7 @@ _RAFTKV_TLS_
 |  19
 :  Busy: a quota or a limit on concurrent work was reached; nothing was changed
 |  20
-:  NoSpace: too few voters have free disk space
+:  NoSpace: too few voters have free disk space, or the write would exceed _QuotaBytes_=
 |  21
 :  Compacted: the requested revision is no longer retained
 |  22

@@ -20,7 +20,7 @@ void write_fail(struct call *call, const struct kv_result *result) {
     case ERROR_NO_SPACE:
         call_fail_with(
             call, ERROR_NO_SPACE,
-            "The keys and values would exceed the quota of %llu bytes; nothing happened.",
+            "The write was refused: the keys and values would exceed the quota of %llu bytes.",
             (unsigned long long)call->service->data_quota);
         break;
     case ERROR_INVALID_ARGUMENT:
