@@ -145,6 +145,10 @@ static void append(const struct page *page, struct kv_item item) {
     list->bytes += page_bytes(page->options, &item);
 }
 
+static struct kv_item copy_to_arena(struct kv_list *list, const struct kv_item *item) {
+    return item_copy_to(item, arena_take(&list->memory, item->key_size + item->value_size));
+}
+
 static void set_next(struct kv_list *list, struct bytes key) {
     list->more = true;
     buffer_append(&list->next, key.data, key.size);
@@ -172,7 +176,7 @@ static bool add_in_order(void *data, const uint8_t *key, size_t key_size,
         set_next(list, item_key(&item));
         return false;
     }
-    item = item_copy_to(&item, arena_take(&list->memory, key_size + item.value_size));
+    item = copy_to_arena(list, &item);
     if (!record->value && item.value_size > 0)
         page->listing->value_to = item.value;
     append(page, item);
@@ -203,6 +207,15 @@ static int fill_in_order(struct page *page) {
 
 /* ---- other orders ---- */
 
+/* The most that the item takes in the same list with `looks_ahead`. */
+static size_t bytes_to_look_ahead(const struct kv_list_options *options,
+                                  const struct kv_item *item) {
+    bool adds_value = !options->keys_only && item->omitted_size <= SMALL_VALUE_MAX;
+
+    return item->key_size + item->value_size + (adds_value ? item->omitted_size : 0) +
+           ITEM_OVERHEAD;
+}
+
 static bool add_to_heap(void *data, const uint8_t *key, size_t key_size,
                         const struct state_record *record) {
     const struct page *page = data;
@@ -216,9 +229,16 @@ static bool add_to_heap(void *data, const uint8_t *key, size_t key_size,
     list->examined++;
     item.position = list->examined <= UINT32_MAX ? (uint32_t)list->examined : 0;
     if (!kv_list_matches(options, record) ||
-        (listing->after.key && !sorts_before(options, &listing->after, &item)) ||
-        (listing->before.key && !sorts_before(options, &item, &listing->before)))
+        (listing->after.key && !sorts_before(options, &listing->after, &item)))
         return true;
+    list->bytes_ahead += bytes_to_look_ahead(options, &item);
+    if (listing->before.key && !sorts_before(options, &item, &listing->before))
+        return true;
+    if (options->keeps_all) {
+        append(page, copy_to_arena(list, &item));
+        heap_push(options, list->items, list->count);
+        return true;
+    }
     append(page, item_copy(&item));
     heap_push(options, list->items, list->count);
     while (list->count > options->limit || (list->count > 1 && list->bytes > options->max_bytes)) {
@@ -343,7 +363,7 @@ static int copy_with_value(const struct page *page, const struct kv_item *from,
             return r;
         item = item_borrow(item_key(from), &record, true);
     }
-    *ret = item_copy_to(&item, arena_take(&page->list->memory, item.key_size + item.value_size));
+    *ret = copy_to_arena(page->list, &item);
     return 0;
 }
 
@@ -379,9 +399,13 @@ int kv_list_take(struct kv_slice *slice, const struct kv_list_options *options,
     return 0;
 }
 
-void kv_list_deinit(struct kv_list *list) {
-    for (size_t i = 0; list->items && !list->memory.pieces && i < list->count; i++)
+void kv_list_release(struct kv_list *list, size_t first, size_t end) {
+    for (size_t i = first; list->items && !list->memory.pieces && i < end; i++)
         kv_item_deinit(&list->items[i]);
+}
+
+void kv_list_deinit(struct kv_list *list) {
+    kv_list_release(list, 0, list->count);
     arena_deinit(&list->memory);
     free(list->items);
     buffer_deinit(&list->last);

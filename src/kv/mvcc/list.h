@@ -40,6 +40,7 @@ struct kv_list_options {
     /* A sorted list for kv_list_take(). It omits large values, may have any limit, and max_bytes
      * bounds its memory. */
     bool looks_ahead;
+    bool keeps_all; /* with looks_ahead: all items are known to fit, so they share their memory */
     Raftkv__V1__SortTarget sort;
     uint64_t min_create_revision, max_create_revision, min_modify_revision, max_modify_revision;
 };
@@ -56,8 +57,10 @@ struct kv_list {
     struct buffer next; /* the one behind it, where there are more */
     uint64_t revision;
     uint64_t total;
-    uint64_t examined;          /* keys, also those that the filters reject, and `next` */
-    size_t bytes;               /* of the keys and values so far */
+    uint64_t examined; /* keys, also those that the filters reject, and `next` */
+    size_t bytes;      /* of the keys and values so far */
+    uint64_t
+        bytes_ahead; /* if sorted: enough max_bytes to look ahead at this and all later pages */
     struct listing *unfinished; /* private */
     struct arena memory;        /* private: if it is used, the items have no allocations */
 };
@@ -70,6 +73,8 @@ int kv_list(struct kv_slice *slice, const struct kv_list_options *options, struc
 /* The same without a scan: takes the page from the items of `ahead`, starting at index `first`. */
 int kv_list_take(struct kv_slice *slice, const struct kv_list_options *options,
                  const struct kv_list *ahead, size_t first, struct kv_list *list);
+/* Frees the items from `first` to before `end` early, unless they share their memory. */
+void kv_list_release(struct kv_list *list, size_t first, size_t end);
 void kv_list_deinit(struct kv_list *list);
 /* Whether a key passes the filters on its revisions. */
 bool kv_list_matches(const struct kv_list_options *options, const struct state_record *record);

@@ -174,6 +174,7 @@ static int take_page(const struct reading *reading, struct kv_slice *slice,
         ahead.looks_ahead = true;
         ahead.limit = (uint32_t)MIN(UINT32_MAX, reader->remaining);
         ahead.max_bytes = reader->ahead_bytes;
+        ahead.keeps_all = reader->bytes_for_all <= reader->ahead_bytes;
         r = kv_list(slice, &ahead, &page->ahead);
         if (r != 0)
             return r;
@@ -226,14 +227,20 @@ void kv_page_deinit(struct kv_page *page) {
 }
 
 void kv_reader_advance(struct kv_reader *reader, struct kv_page *page) {
+    size_t end;
+
+    if (reader->revision == 0)
+        reader->bytes_for_all =
+            page->list.examined <= reader->remaining ? page->list.bytes_ahead : UINT64_MAX;
     if (page->has_ahead) {
         reader->ahead = page->ahead;
         reader->taken = 0;
         page->ahead = (struct kv_list){0};
     }
     /* A few at a time, because freeing all of them at the end would hold up the loop. */
-    for (size_t i = 0; i < page->list.count && reader->taken < reader->ahead.count; i++)
-        kv_item_deinit(&reader->ahead.items[reader->taken++]);
+    end = MIN(reader->taken + page->list.count, reader->ahead.count);
+    kv_list_release(&reader->ahead, reader->taken, end);
+    reader->taken = end;
     if (reader->taken == reader->ahead.count)
         kv_list_deinit(&reader->ahead);
     reader->revision = page->list.revision;

@@ -25,6 +25,7 @@ struct kv_reader {
     /* A list that is not in key order needs a scan to find its next items. After the first page, it
      * keeps as many as fit into `ahead_bytes`, which the owner may set; 0: only those of a page. */
     size_t ahead_bytes;
+    uint64_t bytes_for_all; /* that would keep all items; UINT64_MAX if the limit may omit some */
     struct kv_list ahead;
     size_t taken; /* of those items */
 };

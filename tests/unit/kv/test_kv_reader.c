@@ -76,6 +76,7 @@ static void assert_pages(struct kv_fixture *fixture, struct kv_list_options opti
             assert_int_equal(page.list.items[i].value_size, whole->items[count].value_size);
         }
         kv_reader_advance(&reader, &page);
+        assert_true(reader.ahead.count <= 1 || reader.ahead.bytes <= reader.ahead_bytes);
     }
     assert_int_equal(count, whole->count);
     kv_reader_close(&reader);
