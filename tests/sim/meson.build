@@ -94,6 +94,21 @@ raftkv_sim_defects = executable(
   link_with: [node_libraries, lib_peer],
   dependencies: [dep_proto, node_dependencies],
 )
+lib_scenario = static_library(
+  'scenario',
+  ['scenario_main.c', 'scenario.c', 'defects.c'],
+  c_args: '-DRAFTKV_DEFECTS',
+  dependencies: [dep_proto, node_dependencies],
+  include_directories: includes,
+)
+scenario_options = {
+  'c_args': ['-DRAFTKV_DEFECTS'],
+  'link_whole': [lib_scenario, lib_sim],
+  'link_args': sim_link_args,
+  'link_with': [node_libraries, lib_peer],
+  'dependencies': [dep_proto, node_dependencies],
+  'include_directories': includes,
+}
 
 # Each seed takes about 0.4 s of CPU time.
 foreach first : range(1, 400, 10)
@@ -108,7 +123,8 @@ endforeach
 test('replay', find_program('test_replay.sh'), args: raftkv_sim, suite: ['sim', 'without-sanitizers'], timeout: 120)
 
 # Each defect with the number of seeds within which it must be found, and options such as the faults that it needs. Allow five times
-# the number that it takes, because every change of the code shifts what a seed does.
+# the number that it takes, because every change of the code shifts what a seed does. To save time, a long search starts
+# at the seed that last found the defect.
 foreach defect, how : {
   # A write counts as durable without the flush. Symptom: the log ends below the applied index.
   'acknowledge-before-flush': ['30'],
@@ -155,7 +171,7 @@ foreach defect, how : {
   # A removed member's answers count for another one. Symptom: a commit that is not on the disks of a majority.
   'removed-counts': ['400', '--faults=slow,block,heal'],
   # A new directory gets its member's old id, and its incarnation is not checked. Symptom: the members can't be changed any more.
-  'wiped-under-old-id': ['700', '--faults=wipe,crash,block'],
+  'wiped-under-old-id': ['--seeds=176..875', '--faults=wipe,crash,block'],
   # No entry is dropped from memory. Symptom: more bytes of applied entries than the limit.
   'cache-without-limit': ['30'],
   # Snapshot chunks are sent without waiting for acknowledgements. Symptom: 17 chunks, and 16 is the limit.
@@ -227,7 +243,7 @@ foreach defect, how : {
   # A progress mark is sent while a watch is behind. Symptom: a mark ahead of the events.
   'progress-while-behind': ['60'],
   # A watch without puts is not told of a deleted key that is put again before it is removed. Symptom: a missed change.
-  'delete-hidden-by-put': ['800'],
+  'delete-hidden-by-put': ['--seeds=118..917'],
   # A write takes effect although the roles have changed since it was allowed. Symptom: a write that the model has refused.
   'allowed-by-older-roles': ['100'],
   # A node answers from its own state although it knows that its roles are out of date. Symptom: an answer older than the roles that the node has heard of.
@@ -245,7 +261,7 @@ foreach defect, how : {
   # Each run of a node generates the same lease IDs. Symptom: an ID is generated twice.
   'lease-ids-repeat': ['60'],
   # A stopping node reports that it received no requests. Symptom: a write took effect twice, or after it was refused.
-  'farewell-to-all': ['2000', '--seconds=10', '--faults=stop,break,block,heal'],
+  'farewell-to-all': ['--seeds=302..2301', '--seconds=10', '--faults=stop,break,block,heal'],
 }
   if get_option('fuzz') # that build has sanitizers, which make a search too slow
     continue
@@ -276,14 +292,9 @@ foreach name, defect : {
 }
   scenario = executable(
     'test_' + name,
-    ['scenario_main.c', 'scenario.c', name + '.c', 'defects.c'],
+    name + '.c',
     objects: lib_defects.extract_objects('../../src/@0@.c'.format(defect[1])),
-    c_args: ['-DRAFTKV_DEFECTS'],
-    link_whole: lib_sim,
-    link_args: sim_link_args,
-    link_with: [node_libraries, lib_peer],
-    dependencies: [dep_proto, node_dependencies],
-    include_directories: includes,
+    kwargs: scenario_options,
   )
   test(name, scenario, args: ['1', '6'], suite: 'sim', timeout: 300)
   test('finds-' + defect[0], scenario, args: ['1', '6', defect[0]], suite: ['sim', 'without-sanitizers'], timeout: 300)
@@ -291,14 +302,9 @@ endforeach
 
 test_first_start = executable(
   'test_first_start',
-  ['scenario_main.c', 'scenario.c', 'first_start.c', 'defects.c'],
+  'first_start.c',
   objects: lib_defects.extract_objects('../../src/node/forming/agreement.c', '../../src/node/forming/formation.c'),
-  c_args: ['-DRAFTKV_DEFECTS'],
-  link_whole: lib_sim,
-  link_args: sim_link_args,
-  link_with: [node_libraries, lib_peer],
-  dependencies: [dep_proto, node_dependencies],
-  include_directories: includes,
+  kwargs: scenario_options,
 )
 test('first-start', test_first_start, args: ['1', '60'], suite: 'sim', timeout: 300)
 # A node takes its own proposal for chosen; a restarted empty node forgets its part. Symptom of both: a second cluster.
@@ -309,14 +315,9 @@ endforeach
 
 test_restored_start = executable(
   'test_restored_start',
-  ['scenario_main.c', 'scenario.c', 'restored_start.c', 'defects.c'],
+  'restored_start.c',
   objects: lib_defects.extract_objects('../../src/node/forming/restored.c'),
-  c_args: ['-DRAFTKV_DEFECTS'],
-  link_whole: lib_sim,
-  link_args: sim_link_args,
-  link_with: [node_libraries, lib_peer],
-  dependencies: [dep_proto, node_dependencies],
-  include_directories: includes,
+  kwargs: scenario_options,
 )
 test('restored-start', test_restored_start, args: ['1', '20'], suite: 'sim', timeout: 300)
 # Restored nodes agree on a cluster whatever their data is. Symptom: a member with other data.
@@ -330,14 +331,9 @@ test(
 
 test_reservations = executable(
   'test_reservations',
-  ['scenario_main.c', 'scenario.c', 'reservations.c', 'defects.c'],
+  'reservations.c',
   objects: lib_defects.extract_objects('../../src/raft/adding.c', '../../src/node/peers/admission.c'),
-  c_args: ['-DRAFTKV_DEFECTS'],
-  link_whole: lib_sim,
-  link_args: sim_link_args,
-  link_with: [node_libraries, lib_peer],
-  dependencies: [dep_proto, node_dependencies],
-  include_directories: includes,
+  kwargs: scenario_options,
 )
 test('reservations', test_reservations, args: ['1', '20'], suite: 'sim', timeout: 300)
 # A node that fills a reservation votes before it has caught up. Symptom: its crash costs the quorum.
@@ -360,7 +356,7 @@ test(
 
 test_repairs = executable(
   'test_repairs',
-  ['scenario_main.c', 'scenario.c', 'repairs.c', 'needed_voters.c', 'rollbacks.c', 'damage.c', 'defects.c'],
+  ['repairs.c', 'needed_voters.c', 'rollbacks.c', 'damage.c'],
   objects: lib_defects.extract_objects(
     '../../src/node/peers/repair_replies.c',
     '../../src/node/peers/rollback.c',
@@ -375,12 +371,7 @@ test_repairs = executable(
     '../../src/store/log/log.c',
     '../../src/store/repair/set_aside.c',
   ),
-  c_args: ['-DRAFTKV_DEFECTS'],
-  link_whole: lib_sim,
-  link_args: sim_link_args,
-  link_with: [node_libraries, lib_peer],
-  dependencies: [dep_proto, node_dependencies],
-  include_directories: includes,
+  kwargs: scenario_options,
 )
 test('repairs', test_repairs, args: ['1', '20'], suite: 'sim', timeout: 300)
 foreach defect : [
@@ -427,14 +418,9 @@ endforeach
 
 test_shared_leases = executable(
   'test_shared_leases',
-  ['scenario_main.c', 'scenario.c', 'shared_leases.c', 'defects.c'],
+  'shared_leases.c',
   objects: lib_defects.extract_objects('../../src/kv/write/write.c', '../../src/service/lease/permission.c'),
-  c_args: ['-DRAFTKV_DEFECTS'],
-  link_whole: lib_sim,
-  link_args: sim_link_args,
-  link_with: [node_libraries, lib_peer],
-  dependencies: [dep_proto, node_dependencies],
-  include_directories: includes,
+  kwargs: scenario_options,
 )
 test('shared-leases', test_shared_leases, args: ['1', '10'], suite: 'sim', timeout: 300)
 # The keys of another user's lease are not checked for a write, or for a renewal. Symptom: a user is wrongly allowed to use it.
@@ -444,16 +430,11 @@ endforeach
 
 test_slow_links = executable(
   'test_slow_links',
-  ['scenario_main.c', 'scenario.c', 'slow_links.c', 'defects.c'],
+  'slow_links.c',
   objects: lib_defects.extract_objects(
     '../../src/raft/confirm.c', '../../src/raft/failover.c', '../../src/raft/send.c', '../../src/node/transfer/snapshot_streams.c',
   ),
-  c_args: ['-DRAFTKV_DEFECTS'],
-  link_whole: lib_sim,
-  link_args: sim_link_args,
-  link_with: [node_libraries, lib_peer],
-  dependencies: [dep_proto, node_dependencies],
-  include_directories: includes,
+  kwargs: scenario_options,
 )
 test('slow-links', test_slow_links, args: ['1', '12'], suite: 'sim', timeout: 300)
 # Heartbeats wait behind entries; a follower ignores the parts of a large message. Symptom of both: a follower does not hear its leader.
@@ -465,14 +446,9 @@ endforeach
 
 test_clocks = executable(
   'test_clocks',
-  ['scenario_main.c', 'scenario.c', 'clocks.c', 'defects.c'],
+  'clocks.c',
   objects: lib_defects.extract_objects('../../src/service/history/clock.c'),
-  c_args: ['-DRAFTKV_DEFECTS'],
-  link_whole: lib_sim,
-  link_args: sim_link_args,
-  link_with: [node_libraries, lib_peer],
-  dependencies: [dep_proto, node_dependencies],
-  include_directories: includes,
+  kwargs: scenario_options,
 )
 test('clocks', test_clocks, args: ['1', '10'], suite: 'sim', timeout: 300)
 # A leader does not report a step forward. Symptom: a time has a write that was made later.
@@ -482,14 +458,9 @@ test('finds-clock-gain-ignored', test_clocks, args: ['1', '30', 'clock-gain-igno
 
 test_quotas = executable(
   'test_quotas',
-  ['scenario_main.c', 'scenario.c', 'quotas.c', 'defects.c'],
+  'quotas.c',
   objects: lib_defects.extract_objects('../../src/kv/apply.c'),
-  c_args: ['-DRAFTKV_DEFECTS'],
-  link_whole: lib_sim,
-  link_args: sim_link_args,
-  link_with: [node_libraries, lib_peer],
-  dependencies: [dep_proto, node_dependencies],
-  include_directories: includes,
+  kwargs: scenario_options,
 )
 test('quotas', test_quotas, args: ['1', '10'], suite: 'sim', timeout: 300)
 # Above the quota, a put of a shorter value is refused too. Symptom: the state differs from the model.
@@ -509,14 +480,9 @@ foreach program, how : {
   name = program.replace('test_', '')
   scenario = executable(
     program,
-    ['scenario_main.c', 'scenario.c', name + '.c', 'defects.c'],
+    name + '.c',
     objects: lib_defects.extract_objects('../../src/@0@.c'.format(how[1])),
-    c_args: ['-DRAFTKV_DEFECTS'],
-    link_whole: lib_sim,
-    link_args: sim_link_args,
-    link_with: [node_libraries, lib_peer],
-    dependencies: [dep_proto, node_dependencies],
-    include_directories: includes,
+    kwargs: scenario_options,
   )
   test(name.replace('_', '-'), scenario, args: ['1', how[0]], suite: 'sim', timeout: 300)
   foreach defect : how[2]
@@ -526,14 +492,9 @@ endforeach
 
 test_retention = executable(
   'test_retention',
-  ['scenario_main.c', 'scenario.c', 'retention.c', 'defects.c'],
+  'retention.c',
   objects: lib_defects.extract_objects('../../src/node/storage/history.c'),
-  c_args: ['-DRAFTKV_DEFECTS'],
-  link_whole: lib_sim,
-  link_args: sim_link_args,
-  link_with: [node_libraries, lib_peer],
-  dependencies: [dep_proto, node_dependencies],
-  include_directories: includes,
+  kwargs: scenario_options,
 )
 test('retention', test_retention, args: ['1', '10'], suite: 'sim', timeout: 300)
 # A restarted node counts HistoryRevisions= from its last entry; infinity lasts a year. Symptom of both: the history starts too late.
