@@ -19,7 +19,8 @@ EXIT_STATUS_NO_HISTORY = 77
 
 
 def build_command(commit, what="programs"):
-    return [REPOSITORY / "scripts/build-release", commit, what, CACHE]
+    flags = "" if commit == LATEST else "-g0"  # only abidiff reads debug information
+    return ["env", f"DEB_CFLAGS_APPEND={flags}", REPOSITORY / "scripts/build-release", commit, what, CACHE]
 
 
 @cache
