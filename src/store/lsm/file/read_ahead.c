@@ -9,7 +9,7 @@ enum { WINDOW_SIZE_MAX = 64 * 1024, MEMORY_MAX = 32 * 1024 * 1024, POSITIONS_MAX
 struct window {
     uint64_t file_number; /* 0: unused */
     uint64_t start, end;
-    uint8_t *data;
+    uint8_t *data; /* NULL if only the position is used */
     struct index_position position;
 };
 
@@ -46,8 +46,7 @@ static struct window *window_of(struct read_ahead *ahead, uint64_t file_number) 
 
     while (ahead->windows[i].file_number != 0 && ahead->windows[i].file_number != file_number)
         i = (i + 1) % ahead->slots;
-    if (ahead->windows[i].file_number == 0)
-        ahead->windows[i] = (struct window){file_number, .data = xmalloc(ahead->window_size)};
+    ahead->windows[i].file_number = file_number;
     return &ahead->windows[i];
 }
 
@@ -62,6 +61,8 @@ bool read_ahead_copy(struct read_ahead *ahead, const struct file *file, uint64_t
         size > file->root.offset - offset)
         return false;
     window = window_of(ahead, file->number);
+    if (!window->data)
+        window->data = xmalloc(ahead->window_size);
     if (offset < window->start || offset + size > window->end) {
         size_t length = MIN(ahead->window_size, file->root.offset - offset);
 
