@@ -21,7 +21,8 @@ from lib.waiting import PATIENT, SANITIZED, wait_until
 from lib.writers import Writers, assert_nothing_is_lost
 
 MIB = 1 << 20
-STREAM_MEMORY_MAX = 32 * MIB  # whatever the state's size, and however much of what is written meanwhile has to wait
+# However much of what is written meanwhile has to wait. Gigabytes of small values need the larger buffers in bounds.md.
+STREAM_MEMORY_MAX = 32 * MIB
 # Twice the bound on memory. A sanitized run cannot check that bound, and is repeated without sanitizers.
 STATE_MIB = 24 if SANITIZED else 64
 VALUE_SIZE = 256

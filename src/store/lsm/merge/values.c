@@ -176,8 +176,8 @@ static int collect(struct merge_step *step, const struct file_entry *best) {
 }
 
 /* Opening a file reads a few pages, which matters only beside values that are not much larger. */
-static bool is_worth_combining(const struct merge_step *step, const struct file *file) {
-    return !file->damaged && file->weight / file->rows < 4 * step->sizes.page;
+static bool is_worth_combining(const struct lsm_sizes *sizes, const struct file *file) {
+    return !file->damaged && file->weight / file->rows < 4 * sizes->page;
 }
 
 /* A list takes values from all files in turn, so it needs them all open. Combines the longest
@@ -191,8 +191,8 @@ static int combine(struct merge_step *step) {
         const struct file *file = values->items[last].file;
 
         weight += file->weight;
-        while (first <= last &&
-               (weight > most || last - first == INPUTS_MAX || !is_worth_combining(step, file)))
+        while (first <= last && (weight > most || last - first == INPUTS_MAX ||
+                                 !is_worth_combining(&step->sizes, file)))
             weight -= values->items[first++].file->weight;
         if (last + 1 - first > best.count)
             best = (struct selection){.first = first, .count = last + 1 - first};
@@ -209,7 +209,12 @@ static bool wants_fewer_files(const struct merge_step *step, uint64_t weight) {
 }
 
 size_t lasting_value_file_size(const struct layout *layout, const struct lsm_sizes *sizes) {
-    return (layout->values.count < FILES_TOLERATED / 4 ? 1 : READ_FILES_MAX) * sizes->file;
+    const struct file_list *values = &layout->values;
+
+    if (values->count < FILES_TOLERATED / 4 ||
+        !is_worth_combining(sizes, values->items[values->count - 1].file))
+        return sizes->file;
+    return READ_FILES_MAX * sizes->file;
 }
 
 int merge_values(struct merge_step *step) {
