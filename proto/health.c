@@ -200,7 +200,7 @@ static void add_outage(Raftkv__V1__Health *health, const Raftkv__V1__StatusRespo
         health_add_problem(health, "only %zu of %zu voters follow the leader", survey->following,
                            survey->voters);
     else if (survey->leader->applied_index < survey->due_index)
-        health_add_problem(health, "writes do not complete in time");
+        health_add_problem(health, "writes do not complete");
     else if (health_lacks_space(status))
         health_add_problem(health, "writes are refused, because too few voters have disk space");
 }

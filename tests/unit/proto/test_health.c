@@ -91,7 +91,7 @@ static void one_new_member_suffices_to_see_that_older_ones_are_stuck(void **stat
     members[2].applied_index--;
     assert_health("degraded", 1, "c is behind");
     members[0].applied_index--;
-    assert_health("unavailable", 0, "writes do not complete in time");
+    assert_health("unavailable", 0, "writes do not complete");
 }
 
 static void a_deposed_leader_and_its_log_do_not_count(void **state) {
