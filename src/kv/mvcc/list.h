@@ -59,8 +59,8 @@ struct kv_list {
     uint64_t total;
     uint64_t examined; /* keys, also those that the filters reject, and `next` */
     size_t bytes;      /* of the keys and values so far */
-    uint64_t
-        bytes_ahead; /* if sorted: enough max_bytes to look ahead at this and all later pages */
+    /* If the list is sorted: enough max_bytes to look ahead at this and all later pages. */
+    uint64_t bytes_for_all;
     struct listing *unfinished; /* private */
     struct arena memory;        /* private: if it is used, the items have no allocations */
 };

@@ -231,7 +231,7 @@ void kv_reader_advance(struct kv_reader *reader, struct kv_page *page) {
 
     if (reader->revision == 0)
         reader->bytes_for_all =
-            page->list.examined <= reader->remaining ? page->list.bytes_ahead : UINT64_MAX;
+            page->list.examined <= reader->remaining ? page->list.bytes_for_all : UINT64_MAX;
     if (page->has_ahead) {
         reader->ahead = page->ahead;
         reader->taken = 0;
