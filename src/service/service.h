@@ -342,6 +342,9 @@ struct service_batch {
     const struct kv_changes *changes; /* NULL: nobody wanted them when applying began */
 };
 void service_applied(struct service *service, const struct service_batch *batch);
+/* Whether this node only catches up on the entry, which may then be of any age: it has no leader,
+ * or the entry was written before they first met. */
+bool service_is_backlog(const struct service *service, uint64_t term, uint64_t index);
 /* The state is another one now, of this index, with these users and roles (taken over). */
 void service_state_replaced(struct service *service, uint64_t index, struct kv_access *access);
 

@@ -42,7 +42,8 @@ void data_quota_applied(struct node *node, const struct service_batch *batch) {
     struct data_quota *quota = &node->storage->quota;
 
     for (size_t i = 0; quota->bytes > 0 && i < batch->count; i++)
-        if (batch->results[i].code == ERROR_NO_SPACE) {
+        if (batch->results[i].code == ERROR_NO_SPACE &&
+            !service_is_backlog(node->service, batch->entries[i].term, batch->first_index + i)) {
             quota->refused_bytes = state_get_room(node->state).live_bytes;
             quota->refused_at = node->host->now(node->host);
         }

@@ -47,6 +47,13 @@ static uint64_t backlog_end(const struct service *service, const struct member_v
                : view->leader_last_index;
 }
 
+bool service_is_backlog(const struct service *service, uint64_t term, uint64_t index) {
+    struct member_view view;
+
+    member_get_view(service->member, &view);
+    return view.leader == 0 || term < view.term || index <= backlog_end(service, &view);
+}
+
 static uint64_t of_progress(const struct service *service, const struct member_view *view) {
     uint64_t now = service->host->now(service->host);
 

@@ -62,6 +62,21 @@ def test_the_alarm_ends_if_only_one_write_was_too_large(make_cluster):
     wait_for_alarm(cluster, "quota-near")
 
 
+def test_a_new_member_raises_no_alarm_for_an_earlier_refusal(make_cluster):
+    cluster = make_cluster(1, ["[Raft]", "QuotaBytes=100000", *PATIENT])
+    with cluster.leader().client() as client:
+        fill(client, 0, 10)
+        assert_is_full(client)
+        new = cluster.make_node()
+        new.start()
+        cluster.add(new)
+        cluster.wait_until_all_are_equal()
+        wait_until("it has an alarm", lambda: new.status().alarm)
+        assert new.status().alarm == "quota-near" and "are refused. Delete" not in new.said()
+        assert_is_full(client)
+    wait_for_alarm(cluster, "quota-reached")
+
+
 def test_no_refusal_is_reported_while_a_member_is_too_old(make_cluster):
     cluster = make_cluster(1, ["[Raft]", "QuotaBytes=30000", *PATIENT])
     new, old = cluster.leader(), cluster.make_node()
