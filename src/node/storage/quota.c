@@ -23,7 +23,8 @@ static const struct {
                        "Writes that grow the data are refused. Delete keys or raise the quota."},
     [QUOTA_SUSPENDED] = {LOG_WARNING,
                          "the quota is not enforced, because the data is already larger", NULL,
-                         "The quota takes effect once the data is within it."},
+                         "The quota takes effect once the data is within it, provided that all "
+                         "members run 0.5.0 or later."},
     [QUOTA_UNSUPPORTED] = {LOG_WARNING,
                            "the quota is not enforced, because a member may be too old for it",
                            NULL, "The quota takes effect once all members run 0.5.0 or later."},
