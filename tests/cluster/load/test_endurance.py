@@ -21,8 +21,9 @@ from lib.waiting import PATIENT, SANITIZED, wait_until
 from lib.writers import Writers, assert_nothing_is_lost
 
 MIB = 1 << 20
-# However much of what is written meanwhile has to wait. Gigabytes of small values need the larger buffers in bounds.md.
+# Gigabytes of small values need the larger buffers in bounds.md.
 STREAM_MEMORY_MAX = 32 * MIB
+CACHES_MAX = (8 + 16 + 2 * 8) * MIB  # by default: entries, blocks of the state, and two tables
 # Twice the bound on memory. A sanitized run cannot check that bound, and is repeated without sanitizers.
 STATE_MIB = 24 if SANITIZED else 64
 VALUE_SIZE = 256
@@ -176,11 +177,13 @@ class Replacement:
             raise AssertionError("it can't be added") from error
         return True
 
-    def assert_little_memory(self):
+    def assert_little_memory(self, written=0):
+        """The bytes that were written meanwhile fill the caches of both the log and the state."""
         if SANITIZED:
             return
-        assert self.sender_growth < STREAM_MEMORY_MAX, f"the sender took {self.sender_growth}"
-        assert self.receiver_growth < STREAM_MEMORY_MAX, f"the receiver took {self.receiver_growth}"
+        allowed = STREAM_MEMORY_MAX + min(2 * written, CACHES_MAX)
+        assert self.sender_growth < allowed, f"the sender took {self.sender_growth}"
+        assert self.receiver_growth < allowed, f"the receiver took {self.receiver_growth}"
 
     def figures(self):
         return {
@@ -235,7 +238,7 @@ def test_a_wiped_follower_catches_up_while_a_thousand_writes_a_second_go_on(make
         put_p99_ms=round(percentile(meanwhile, 0.99) * 1000, 1),
         put_max_ms=round(max(meanwhile) * 1000, 1),
     )  # fmt: skip
-    replacement.assert_little_memory()
+    replacement.assert_little_memory(written=len(meanwhile) * (value_size + LOG_OVERHEAD))
 
 
 def write_mebibytes(cluster, values):
