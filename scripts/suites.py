@@ -6,7 +6,7 @@ import sys
 import tempfile
 import xml.etree.ElementTree as ElementTree
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import breadth
@@ -31,6 +31,7 @@ THREAD_TARGETS = [
     "tests/lib/programs/failing-disk.so",
     "tests/unit/test_lanes",
 ]
+PYTEST_NOTHING_SELECTED = 5  # its exit status
 
 
 @dataclass
@@ -62,6 +63,7 @@ class Counts:
 class Run:
     counts: Counts
     arguments: list[str]  # for pytest
+    allows_empty_folders: bool = False
 
 
 def meson_tests(directory: Path, suite: str, without: str = "") -> list[str]:
@@ -101,7 +103,8 @@ def run_pytest(
         if not any(word.startswith("tests/") for word in [*arguments, *run.arguments]):
             command.append(f"tests/{folder}")
         status = subprocess.run(command, cwd=REPOSITORY, env={**os.environ, **environment}).returncode
-        run.counts.add_report(report, f"pytest in tests/{folder}", status)
+        if status != PYTEST_NOTHING_SELECTED or not run.allows_empty_folders:
+            run.counts.add_report(report, f"pytest in tests/{folder}", status)
 
 
 def own_network() -> list[str]:
@@ -199,11 +202,15 @@ def run_long(run: Run) -> None:
             other_systems.prepare(directory)  # here, because the tests have no network
     except subprocess.CalledProcessError as error:
         run.counts.fail(f"the preparation of other systems: {error}")
+    run.allows_empty_folders = bool(run.arguments)
+    before = replace(run.counts)
     for folder in LONG_FOLDERS:
         if folder == "system":
             run_system(run, "long")
         else:
             run_pytest(run, folder, ["-m", "long"], own_network(), RAFTKV_BUILD=str(directory))
+    if run.counts == before:
+        run.counts.fail("the arguments select no long test")
 
 
 def build_releases(run: Run) -> None:
