@@ -7,7 +7,7 @@ import pytest
 from lib.cluster import RAFTKVD, run
 from lib.damage import wait_until_flushed
 from lib.etcd_command import Member, initial_cluster
-from lib.releases import LATEST, build_release
+from lib.releases import WITH_REPAIRS, build_release
 from lib.scraping import ctl
 from lib.secured import says
 from lib.waiting import wait_until
@@ -91,9 +91,9 @@ def test_a_member_that_contradicts_the_majority_is_repaired(make_cluster, electi
     assert_the_majority_prevails(cluster, *restore_with_one_later_image(cluster, elections, writes))
 
 
-def test_the_images_may_be_from_the_last_release(make_cluster):
+def test_the_images_may_be_from_a_release_without_lineages(make_cluster):
     cluster = make_cluster(0)
-    cluster.program = build_release(LATEST) / "src/daemon/raftkvd"
+    cluster.program = build_release(WITH_REPAIRS[0]) / "src/daemon/raftkvd"
     older, newer = restore_with_one_later_image(cluster.start())
     for node in cluster.nodes:
         node.program = RAFTKVD
