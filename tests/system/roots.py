@@ -29,6 +29,8 @@ DEPENDENCIES = [
 ]  # fmt: skip
 # Packages that start a service, a socket or a timer, for test_deps.py.
 SERVERS = ["cockpit-ws", "man-db", "postgresql", "redis-server"]
+# What the tests of singletons install beside PostgreSQL and Redis.
+FOR_SINGLETONS = ["needrestart", "nginx"]
 
 
 def codename():
@@ -59,7 +61,7 @@ def _create_root(suite, root):
     """Hosts of a later release only follow the guide, and need nothing for other tests."""
     included, downloaded = INCLUDED, DEPENDENCIES
     if suite == codename():
-        included, downloaded = INCLUDED + FOR_TESTS, DEPENDENCIES + SERVERS
+        included, downloaded = INCLUDED + FOR_TESTS, DEPENDENCIES + SERVERS + FOR_SINGLETONS
     if suite != "bookworm":
         downloaded = [*downloaded, "libraft0"]
     download = "APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get -qq --download-only --no-install-recommends install"
