@@ -32,6 +32,7 @@ TESTS_OF = {
     "src/client/backup/backup": ["cluster/recovery/test_backup"],
     "src/client/certificates": ["cluster/security/test_certificates", "cluster/security/test_renewal"],
     "src/client/compare": ["cluster/recovery/test_undo"],
+    "src/client/setup": ["cluster/setup/"],
     "src/client/etcd": ["etcd/test_move"],
     "src/client/grpc": ["etcd/test_move"],
     "src/config": ["cluster/daemon/test_start", "cluster/cli/test_configuration"],
