@@ -1092,8 +1092,9 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 
 ## Help
 
-*help* [_COMMAND_]
-	Lists the commands and global options, or describes one command and gives examples.
+*help* [_COMMAND_ [_ACTION_]]
+	Lists the commands and global options, or describes one command or action and gives examples. *help more* lists the commands that
+	are rarely needed.
 
 The command names of etcdctl, such as *del*, *endpoint status* and *snapshot save*, are not accepted. The error names the equivalent.
 

@@ -18,7 +18,6 @@
 
 #include "base/memory.h"
 #include "base/version.h"
-#include "client/backup/backup.h"
 #include "client/certificates/certificate.h"
 #include "client/certificates/local_admin.h"
 #include "client/certificates/new_authority.h"
@@ -28,35 +27,14 @@
 #include "client/core/help.h"
 #include "client/core/option_rules.h"
 #include "client/core/point.h"
-#include "client/lock/lock.h"
 #include "client/output/safe_stream.h"
 #include "client/settings/settings.h"
-#include "client/setup/setup.h"
-#include "client/singleton/singleton.h"
 #include "tls/user.h"
 
 enum { PROBE_TIMEOUT_MS = 500, MEMBERS_TIMEOUT_MS = 1000 };
 
 /* Standard error without escaping. */
 static FILE *raw_stderr;
-
-static int run_help(const struct arguments *arguments) {
-    const char *name = arguments->positional_count > 0 ? arguments->positional[0] : NULL;
-    const struct command *command = name ? command_find(commands, name) : NULL;
-
-    if (name && !command) {
-        command_report_unknown(commands, name, NULL);
-        return EXIT_STATUS_USAGE;
-    }
-    help_print(stdout, commands, command);
-    return 0;
-}
-
-static bool asks_a_node(const struct command *command) {
-    return command->run != run_check && command->run != run_certificate &&
-           command->run != run_backup_etcd && command->run != run_init &&
-           command->run != run_join && command->run != run_leave && command->run != run_recover;
-}
 
 static void update_endpoints(const struct arguments *arguments, struct transport *transport) {
     struct failure ignored; /* the command has succeeded, and the file may be read-only */
@@ -81,14 +59,13 @@ static void prepare_for_failover(struct arguments *arguments) {
 /* Returns an exit status. */
 static int configure(struct invocation *invocation, struct settings *settings,
                      struct arguments *arguments) {
-    const struct command *command = arguments->command;
-    bool needs_tcp = lock_needs_tcp(arguments) || command->run == run_singleton;
-    bool keeps_running = needs_tcp || strcmp(command->name, "watch") == 0;
+    bool needs_tcp = arguments->flags & COMMAND_NEEDS_TCP;
+    bool keeps_running = arguments->flags & COMMAND_KEEPS_RUNNING;
     int status;
 
-    if (command->run == run_certificate)
+    if (arguments->flags & COMMAND_TLS_FILES)
         return settings_load(invocation, settings, true);
-    if (arguments->bus || !asks_a_node(command))
+    if (arguments->bus || (arguments->flags & COMMAND_LOCAL))
         return 0;
     status = settings_load(invocation, settings, false);
     if (status != 0)
@@ -109,7 +86,7 @@ static int read_password(struct invocation *invocation, struct arguments *argume
 
     if (!login->user && arguments->given[OPTION_PASSWORD_FILE] && !arguments->given[OPTION_BUS])
         return fail_usage(invocation, "--password-file requires --user=NAME.");
-    if (!login->user || !asks_a_node(arguments->command))
+    if (!login->user || (arguments->flags & COMMAND_LOCAL))
         return 0;
     return invocation_read_password(invocation, login->user, arguments->password_file,
                                     &login->password);
@@ -161,7 +138,7 @@ static int run(struct invocation *invocation, struct arguments *arguments) {
     if (status == 0 && arguments->endpoints_file)
         renewal_follow_rotation(arguments, invocation->transport);
     transport_free(invocation->transport);
-    if (status == 0 && asks_a_node(arguments->command))
+    if (status == 0 && !(arguments->flags & COMMAND_LOCAL))
         renewal_run_if_due(arguments);
     return status;
 }
@@ -199,20 +176,13 @@ static int dispatch(struct invocation *invocation, struct settings *settings,
         help_print(stdout, commands, arguments->command);
         return 0;
     }
-    if (!arguments->command->run)
-        return run_help(arguments);
     if (option_rules_check(arguments, stderr) < 0)
         return EXIT_STATUS_USAGE;
-    if (arguments->guard) /* it must also work with a broken configuration */
-        return run_singleton_guard(invocation, arguments);
     invocation->output = output_standard(arguments->json);
-    if (arguments->command->run == run_certificate &&
-        strcmp(arguments->positional[0], "rotate") == 0)
-        return run_rotate(invocation, arguments);
-    if (asks_a_node(arguments->command))
+    if (!(arguments->flags & COMMAND_LOCAL))
         take_local_authority();
     status = configure(invocation, settings, arguments);
-    if (status == 0 && arguments->command->run == run_certificate && renewal_needs_node(arguments))
+    if (status == 0 && arguments->command->run == run_certificate_renew && renewal_needs_node(arguments))
         return run_renewal(invocation, settings, arguments);
     if (status == 0)
         status = read_password(invocation, arguments);

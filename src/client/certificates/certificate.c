@@ -274,41 +274,52 @@ static int show(struct certificate_task *task) {
     return r;
 }
 
-/* ---- the command ---- */
+/* ---- the actions ---- */
 
-static const struct action {
-    const char *name;
-    const char *arguments;
-    int min, max;
-    int (*run)(struct certificate_task *task);
-} actions[] = {
-    {"authority", "[NAME]", 0, 1, make_authority},
-    {"node", "NAME", 1, 1, make_node},
-    {"user", "NAME", 1, 1, make_user},
-    {"request", "node|user NAME", 2, 2, certificate_request},
-    {"sign", "[FILE]", 0, 1, certificate_sign},
-    {"install", "[FILE]", 0, 1, certificate_install},
-    {"renew", "[NODE]", 0, 1, renew},
-    {"revoke", "[FILE | node NAME | user NAME]", 0, 2, certificate_revoke},
-    {"show", "[FILE...]", 0, INT_MAX, show},
-};
-
-int run_certificate(struct invocation *invocation, const struct arguments *arguments) {
+static int run_task(struct invocation *invocation, const struct arguments *arguments,
+                    int (*action)(struct certificate_task *task)) {
     struct certificate_task task = {.invocation = invocation,
                                     .arguments = arguments,
-                                    .words = arguments->positional + 1,
-                                    .count = arguments->positional_count - 1};
-    const struct action *action = actions;
+                                    .words = arguments->positional,
+                                    .count = arguments->positional_count};
 
-    while (strcmp(action->name, arguments->positional[0]) != 0)
-        if (++action == actions + sizeof actions / sizeof *actions)
-            return fail_usage(invocation,
-                              "certificate takes authority, node, user, request, sign, install, "
-                              "renew, revoke, rotate or show.");
-    if (task.count < action->min || task.count > action->max)
-        return fail_usage(invocation, "Usage: raftkvctl certificate %s %s", action->name,
-                          action->arguments);
     if (arguments->days > CERTIFICATE_DAYS_MAX)
         return fail_usage(invocation, "--days takes a number from 1 to %d.", CERTIFICATE_DAYS_MAX);
-    return fail_result(invocation, action->run(&task), &task.failure);
+    return fail_result(invocation, action(&task), &task.failure);
+}
+
+int run_certificate_authority(struct invocation *invocation, const struct arguments *arguments) {
+    return run_task(invocation, arguments, make_authority);
+}
+
+int run_certificate_node(struct invocation *invocation, const struct arguments *arguments) {
+    return run_task(invocation, arguments, make_node);
+}
+
+int run_certificate_user(struct invocation *invocation, const struct arguments *arguments) {
+    return run_task(invocation, arguments, make_user);
+}
+
+int run_certificate_request(struct invocation *invocation, const struct arguments *arguments) {
+    return run_task(invocation, arguments, certificate_request);
+}
+
+int run_certificate_sign(struct invocation *invocation, const struct arguments *arguments) {
+    return run_task(invocation, arguments, certificate_sign);
+}
+
+int run_certificate_install(struct invocation *invocation, const struct arguments *arguments) {
+    return run_task(invocation, arguments, certificate_install);
+}
+
+int run_certificate_renew(struct invocation *invocation, const struct arguments *arguments) {
+    return run_task(invocation, arguments, renew);
+}
+
+int run_certificate_revoke(struct invocation *invocation, const struct arguments *arguments) {
+    return run_task(invocation, arguments, certificate_revoke);
+}
+
+int run_certificate_show(struct invocation *invocation, const struct arguments *arguments) {
+    return run_task(invocation, arguments, show);
 }

@@ -9,7 +9,15 @@
 #include "client/core/invocation.h"
 #include "tls/certificates/trust.h"
 
-int run_certificate(struct invocation *invocation, const struct arguments *arguments);
+int run_certificate_authority(struct invocation *invocation, const struct arguments *arguments);
+int run_certificate_node(struct invocation *invocation, const struct arguments *arguments);
+int run_certificate_user(struct invocation *invocation, const struct arguments *arguments);
+int run_certificate_request(struct invocation *invocation, const struct arguments *arguments);
+int run_certificate_sign(struct invocation *invocation, const struct arguments *arguments);
+int run_certificate_install(struct invocation *invocation, const struct arguments *arguments);
+int run_certificate_renew(struct invocation *invocation, const struct arguments *arguments);
+int run_certificate_revoke(struct invocation *invocation, const struct arguments *arguments);
+int run_certificate_show(struct invocation *invocation, const struct arguments *arguments);
 
 /* Prints certificates and requests, file by file. */
 struct certificate_list {

@@ -262,8 +262,7 @@ bool renewal_needs_node(const struct arguments *arguments) {
     _cleanup_free_ char *directory = NULL;
     struct failure failure;
 
-    if (strcmp(arguments->positional[0], "renew") != 0 || arguments->positional_count > 1 ||
-        arguments->authority || arguments->days > 0)
+    if (arguments->positional_count > 0 || arguments->authority || arguments->days > 0)
         return false;
     return arguments->follow || (directory_of(arguments, &directory, &failure) == 0 &&
                                  load_renewable(directory, &certificate, &failure) == 0);

@@ -5,11 +5,6 @@
 #include "client/commands/commands.h"
 #include "client/output/text.h"
 
-/* The NAME that follows the action. */
-static char *name_of(const struct invocation *invocation) {
-    return invocation->arguments->positional[1];
-}
-
 /* Works for any kind of change, because they all have the same type of response. */
 static int change(struct invocation *invocation, Request *request) {
     _cleanup_(response_free) Response *response = NULL;
@@ -64,9 +59,9 @@ static void warn_of_wildcard(const char *permission) {
                 shown, (int)(star - shown), shown);
 }
 
-static int set_role(struct invocation *invocation) {
-    char **words = invocation->arguments->positional + 1;
-    int count = invocation->arguments->positional_count - 1;
+int run_role_set(struct invocation *invocation, const struct arguments *arguments) {
+    char **words = arguments->positional;
+    int count = arguments->positional_count;
     _cleanup_free_ Raftkv__V1__Permission *permissions =
         xcalloc((size_t)count, sizeof *permissions);
     _cleanup_free_ Raftkv__V1__Permission **list = xcalloc((size_t)count, sizeof *list);
@@ -75,7 +70,7 @@ static int set_role(struct invocation *invocation) {
     int status = 0;
 
     raftkv__v1__access_role__init(&role);
-    role.name = name_of(invocation);
+    role.name = arguments->positional[0];
     role.permissions = list;
     body.role = &role;
     for (int i = 1; i < count && status == 0; i++) {
@@ -99,24 +94,33 @@ static int set_role(struct invocation *invocation) {
     return status;
 }
 
-static int remove_role(struct invocation *invocation) {
+int run_role_remove(struct invocation *invocation, const struct arguments *arguments) {
     Raftkv__V1__RemoveRoleRequest body;
 
     raftkv__v1__remove_role_request__init(&body);
-    body.name = name_of(invocation);
+    body.name = arguments->positional[0];
     return change(invocation, REQUEST_OF(REMOVE_ROLE, remove_role, &body));
 }
 
-static int list_roles(struct invocation *invocation) {
+int run_role_list(struct invocation *invocation, const struct arguments *arguments) {
     _cleanup_(response_free) Response *response = NULL;
     int status = look(invocation, &response);
 
+    (void)arguments;
     if (status == 0)
         output_roles(&invocation->output, response->access);
     return status;
 }
 
 /* ---- users ---- */
+
+static int check_user_name(struct invocation *invocation, const char *name) {
+    struct failure failure;
+
+    if (login_check_user_name(name, "--file", &failure) != 0)
+        return fail_usage(invocation, "%s", failure.message);
+    return 0;
+}
 
 static bool has_role(const Raftkv__V1__AccessResponse *access, const char *name) {
     for (size_t i = 0; i < access->n_roles; i++)
@@ -142,17 +146,19 @@ static void warn_of_unknown_roles(struct invocation *invocation, const Raftkv__V
                     user->roles[i]);
 }
 
-static int set_user(struct invocation *invocation) {
+int run_user_set(struct invocation *invocation, const struct arguments *arguments) {
     Raftkv__V1__SetUserRequest body;
     Raftkv__V1__User user;
     int status;
 
+    if (check_user_name(invocation, arguments->positional[0]) != 0)
+        return EXIT_STATUS_USAGE;
     raftkv__v1__set_user_request__init(&body);
     raftkv__v1__user__init(&user);
-    user.name = name_of(invocation);
-    user.roles = invocation->arguments->positional + 2;
-    user.n_roles = (size_t)invocation->arguments->positional_count - 2;
-    user.account = invocation->arguments->account;
+    user.name = arguments->positional[0];
+    user.roles = arguments->positional + 1;
+    user.n_roles = (size_t)arguments->positional_count - 1;
+    user.account = arguments->account;
     body.user = &user;
     status = change(invocation, REQUEST_OF(SET_USER, set_user, &body));
     if (status == 0 && user.n_roles > 0)
@@ -169,7 +175,7 @@ static int send_password(struct invocation *invocation, char *password, bool is_
 
     raftkv__v1__set_user_request__init(&body);
     raftkv__v1__user__init(&user);
-    user.name = name_of(invocation);
+    user.name = invocation->arguments->positional[0];
     body.user = &user;
     body.password = password;
     body.only_password = true;
@@ -182,11 +188,13 @@ static int send_password(struct invocation *invocation, char *password, bool is_
     return status;
 }
 
-static int set_password(struct invocation *invocation) {
+int run_user_password(struct invocation *invocation, const struct arguments *arguments) {
     struct failure failure;
-    char *password =
-        password_read_new(invocation->arguments->file, name_of(invocation), "--file", &failure);
+    char *password;
 
+    if (check_user_name(invocation, arguments->positional[0]) != 0)
+        return EXIT_STATUS_USAGE;
+    password = password_read_new(arguments->file, arguments->positional[0], "--file", &failure);
     if (!password)
         return fail_local(invocation, "%s", failure.message);
     /* Time at the password prompt does not count toward the timeout. */
@@ -194,22 +202,27 @@ static int set_password(struct invocation *invocation) {
     return send_password(invocation, password, false);
 }
 
-static int set_token(struct invocation *invocation) {
+int run_user_token(struct invocation *invocation, const struct arguments *arguments) {
+    if (check_user_name(invocation, arguments->positional[0]) != 0)
+        return EXIT_STATUS_USAGE;
     return send_password(invocation, password_generate(), true);
 }
 
-static int remove_user(struct invocation *invocation) {
+int run_user_remove(struct invocation *invocation, const struct arguments *arguments) {
     Raftkv__V1__RemoveUserRequest body;
 
+    if (check_user_name(invocation, arguments->positional[0]) != 0)
+        return EXIT_STATUS_USAGE;
     raftkv__v1__remove_user_request__init(&body);
-    body.name = name_of(invocation);
+    body.name = arguments->positional[0];
     return change(invocation, REQUEST_OF(REMOVE_USER, remove_user, &body));
 }
 
-static int list_users(struct invocation *invocation) {
+int run_user_list(struct invocation *invocation, const struct arguments *arguments) {
     _cleanup_(response_free) Response *response = NULL;
     int status = look(invocation, &response);
 
+    (void)arguments;
     if (status == 0)
         output_users(&invocation->output, response->access);
     return status;
@@ -217,21 +230,30 @@ static int list_users(struct invocation *invocation) {
 
 /* ---- access control as a whole ---- */
 
-static int switch_auth(struct invocation *invocation) {
+static int switch_auth(struct invocation *invocation, Raftkv__V1__AccessEdit edit) {
     Raftkv__V1__EditAccessRequest body;
 
     raftkv__v1__edit_access_request__init(&body);
-    body.edit = strcmp(invocation->arguments->positional[0], "disable") == 0
-                    ? RAFTKV__V1__ACCESS_EDIT__ACCESS_EDIT_DISABLE
-                    : RAFTKV__V1__ACCESS_EDIT__ACCESS_EDIT_ENABLE;
+    body.edit = edit;
     return change(invocation, REQUEST_OF(EDIT_ACCESS, edit_access, &body));
 }
 
-static int show_auth(struct invocation *invocation) {
+int run_auth_disable(struct invocation *invocation, const struct arguments *arguments) {
+    (void)arguments;
+    return switch_auth(invocation, RAFTKV__V1__ACCESS_EDIT__ACCESS_EDIT_DISABLE);
+}
+
+int run_auth_enable(struct invocation *invocation, const struct arguments *arguments) {
+    (void)arguments;
+    return switch_auth(invocation, RAFTKV__V1__ACCESS_EDIT__ACCESS_EDIT_ENABLE);
+}
+
+int run_auth_status(struct invocation *invocation, const struct arguments *arguments) {
     _cleanup_(response_free) Response *response = NULL;
     int status = look(invocation, &response);
     bool enabled;
 
+    (void)arguments;
     if (status != 0)
         return status;
     enabled = response->access->n_roles > 0 && !response->access->disabled;
@@ -240,68 +262,4 @@ static int show_auth(struct invocation *invocation) {
     else
         fputs(enabled ? "enabled\n" : "disabled\n", invocation->output.file);
     return 0;
-}
-
-/* ---- actions ---- */
-
-struct action {
-    const char *name, *arguments;
-    int count_min, count_max; /* of the arguments */
-    /* Returns an exit status. */
-    int (*run)(struct invocation *invocation);
-};
-
-static int run(struct invocation *invocation, const struct arguments *arguments,
-               const struct action *action, const char *allowed) {
-    int count = arguments->positional_count - 1;
-
-    while (action->name && strcmp(action->name, arguments->positional[0]) != 0)
-        action++;
-    if (!action->name)
-        return fail_usage(invocation, "%s", allowed);
-    if (count < action->count_min || count > action->count_max)
-        return fail_usage(invocation, "Usage: raftkvctl %s %s%s%s", arguments->command->name,
-                          action->name, *action->arguments ? " " : "", action->arguments);
-    return action->run(invocation);
-}
-
-int run_auth(struct invocation *invocation, const struct arguments *arguments) {
-    static const struct action actions[] = {
-        {"enable", "", 0, 0, switch_auth},
-        {"disable", "", 0, 0, switch_auth},
-        {"status", "", 0, 0, show_auth},
-        {.name = NULL},
-    };
-
-    return run(invocation, arguments, actions, "auth takes enable, disable or status.");
-}
-
-int run_role(struct invocation *invocation, const struct arguments *arguments) {
-    static const struct action actions[] = {
-        {"set", "NAME PERMISSION...", 2, 65, set_role},
-        {"remove", "NAME", 1, 1, remove_role},
-        {"list", "", 0, 0, list_roles},
-        {.name = NULL},
-    };
-
-    return run(invocation, arguments, actions,
-               "role takes set NAME PERMISSION..., remove NAME, or list.");
-}
-
-int run_user(struct invocation *invocation, const struct arguments *arguments) {
-    static const struct action actions[] = {
-        {"set", "NAME [ROLE...]", 1, 33, set_user},
-        {"password", "NAME", 1, 1, set_password},
-        {"token", "NAME", 1, 1, set_token},
-        {"remove", "NAME", 1, 1, remove_user},
-        {"list", "", 0, 0, list_users},
-        {.name = NULL},
-    };
-    struct failure failure;
-
-    if (arguments->positional_count > 1 &&
-        login_check_user_name(arguments->positional[1], "--file", &failure) != 0)
-        return fail_usage(invocation, "%s", failure.message);
-    return run(invocation, arguments, actions,
-               "user takes set NAME [ROLE...], password NAME, token NAME, remove NAME, or list.");
 }

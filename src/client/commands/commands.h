@@ -14,8 +14,9 @@ extern const struct command commands[];
 
 /* exchanges.c: every command that is one request. */
 int run_exchange(struct invocation *invocation, const struct arguments *arguments);
-int run_members(struct invocation *invocation, const struct arguments *arguments);
-int run_member(struct invocation *invocation, const struct arguments *arguments);
+int run_member_add(struct invocation *invocation, const struct arguments *arguments);
+int run_member_remove(struct invocation *invocation, const struct arguments *arguments);
+int run_member_list(struct invocation *invocation, const struct arguments *arguments);
 
 /* keys.c */
 int run_put(struct invocation *invocation, const struct arguments *arguments);
@@ -43,12 +44,24 @@ int run_history(struct invocation *invocation, const struct arguments *arguments
 int run_compact(struct invocation *invocation, const struct arguments *arguments);
 
 /* lease.c */
-int run_lease(struct invocation *invocation, const struct arguments *arguments);
+int run_lease_grant(struct invocation *invocation, const struct arguments *arguments);
+int run_lease_renew(struct invocation *invocation, const struct arguments *arguments);
+int run_lease_revoke(struct invocation *invocation, const struct arguments *arguments);
+int run_lease_show(struct invocation *invocation, const struct arguments *arguments);
+int run_lease_list(struct invocation *invocation, const struct arguments *arguments);
 
 /* access.c */
-int run_auth(struct invocation *invocation, const struct arguments *arguments);
-int run_role(struct invocation *invocation, const struct arguments *arguments);
-int run_user(struct invocation *invocation, const struct arguments *arguments);
+int run_auth_disable(struct invocation *invocation, const struct arguments *arguments);
+int run_auth_enable(struct invocation *invocation, const struct arguments *arguments);
+int run_auth_status(struct invocation *invocation, const struct arguments *arguments);
+int run_role_set(struct invocation *invocation, const struct arguments *arguments);
+int run_role_remove(struct invocation *invocation, const struct arguments *arguments);
+int run_role_list(struct invocation *invocation, const struct arguments *arguments);
+int run_user_set(struct invocation *invocation, const struct arguments *arguments);
+int run_user_password(struct invocation *invocation, const struct arguments *arguments);
+int run_user_token(struct invocation *invocation, const struct arguments *arguments);
+int run_user_remove(struct invocation *invocation, const struct arguments *arguments);
+int run_user_list(struct invocation *invocation, const struct arguments *arguments);
 
 /* health.c */
 int run_health(struct invocation *invocation, const struct arguments *arguments);

@@ -1,29 +1,36 @@
 /* lease: grants, renews, revokes and shows leases. */
-#include <string.h>
-
 #include "client/commands/commands.h"
 
 enum { LEASES_OF_PAGE = 10000 };
 
-/* The actions return an exit status. */
-static int grant(struct invocation *invocation, uint64_t ttl_ms) {
+static int refuse_id(struct invocation *invocation) {
+    return fail_usage(invocation, "a lease id must be a positive integer.");
+}
+
+int run_lease_grant(struct invocation *invocation, const struct arguments *arguments) {
     Raftkv__V1__GrantLeaseRequest body = RAFTKV__V1__GRANT_LEASE_REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
     int status;
 
-    body.ttl_ms = ttl_ms;
+    body.ttl_ms = time_parse(arguments->positional[0]);
+    if (body.ttl_ms == 0)
+        return fail_usage(invocation,
+                          "the TTL must be a number of seconds or a duration such as 2min.");
     status = invocation_call(invocation, REQUEST_OF(GRANT_LEASE, grant_lease, &body), &response);
     if (status == 0)
         output_lease_granted(&invocation->output, response->grant_lease->lease);
     return status;
 }
 
-static int renew(struct invocation *invocation, uint64_t lease) {
+int run_lease_renew(struct invocation *invocation, const struct arguments *arguments) {
+    uint64_t lease = number_parse(arguments->positional[0]);
     Raftkv__V1__RenewLeasesRequest body = RAFTKV__V1__RENEW_LEASES_REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
     struct failure failure;
     int status;
 
+    if (lease == 0)
+        return refuse_id(invocation);
     body.leases = &lease;
     body.n_leases = 1;
     status = invocation_call(invocation, REQUEST_OF(RENEW_LEASES, renew_leases, &body), &response);
@@ -35,11 +42,14 @@ static int renew(struct invocation *invocation, uint64_t lease) {
     return 0;
 }
 
-static int revoke(struct invocation *invocation, uint64_t lease) {
+int run_lease_revoke(struct invocation *invocation, const struct arguments *arguments) {
+    uint64_t lease = number_parse(arguments->positional[0]);
     Raftkv__V1__RevokeLeaseRequest body = RAFTKV__V1__REVOKE_LEASE_REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
     int status;
 
+    if (lease == 0)
+        return refuse_id(invocation);
     body.lease = lease;
     status = invocation_call(invocation, REQUEST_OF(REVOKE_LEASE, revoke_lease, &body), &response);
     if (status == 0)
@@ -57,20 +67,24 @@ static int ask_for_leases(struct invocation *invocation, uint64_t lease, uint64_
     return invocation_call(invocation, REQUEST_OF(LEASES, leases, &body), ret);
 }
 
-static int show(struct invocation *invocation, uint64_t lease) {
+int run_lease_show(struct invocation *invocation, const struct arguments *arguments) {
+    uint64_t lease = number_parse(arguments->positional[0]);
     _cleanup_(response_free) Response *response = NULL;
-    int status = ask_for_leases(invocation, lease, 0, &response);
+    int status;
 
+    if (lease == 0)
+        return refuse_id(invocation);
+    status = ask_for_leases(invocation, lease, 0, &response);
     if (status == 0 && response->leases->n_leases > 0)
         output_lease(&invocation->output, response->leases->leases[0]);
     return status;
 }
 
-static int list(struct invocation *invocation, uint64_t none) {
+int run_lease_list(struct invocation *invocation, const struct arguments *arguments) {
     struct output_leases leases;
     uint64_t next = 0;
 
-    (void)none;
+    (void)arguments;
     do {
         _cleanup_(response_free) Response *response = NULL;
         int status = ask_for_leases(invocation, 0, next, &response);
@@ -84,35 +98,4 @@ static int list(struct invocation *invocation, uint64_t none) {
     } while (next > 0);
     output_leases_end(&leases);
     return 0;
-}
-
-static const struct action {
-    const char *name;
-    const char *argument; /* NULL: it has none */
-    int (*run)(struct invocation *invocation, uint64_t number);
-} actions[] = {
-    {"grant", "SECONDS", grant}, {"renew", "ID", renew}, {"revoke", "ID", revoke},
-    {"show", "ID", show},        {"list", NULL, list},
-};
-
-int run_lease(struct invocation *invocation, const struct arguments *arguments) {
-    const char *argument = arguments->positional_count > 1 ? arguments->positional[1] : NULL;
-    const struct action *action = actions;
-    uint64_t number = 0;
-
-    while (strcmp(action->name, arguments->positional[0]) != 0)
-        if (++action == actions + sizeof actions / sizeof *actions)
-            return fail_usage(invocation,
-                              "unknown lease action; expected grant, renew, revoke, show or list.");
-    if (!action->argument != !argument)
-        return fail_usage(invocation, "Usage: raftkvctl lease %s%s%s", action->name,
-                          action->argument ? " " : "", action->argument ? action->argument : "");
-    if (argument)
-        number = action->run == grant ? time_parse(argument) : number_parse(argument);
-    if (argument && number == 0)
-        return fail_usage(invocation, "%s",
-                          action->run == grant
-                              ? "the TTL must be a number of seconds or a duration such as 2min."
-                              : "a lease id must be a positive integer.");
-    return action->run(invocation, number);
 }

@@ -1,14 +1,14 @@
 # shellcheck shell=bash
 # bash completion for raftkvctl. It takes the commands, their actions and the options from --help.
 
-# Lists the global options, or those of a command, as --NAME or --NAME=PLACEHOLDER.
+# Lists the global options, or those of a command or action, as --NAME or --NAME=PLACEHOLDER.
 __raftkvctl_options() {
     raftkvctl "$@" --help 2> /dev/null | awk '/^  --/ { print $1 }'
 }
 
 # Lists the commands, or the actions of one.
 __raftkvctl_verbs() {
-    raftkvctl "$@" --help 2> /dev/null |
+    { (($#)) || raftkvctl help more; raftkvctl "$@" --help; } 2> /dev/null |
         awk 'NR == 1 && !/ (COMMAND \[|ACTION)/ || /^(Options|Examples):/ { exit } /^  [a-z]/ && !seen[$1]++ { print $1 }'
 }
 
@@ -19,7 +19,7 @@ __raftkvctl_listed() {
 }
 
 _raftkvctl() {
-    local line=() route=() positional=() offer=() glue='' word options i
+    local line=() route=() positional=() offer=() glue='' word global options i
 
     # bash splits --option=host:port at "=" and ":"; put it together again.
     for word in "${COMP_WORDS[@]:0:COMP_CWORD+1}"; do
@@ -32,7 +32,8 @@ _raftkvctl() {
         fi
     done
 
-    options=$(__raftkvctl_options)
+    global=$(__raftkvctl_options)
+    options=$global
     for ((i = 1; i < ${#line[@]}; i++)); do
         word=${line[i]}
         [ "$word" != -o ] || word=--output
@@ -43,8 +44,8 @@ _raftkvctl() {
         --endpoints=* | --bus=* | --node=* | --config=*) route+=("$word") ;;
         -*) ;;
         *)
-            ((${#positional[@]})) || options+=$'\n'$(__raftkvctl_options "$word")
             positional+=("$word")
+            ((${#positional[@]} > 2)) || options=$global$'\n'$(__raftkvctl_options "${positional[@]}")
             ;;
         esac
     done

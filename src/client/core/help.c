@@ -1,23 +1,24 @@
 #include "client/core/help.h"
 
+#include <errno.h>
 #include <string.h>
 
 #include "base/command_line.h"
 #include "base/memory.h"
 
+#define USAGE "Usage: raftkvctl [OPTION...] COMMAND [ARGUMENT...]\n\n"
+
 enum { SUMMARY_COLUMN = 36 };
 
-/* These do the same as an action of "member", whose help names them. */
-static bool is_older_name(const struct command *command) {
-    static const char *const names[] = {"add-nonvoter", "add-voter", "members", "remove-server"};
+static void print_row(FILE *file, const struct command *row) {
+    _cleanup_free_ char *usage =
+        xasprintf("  %s %s  ", command_action(row) ?: row->name, row->arguments);
 
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
-        if (strcmp(command->name, names[i]) == 0)
-            return true;
-    return false;
+    fprintf(file, "%-*s%s\n", SUMMARY_COLUMN, usage, row->summary);
 }
 
-static void print_group(FILE *file, const struct command *commands, enum command_group group) {
+/* `page` is 0 or COMMAND_RARE. */
+static void print_commands(FILE *file, const struct command *commands, unsigned page) {
     static const char *const headings[GROUP_COUNT] = {
         [GROUP_SETUP] = "Setting up",        [GROUP_KEYS] = "Keys",
         [GROUP_LEASES] = "Leases and locks", [GROUP_ACCESS] = "Users and certificates",
@@ -25,31 +26,46 @@ static void print_group(FILE *file, const struct command *commands, enum command
         [GROUP_BACKUP] = "Backups",          [GROUP_MAINTENANCE] = "Maintenance and help",
     };
 
-    fprintf(file, "\n%s:\n", headings[group]);
-    for (const struct command *c = commands; c->name; c++) {
-        _cleanup_free_ char *usage = xasprintf("  %s %s", c->name, c->arguments);
+    for (enum command_group group = 0; group < GROUP_COUNT; group++) {
+        unsigned count = 0;
 
-        if (c->group == group && !is_older_name(c))
-            fprintf(file, "%-*s%s\n", SUMMARY_COLUMN, usage, c->summary);
+        for (const struct command *c = commands; c->name; c++) {
+            if (c->group != group || command_action(c) || (c->flags & COMMAND_RARE) != page)
+                continue;
+            if (count++ == 0)
+                fprintf(file, "\n%s:\n", headings[group]);
+            print_row(file, c);
+        }
     }
 }
 
-static void print_command(FILE *file, const struct command *command) {
+static void print_examples(FILE *file, const struct command *command) {
     _cleanup_free_ char *examples = xstrdup(command->examples);
     char *rest = examples, *example;
 
+    while ((example = strsep(&rest, "\n")))
+        fprintf(file, "  %s\n", example);
+}
+
+static void print_command(FILE *file, const struct command *command) {
     fprintf(file, "Usage: raftkvctl [OPTION...] %s%s%s\n\n", command->name,
             *command->arguments ? " " : "", command->arguments);
     command_line_print_text(file, command->details, 0);
-    if (command->options) {
-        fputs("\nOptions:\n", file);
-        options_print(file, command);
-    }
+    if (!command->run)
+        fputs("\nActions:\n", file);
+    ACTION_EACH (action, command)
+        print_row(file, action);
+    options_print(file, command);
     fputs("\nExamples:\n", file);
-    while ((example = strsep(&rest, "\n")))
-        fprintf(file, "  %s\n", example);
-    if (command->run)
+    if (command->run) {
+        print_examples(file, command);
         fputs("\nSee \"raftkvctl --help\" for the global options.\n", file);
+        return;
+    }
+    ACTION_EACH (action, command)
+        print_examples(file, action);
+    fprintf(file, "\nSee \"raftkvctl %s ACTION --help\" for an action and its options.\n",
+            command->name);
 }
 
 void help_print(FILE *file, const struct command *commands, const struct command *command) {
@@ -57,12 +73,9 @@ void help_print(FILE *file, const struct command *commands, const struct command
         print_command(file, command);
         return;
     }
-    fputs("Usage: raftkvctl [OPTION...] COMMAND [ARGUMENT...]\n\n"
-          "Reads, writes and administers a raftkv cluster.\n",
-          file);
-    for (enum command_group group = 0; group < GROUP_COUNT; group++)
-        print_group(file, commands, group);
-    fputs("\nOptions:\n", file);
+    fputs(USAGE "Reads, writes and administers a raftkv cluster.\n", file);
+    print_commands(file, commands, 0);
+    fputs("\n\"raftkvctl help more\" lists the commands that are rarely needed.\n", file);
     options_print(file, NULL);
     fputs(
         "\n"
@@ -76,4 +89,27 @@ void help_print(FILE *file, const struct command *commands, const struct command
         "  11+  the request failed: 12 NotFound, 14 CompareFailed, 15 NoLeader, 17 Timeout, ...\n\n"
         "See \"raftkvctl COMMAND --help\" and raftkvctl(1) for details.\n",
         file);
+}
+
+int help_print_topic(FILE *file, const struct command *commands, char *const *words) {
+    const char *name = words[0], *word = name ? words[1] : NULL;
+    const struct command *command = name ? command_find(commands, name) : NULL;
+    const struct command *action = command && word ? command_find_action(command, word) : NULL;
+
+    if (name && !word && strcmp(name, "more") == 0) {
+        fputs(USAGE "These commands are rarely needed. \"raftkvctl help\" lists the others.\n",
+              file);
+        print_commands(file, commands, COMMAND_RARE);
+        return 0;
+    }
+    if (name && !command)
+        return command_report_unknown(commands, name, word);
+    if (word && command->run) {
+        fprintf(stderr, "raftkvctl: %s has no actions. See \"raftkvctl help %s\".\n", name, name);
+        return -EINVAL;
+    }
+    if (word && !action)
+        return command_report_actions(command);
+    help_print(file, commands, action ?: command);
+    return 0;
 }

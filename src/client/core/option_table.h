@@ -63,7 +63,7 @@ OPTION(OPTION_FULL, bool, full, parse_flag, "full", NULL,
 /* ---- members ---- */
 
 OPTION(OPTION_EXPECTED_INDEX, uint64_t, expected_index, parse_number, "expected-index", "INDEX",
-       "Only if this is the current configuration index (see members)")
+       "Only if this is the current configuration index (see member list)")
 OPTION(OPTION_FORCE, bool, force, parse_flag, "force", NULL,
        "Skip the quorum check or another safety check, or replace existing files")
 OPTION(OPTION_PENDING, bool, pending, parse_flag, "pending", NULL,

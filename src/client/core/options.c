@@ -49,10 +49,32 @@ bool options_contain(const enum option_id *list, enum option_id id) {
     return false;
 }
 
+const char *command_action(const struct command *command) {
+    const char *space = command->name ? strchr(command->name, ' ') : NULL;
+
+    return space ? space + 1 : NULL;
+}
+
+/* Options may stand before the action, so a command has those of all its actions. */
+static bool command_has_option(const struct command *command, enum option_id id) {
+    if (!command)
+        return false;
+    ACTION_EACH(action, command)
+        if (options_contain(action->options, id))
+            return true;
+    return options_contain(command->options, id);
+}
+
 void options_print(FILE *file, const struct command *command) {
-    for (enum option_id id = 0; id < OPTION_COUNT; id++)
-        if (command ? options_contain(command->options, id) : option_is_global(id))
-            command_line_print_option(file, &descriptions[id]);
+    const char *heading = "\nOptions:\n";
+
+    for (enum option_id id = 0; id < OPTION_COUNT; id++) {
+        if (command ? !command_has_option(command, id) : !option_is_global(id))
+            continue;
+        fputs(heading, file);
+        heading = "";
+        command_line_print_option(file, &descriptions[id]);
+    }
 }
 
 bool arguments_have_any(const struct arguments *arguments, const enum option_id *list) {
@@ -64,8 +86,15 @@ bool arguments_have_any(const struct arguments *arguments, const enum option_id 
 
 const struct command *command_find(const struct command *commands, const char *name) {
     for (; commands->name; commands++)
-        if (strcmp(commands->name, name) == 0)
+        if (!command_action(commands) && strcmp(commands->name, name) == 0)
             return commands;
+    return NULL;
+}
+
+const struct command *command_find_action(const struct command *command, const char *word) {
+    ACTION_EACH(action, command)
+        if (strcmp(command_action(action), word) == 0)
+            return action;
     return NULL;
 }
 
@@ -254,14 +283,14 @@ static bool names_certificate(char *const *argv) {
     return false;
 }
 
-/* Allows the global options and those of the list. */
-static void accept_options(struct command_line *line, const enum option_id *list) {
+/* Allows the global options and those of the command, which may be NULL. */
+static void accept_options(struct command_line *line, const struct command *command) {
     for (enum option_id id = 0; id < OPTION_COUNT; id++)
-        line->excluded[id] = !option_is_global(id) && !options_contain(list, id);
-    line->excluded[OPTION_USER] = options_contain(list, OPTION_INVITEE);
+        line->excluded[id] = !option_is_global(id) && !command_has_option(command, id);
+    line->excluded[OPTION_USER] = command_has_option(command, OPTION_INVITEE);
     /* In released scripts, --key abbreviates --keys-only. */
     line->excluded[OPTION_KEY] =
-        options_contain(list, OPTION_KEYS_ONLY) && !names_certificate(line->argv);
+        command_has_option(command, OPTION_KEYS_ONLY) && !names_certificate(line->argv);
 }
 
 /* Reads what follows the command name. */
@@ -270,10 +299,17 @@ static int parse_command(struct arguments *arguments, struct command_line *line)
     int r;
 
     line->command = arguments->command->name;
-    accept_options(line, arguments->command->options);
+    accept_options(line, arguments->command);
     line->options_ended = false;
     arguments->positional = xcalloc((size_t)line->argc, sizeof *arguments->positional);
     while ((r = next_argument(arguments, line, &word)) > 0) {
+        const struct command *action = command_find_action(arguments->command, word);
+
+        if (action && arguments->positional_count == 0) {
+            arguments->command = action;
+            line->command = action->name;
+            continue;
+        }
         arguments->positional[arguments->positional_count++] = word;
         if (!line->options_ended)
             arguments->command_at++;
@@ -284,6 +320,8 @@ static int parse_command(struct arguments *arguments, struct command_line *line)
 static int check_positional(const struct arguments *arguments) {
     const struct command *command = arguments->command;
 
+    if (!command->run)
+        return command_report_actions(command);
     if (arguments->positional_count >= command->arguments_min &&
         arguments->positional_count <= command->arguments_max)
         return 0;
@@ -365,10 +403,13 @@ int command_arguments_parse(struct arguments *arguments, int argc, char **argv,
     if (r == 0 && (arguments->help || arguments->version))
         return 0;
     /* Also after an unknown option, which is probably etcdctl's too. */
-    if (etcdctl_name_report(name, arguments->positional[0]))
+    if (etcdctl_name_report(arguments->command->name, arguments->positional[0]))
         return -EINVAL;
     if (r < 0 || check_positional(arguments) < 0)
         return -EINVAL;
+    arguments->flags = arguments->command->flags;
+    if (arguments->command->variant.flags && arguments->given[arguments->command->variant.option])
+        arguments->flags = arguments->command->variant.flags;
     if (!arguments->config)
         arguments->config = environment_value("RAFTKV_CONFIG");
     if (check_user(arguments) < 0)

@@ -45,7 +45,19 @@ enum command_group {
     GROUP_COUNT
 };
 
-/* One command; the table of all drives parsing and help. */
+enum command_flag {
+    COMMAND_LOCAL = 1 << 0,         /* it is given no connection to a node */
+    COMMAND_TLS_FILES = 1 << 1,     /* it manages TLS files, whose directory client.conf may set */
+    COMMAND_ANY_MEMBER = 1 << 2,    /* another member can stand in for the local node */
+    COMMAND_KEEPS_RUNNING = 1 << 3, /* it must outlast the nodes that it starts with */
+    COMMAND_NEEDS_TCP = 1 << 4,
+    COMMAND_RARE = 1 << 5, /* it is listed by "help more" */
+};
+
+/*
+ * A row of the table that drives parsing, routing and help. An action has a name of two words, such
+ * as "lease grant". The actions follow a row for their first word, which has only texts and a group.
+ */
 struct command {
     const char *name;
     const char *arguments; /* as help shows them */
@@ -53,11 +65,26 @@ struct command {
     const char *details;   /* sentences for its own help */
     const enum option_id *options; /* its own */
     int arguments_min, arguments_max;
-    /* Returns the exit status. NULL: help, which needs no node. */
+    /* Returns the exit status. NULL: the command has actions. */
     int (*run)(struct invocation *invocation, const struct arguments *arguments);
     enum command_group group;
-    const char *examples; /* shell command lines, separated by newlines */
+    unsigned flags;
+    const char *examples;          /* shell command lines, separated by newlines */
+    const enum option_id *refused; /* global options that it cannot honour */
+    const enum option_id *ignored; /* options that only get a warning */
+    /* With this option, it has these flags instead. */
+    struct {
+        enum option_id option;
+        unsigned flags;
+    } variant;
 };
+
+/* The second word of the name, or NULL if the row is not an action. */
+const char *command_action(const struct command *command);
+
+#define ACTION_EACH(action, command)                    \
+    for (const struct command *(action) = (command) + 1; \
+         !(command)->run && command_action(action); (action)++)
 
 /* The values of an option that may be repeated. They point into argv. */
 struct word_list {
@@ -68,7 +95,8 @@ struct word_list {
 /* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): the table decides the order */
 struct arguments {
     const struct command *command; /* NULL: --help or --version without a command */
-    char **positional;             /* the command's arguments; ends with NULL */
+    unsigned flags;                /* of the command, or of its variant */
+    char **positional;             /* the words after the command and action; ends with NULL */
     int positional_count;
     int command_at; /* the index of the first one after "--", or positional_count */
 
@@ -120,10 +148,13 @@ uint64_t number_parse(const char *text);
 
 /* NULL: there is none of this name. The table ends with a NULL name. */
 const struct command *command_find(const struct command *commands, const char *name);
+const struct command *command_find_action(const struct command *command, const char *word);
 
 /* ---- unknown_command.c ---- */
 
 /* Prints the error for a name that was not found. `action` is the next word, or NULL. -EINVAL. */
 int command_report_unknown(const struct command *commands, const char *name, const char *action);
+/* Prints the error for a missing or unknown action. Returns -EINVAL. */
+int command_report_actions(const struct command *command);
 /* If only etcdctl has this command, prints an error that names the equivalent and returns true. */
 bool etcdctl_name_report(const char *command, const char *action);

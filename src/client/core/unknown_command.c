@@ -78,7 +78,7 @@ static size_t dissimilarity(const char *typed, const char *name) {
     enum { TYPOS_MAX = 2, PREFIX_MIN = 3 };
     struct spelling_match match;
 
-    if (!spelling_compare(typed, name, &match))
+    if (strchr(name, ' ') || !spelling_compare(typed, name, &match))
         return SIZE_MAX;
     if (is_transposition(typed, name))
         return 1;
@@ -114,5 +114,17 @@ int command_report_unknown(const struct command *commands, const char *name, con
     if (!etcdctl_name_report(name, action))
         fprintf(stderr, "raftkvctl: Unknown command \"%s\".%s See \"raftkvctl help\".\n", name,
                 suggestion);
+    return -EINVAL;
+}
+
+/* The unknown word is not repeated, because it may be a secret. */
+int command_report_actions(const struct command *command) {
+    fprintf(stderr, "raftkvctl: %s takes", command->name);
+    ACTION_EACH (action, command) {
+        const char *separator = command_action(action + 1) ? "," : " or";
+
+        fprintf(stderr, "%s %s", action == command + 1 ? "" : separator, command_action(action));
+    }
+    fprintf(stderr, ". See \"raftkvctl help %s\".\n", command->name);
     return -EINVAL;
 }

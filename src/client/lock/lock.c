@@ -162,11 +162,6 @@ static int show_elected(struct invocation *invocation, const struct arguments *a
 
 /* ---- the arguments ---- */
 
-bool lock_needs_tcp(const struct arguments *arguments) {
-    return arguments->command->run == run_lock ||
-           (arguments->command->run == run_elect && !arguments->show);
-}
-
 static const char *wrong_name(const struct arguments *arguments) {
     const char *name = arguments->positional[0];
 
@@ -176,7 +171,7 @@ static const char *wrong_name(const struct arguments *arguments) {
         return "NAME must not be empty.";
     if (strchr(name, '/'))
         return "NAME must not contain \"/\".";
-    if (arguments->bus && lock_needs_tcp(arguments))
+    if (arguments->bus && (arguments->flags & COMMAND_NEEDS_TCP))
         return "locks and elections work only over TCP; remove --bus=.";
     return NULL;
 }

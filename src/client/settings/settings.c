@@ -109,10 +109,9 @@ static int apply_user(struct invocation *invocation, const struct client_options
 
 /* Any member can serve keys and leases. Other commands, such as status, concern the node itself. */
 static void add_other_members(struct arguments *arguments) {
-    enum command_group group = arguments->command->group;
     _cleanup_free_ char *list = NULL, *members = NULL;
 
-    if (group != GROUP_KEYS && group != GROUP_LEASES)
+    if (!(arguments->flags & COMMAND_ANY_MEMBER))
         return;
     arguments->login.follows_members = true;
     if (!arguments->members_file)

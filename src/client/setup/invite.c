@@ -136,19 +136,18 @@ static int revoke_name(struct invocation *invocation, const char *name) {
     return fail_code(invocation, ERROR_NOT_FOUND, "There is no open invitation for %.80s.", name);
 }
 
-int run_invitation(struct invocation *invocation, const struct arguments *arguments) {
-    const char *action = arguments->positional[0], *subject = arguments->positional[1];
+int run_invitation_revoke(struct invocation *invocation, const struct arguments *arguments) {
+    const char *subject = arguments->positional[0];
+    uint64_t id = number_parse(subject);
+
+    return id != 0 ? revoke_id(invocation, id) : revoke_name(invocation, subject);
+}
+
+int run_invitation_list(struct invocation *invocation, const struct arguments *arguments) {
     _cleanup_(response_free) Response *response = NULL;
-    int status;
+    int status = fetch_invitations(invocation, &response);
 
-    if (strcmp(action, "revoke") == 0 && subject) {
-        uint64_t id = number_parse(subject);
-
-        return id != 0 ? revoke_id(invocation, id) : revoke_name(invocation, subject);
-    }
-    if (strcmp(action, "list") != 0 || subject)
-        return fail_usage(invocation, "invitation takes list, or revoke ID|NAME.");
-    status = fetch_invitations(invocation, &response);
+    (void)arguments;
     if (status == 0)
         output_invitations(&invocation->output, response->invitations);
     return status;

@@ -127,7 +127,7 @@ static bool is_among(char *const *words, const char *wanted) {
 /* The message does not show the key, so that nobody copies it from there. */
 static int check_keys(const struct rotate *rotate) {
     struct task *task = rotate->node.task;
-    char *const *keys = task->arguments->positional + 1;
+    char *const *keys = task->arguments->positional;
 
     if (!*keys && !(is_stolen(rotate) && task->arguments->yes))
         return 0;

@@ -13,7 +13,8 @@ int run_leave(struct invocation *invocation, const struct arguments *arguments);
 int run_recover(struct invocation *invocation, const struct arguments *arguments);
 int run_rotate(struct invocation *invocation, const struct arguments *arguments);
 int run_invite(struct invocation *invocation, const struct arguments *arguments);
-int run_invitation(struct invocation *invocation, const struct arguments *arguments);
+int run_invitation_list(struct invocation *invocation, const struct arguments *arguments);
+int run_invitation_revoke(struct invocation *invocation, const struct arguments *arguments);
 
 /* After the removal of a member of a cluster from init: says what its machine can still do. */
 void leave_advise(struct invocation *invocation, const char *member);

@@ -44,8 +44,8 @@ def make_door(cluster, kind):
 
 def known_commands():
     listed = run(RAFTKVCTL, "--help").stdout.partition("\nOptions:\n")[0]
-    older = {"add-nonvoter", "add-voter", "members", "remove-server"}
-    return older | {line.split()[0] for line in listed.splitlines() if line.startswith("  ")}
+    listed += run(RAFTKVCTL, "help", "more").stdout
+    return {line.split()[0] for line in listed.splitlines() if line.startswith("  ")}
 
 
 def shape(value):

@@ -123,6 +123,7 @@ def test_commands_and_options_are_completed(completer):
     assert completer.offers("raftkvctl", "member", "rem") == ["remove"]
     assert completer.offers("raftkvctl", "certificate", "ren") == ["renew"]
     assert completer.offers("raftkvctl", "certificate", "node", "--add") == ["--address="]
+    assert completer.offers("raftkvctl", "certificate", "rotate", "--add") == []
 
 
 def test_every_command_and_option_of_the_manual_page_is_offered(completer):
@@ -130,8 +131,7 @@ def test_every_command_and_option_of_the_manual_page_is_offered(completer):
     sections = dict(re.findall(r"^# (.*)\n((?:(?!# ).*\n)*)", page, re.MULTILINE))
     commands = dict(re.findall(r"^\*([a-z-]+)\*.*\n((?:\t.*\n|\n(?=\t))+)", sections["COMMANDS"], re.MULTILINE))
     overall = re.findall(r"^\*(--[a-z-]+)", sections["OPTIONS"], re.MULTILINE)
-    older = ["add-nonvoter", "add-voter", "members", "remove-server"]  # only their arguments are completed
-    assert sorted(completer.offers("raftkvctl", "") + older) == sorted(commands)
+    assert sorted(completer.offers("raftkvctl", "")) == sorted(commands)
     for name, text in commands.items():
         offered = {option.rstrip("=") for option in completer.offers("raftkvctl", name, "--")}
         assert offered == {*overall, *re.findall(r"^\t\*(--[a-z-]+)", text, re.MULTILINE)}, name

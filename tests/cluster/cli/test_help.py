@@ -10,8 +10,24 @@ from lib.cluster import RAFTKVCTL, free_port, run
 def test_the_commands_are_grouped():
     groups = dict(re.findall(r"^(\w.*):\n((?:  .*\n)+)", run(RAFTKVCTL, "--help").stdout, re.MULTILINE))
     assert "  put " in groups["Keys"] and "  member " in groups["Members"]
-    assert "add-voter" not in groups["Members"] and "add-voter" in run(RAFTKVCTL, "help", "member").stdout
     assert "  put " not in groups["Members"]
+
+
+def test_rare_commands_are_on_a_second_page():
+    first, second = run(RAFTKVCTL, "help").stdout, run(RAFTKVCTL, "help", "more").stdout
+    assert "raftkvctl help more" in first and "\n  put " not in second
+    for name in ("accept", "reject", "barrier", "snapshot", "verify-leader", "backup-etcd", "add-voter"):
+        assert f"\n  {name} " in second and f"\n  {name} " not in first
+
+
+def test_an_action_has_its_own_help():
+    text = run(RAFTKVCTL, "certificate", "rotate", "--help").stdout
+    assert text == run(RAFTKVCTL, "help", "certificate", "rotate").stdout
+    assert set(re.findall(r"^  --([a-z]+)", text, re.M)) == {"stolen", "force", "yes", "name", "directory"}
+    assert set(re.findall(r"^  raftkvctl certificate (\w+)", text, re.M)) == {"rotate"}
+    for words in (["auth"], ["auth", "on"], ["help", "auth", "on"]):
+        result = run(RAFTKVCTL, *words)
+        assert result.returncode == 2 and "auth takes disable, enable or status." in result.stderr
 
 
 def test_the_examples_about_keys_run_in_order(cluster, tmp_path):

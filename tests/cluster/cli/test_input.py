@@ -85,7 +85,7 @@ def test_a_harmless_option_gets_at_most_a_warning(ctl, line, warning):
     [
         ("del k --prev-kv", "raftkvctl delete"),
         ("help del", "raftkvctl delete"),
-        ("member add b --peer-urls=http://b:2380", "raftkvctl member --help"),
+        ("member add b --peer-urls=http://b:2380", "raftkvctl member add --help"),
         ("member promote 1f", "raftkvctl member add"),
         ("--timeout=1 endpoint --debug hashkv", "raftkvctl verify"),
         ("endpoint health", "raftkvctl health"),

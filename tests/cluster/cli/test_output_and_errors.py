@@ -435,7 +435,7 @@ def test_the_help_names_every_command_and_each_has_its_own():
     text = done(raftkvctl("--help"))
     assert text == done(raftkvctl("help")) == done(raftkvctl("-h"))
     for command in COMMANDS:
-        assert f"\n  {command} " in text or command in done(raftkvctl("help", "member"))
+        assert f"\n  {command} " in text + done(raftkvctl("help", "more"))
         assert command in done(raftkvctl(command, "--help"))
         assert done(raftkvctl("help", command)) == done(raftkvctl(command, "--help"))
     for option in ("--endpoints", "--bus", "--node", "--output", "--timeout", "RAFTKV_ENDPOINTS"):

@@ -298,11 +298,11 @@ static void a_delete_has_a_key_or_a_whole_range(void **state) {
 
 static void a_lease_has_an_action_with_its_argument(void **state) {
     (void)state;
-    WRONG_USAGE("lease", "extend");
-    WRONG_USAGE("lease", "grant");
+    REFUSED("lease", "extend");
+    REFUSED("lease", "grant");
     WRONG_USAGE("lease", "grant", "soon");
     WRONG_USAGE("lease", "renew", "x");
-    WRONG_USAGE("lease", "list", "5");
+    REFUSED("lease", "list", "5");
     REFUSED("lease");
     REFUSED("put", "k", "v", "--lease=0");
 }
@@ -350,11 +350,6 @@ static void check_example(const struct command *command, char *example) {
     assert_int_equal(option_rules_check(&arguments, errors), 0);
     fclose(errors);
     assert_string_equal(warnings, "");
-    if (strncmp(command->arguments, "ACTION", strlen("ACTION")) == 0) {
-        _cleanup_free_ char *action = xasprintf("\n  %s ", arguments.positional[0]);
-
-        assert_non_null(strstr(command->details, action));
-    }
     free(warnings);
     arguments_deinit(&arguments);
     wordfree(&words);
@@ -363,7 +358,7 @@ static void check_example(const struct command *command, char *example) {
 static void every_command_has_valid_examples(void **state) {
     (void)state;
     for (const struct command *c = commands; c->name; c++) {
-        _cleanup_free_ char *examples = xstrdup(c->examples);
+        _cleanup_free_ char *examples = c->run ? xstrdup(c->examples) : NULL;
         char *rest = examples, *example;
 
         while ((example = strsep(&rest, "\n")))

@@ -51,9 +51,7 @@ def names(options):
 def commands_of(raftkvctl):
     """Command -> its arguments and options, as its help says."""
     listed = output(raftkvctl, "--help").partition("\nOptions:\n")[0]
-    older = re.search(r"also available as (.*), whose", " ".join(output(raftkvctl, "help", "member").split()))
-    for name in re.split(", | and ", older[1]):
-        listed += "\n  " + output(raftkvctl, "help", name).splitlines()[0].partition("] ")[2]
+    listed += output(raftkvctl, "help", "more")
     commands = {}
     for line in re.findall(r"^  .*", listed, re.MULTILINE):
         usage, _, _ = line.strip().partition("  ")
