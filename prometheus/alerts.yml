@@ -237,6 +237,16 @@ groups:
             The member works, but could not catch up after a long outage. Enlarge the file system, or delete
             keys, until a second copy of the state fits. See guide/disk-space.md.
 
+      - alert: RaftkvWritesLost
+        expr: raftkv_alarm{alarm="writes-lost"} == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} has kept writes that the cluster has lost'
+          description: >-
+            Disk images were restored. "raftkvctl health" shows the commands that bring the writes back.
+            See guide/recovery.md.
+
       - alert: RaftkvOtherCluster
         expr: raftkv_alarm{alarm="other-cluster"} == 1
         for: 1m

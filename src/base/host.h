@@ -115,6 +115,7 @@ struct announce_reply {
     enum damage repair;
     uint64_t repair_id;
     bool outdated; /* the node is at the member's address, with an older data directory */
+    uint64_t fork_index; /* with that: where its log differs from the leader's; 0: unknown */
 };
 
 /* The answer to host->announce: failure is NULL and `announced` set, or the other way round. Called

@@ -19,6 +19,7 @@ const ADVICE = {
     "repair-blocked": "This member is damaged, and its repair cannot go on. Run raftkvctl status.",
     repaired: "This member has repaired itself. Check its disk, its memory and the kernel log.",
     repairing: "This member is getting its data from the others. No action is needed.",
+    "writes-lost": "Disk images were restored, and this member has kept later writes. Run raftkvctl health.",
 };
 
 const ALARM_KINDS = { repaired: "warning", repairing: "warning" };

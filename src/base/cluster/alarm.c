@@ -9,6 +9,7 @@ const char *alarm_name(enum alarm alarm) {
         [ALARM_NO_SPACE] = "no-space",
         [ALARM_QUOTA_REACHED] = "quota-reached",
         [ALARM_OTHER_CLUSTER] = "other-cluster",
+        [ALARM_WRITES_LOST] = "writes-lost",
         [ALARM_REPAIRING] = "repairing",
         [ALARM_CERTIFICATE_ENDS] = "certificate-ends",
         [ALARM_OLD_CA_TRUSTED] = "old-ca-trusted",

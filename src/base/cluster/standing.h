@@ -7,10 +7,18 @@
 
 #include "base/limits.h"
 
+/* A term takes at most 40 bytes. */
+enum { STANDING_TERMS_MAX = 48, STANDING_LINEAGE_SIZE = 2048 };
+
 /* Part of a node's identity. Identity in proto/peer.proto describes the fields. */
 struct standing {
     uint64_t last_term, last_index;
     bool accepted;
     uint64_t contradicted;
     uint64_t refused[MEMBERS_MAX]; /* 0: unused */
+    bool superseded;
+    uint64_t commit_index, configuration_index;
+    uint32_t member_count, lineage_size;
+    uint64_t members[MEMBERS_MAX];
+    uint8_t lineage[STANDING_LINEAGE_SIZE];
 };

@@ -116,6 +116,8 @@ static const char *const of_alarms[ALARM_COUNT] = {
         "Free enough space on the member's disk for a second copy of the data.",
     [ALARM_OTHER_CLUSTER] = "Two clusters may be accepting writes. Stop the nodes of the one that "
                             "you do not want to keep, and let them join the other.",
+    [ALARM_WRITES_LOST] = "Disk images were restored, and this member has kept later writes. "
+                          "\"raftkvctl health\" shows the commands that bring them back.",
     [ALARM_OLD_CA_TRUSTED] = "Repeat \"raftkvctl certificate rotate\". If you have replaced the CA "
                              "by hand, remove the old one from the node's ca.crt, and reload it.",
     [ALARM_OVERLOADED] = "Find the source of the large reads with \"raftkvctl clients\".",

@@ -91,6 +91,13 @@ static void put_standing(Raftkv__V1__Identity *message, const struct standing *s
     message->last_index = standing->last_index;
     message->accepted = standing->accepted;
     message->contradicted = standing->contradicted;
+    message->superseded = standing->superseded;
+    message->commit_index = standing->commit_index;
+    message->configuration_index = standing->configuration_index;
+    message->members = numbers(standing->members);
+    message->n_members = standing->member_count;
+    message->lineage =
+        (ProtobufCBinaryData){standing->lineage_size, without_const(standing->lineage)};
     message->refused_runs = numbers(standing->refused);
     for (size_t i = 0; i < MEMBERS_MAX; i++)
         if (standing->refused[i] != 0)
@@ -103,9 +110,18 @@ static void get_standing(const Raftkv__V1__Identity *message, struct standing *r
         .last_index = message->last_index,
         .accepted = message->accepted,
         .contradicted = message->contradicted,
+        .superseded = message->superseded,
+        .commit_index = message->commit_index,
+        .configuration_index = message->configuration_index,
     };
     for (size_t i = 0; i < message->n_refused_runs && i < MEMBERS_MAX; i++)
         ret->refused[i] = message->refused_runs[i];
+    for (size_t i = 0; i < message->n_members && i < MEMBERS_MAX; i++)
+        ret->members[ret->member_count++] = message->members[i];
+    if (message->lineage.len == 0 || message->lineage.len > sizeof ret->lineage)
+        return;
+    ret->lineage_size = (uint32_t)message->lineage.len;
+    memcpy(ret->lineage, message->lineage.data, ret->lineage_size);
 }
 
 void hello_put_identity(Raftkv__V1__Identity *message, const struct identity *identity) {
@@ -250,6 +266,7 @@ void hello_put_announced(Raftkv__V1__Announced *message, Raftkv__V1__Error *erro
     message->repair = announced->repair;
     message->repair_id = announced->repair_id;
     message->outdated = announced->outdated;
+    message->fork_index = announced->fork_index;
     message->name = text(announced->name);
 }
 
@@ -260,6 +277,7 @@ void hello_get_announced(const Raftkv__V1__Announced *message, struct announce_r
     ret->repair = get_damage(message->repair);
     ret->repair_id = message->repair_id;
     ret->outdated = message->outdated;
+    ret->fork_index = message->fork_index;
     strcpy(ret->name, member_name_valid(message->name) ? message->name : "");
     ret->leader_address[0] = 0;
     if (address_valid(message->leader_peer_address))

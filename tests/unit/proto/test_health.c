@@ -66,7 +66,8 @@ static void every_alarm_degrades_and_the_severe_ones_cost_a_voter(void **state) 
     for (enum alarm alarm = 0; alarm < ALARM_COUNT; alarm++) {
         bool warns = alarm == ALARM_CERTIFICATE_ENDS || alarm == ALARM_NO_SPACE_FOR_SNAPSHOT ||
                      alarm == ALARM_OVERLOADED || alarm == ALARM_QUOTA_REACHED ||
-                     alarm == ALARM_OTHER_CLUSTER || alarm == ALARM_OLD_CA_TRUSTED;
+                     alarm == ALARM_OTHER_CLUSTER || alarm == ALARM_OLD_CA_TRUSTED ||
+                     alarm == ALARM_WRITES_LOST;
 
         if (alarm == ALARM_REPAIRED || alarm == ALARM_QUOTA_NEAR) /* only warnings */
             continue;

@@ -88,6 +88,14 @@ tests:
         exp_samples: *bad
   - interval: 1m
     input_series:
+      - {series: 'raftkv_alarm{job="bad",alarm="writes-lost"}', values: '1x15'}
+      - {series: 'raftkv_alarm{job="good",alarm="writes-lost"}', values: '0x15'}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="RaftkvWritesLost", alertstate="firing"})
+        eval_time: 15m
+        exp_samples: *bad
+  - interval: 1m
+    input_series:
       - {series: 'raftkv_alarm{job="bad",alarm="old-ca-trusted"}', values: '1x15'}
       - {series: 'raftkv_alarm{job="good",alarm="old-ca-trusted"}', values: '0x15'}
     promql_expr_test:
