@@ -33,6 +33,13 @@ void health_add_problem(Raftkv__V1__Health *health, const char *format, ...) {
     health->problems[health->n_problems++] = text;
 }
 
+/* Takes over the text. */
+static void add_warning(Raftkv__V1__Health *health, char *text) {
+    health->warnings =
+        xrealloc(health->warnings, (health->n_warnings + 1) * sizeof *health->warnings);
+    health->warnings[health->n_warnings++] = text;
+}
+
 bool health_has_alarm(const Raftkv__V1__MemberStatus *member, enum alarm alarm) {
     for (size_t i = 0; i < member->n_alarms; i++)
         if (strcmp(member->alarms[i]->name, alarm_name(alarm)) == 0)
@@ -208,17 +215,13 @@ static void add_outage(Raftkv__V1__Health *health, const Raftkv__V1__StatusRespo
 /* Neither a finished repair nor data near its quota may hold up a rolling restart. */
 static void add_alarm(Raftkv__V1__Health *health, const char *name,
                       const Raftkv__V1__Alarm *alarm) {
-    bool repaired = strcmp(alarm->name, alarm_name(ALARM_REPAIRED)) == 0;
-
-    if (!repaired && strcmp(alarm->name, alarm_name(ALARM_QUOTA_NEAR)) != 0) {
+    if (strcmp(alarm->name, alarm_name(ALARM_REPAIRED)) == 0)
+        add_warning(health, xasprintf("%s was repaired (%s)", name, alarm->message));
+    else if (strcmp(alarm->name, alarm_name(ALARM_QUOTA_NEAR)) == 0)
+        add_warning(health,
+                    xasprintf("%s has the alarm %s (%s)", name, alarm->name, alarm->message));
+    else
         health_add_problem(health, "%s has the alarm %s (%s)", name, alarm->name, alarm->message);
-        return;
-    }
-    health->warnings =
-        xrealloc(health->warnings, (health->n_warnings + 1) * sizeof *health->warnings);
-    health->warnings[health->n_warnings++] =
-        repaired ? xasprintf("%s was repaired (%s)", name, alarm->message)
-                 : xasprintf("%s has the alarm %s (%s)", name, alarm->name, alarm->message);
 }
 
 static void add_member_problems(Raftkv__V1__Health *health, const struct survey *survey,
@@ -253,6 +256,46 @@ static void add_link_problems(Raftkv__V1__Health *health, const Raftkv__V1__Stat
         if (is_voter(to) && follows(survey, to) && !has_link(from, to))
             health_add_problem(health, "%s cannot reach %s", from->name, to->name);
     }
+}
+
+/* What should be the same on all members. */
+static const struct shared_setting {
+    size_t offset; /* of a string in MemberStatus */
+    const char *name, *consequence;
+    bool only_warns; /* a rolling restart that changes it must not be held up */
+} shared_settings[] = {
+    {offsetof(Raftkv__V1__MemberStatus, quota), "quotas",
+     "only the leader's QuotaBytes= applies, and 0 is no limit", .only_warns = true},
+    {offsetof(Raftkv__V1__MemberStatus, revocations), "CRLs",
+     "a revoked certificate may still work on some of them", .only_warns = false},
+};
+
+static void compare_setting(Raftkv__V1__Health *health, const Raftkv__V1__StatusResponse *status,
+                            const struct shared_setting *setting) {
+    _cleanup_free_ char *values = NULL, *text = NULL;
+    const char *first = NULL;
+    bool differs = false;
+
+    for (size_t i = 0; i < status->n_members; i++) {
+        const Raftkv__V1__MemberStatus *member = status->members[i];
+        const char *value = *(char *const *)(const void *)((const char *)member + setting->offset);
+        char *before = values;
+
+        if (!value[0])
+            continue;
+        first = first ?: value;
+        differs |= strcmp(value, first) != 0;
+        values = xasprintf("%s%s%s: %s", before ?: "", before ? ", " : "", member->name, value);
+        free(before);
+    }
+    if (!differs)
+        return;
+    text = xasprintf("the members have different %s (%s); %s", setting->name, values,
+                     setting->consequence);
+    if (setting->only_warns)
+        add_warning(health, TAKE(text));
+    else
+        health_add_problem(health, "%s", text);
 }
 
 /* The votes of sound voters that a member could get, including its own. */
@@ -298,6 +341,8 @@ Raftkv__V1__Health *health_judge(const Raftkv__V1__StatusResponse *status, uint6
         add_member_problems(health, &survey, status->members[i]);
         add_link_problems(health, status, &survey, status->members[i]);
     }
+    for (size_t i = 0; i < sizeof shared_settings / sizeof *shared_settings; i++)
+        compare_setting(health, status, &shared_settings[i]);
     if (undecided)
         health->state = RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNKNOWN;
     else if (unavailable)

@@ -130,6 +130,12 @@ enum {
     USER_OVER_QUOTA_BYTES_MAX = OVER_QUOTA_BYTES_MAX / 2,
     USER_WATCHES_MAX = WATCHES_MAX / 4,
     USER_WATCH_KEYS_BYTES_MAX = WATCH_KEYS_BYTES_MAX / 4,
+    /* The reserve of QuotaBytes= for locks and elections (src/service/core/data_limit.h) */
+    LOCK_RESERVE_DIVISOR = 32,
+    LOCK_RESERVE_MIN = 16 * 1024,
+    LOCK_RESERVE_MAX = 16 * 1024 * 1024,
+    LOCK_WRITE_SIZE_MAX = 4096, /* of the keys and values of a write that may use it */
+    LOAD_USERS_MAX = 1024,      /* whose recent load one node remembers */
     PROPOSALS_IN_FLIGHT_MAX = 16384, /* entries proposed and not applied yet */
     ENTRY_SIZE_MAX = VALUE_SIZE_MAX + 2 * KEY_SIZE_MAX + 1024,
     APPEND_BYTES_MAX =

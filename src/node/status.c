@@ -1,6 +1,7 @@
 /* status: what the service asks of the node around it: compactions, how far snapshots have come,
  * and to end when the state can't be read. */
 #include <errno.h>
+#include <inttypes.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -84,6 +85,7 @@ void status_fill(void *data, Raftkv__V1__MemberStatus *status) {
     history_fill_status(node, status);
     status->last_term = member_last_term(node->member);
     status->last_backup = last_backup_time(node);
+    status->quota = xasprintf("%" PRIu64, node->storage->quota.bytes);
     add_latest_members(node, status);
     status->snapshot_count = node->storage->compaction.stats.count;
     status->snapshot_index = node->storage->compaction.stats.index;

@@ -167,6 +167,22 @@ static void the_leader_may_reach_voters_that_this_node_does_not(void **state) {
     assert_health("unavailable", 0, "2 of 5 voters answer");
 }
 
+static void settings_are_compared_among_the_members_that_report_them(void **state) {
+    Raftkv__V1__Health *health;
+
+    (void)state;
+    members[1].quota = without_const("1000");
+    members[3].quota = without_const("0");
+    members[1].revocations = members[2].revocations = without_const("none");
+    assert_health("healthy", 2, NULL);
+    health = health_judge(&status, 0);
+    assert_int_equal(health->n_warnings, 1);
+    assert_non_null(strstr(health->warnings[0], "different quotas (b: 1000, d: 0)"));
+    raftkv__v1__health__free_unpacked(health, NULL);
+    members[4].revocations = without_const("1");
+    assert_health("degraded", 2, "different CRLs (b: none, c: none, e: 1)");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(only_voters_count_toward_the_tolerated_failures, setup),
@@ -179,6 +195,7 @@ int main(void) {
         cmocka_unit_test_setup(late_answers_prove_no_outage_while_a_leader_is_known, setup),
         cmocka_unit_test_setup(a_slow_write_and_late_followers_prove_no_outage, setup),
         cmocka_unit_test_setup(the_leader_may_reach_voters_that_this_node_does_not, setup),
+        cmocka_unit_test_setup(settings_are_compared_among_the_members_that_report_them, setup),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
