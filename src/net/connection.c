@@ -24,7 +24,7 @@ enum {
     SLICE_SIZE = 60 * 1024, /* of the queue in one write; encrypted, it still fits in 64 KiB */
 };
 
-static void end(struct connection *c, int status) {
+void connection_end(struct connection *c, int status) {
     if (c->closing)
         return;
     if (c->finishing)
@@ -110,7 +110,7 @@ static void receive(struct connection *c, const uint8_t *data, size_t size) {
     if (accounts_are_overfull(&c->network->accounts, c->network->held, c->network->held_max))
         c->network->overfull(c->network);
     if (result == SECURE_END)
-        end(c, UV_EOF);
+        connection_end(c, UV_EOF);
 }
 
 static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buffer) {
@@ -119,7 +119,7 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buffer) {
     if (c->closing || size == 0)
         return;
     if (size < 0) {
-        end(c, (int)size);
+        connection_end(c, (int)size);
         return;
     }
     c->received += (uint64_t)size;
@@ -130,20 +130,17 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buffer) {
         uv_read_stop(stream);
 }
 
-/* What came while others had their turn. */
-static void receive_waiting(struct connection *c) {
+void connection_receive_waiting(struct connection *c) {
     struct buffer waiting = c->secure.waiting;
     int r = 0;
 
-    if (waiting.size == 0)
-        return;
     c->secure.waiting = BUFFER_NULL;
     receive(c, waiting.data, waiting.size);
     buffer_deinit(&waiting);
-    if (!c->closing && !c->paused && c->secure.waiting.size == 0)
+    if (!c->closing && !c->paused)
         r = uv_read_start((uv_stream_t *)&c->tcp, on_alloc, on_read);
-    if (r < 0)
-        end(c, r);
+    if (r < 0 && r != UV_EALREADY) /* the owner may have paused and resumed it */
+        connection_end(c, r);
 }
 
 void connection_pause(struct connection *c) {
@@ -165,7 +162,7 @@ void connection_resume(struct connection *c) {
         return;
     r = uv_read_start((uv_stream_t *)&c->tcp, on_alloc, on_read);
     if (r < 0)
-        end(c, r);
+        connection_end(c, r);
 }
 
 /* ---- output ---- */
@@ -186,7 +183,7 @@ static void on_written(uv_write_t *request, int status) {
     if (c->closing)
         return;
     if (status < 0)
-        end(c, status);
+        connection_end(c, status);
     else
         connection_touch(c);
 }
@@ -209,7 +206,7 @@ static void flush(struct connection *c) {
         buffer_deinit(&output);
         count_unsent(c);
         if (r < 0)
-            end(c, r);
+            connection_end(c, r);
         else if (r > 0 && c->queue.size > 0)
             connection_touch(c);
         return;
@@ -226,14 +223,14 @@ static void flush(struct connection *c) {
         buffer_deinit(&c->writing);
     count_unsent(c);
     if (r < 0)
-        end(c, r);
+        connection_end(c, r);
 }
 
 static void on_shutdown(uv_shutdown_t *request, int status) {
     struct connection *c = request->data;
 
     if (status < 0)
-        end(c, status);
+        connection_end(c, status);
 }
 
 static void shut_when_written(struct connection *c) {
@@ -244,13 +241,12 @@ static void shut_when_written(struct connection *c) {
     c->shut = true;
     r = uv_shutdown(&c->shutdown, (uv_stream_t *)&c->tcp, on_shutdown);
     if (r < 0)
-        end(c, r);
+        connection_end(c, r);
 }
 
 static void on_turn(struct turn_task *task) {
     struct connection *c = container_of(task, struct connection, task);
 
-    receive_waiting(c);
     flush(c);
     if (!c->closing && !c->finishing && c->events->turn) {
         c->events->turn(c);
@@ -266,8 +262,7 @@ void connection_touch(struct connection *c) {
 }
 
 void connection_end_turns(struct connection *c) {
-    if (c->secure.waiting.size == 0)
-        network_forget(c->network, &c->task);
+    network_forget(c->network, &c->task);
 }
 
 struct queue_writer {

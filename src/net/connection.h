@@ -151,3 +151,10 @@ void connection_close_all(struct network *network);
 
 /* The address of the other side, without the port. */
 void connection_describe(const struct connection *connection, char *text, size_t size);
+
+/* ---- for secure.c ---- */
+
+/* Processes secure.waiting, and reads on. */
+void connection_receive_waiting(struct connection *connection);
+/* Reports to the owner that the connection has ended, or closes one that is being finished. */
+void connection_end(struct connection *connection, int status);

@@ -13,8 +13,6 @@
 #include "base/limits.h"
 #include "base/memory.h"
 
-enum { LISTEN_BACKLOG = 511 };
-
 static void on_closed(uv_handle_t *handle) {
     struct listener *listener = handle->data;
 

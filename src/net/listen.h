@@ -11,6 +11,8 @@
 #include "net/network.h"
 
 enum { LISTEN_SOCKETS_MAX = LISTEN_ADDRESSES_MAX * HOST_ADDRESSES_MAX };
+/* The default of net.core.somaxconn. To clients beyond it, a busy node looks like a dead one. */
+enum { LISTEN_BACKLOG = 4096 };
 
 /* Bound, and listening: one for each address. */
 struct listen_sockets {

@@ -40,12 +40,13 @@ struct handshakes {
     TAILQ_HEAD(, secure) under_way;
     size_t count, max;
     struct deadline deadline; /* of the first */
-    uint64_t turn;            /* of the loop, ... */
-    uint64_t spent;           /* ... in which they took so many nanoseconds */
 
-    TAILQ_HEAD(, secure) queue; /* those that wait for their first step */
-    struct turn_task admit;     /* takes some from the queue */
-    bool is_behind;             /* a step has been deferred since it last ran */
+    /* Those with input that waits for the task: for their first step, and for a later one. */
+    TAILQ_HEAD(handshake_queue, secure) starting, continuing;
+    struct turn_task task;
+    uint64_t yield_until; /* of uv_hrtime(): other work goes first until then */
+    unsigned quiet_turns; /* consecutive turns of the loop without such work */
+    bool has_yielded;     /* a turn has passed without a slice */
 };
 
 struct network {

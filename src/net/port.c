@@ -7,7 +7,7 @@
 
 enum {
     /* More than the kernel queues for a listener; reached only if listener_shut() had no effect. */
-    LAST_ACCEPTED_MAX = 1024,
+    LAST_ACCEPTED_MAX = 2 * LISTEN_BACKLOG,
     SILENCE_MS = 60 * 1000, /* between two messages of a kind in the journal */
     TURNED_AWAY_MAX = 256,  /* connections above the limit that get time to read the reason */
 };

@@ -1,5 +1,6 @@
 #include "net/secure.h"
 
+#include <poll.h>
 #include <sys/ioctl.h>
 
 #include "base/check.h"
@@ -8,22 +9,26 @@
 #include "net/recheck.h"
 
 enum {
-    READ_SIZE = 4096,          /* per read, until the handshake is complete */
-    TURN_NS = 5 * 1000 * 1000, /* time for handshakes in one turn of the loop */
-    SLOW_MS = 1000,            /* a younger handshake is never evicted */
-    ADMITTED_MAX = 8,          /* from the queue in one turn */
+    READ_SIZE = 4096,           /* per read, until the handshake is complete */
+    SLICE_NS = 5 * 1000 * 1000, /* time for handshakes in one turn of the loop */
+    SLOW_MS = 1000,             /* a younger handshake is never evicted */
+    QUIET_TURNS = 2,            /* the responses to one turn's input are written in the next */
 };
 
 #define NEEDS_TLS "the connection is plain, and this port requires TLS"
 
 /* ---- limits on handshakes ---- */
 
+static void leave_queue(struct secure *secure) {
+    if (secure->queue)
+        TAILQ_REMOVE(secure->queue, secure, queue_entry);
+    secure->queue = NULL;
+}
+
 static void stop_counting(struct connection *c) {
     struct handshakes *handshakes = &c->network->handshakes;
 
-    if (c->secure.admission == ADMISSION_QUEUED)
-        TAILQ_REMOVE(&handshakes->queue, &c->secure, entry);
-    c->secure.admission = ADMISSION_NONE;
+    leave_queue(&c->secure);
     if (!c->secure.counted)
         return;
     c->secure.counted = false;
@@ -94,66 +99,101 @@ static void start_counting(struct connection *c) {
     evict_oldest_handshake(handshakes, now);
 }
 
-/* Whether this turn of the loop has time for one more step of a handshake. */
-static bool may_step(struct network *network) {
-    struct handshakes *handshakes = &network->handshakes;
-    uint64_t now = uv_now(network->loop);
+/* ---- scheduling handshakes ---- */
 
-    if (handshakes->turn != now) {
-        handshakes->turn = now;
-        handshakes->spent = 0;
-    }
-    return handshakes->spent < TURN_NS;
+static bool has_event(int fd, short event) {
+    return poll(&(struct pollfd){.fd = fd, .events = event}, 1, 0) > 0;
 }
 
-/* Admits at least one, so that handshakes with many steps cannot keep new ones out. */
-static void admit_some(struct turn_task *task) {
-    struct network *network = container_of(task, struct network, handshakes.admit);
-    struct handshakes *handshakes = &network->handshakes;
-    unsigned count = handshakes->is_behind ? 1 : ADMITTED_MAX;
-    struct secure *next;
+/* Once it has our signature, a client may finish, send a request or an alert, and close its side.
+ * One that closes earlier can never finish. */
+static bool is_abandoned(const struct connection *c) {
+    uv_os_fd_t fd;
 
-    handshakes->is_behind = false;
-    while (count-- > 0 && (next = TAILQ_FIRST(&handshakes->queue))) {
-        struct connection *c = container_of(next, struct connection, secure);
+    return c->sent == 0 && uv_fileno((const uv_handle_t *)&c->tcp, &fd) == 0 &&
+           has_event(fd, POLLRDHUP);
+}
 
-        TAILQ_REMOVE(&handshakes->queue, next, entry);
-        next->admission = ADMISSION_GRANTED;
-        start_counting(c);
-        connection_touch(c);
+static void step(struct secure *secure) {
+    struct connection *c = container_of(secure, struct connection, secure);
+
+    leave_queue(secure);
+    if (is_abandoned(c)) {
+        connection_end(c, UV_ECONNRESET);
+        return;
     }
-    if (!TAILQ_EMPTY(&handshakes->queue))
+    start_counting(c);
+    secure->has_turn = true;
+    connection_receive_waiting(c);
+    secure->has_turn = false;
+}
+
+/* Takes at least one step, so that neither queue can starve the other. */
+static void run_queue(struct handshake_queue *queue, uint64_t end) {
+    while (!TAILQ_EMPTY(queue)) {
+        step(TAILQ_FIRST(queue));
+        if (uv_hrtime() >= end)
+            return;
+    }
+}
+
+/* The loop's other work goes first: for one turn, and then for as long as the last slice took. */
+static bool must_yield(struct network *network) {
+    struct handshakes *handshakes = &network->handshakes;
+
+    if (uv_hrtime() >= handshakes->yield_until)
+        return !handshakes->has_yielded;
+    if (has_event(uv_backend_fd(network->loop), POLLIN))
+        handshakes->quiet_turns = 0;
+    else
+        handshakes->quiet_turns++;
+    return handshakes->quiet_turns < QUIET_TURNS;
+}
+
+/* Those in progress go first. Otherwise all would begin, and many would time out half done. */
+static void run_slice(struct handshakes *handshakes) {
+    uint64_t start = uv_hrtime(), end;
+
+    run_queue(&handshakes->continuing, start + SLICE_NS);
+    run_queue(&handshakes->starting, start + SLICE_NS);
+    end = uv_hrtime();
+    handshakes->yield_until = end + (end - start);
+    handshakes->quiet_turns = 0;
+}
+
+static void on_handshake_turn(struct turn_task *task) {
+    struct network *network = container_of(task, struct network, handshakes.task);
+    struct handshakes *handshakes = &network->handshakes;
+
+    handshakes->has_yielded = must_yield(network);
+    if (!handshakes->has_yielded)
+        run_slice(handshakes);
+    if (!TAILQ_EMPTY(&handshakes->starting) || !TAILQ_EMPTY(&handshakes->continuing))
         network_at_turn_end(network, task);
 }
 
-/* Returns whether the next step of a handshake has to wait. If so, it gets a later turn. */
+/* Returns whether the input belongs to an incoming handshake, and has to wait for a slice. */
 static bool defer_step(struct connection *c) {
     struct handshakes *handshakes = &c->network->handshakes;
     struct secure *secure = &c->secure;
-    bool is_new = secure->admission == ADMISSION_NONE;
 
-    if (!secure->counted)
-        return secure->admission == ADMISSION_QUEUED;
-    if (may_step(c->network) && (!is_new || TAILQ_EMPTY(&handshakes->queue))) {
-        secure->admission = ADMISSION_GRANTED;
+    if (secure->queue)
+        return true;
+    if (!secure->counted || secure->has_turn)
         return false;
-    }
-    if (is_new) {
+    if (!secure->tls)
         stop_counting(c); /* the time in the queue is not the other side's fault */
-        secure->admission = ADMISSION_QUEUED;
-        TAILQ_INSERT_TAIL(&handshakes->queue, secure, entry);
-        network_at_turn_end(c->network, &handshakes->admit);
-    } else {
-        handshakes->is_behind = true;
-        connection_touch(c);
-    }
+    secure->queue = secure->tls ? &handshakes->continuing : &handshakes->starting;
+    TAILQ_INSERT_TAIL(secure->queue, secure, queue_entry);
+    network_at_turn_end(c->network, &handshakes->task);
     return true;
 }
 
 void secure_network_init(struct network *network, size_t handshakes_max) {
     TAILQ_INIT(&network->handshakes.under_way);
-    TAILQ_INIT(&network->handshakes.queue);
-    network->handshakes.admit.run = admit_some;
+    TAILQ_INIT(&network->handshakes.starting);
+    TAILQ_INIT(&network->handshakes.continuing);
+    network->handshakes.task.run = on_handshake_turn;
     network->handshakes.max = handshakes_max;
     network->handshakes.deadline.passed = on_deadline;
 }
@@ -235,7 +275,6 @@ enum secure_result secure_receive(struct connection *c, const uint8_t **data, si
     struct secure *secure = &c->secure;
     struct buffer *plain = &c->network->plain;
     enum tls_result result;
-    uint64_t began;
 
     if (secure->state == SECURE_UNDECIDED)
         decide(c, **data);
@@ -251,10 +290,7 @@ enum secure_result secure_receive(struct connection *c, const uint8_t **data, si
     if (!secure->tls)
         secure->tls = new_tls(c);
     plain->size = 0;
-    began = secure->counted ? uv_hrtime() : 0;
     result = tls_receive(secure->tls, *data, *size, plain);
-    if (secure->counted)
-        c->network->handshakes.spent += uv_hrtime() - began;
     connection_touch(c);
     if (result == TLS_FAILED) {
         secure->state = SECURE_FAILED;

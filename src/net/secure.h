@@ -3,9 +3,8 @@
  * uses TLS if its first byte starts a handshake; otherwise the dialler decides. Only connection.c
  * calls this.
  *
- * Any client can start a handshake, so their number, their duration and their share of each turn of
- * the loop are limited. When more arrive than a turn has time for, new ones wait in a queue while
- * the others finish. Otherwise all would begin, and many would time out half done.
+ * Any client can start a handshake, so their number and their duration are limited. Their input is
+ * queued, and processed in slices after that of established connections (docs/internals/tls.md).
  */
 #pragma once
 
@@ -35,11 +34,13 @@ struct schemes {
 
 struct secure {
     enum secure_state state;
-    enum { ADMISSION_NONE, ADMISSION_QUEUED, ADMISSION_GRANTED } admission;
+    struct handshake_queue *queue; /* where it waits for its next step; may be NULL */
+    TAILQ_ENTRY(secure) queue_entry;
+    bool has_turn;             /* that step is running */
     struct tls *tls;           /* NULL: none yet */
     bool answered;             /* the other side speaks TLS */
     bool counted;              /* in network->handshakes */
-    TAILQ_ENTRY(secure) entry; /* in that list, or in its queue */
+    TAILQ_ENTRY(secure) entry; /* in that list */
     uint64_t since;            /* when it was added to that list */
     struct buffer waiting;     /* input deferred to a later turn of the loop */
     bool admits_guests;        /* the owner may set it before input arrives; see tls_is_guest() */

@@ -1,6 +1,9 @@
 """Clusters with TLS."""
 
+import ssl
 from signal import SIGHUP
+
+import pytest
 
 from lib.certificates import client_context
 from lib.cluster import RAFTKVCTL, run
@@ -62,3 +65,10 @@ def reload(node):
     ends = ("The configuration was read again", "The node keeps its current")
     wait_until("it has reloaded", lambda: any(end in node.said()[before:] for end in ends))
     return node.said()[before:]
+
+
+def client_hello(context):
+    sent = ssl.MemoryBIO()
+    with pytest.raises(ssl.SSLWantReadError):
+        context.wrap_bio(ssl.MemoryBIO(), sent, server_hostname="127.0.0.1").do_handshake()
+    return sent.read()

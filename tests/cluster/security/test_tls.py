@@ -16,7 +16,7 @@ from lib.cluster import BUILD, RAFTKVCTL, RAFTKVD, run
 from lib.fake_member import checked_frame
 from lib.processes import AS_UNITS
 from lib.protocol import peer
-from lib.secured import ask, reload, says, serial_number
+from lib.secured import ask, client_hello, reload, says, serial_number
 from lib.waiting import LIMIT, wait_until
 from lib.writers import Writers, assert_nothing_is_lost
 
@@ -158,13 +158,6 @@ def test_handshakes_that_hang_keep_nobody_out(node):
     assert node.status().name == node.name
     for connection in hanging:
         connection.close()
-
-
-def client_hello(context):
-    sent = ssl.MemoryBIO()
-    with pytest.raises(ssl.SSLWantReadError):
-        context.wrap_bio(ssl.MemoryBIO(), sent, server_hostname="127.0.0.1").do_handshake()
-    return sent.read()
 
 
 def test_thousands_of_unfinished_handshakes_leave_the_node_serving(node):

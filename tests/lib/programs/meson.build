@@ -27,3 +27,6 @@ executable(
   dependencies: [dep_etcd_proto, libprotobuf_c, libuv],
   include_directories: includes,
 )
+
+# For test_handshakes.py.
+shared_module('held-signatures', 'held_signatures.c', name_prefix: '', dependencies: cc.find_library('dl', required: false))
