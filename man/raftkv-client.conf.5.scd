@@ -38,12 +38,13 @@ to a node named _client_, and *raftkvctl* does not read it as its own.
 	and *--endpoints*=. Default: the node of this machine, as described in *raftkvctl*(1).
 
 	If they fail, a running command continues with other members of their cluster. With endpoints from the variable or the option,
-	only commands that hold a lock or watch keys do that.
+	only commands that keep running do that, such as *lock*, *watch* and *archive*.
 
 	In a file from *raftkvctl join*, this line follows the members. It is rewritten by _raftkv-renew@.service_ within seconds, and
-	after each successful command of the file's owner, if one of its endpoints is the address of a member. New members are
-	appended, and former ones, as recorded in the comment "# Members:", are removed. Addresses that you have added, such as a tunnel
-	or a load balancer, keep their place. To stop these updates, remove the first line of the file.
+	after each successful command of the file's owner, if one of its endpoints is the address of a member. Their order
+	is random, so that clients spread over the members. Former ones, as recorded in the comment "# Members:", are removed. If you have
+	changed the order, or added an address such as a tunnel or a load balancer, that stays, and new members are appended.
+	To stop these updates, remove the first line of the file.
 
 *User*=
 	Log in as this user, with a password. A certificate needs no login. Overridden by _$RAFTKV\_USER_, even if that is

@@ -38,7 +38,7 @@ do next. Scripts should rely on the exit status, not on messages.
 If no endpoint is set, *raftkvctl* connects to 127.0.0.1:4711. If nothing listens there and _/etc/raftkv_ configures exactly one
 node, it connects to that node's address instead. It never chooses among several nodes, except for the one at 127.0.0.1:4711.
 
-Commands for keys, leases and locks continue with other members if the local node fails. With a certificate from *init* or *join*, they
+Commands for keys, leases and locks, and *archive*, continue with other members if the local node fails. With a certificate from *init* or *join*, they
 also start while it is down: _raftkv-renew@.service_ and each successful command save the members' addresses in the file _members_
 next to the certificate. Other commands, such as *status*, ask only the local node.
 
@@ -49,9 +49,10 @@ _~/.local/state/raftkv/default-endpoint_ (or below _$XDG\_STATE\_HOME_) records 
 If that node requires TLS and you lack the files for it, or your certificate has expired, *raftkvctl* acts as with *--bus=system*: anyone can see the status, and
 root can do everything. This does not apply to *lock* and *elect*, or if a user or a TLS directory is set.
 
-On a node from *init* or *join*, root does not depend on that node even then. *watch*, and other commands for keys and leases while the
-node is down, connect as the user admin with a certificate in memory, as *lock* does. They find the other members in
-_/etc/raftkv/NAME/members_, which root's commands keep current.
+On a node from *init* or *join*, root needs no certificate of its own. Where D-Bus will not do, it connects as the user admin with a
+certificate in memory: to named endpoints that are members, with *--user*=, for commands that keep running, and while the local node is
+down, hangs or has no leader. The other members are in _/etc/raftkv/NAME/members_, which *join* writes and root's commands keep current.
+TLS files that you choose, and _RAFTKV\_TLS=no_, turn this off.
 
 With *--config*= or _$RAFTKV\_CONFIG_, the default is always 127.0.0.1:4711.
 
@@ -1215,8 +1216,16 @@ An operation's members are _key_, _value_, and its options with "-" replaced by 
 
 These variables override *raftkv-client.conf*(5).
 
+*leave*, *recover* and *certificate rotate* act on this machine. They refuse a variable that selects another cluster, and *leave* also
+one that selects another node or user, unless *--name*= (or for *leave*, *--directory*=) names the target. *init* and *join* use only
+_$RAFTKV\_TLS_.
+
 _RAFTKV_ENDPOINTS_
 	The default for *--endpoints*=. Ignored with *--bus*=.
+
+_RAFTKV_MEMBERS_FILE_
+	Set by *lock*, *elect* and *watch* for their command. Through it, *raftkvctl* and *libraftkv*(3) also find the members that have joined
+	since, as long as the Unix user and _$RAFTKV\_ENDPOINTS_ are unchanged. Do not set it yourself.
 
 _RAFTKV_USER_, _RAFTKV_PASSWORD_FILE_
 	The defaults for *--user*= and *--password-file*=. Ignored with *--bus*=.

@@ -1,8 +1,12 @@
 #include "base/saved_endpoints.h"
 
 #include <string.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/address.h"
+#include "base/environment.h"
 #include "base/file.h"
 
 #define ENDPOINTS_FIRST_LINE "# Created by \"raftkvctl join\".\n"
@@ -45,6 +49,37 @@ bool endpoint_lists_overlap(const char *list, const char *other) {
         if (endpoint_list_has(other, address))
             return true;
     return false;
+}
+
+/* `count` is the length of the list. */
+static void insert_at_random(char **list, unsigned count, const char *address) {
+    _cleanup_free_ char *old = TAKE(*list);
+    const char *rest = old ?: "";
+    char entry[ADDRESS_MAX + 1];
+    unsigned place;
+
+    if (getrandom(&place, sizeof place, GRND_NONBLOCK) != sizeof place)
+        place = count;
+    for (place %= count + 1; place > 0 && address_list_next(&rest, entry); place--)
+        endpoint_list_add(list, entry);
+    endpoint_list_add(list, address);
+    endpoint_list_merge(list, rest);
+}
+
+char *endpoint_list_spread(const char *earlier, const char *members) {
+    char address[ADDRESS_MAX + 1], *list = NULL;
+    unsigned count = 0;
+
+    while (earlier && address_list_next(&earlier, address)) {
+        if (!endpoint_list_has(members, address))
+            continue;
+        endpoint_list_add(&list, address);
+        count++;
+    }
+    while (address_list_next(&members, address))
+        if (!endpoint_list_has(list, address))
+            insert_at_random(&list, count++, address);
+    return list;
 }
 
 /* ---- reading ---- */
@@ -101,6 +136,21 @@ char *saved_endpoints_find(const char *directory) {
     return saved_endpoints_read(endpoints) ?: saved_members_read(members);
 }
 
+char *inherited_members_read(void) {
+    const char *path = environment_value(INHERITED_MEMBERS_VARIABLE);
+    const char *endpoints = environment_value("RAFTKV_ENDPOINTS");
+    _cleanup_free_ char *first_line = NULL, *text = NULL;
+    struct stat status;
+
+    /* The path is in /proc. After the parent's end it may lead to another process's pipe. */
+    if (!path || !endpoints || stat(path, &status) < 0 || !S_ISREG(status.st_mode) ||
+        status.st_uid != geteuid())
+        return NULL;
+    first_line = xasprintf("%s\n", endpoints);
+    text = load(path, first_line);
+    return list_in(text, SETTING);
+}
+
 /* ---- following the members ---- */
 
 /* Returns a copy in which the last line with this start, if there is one, is replaced. */
@@ -116,6 +166,7 @@ char *saved_endpoints_revise(const char *path, const char *members) {
     _cleanup_free_ char *text = load(path, ENDPOINTS_FIRST_LINE);
     _cleanup_free_ char *saved = list_in(text, SETTING), *former = list_in(text, COMMENT);
     _cleanup_free_ char *list = NULL, *lines = NULL, *uncommented = NULL, *revised = NULL;
+    _cleanup_free_ char *spread = endpoint_list_spread(former, members);
     char address[ADDRESS_MAX + 1];
 
     if (!text || !endpoint_lists_overlap(saved, members))
@@ -123,8 +174,9 @@ char *saved_endpoints_revise(const char *path, const char *members) {
     for (const char *rest = saved; address_list_next(&rest, address);)
         if (endpoint_list_has(members, address) || !endpoint_list_has(former, address))
             endpoint_list_add(&list, address);
-    endpoint_list_merge(&list, members);
-    lines = xasprintf(COMMENT "%s" SETTING "%s", members, list);
+    endpoint_list_merge(&list, spread);
+    lines = xasprintf(COMMENT "%s" SETTING "%s", spread,
+                      former && strcmp(saved, former) == 0 ? spread : list);
     uncommented = replace_line(text, COMMENT, "");
     revised = replace_line(uncommented, SETTING, lines);
     return strcmp(revised, text) != 0 ? TAKE(revised) : NULL;
@@ -132,8 +184,9 @@ char *saved_endpoints_revise(const char *path, const char *members) {
 
 char *saved_members_revise(const char *path, const char *members) {
     _cleanup_free_ char *saved = saved_members_read(path);
+    _cleanup_free_ char *spread = endpoint_list_spread(saved, members);
 
-    if (saved ? strcmp(saved, members) == 0 : path_exists(path))
+    if (!spread || (saved ? strcmp(saved, spread) == 0 : path_exists(path)))
         return NULL;
-    return xasprintf(MEMBERS_FIRST_LINE "Endpoints=%s\n", members);
+    return xasprintf(MEMBERS_FIRST_LINE "Endpoints=%s\n", spread);
 }

@@ -23,6 +23,9 @@ void endpoint_list_add(char **list, const char *address);
 /* Adds the addresses that are missing. */
 void endpoint_list_merge(char **list, const char *other);
 bool endpoint_lists_overlap(const char *list, const char *other);
+/* Returns the members in the order of `earlier`, which may be NULL, and the others at random
+ * places. Clients start with their first endpoint, so this spreads them over the cluster. */
+char *endpoint_list_spread(const char *earlier, const char *members);
 
 /* These return such a list: from a client.conf, from a members file, or from either. */
 char *saved_endpoints_read(const char *path);
@@ -32,7 +35,17 @@ char *saved_endpoints_find(const char *directory);
 /*
  * These return the text (malloc'd) that the file should have for these members, or NULL if it
  * should stay as it is. In client.conf, only the addresses of former members are removed, and a
- * list without any member's address is not changed.
+ * list without any member's address is not changed. An order that the user has chosen is kept.
  */
 char *saved_endpoints_revise(const char *path, const char *members);
 char *saved_members_revise(const char *path, const char *members);
+
+/*
+ * The environment of a command of "raftkvctl lock" or "watch" cannot change. So this variable names
+ * a file that its parent keeps current, with the $RAFTKV_ENDPOINTS that it has set in the first
+ * line, and the members in the second.
+ */
+#define INHERITED_MEMBERS_VARIABLE "RAFTKV_MEMBERS_FILE"
+#define INHERITED_MEMBERS_FORMAT "%s\nEndpoints=%s\n"
+/* Returns those members, or NULL if there are none or $RAFTKV_ENDPOINTS has been changed. */
+char *inherited_members_read(void);

@@ -5,7 +5,8 @@
  *   commands
  *   setup, backup, singleton
  *   lock
- *   certificates, compare, etcd, settings
+ *   certificates
+ *   compare, etcd, settings
  *   core
  *   dbus, grpc
  *   transport
@@ -15,11 +16,10 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/memory.h"
 #include "base/version.h"
-#include "client/certificates/certificate.h"
-#include "client/certificates/local_admin.h"
 #include "client/certificates/new_authority.h"
 #include "client/certificates/renewal.h"
 #include "client/commands/commands.h"
@@ -36,60 +36,32 @@ enum { PROBE_TIMEOUT_MS = 500, MEMBERS_TIMEOUT_MS = 1000 };
 /* Standard error without escaping. */
 static FILE *raw_stderr;
 
-static void update_endpoints(const struct arguments *arguments, struct transport *transport) {
-    struct failure ignored; /* the command has succeeded, and the file may be read-only */
+static void save_members(const struct route *route, struct transport *transport) {
+    struct failure ignored; /* the file may be read-only */
 
-    transport->progress = NULL;
     transport_set_deadline(transport, transport_now() + MEMBERS_TIMEOUT_MS);
-    endpoints_file_update(arguments, transport, true, &ignored);
+    endpoints_file_update(route, transport, true, &ignored);
 }
 
-/* For a command of root that keeps running without a certificate in a file. D-Bus would tie it to the
- * local node, and no renewal service saves the members for its next start. */
-static void prepare_for_failover(struct arguments *arguments) {
-    struct transport *transport;
+/* Root without a certificate has no renewal service, which would save the members for the next
+ * start of a command that never ends. */
+static void save_members_early(const struct route *route) {
+    struct transport *transport = route_connect(route, 0);
 
-    if (arguments->bus)
-        local_admin_leave_bus(arguments);
-    transport = new_transport(arguments);
-    update_endpoints(arguments, transport);
+    save_members(route, transport);
     transport_free(transport);
 }
 
-/* Returns an exit status. */
-static int configure(struct invocation *invocation, struct settings *settings,
-                     struct arguments *arguments) {
-    bool needs_tcp = arguments->flags & COMMAND_NEEDS_TCP;
-    bool keeps_running = arguments->flags & COMMAND_KEEPS_RUNNING;
-    int status;
+/* After a successful command: keeps the caller's endpoints, CAs and certificate current. */
+static void maintain_files(const struct invocation *invocation) {
+    const struct route *route = invocation->route;
 
-    if (arguments->flags & COMMAND_TLS_FILES)
-        return settings_load(invocation, settings, true);
-    if (arguments->bus || (arguments->flags & COMMAND_LOCAL))
-        return 0;
-    status = settings_load(invocation, settings, false);
-    if (status != 0)
-        return status;
-    /* A command that keeps running must outlast the nodes that it was given. */
-    arguments->login.follows_members = keeps_running;
-    status = settings_apply(invocation, settings, arguments, needs_tcp);
-    if (needs_tcp || (arguments->login.follows_members && arguments->members_file))
-        local_admin_enable(arguments);
-    if (keeps_running && arguments->login.certify && arguments->members_file)
-        prepare_for_failover(arguments);
-    return status;
-}
-
-/* Returns an exit status. */
-static int read_password(struct invocation *invocation, struct arguments *arguments) {
-    struct login *login = &arguments->login;
-
-    if (!login->user && arguments->given[OPTION_PASSWORD_FILE] && !arguments->given[OPTION_BUS])
-        return fail_usage(invocation, "--password-file requires --user=NAME.");
-    if (!login->user || (arguments->flags & COMMAND_LOCAL))
-        return 0;
-    return invocation_read_password(invocation, login->user, arguments->password_file,
-                                    &login->password);
+    invocation->transport->progress = NULL;
+    save_members(route, invocation->transport);
+    /* Root on a member has taken the new CA from the node's files. */
+    if (!route->login.certify && !(route->is_local && geteuid() == 0))
+        renewal_follow_rotation(invocation, invocation->transport);
+    renewal_run_if_due(route);
 }
 
 static bool knows_leader(const Raftkv__V1__StatusResponse *status) {
@@ -114,18 +86,21 @@ static const char *probe_leader(void *transport) {
     return r == ERROR_NO_LEADER ? "waiting for a leader" : NULL;
 }
 
-static int run(struct invocation *invocation, struct arguments *arguments) {
+static int run_connected(struct invocation *invocation, struct arguments *arguments) {
+    const struct route *route = invocation->route;
     struct transport *probe = NULL;
     int status;
 
-    invocation->output.over_bus = arguments->bus != NULL;
+    if ((arguments->flags & COMMAND_KEEPS_RUNNING) && route->login.certify)
+        save_members_early(route);
+    invocation->output.over_bus = route->bus != NULL;
     if (arguments->full)
         invocation->output.line_width = 0;
-    invocation->transport = new_transport(arguments);
+    invocation->transport = route_connect(route, arguments->timeout_ms);
     if (progress_is_enabled())
         invocation->transport->progress = progress_show_operation;
     if (progress_is_enabled() && !arguments->stale) {
-        probe = new_transport(arguments);
+        probe = route_connect(route, arguments->timeout_ms);
         progress_set_probe(probe_leader, probe);
     }
     status = points_resolve(invocation, arguments);
@@ -133,39 +108,21 @@ static int run(struct invocation *invocation, struct arguments *arguments) {
         status = arguments->command->run(invocation, arguments);
     progress_end();
     transport_free(probe);
-    if (status == 0 && (arguments->endpoints_file || arguments->members_file))
-        update_endpoints(arguments, invocation->transport);
-    if (status == 0 && arguments->endpoints_file)
-        renewal_follow_rotation(arguments, invocation->transport);
+    if (status == 0)
+        maintain_files(invocation);
     transport_free(invocation->transport);
-    if (status == 0 && !(arguments->flags & COMMAND_LOCAL))
-        renewal_run_if_due(arguments);
     return status;
 }
 
-/* The certificate's directory has the settings, and the certificate identifies the user. */
-static int run_renewal(struct invocation *invocation, struct settings *settings,
-                       struct arguments *arguments) {
-    int status = renewal_prepare(invocation, arguments);
-
-    client_settings_deinit(settings);
-    *settings = (struct settings){0};
-    if (status == 0 && !arguments->bus)
-        status = settings_load(invocation, settings, false);
-    if (status == 0 && !arguments->bus)
-        status = settings_apply(invocation, settings, arguments, true);
-    return status != 0 ? status : renewal_run(invocation, arguments);
-}
-
-static void take_local_authority(void) {
-    _cleanup_free_ char *directory = tls_directory_of_user();
+static void take_local_authority(const struct arguments *arguments) {
+    _cleanup_free_ char *directory = tls_directory_of_user(&arguments->tls);
 
     if (directory)
         new_authority_take_local(directory);
 }
 
-static int dispatch(struct invocation *invocation, struct settings *settings,
-                    struct arguments *arguments) {
+static int dispatch(struct invocation *invocation, struct arguments *arguments,
+                    struct route *route) {
     int status;
 
     if (arguments->version) {
@@ -180,13 +137,15 @@ static int dispatch(struct invocation *invocation, struct settings *settings,
         return EXIT_STATUS_USAGE;
     invocation->output = output_standard(arguments->json);
     if (!(arguments->flags & COMMAND_LOCAL))
-        take_local_authority();
-    status = configure(invocation, settings, arguments);
-    if (status == 0 && arguments->command->run == run_certificate_renew && renewal_needs_node(arguments))
-        return run_renewal(invocation, settings, arguments);
-    if (status == 0)
-        status = read_password(invocation, arguments);
-    return status != 0 ? status : run(invocation, arguments);
+        take_local_authority(arguments);
+    status = route_resolve(invocation, arguments, route);
+    if (status != 0)
+        return status;
+    if (!(arguments->flags & COMMAND_LOCAL))
+        return run_connected(invocation, arguments);
+    status = arguments->command->run(invocation, arguments);
+    progress_end();
+    return status;
 }
 
 static void restore_stderr(void) {
@@ -195,9 +154,9 @@ static void restore_stderr(void) {
 }
 
 int main(int argc, char **argv) {
-    _cleanup_(client_settings_deinit) struct settings settings = {0};
+    _cleanup_(route_deinit) struct route route = {0};
     struct arguments arguments = {0};
-    struct invocation invocation = {.arguments = &arguments};
+    struct invocation invocation = {.arguments = &arguments, .route = &route};
     struct failure failure;
     int status = EXIT_STATUS_USAGE;
 
@@ -208,7 +167,7 @@ int main(int argc, char **argv) {
     if (login_check_options(argv, &failure) != 0)
         status = fail_usage(&invocation, "%s", failure.message);
     else if (command_arguments_parse(&arguments, argc, argv, commands) == 0)
-        status = dispatch(&invocation, &settings, &arguments);
+        status = dispatch(&invocation, &arguments, &route);
     if (status == 0 && (fflush(stdout) != 0 || ferror(stdout)))
         status = fail_local(&invocation, "standard output: %s", strerror(errno));
     command_failure_print(&invocation.failure, stderr);

@@ -216,6 +216,14 @@ void raftkv_client_set_tls(struct raftkv_client *client, const char *authority,
     secure_files_set(&client->files, authority, certificate, key);
 }
 
+void client_set_tls_choice(struct raftkv_client *client, const struct tls_choice *choice) {
+    client->files.choice = choice;
+}
+
+const char *client_known_members(const struct raftkv_client *client) {
+    return client->members;
+}
+
 void raftkv_client_set_wait_for_nodes(struct raftkv_client *client, int wait) {
     client->waits_for_nodes = wait != 0;
 }

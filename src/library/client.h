@@ -174,6 +174,7 @@ struct raftkv_client {
     struct loop loop;
     pid_t process; /* that created the client or last ran its timers */
     bool has_default_endpoint;
+    bool inherits_endpoints; /* from $RAFTKV_ENDPOINTS */
     bool follow_members;
     TAILQ_HEAD(, endpoint) endpoints; /* the given ones come first */
     char *members; /* their client addresses, separated by spaces; NULL: unknown */

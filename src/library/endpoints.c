@@ -88,6 +88,7 @@ int endpoints_init(struct raftkv_client *client, const char *text) {
         add(client, address, ORIGIN_GIVEN);
     }
     client->has_default_endpoint = !given;
+    client->inherits_endpoints = given && !text;
     return TAILQ_EMPTY(&client->endpoints) ? -EINVAL : 0;
 }
 
@@ -119,7 +120,7 @@ static char *read_saved(const struct raftkv_client *client) {
     _cleanup_free_ char *place = NULL;
 
     if (!client->files.given)
-        place = tls_directory_of_user();
+        place = tls_directory_of_user(client->files.choice);
     else if (client->files.authority)
         place = xstrdup(client->files.authority);
     return place ? saved_endpoints_find(client->files.given ? dirname(place) : place) : NULL;
@@ -136,7 +137,9 @@ static void add_list(struct raftkv_client *client, const char *list, enum endpoi
  */
 static void add_saved(struct raftkv_client *client) {
     _cleanup_free_ char *saved = read_saved(client);
+    _cleanup_free_ char *inherited = client->inherits_endpoints ? inherited_members_read() : NULL;
 
+    add_list(client, inherited, client->members ? ORIGIN_LEARNED : ORIGIN_SAVED);
     if (client->has_default_endpoint &&
         (!client->members || endpoint_lists_overlap(saved, client->members)))
         add_list(client, saved, ORIGIN_SAVED);

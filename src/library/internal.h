@@ -72,6 +72,10 @@ struct client_status {
 };
 
 struct client_status client_status(const struct raftkv_client *client);
+/* Uses this choice, which must outlive the client, instead of the environment's. */
+void client_set_tls_choice(struct raftkv_client *client, const struct tls_choice *choice);
+/* The addresses that it has learned by following the members, or NULL. */
+const char *client_known_members(const struct raftkv_client *client);
 /* Sends new calls to the next endpoint, if there is one. */
 void client_change_node(struct raftkv_client *client);
 /* Runs the loop until done() is true, for at most `milliseconds` (-1: no limit). Returns 0;

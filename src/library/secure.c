@@ -22,7 +22,7 @@ static char *copy(const char *path) {
 void secure_files_set(struct secure_files *files, const char *authority, const char *certificate,
                       const char *key) {
     secure_files_deinit(files);
-    *files = (struct secure_files){true, copy(authority), copy(certificate), copy(key)};
+    *files = (struct secure_files){true, copy(authority), copy(certificate), copy(key), NULL};
 }
 
 void secure_files_deinit(struct secure_files *files) {
@@ -38,7 +38,7 @@ static int load(struct tls_credentials **ret, const struct secure_files *files,
 
     *ret = NULL;
     if (!files->given)
-        return tls_credentials_of_user(ret, failure);
+        return tls_credentials_of_user(files->choice, ret, failure);
     return files->authority ? tls_credentials_load(ret, &given, failure) : 0;
 }
 

@@ -7,12 +7,14 @@
 #include "base/error.h"
 #include "base/memory.h"
 #include "tls/tls.h"
+#include "tls/user.h"
 
 /* A client's TLS files. Unless `given`, the user's default files apply (src/tls/user.h). */
 struct secure_files {
     bool given;
     char *authority; /* NULL: no TLS */
     char *certificate, *key;
+    const struct tls_choice *choice; /* replaces the environment's; borrowed, or NULL */
 };
 
 void secure_files_set(struct secure_files *files, const char *authority, const char *certificate,

@@ -19,6 +19,7 @@ static struct raftkv_client *spare_new(const struct raftkv_client *client) {
         return NULL;
     endpoints_copy(spare, client);
     raftkv_client_set_follow_members(spare, false);
+    spare->files.choice = files->choice;
     if (files->given)
         raftkv_client_set_tls(spare, files->authority, files->certificate, files->key);
     raftkv_client_set_user(spare, client->user, client->password);

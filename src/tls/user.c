@@ -30,12 +30,15 @@ static int load(const char *directory, struct tls_credentials **ret, struct fail
     return tls_credentials_load(ret, &files, failure);
 }
 
-bool tls_files_are_named(void) {
-    return !environment_value("RAFTKV_TLS") && (environment_value(TLS_VARIABLE_AUTHORITY) ||
-                                                environment_value(TLS_VARIABLE_CERTIFICATE));
+bool tls_choice_is_made(const struct tls_choice *choice) {
+    return choice->directory || choice->authority || choice->certificate;
 }
 
-const char *tls_named_key(void) {
+static bool names_files(const struct tls_choice *choice) {
+    return !choice->directory && tls_choice_is_made(choice);
+}
+
+static const char *named_key(void) {
     const char *file = environment_value(TLS_VARIABLE_KEY_FILE);
 
     /* With a certificate, a watch has moved the path to the other variable. */
@@ -44,10 +47,18 @@ const char *tls_named_key(void) {
     return environment_value(TLS_VARIABLE_KEY);
 }
 
-static int load_named(struct tls_credentials **ret, struct failure *failure) {
-    const struct tls_files files = {.certificate = environment_value(TLS_VARIABLE_CERTIFICATE),
-                                    .key = tls_named_key(),
-                                    .authority = environment_value(TLS_VARIABLE_AUTHORITY),
+struct tls_choice tls_choice_of_environment(void) {
+    return (struct tls_choice){.directory = environment_value("RAFTKV_TLS"),
+                               .authority = environment_value(TLS_VARIABLE_AUTHORITY),
+                               .certificate = environment_value(TLS_VARIABLE_CERTIFICATE),
+                               .key = named_key()};
+}
+
+static int load_named(const struct tls_choice *choice, struct tls_credentials **ret,
+                      struct failure *failure) {
+    const struct tls_files files = {.certificate = choice->certificate,
+                                    .key = choice->key,
+                                    .authority = choice->authority,
                                     .policy = &TLS_CLIENT_POLICY};
 
     if (!files.certificate != !files.key)
@@ -77,11 +88,12 @@ char *tls_directory_in_home(void) {
     return own && access(own, F_OK) == 0 && has_authority(own) ? TAKE(own) : NULL;
 }
 
-char *tls_directory_of_user(void) {
-    const char *given = environment_value("RAFTKV_TLS") ?: tls_directory_of_unit();
+char *tls_directory_of_user(const struct tls_choice *choice) {
+    const struct tls_choice chosen = choice ? *choice : tls_choice_of_environment();
+    const char *given = chosen.directory ?: tls_directory_of_unit();
     char *own;
 
-    if (tls_files_are_named())
+    if (names_files(&chosen))
         return NULL;
     if (given)
         return strcmp(given, TLS_OF_NOBODY) == 0 ? NULL : xstrdup(given);
@@ -91,11 +103,13 @@ char *tls_directory_of_user(void) {
     return has_authority(OF_MACHINE) ? xstrdup(OF_MACHINE) : NULL;
 }
 
-int tls_credentials_of_user(struct tls_credentials **ret, struct failure *failure) {
-    _cleanup_free_ char *directory = tls_directory_of_user();
+int tls_credentials_of_user(const struct tls_choice *choice, struct tls_credentials **ret,
+                            struct failure *failure) {
+    const struct tls_choice chosen = choice ? *choice : tls_choice_of_environment();
+    _cleanup_free_ char *directory = tls_directory_of_user(&chosen);
 
     *ret = NULL;
-    if (tls_files_are_named())
-        return load_named(ret, failure);
+    if (names_files(&chosen))
+        return load_named(&chosen, ret, failure);
     return directory ? load(directory, ret, failure) : 0;
 }

@@ -13,10 +13,14 @@
 /* The earlier name, which "raftkvctl watch" also uses for the key that has changed. */
 #define TLS_VARIABLE_KEY "RAFTKV_KEY"
 
-/* Whether those variables select the files, under etcd's rules. $RAFTKV_TLS overrides them. */
-bool tls_files_are_named(void);
-/* The private key that they name, or NULL. */
-const char *tls_named_key(void);
+/* What a user has asked for. If all are NULL, the default directories apply. */
+struct tls_choice {
+    const char *directory;                     /* as $RAFTKV_TLS; it overrides the files */
+    const char *authority, *certificate, *key; /* under etcd's rules */
+};
+
+struct tls_choice tls_choice_of_environment(void);
+bool tls_choice_is_made(const struct tls_choice *choice);
 /* Returns $CREDENTIALS_DIRECTORY if it has a ca.crt, or else NULL. */
 const char *tls_directory_of_unit(void);
 /* The home directory in which to look for files (malloc'd), or NULL. A process without $HOME is a
@@ -24,12 +28,13 @@ const char *tls_directory_of_unit(void);
 char *tls_home(void);
 /* Returns ~/.config/raftkv (malloc'd) if it has a ca.crt, or else NULL. */
 char *tls_directory_in_home(void);
-/* Returns $RAFTKV_TLS, or else the first of $CREDENTIALS_DIRECTORY, ~/.config/raftkv and
- * /etc/raftkv/client that has a ca.crt (malloc'd). If none has one, with RAFTKV_TLS=no, or if the
- * files are named, returns NULL. */
-char *tls_directory_of_user(void);
+/* Returns the chosen directory, or else the first of $CREDENTIALS_DIRECTORY, ~/.config/raftkv and
+ * /etc/raftkv/client that has a ca.crt (malloc'd). If none has one, if TLS is turned off, or if the
+ * files are named, returns NULL. A NULL choice is that of the environment, here and below. */
+char *tls_directory_of_user(const struct tls_choice *choice);
 
 /* Loads the named files, or ca.crt from that directory, and ca.crl, tls.crt and tls.key if they
  * exist. *ret is NULL if there is no TLS. Returns 0, or ERROR_INVALID_ARGUMENT with a failure that
  * names the file and the cause. */
-int tls_credentials_of_user(struct tls_credentials **ret, struct failure *failure);
+int tls_credentials_of_user(const struct tls_choice *choice, struct tls_credentials **ret,
+                            struct failure *failure);

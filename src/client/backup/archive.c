@@ -41,7 +41,8 @@ enum {
 };
 
 struct archiver {
-    struct arguments *arguments; /* a copy, with a password of its own */
+    const struct arguments *arguments;
+    struct route route; /* a copy, with endpoints and a password of its own */
     struct transport *transport;
     struct archive archive;
     struct upkeep upkeep;
@@ -332,7 +333,15 @@ static int request_changes(struct archiver *archiver, Position *after, uint64_t 
 
 static void reconnect(struct archiver *archiver) {
     transport_free(archiver->transport);
-    archiver->transport = new_transport(archiver->arguments);
+    archiver->transport = route_connect(&archiver->route, 0);
+}
+
+/* Each base is taken over a new connection. */
+static void note_members(struct archiver *archiver) {
+    if (archiver->route.bus)
+        return;
+    free(archiver->route.endpoints);
+    archiver->route.endpoints = transport_tcp_endpoints(archiver->transport);
 }
 
 static int poll_changes(struct archiver *archiver, uint64_t deadline, struct failure *failure) {
@@ -346,13 +355,14 @@ static int poll_changes(struct archiver *archiver, uint64_t deadline, struct fai
     archiver->more = false;
     archiver->pause_ms = IDLE_PAUSE_MS;
     if (r == 0) {
+        note_members(archiver);
         archiver->upkeep.answered_at = transport_now();
         return take_page(archiver, response->changes, requested_at, failure);
     }
     if (continues && (r == ERROR_COMPACTED || r == ERROR_COMPARE_FAILED))
         return end_span(archiver, refusal.message, failure);
     /* A connection to a bus does not come back by itself. */
-    if (archiver->arguments->bus && (r < 0 || r == ERROR_UNAVAILABLE))
+    if (archiver->route.bus && (r < 0 || r == ERROR_UNAVAILABLE))
         reconnect(archiver);
     *failure = refusal;
     return r;
@@ -401,8 +411,8 @@ static int step(struct archiver *archiver, struct failure *failure) {
 
 /* The old password stays in use until it is refused, so the file may be changed first. */
 static void reload_password(struct archiver *archiver) {
-    struct login *login = &archiver->arguments->login;
-    char *password = login->user ? password_read_again(archiver->arguments->password_file) : NULL;
+    struct login *login = &archiver->route.login;
+    char *password = login->user ? password_read_again(archiver->route.password_file) : NULL;
 
     if (!password || strcmp(password, login->password) == 0) {
         password_free(password);
@@ -411,8 +421,7 @@ static void reload_password(struct archiver *archiver) {
     password_free(login->password);
     login->password = password;
     reconnect(archiver);
-    service_log(LOG_INFO, NULL, "Using the new password from %s.",
-                archiver->arguments->password_file);
+    service_log(LOG_INFO, NULL, "Using the new password from %s.", archiver->route.password_file);
 }
 
 static void report(struct archiver *archiver, int r, const struct failure *failure) {
@@ -546,8 +555,8 @@ static void block_signals(sigset_t *ret) {
 
 int run_archive(struct invocation *invocation, const struct arguments *arguments) {
     _cleanup_(rotation_close) struct rotation directory = ROTATION_NULL;
-    struct arguments own_arguments = *arguments;
-    struct archiver archiver = {.arguments = &own_arguments, .archive = ARCHIVE_NULL};
+    struct archiver archiver = {
+        .arguments = arguments, .route = *invocation->route, .archive = ARCHIVE_NULL};
     const char *path = arguments->positional[0];
     struct failure failure;
     sigset_t signals;
@@ -567,16 +576,18 @@ int run_archive(struct invocation *invocation, const struct arguments *arguments
         return fail_with(invocation, &failure);
     block_signals(&signals);
     sd_notify(0, "READY=1");
-    if (arguments->login.password)
-        own_arguments.login.password = xstrdup(arguments->login.password);
-    archiver.transport = new_transport(&own_arguments);
-    upkeep_init(&archiver.upkeep, &own_arguments, &directory, &archiver.archive);
+    if (archiver.route.login.password)
+        archiver.route.login.password = xstrdup(archiver.route.login.password);
+    archiver.route.endpoints = xstrdup(archiver.route.endpoints ?: "");
+    reconnect(&archiver);
+    upkeep_init(&archiver.upkeep, arguments, &archiver.route, &directory, &archiver.archive);
     resume(&archiver);
     status = run(&archiver, &signals, invocation);
     archive_writer_free(archiver.writer);
     upkeep_deinit(&archiver.upkeep);
     transport_free(archiver.transport);
-    password_free(own_arguments.login.password);
+    password_free(archiver.route.login.password);
+    free(archiver.route.endpoints);
     archive_deinit(&archiver.archive);
     return status;
 }

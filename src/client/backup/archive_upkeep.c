@@ -42,9 +42,11 @@ struct upkeep_result {
 };
 
 void upkeep_init(struct upkeep *upkeep, const struct arguments *arguments,
-                 const struct rotation *directory, struct archive *archive) {
+                 const struct route *route, const struct rotation *directory,
+                 struct archive *archive) {
     *upkeep = (struct upkeep){
         .arguments = arguments,
+        .route = route,
         .directory = directory,
         .archive = archive,
         .advanced_at = transport_now(),
@@ -100,8 +102,10 @@ static bool is_same_file(const struct archive_file *a, const struct archive_file
 
 static int take_base(const struct upkeep *upkeep) {
     _cleanup_free_ char *path = xasprintf("%s/" NEW_BASE, upkeep->archive->path);
-    struct invocation invocation = {.arguments = upkeep->arguments,
-                                    .transport = new_transport(upkeep->arguments)};
+    struct invocation invocation = {
+        .arguments = upkeep->arguments,
+        .route = upkeep->route,
+        .transport = route_connect(upkeep->route, upkeep->arguments->timeout_ms)};
     struct upkeep_result *result = upkeep->result;
     int status = backup_save_verified(&invocation, path, &result->cluster_id, &result->revision);
 

@@ -15,6 +15,7 @@
 /* Times that are due are those of transport_now(). */
 struct upkeep {
     const struct arguments *arguments;
+    const struct route *route;
     const struct rotation *directory;
     struct archive *archive;
 
@@ -39,7 +40,8 @@ struct upkeep {
 };
 
 void upkeep_init(struct upkeep *upkeep, const struct arguments *arguments,
-                 const struct rotation *directory, struct archive *archive);
+                 const struct route *route, const struct rotation *directory,
+                 struct archive *archive);
 void upkeep_deinit(struct upkeep *upkeep);
 
 /* The changes of this timeline are archived after this revision. `base` is their newest one, or

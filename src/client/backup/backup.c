@@ -9,6 +9,7 @@
 
 #include "backup/backup_source.h"
 #include "backup/format/backup.h"
+#include "base/address.h"
 #include "base/cluster/alarm.h"
 #include "base/memory.h"
 #include "client/backup/backup.h"
@@ -234,8 +235,11 @@ static bool node_data_differs(const struct transfer *transfer) {
 }
 
 /* Ends at the last endpoint if the data of all others differs. */
-static void skip_differing_nodes(const struct transfer *transfer, size_t endpoints) {
-    for (size_t i = 1; i < endpoints && node_data_differs(transfer); i++)
+static void skip_differing_nodes(const struct transfer *transfer, const char *endpoints) {
+    char address[ADDRESS_MAX + 1];
+
+    address_list_next(&endpoints, address); /* the last one is used in any case */
+    while (address_list_next(&endpoints, address) && node_data_differs(transfer))
         transport_tcp_leave(transfer->invocation->transport);
 }
 
@@ -284,12 +288,13 @@ static int save(struct transfer *transfer, const char *path) {
         transfer->target.path = arguments->positional[0];
     if (r < 0)
         return say_local(invocation, transfer->target.path, r);
-    if (!arguments->bus)
-        skip_differing_nodes(transfer, arguments->endpoints_count);
+    if (!invocation->route->bus)
+        skip_differing_nodes(transfer, invocation->route->endpoints);
     status = arguments->stale ? 0 : catch_up(transfer, require_leader);
     if (status == 0)
         status = receive_all(transfer);
-    if (status == error_exit_status(ERROR_NO_LEADER) && arguments->login.user && !require_leader)
+    if (status == error_exit_status(ERROR_NO_LEADER) && invocation->route->login.user &&
+        !require_leader)
         invocation->failure.advice = xstrdup(
             "raftkvctl: A login needs a leader. Use an administrator's certificate instead, or "
             "run this as root on the node's machine with --bus=system --node=NAME.\n");

@@ -298,7 +298,7 @@ static int log_in_and_save(struct invocation *invocation, struct remote *remote)
     int status;
 
     if (arguments->given[OPTION_USER]) {
-        remote->user = arguments->login.user;
+        remote->user = arguments->user;
         status = invocation_read_password(invocation, remote->user,
                                           has_file ? arguments->password_file : NULL, &password);
         if (status != 0)

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "client/certificates/issuer.h"
+#include "client/certificates/renewal.h"
 #include "client/core/option_rules.h"
 #include "config/setup_options.h"
 #include "tls/certificates/signer.h"
@@ -14,6 +15,17 @@
 int64_t certificate_lifetime(const struct arguments *arguments) {
     return arguments->days > 0 ? (int64_t)arguments->days * CERTIFICATE_DAY
                                : CERTIFICATE_LIFETIME_DEFAULT;
+}
+
+int certificate_task_directory(struct certificate_task *task, const struct identity *identity,
+                               char **ret) {
+    const char *chosen = task->invocation->route->login.tls.directory;
+
+    if (task->arguments->directory || identity->kind != CERTIFICATE_USER || !chosen ||
+        strcmp(chosen, TLS_OF_NOBODY) == 0)
+        return certificate_directory(task->arguments, identity, ret, &task->failure);
+    *ret = xstrdup(chosen);
+    return 0;
 }
 
 int certificate_identity(struct certificate_task *task, enum certificate_kind kind,
@@ -67,7 +79,7 @@ static int make_authority(struct certificate_task *task) {
     _cleanup_free_ char *directory = NULL, *path = NULL;
     const struct identity owner = {.kind = CERTIFICATE_AUTHORITY};
     const struct arguments *arguments = task->arguments;
-    int r = certificate_directory(arguments, &owner, &directory, &task->failure);
+    int r = certificate_task_directory(task, &owner, &directory);
 
     if (r == 0)
         r = authority_create(directory, task->count > 0 ? task->words[0] : NULL,
@@ -126,7 +138,7 @@ static int make_for(struct certificate_task *task, enum certificate_kind kind) {
     int r = certificate_identity(task, kind, task->words[0], &identity);
 
     if (r == 0)
-        r = certificate_directory(arguments, &identity, &directory, &task->failure);
+        r = certificate_task_directory(task, &identity, &directory);
     if (r == 0)
         r = issuer_open(&issuer, authority_directory(arguments), &task->failure);
     if (r == 0 && !arguments->force)
@@ -169,7 +181,7 @@ static int renew(struct certificate_task *task) {
     if (node)
         r = certificate_identity(task, CERTIFICATE_NODE, node, &owner);
     if (r == 0)
-        r = certificate_directory(task->arguments, &owner, &directory, &task->failure);
+        r = certificate_task_directory(task, &owner, &directory);
     if (r != 0)
         return r;
     path = certificate_path(directory, FILE_CERTIFICATE);
@@ -313,6 +325,16 @@ int run_certificate_install(struct invocation *invocation, const struct argument
 }
 
 int run_certificate_renew(struct invocation *invocation, const struct arguments *arguments) {
+    struct certificate_task task = {.invocation = invocation, .arguments = arguments};
+    const struct identity user = {.kind = CERTIFICATE_USER};
+    _cleanup_free_ char *directory = NULL;
+
+    if (arguments->positional_count > 0)
+        return run_task(invocation, arguments, renew);
+    if (certificate_task_directory(&task, &user, &directory) != 0)
+        return fail_with(invocation, &task.failure);
+    if (renewal_needs_node(arguments, directory))
+        return renewal_run(invocation, directory);
     return run_task(invocation, arguments, renew);
 }
 

@@ -1,7 +1,7 @@
 /*
  * certificates: the command certificate and the files that it manages. Only renewal.h and
- * new_authority.h connect to a node. May use core, dbus, transport, output, src/tls/certificates,
- * src/config and src/tls.
+ * new_authority.h connect to a node. May use settings, core, dbus, transport, output,
+ * src/tls/certificates, src/config and src/tls.
  */
 #pragma once
 
@@ -49,6 +49,9 @@ struct certificate_task {
     struct failure failure;
 };
 
+/* As certificate_directory(), but the user's may also be set in client.conf. */
+int certificate_task_directory(struct certificate_task *task, const struct identity *identity,
+                               char **ret);
 /* Builds and validates an identity from the name and, for a node, --address=. */
 int certificate_identity(struct certificate_task *task, enum certificate_kind kind,
                          const char *name, struct identity *ret);

@@ -140,7 +140,7 @@ int certificate_install(struct certificate_task *task) {
         summary.identity.kind = CERTIFICATE_NODE;
     r = identity_check(&summary.identity, &task->failure);
     if (r == 0)
-        r = certificate_directory(arguments, &summary.identity, &directory, &task->failure);
+        r = certificate_task_directory(task, &summary.identity, &directory);
     if (r == 0 && !arguments->force)
         r = certificate_file_refuse(directory, FILE_CERTIFICATE, &task->failure);
     if (r == 0)

@@ -21,7 +21,7 @@ int certificate_request(struct certificate_task *task) {
     r = certificate_identity(task, for_node ? CERTIFICATE_NODE : CERTIFICATE_USER, task->words[1],
                              &identity);
     if (r == 0)
-        r = certificate_directory(task->arguments, &identity, &directory, &task->failure);
+        r = certificate_task_directory(task, &identity, &directory);
     if (r != 0)
         return r;
     r = certificate_key_load(directory, &key, &task->failure);

@@ -9,7 +9,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/check.h"
+#include "base/address.h"
+#include "base/environment.h"
 #include "base/message_ids.h"
 #include "base/saved_endpoints.h"
 #include "client/certificates/certificate.h"
@@ -17,6 +18,7 @@
 #include "client/core/endpoints_file.h"
 #include "client/dbus/bus.h"
 #include "client/output/notice.h"
+#include "client/settings/settings.h"
 #include "config/local_nodes.h"
 #include "tls/certificates/signer.h"
 #include "tls/user.h"
@@ -58,37 +60,39 @@ static int ask(struct transport *transport, X509 *certificate, Response **ret,
     return r;
 }
 
-static int ask_cluster(const struct arguments *arguments, uint64_t deadline, X509 *certificate,
+static int ask_cluster(const struct route *route, uint64_t deadline, X509 *certificate,
                        Response **ret, struct failure *failure) {
     _cleanup_free_ struct local_node *nodes = NULL;
+    char first[ADDRESS_MAX + 1];
     int r = ERROR_UNSUPPORTED;
 
-    if (arguments->bus)
-        return ask(transport_bus_new(arguments->bus, arguments->node, deadline), certificate, ret,
-                   failure);
+    if (route->bus)
+        return ask(transport_bus_new(route->bus, route->node, deadline), certificate, ret, failure);
     /* An expired certificate cannot connect, but root on a node's machine needs none. */
     if (X509_cmp_current_time(X509_get0_notAfter(certificate)) <= 0 && geteuid() == 0 &&
-        !arguments->given[OPTION_ENDPOINTS] && local_nodes_list(&nodes) == 1)
+        local_nodes_list(&nodes) == 1)
         return ask(transport_bus_new("system", nodes->name, deadline), certificate, ret, failure);
     /* Not every node may have the CA's key. */
-    for (size_t i = 0; i < arguments->endpoints_count && r == ERROR_UNSUPPORTED; i++) {
-        _cleanup_free_ char *list = endpoints_join((const char *const *)arguments->endpoints,
-                                                   arguments->endpoints_count, i);
+    for (const char *rest = route->endpoints;
+         r == ERROR_UNSUPPORTED && address_list_next(&rest, first);) {
+        _cleanup_free_ char *list = xstrdup(first);
 
-        r = ask(transport_tcp_new((const char *const[]){list}, 1, deadline), certificate, ret,
+        endpoint_list_merge(&list, rest);
+        endpoint_list_merge(&list, route->endpoints);
+        r = ask(transport_tcp_new_with(list, route->login.tls, deadline), certificate, ret,
                 failure);
     }
     return r;
 }
 
 /* Replaces the file, and then *certificate. The key is kept, so readers always find a pair. */
-static int renew(const struct arguments *arguments, const char *directory, uint32_t timeout_ms,
+static int renew(const struct route *route, const char *directory, uint32_t timeout_ms,
                  X509 **certificate, struct failure *failure) {
     _cleanup_(response_free) Response *response = NULL;
     _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
     _cleanup_(certificate_free) X509 *renewed = NULL;
-    int r = ask_cluster(arguments, transport_now() + timeout_ms, *certificate, &response, failure);
+    int r = ask_cluster(route, transport_now() + timeout_ms, *certificate, &response, failure);
 
     if (r == 0)
         r = certificate_from_pem(text_bytes(response->renew_certificate->certificate), &renewed,
@@ -112,19 +116,18 @@ static int renew(const struct arguments *arguments, const char *directory, uint3
     return crls_add(directory, CERTIFICATE_USER, crls, failure);
 }
 
-void renewal_run_if_due(const struct arguments *arguments) {
+void renewal_run_if_due(const struct route *route) {
     _cleanup_(certificate_summary_deinit) struct certificate_summary summary = {0};
-    _cleanup_free_ char *directory = tls_directory_of_user();
+    _cleanup_free_ char *directory = tls_directory_of_user(&route->login.tls);
     _cleanup_(certificate_free) X509 *certificate = NULL;
     int64_t now = time(NULL);
     struct failure failure;
     struct stat status;
 
-    if (arguments->bus || !directory || stat(directory, &status) < 0 ||
-        status.st_uid != geteuid() || access(directory, W_OK) < 0 ||
-        load_renewable(directory, &certificate, &failure) != 0 ||
+    if (route->bus || !directory || stat(directory, &status) < 0 || status.st_uid != geteuid() ||
+        access(directory, W_OK) < 0 || load_renewable(directory, &certificate, &failure) != 0 ||
         certificate_renewal_due(certificate, now) > now ||
-        renew(arguments, directory, INCIDENTAL_TIMEOUT_MS, &certificate, &failure) == 0)
+        renew(route, directory, INCIDENTAL_TIMEOUT_MS, &certificate, &failure) == 0)
         return;
     certificate_summarize(certificate, &summary);
     if (certificate_ends_soon(&summary, now))
@@ -133,17 +136,19 @@ void renewal_run_if_due(const struct arguments *arguments) {
 }
 
 /* The second question tells the node that this machine is ready. */
-void renewal_follow_rotation(const struct arguments *arguments, struct transport *transport) {
-    _cleanup_free_ char *directory = tls_directory_of_user();
+void renewal_follow_rotation(const struct invocation *invocation, struct transport *transport) {
+    const struct arguments *arguments = invocation->arguments;
+    const struct route *route = invocation->route;
+    _cleanup_free_ char *directory = tls_directory_of_user(&route->login.tls);
     _cleanup_(certificate_free) X509 *certificate = NULL;
     uint32_t timeout_ms = arguments->follow ? MEMBERS_INTERVAL_S * 1000 : INCIDENTAL_TIMEOUT_MS;
     struct failure failure;
 
     transport_set_deadline(transport, transport_now() + timeout_ms);
-    if (!directory || arguments->bus || !new_authority_ask(directory, transport))
+    if (!directory || route->bus || !new_authority_ask(directory, transport))
         return;
     if (load_renewable(directory, &certificate, &failure) != 0 ||
-        renew(arguments, directory, arguments->timeout_ms, &certificate, &failure) != 0) {
+        renew(route, directory, arguments->timeout_ms, &certificate, &failure) != 0) {
         warning("Cannot get a certificate of the new CA: %s", failure.message);
         return;
     }
@@ -153,54 +158,57 @@ void renewal_follow_rotation(const struct arguments *arguments, struct transport
 
 /* ---- the endpoints ---- */
 
-/* A lasting connection to the endpoints in client.conf, or to the local node. */
+/* A lasting connection, and a route whose endpoints follow client.conf and the members. */
 struct tracker {
-    char *endpoints;
+    struct route route;
     struct transport *transport;
+    char *saved; /* the endpoints in the file when the transport was created */
     bool has_complained;
 };
 
 static void tracker_deinit(struct tracker *tracker) {
-    free(tracker->endpoints);
     transport_free(tracker->transport);
+    route_deinit(&tracker->route);
+    free(tracker->saved);
 }
 
-/* Applies the endpoints that are in the file now. Returns false if no file is kept current. */
-static bool tracker_reload(struct tracker *tracker, struct arguments *arguments) {
+static void tracker_reload(struct tracker *tracker) {
+    struct route *route = &tracker->route;
     _cleanup_free_ char *saved =
-        arguments->endpoints_file ? saved_endpoints_read(arguments->endpoints_file) : NULL;
+        route->endpoints_file ? saved_endpoints_read(route->endpoints_file) : NULL;
 
-    if (!saved && arguments->members_file)
-        saved = endpoints_join((const char *const *)arguments->endpoints,
-                               arguments->endpoints_count, 0);
-    if (!saved || (tracker->endpoints && strcmp(saved, tracker->endpoints) == 0))
-        return saved;
-    tracker_deinit(tracker);
-    check(arguments_set_endpoints(arguments, saved) == 0);
-    *tracker = (struct tracker){.transport = transport_tcp_new((const char *[]){saved}, 1, 0)};
-    tracker->endpoints = TAKE(saved);
-    return true;
+    free(route->endpoints);
+    if (!saved || (tracker->saved && strcmp(saved, tracker->saved) == 0)) {
+        route->endpoints = transport_tcp_endpoints(tracker->transport);
+        return;
+    }
+    route->endpoints = xstrdup(saved);
+    free(tracker->saved);
+    tracker->saved = TAKE(saved);
+    transport_free(tracker->transport);
+    tracker->transport = route_connect(route, 0);
 }
 
-/* Brings the file and the arguments up to date. Returns as tracker_reload(). */
-static bool track_members(struct tracker *tracker, struct arguments *arguments) {
+/* Brings the file and the route up to date. */
+static void track_members(struct tracker *tracker) {
     struct failure failure;
     int r;
 
-    if (!tracker_reload(tracker, arguments))
-        return false;
+    if (tracker->route.bus)
+        return;
+    tracker_reload(tracker);
     transport_set_deadline(tracker->transport, transport_now() + MEMBERS_INTERVAL_S * 1000);
-    r = endpoints_file_update(arguments, tracker->transport, false, &failure);
+    r = endpoints_file_update(&tracker->route, tracker->transport, false, &failure);
     if (r != 0 && !tracker->has_complained)
         service_log(LOG_ERR, NULL, "Cannot update the endpoints: %s", failure.message);
     tracker->has_complained = r != 0;
-    return tracker_reload(tracker, arguments);
+    tracker_reload(tracker);
 }
 
 /* ---- --follow ---- */
 
 /* Returns the seconds until the next step. */
-static unsigned follow_step(const struct arguments *arguments, const char *directory,
+static unsigned follow_step(const struct invocation *invocation, const char *directory,
                             unsigned *failures) {
     _cleanup_(certificate_free) X509 *certificate = NULL;
     int64_t now = time(NULL), left = 0;
@@ -215,7 +223,8 @@ static unsigned follow_step(const struct arguments *arguments, const char *direc
         return left < SLEEP_MAX_S ? (unsigned)left : SLEEP_MAX_S;
     }
     if (r == 0)
-        r = renew(arguments, directory, arguments->timeout_ms, &certificate, &failure);
+        r = renew(invocation->route, directory, invocation->arguments->timeout_ms, &certificate,
+                  &failure);
     if (r == 0) {
         service_log(LOG_INFO, MESSAGE_CERTIFICATE_RENEWED, "Renewed the certificate until %s.",
                     certificate_time(certificate_seconds(X509_get0_notAfter(certificate))).text);
@@ -229,22 +238,20 @@ static unsigned follow_step(const struct arguments *arguments, const char *direc
     return seconds;
 }
 
-static _Noreturn void follow(struct arguments *arguments, const char *directory) {
-    struct transport *untracked = new_transport(arguments);
-    struct tracker tracker = {0};
+static _Noreturn void follow(const struct invocation *invocation, struct tracker *tracker,
+                             const char *directory) {
     uint64_t step_at = 0;
 
     for (unsigned failures = 0;;) {
-        bool is_tracking;
         unsigned seconds;
 
         new_authority_take_local(directory);
-        is_tracking = track_members(&tracker, arguments);
+        track_members(tracker);
         if (transport_left(step_at) == 0) {
-            seconds = follow_step(arguments, directory, &failures);
+            seconds = follow_step(invocation, directory, &failures);
             step_at = transport_now() + (uint64_t)seconds * 1000;
         }
-        renewal_follow_rotation(arguments, is_tracking ? tracker.transport : untracked);
+        renewal_follow_rotation(invocation, tracker->transport);
         seconds = (unsigned)howmany(transport_left(step_at), 1000);
         sleep(MIN(seconds, MEMBERS_INTERVAL_S));
     }
@@ -252,20 +259,13 @@ static _Noreturn void follow(struct arguments *arguments, const char *directory)
 
 /* ---- the command ---- */
 
-static int directory_of(const struct arguments *arguments, char **ret, struct failure *failure) {
-    return certificate_directory(arguments, &(struct identity){.kind = CERTIFICATE_USER}, ret,
-                                 failure);
-}
-
-bool renewal_needs_node(const struct arguments *arguments) {
+bool renewal_needs_node(const struct arguments *arguments, const char *directory) {
     _cleanup_(certificate_free) X509 *certificate = NULL;
-    _cleanup_free_ char *directory = NULL;
     struct failure failure;
 
-    if (arguments->positional_count > 0 || arguments->authority || arguments->days > 0)
+    if (arguments->authority || arguments->days > 0)
         return false;
-    return arguments->follow || (directory_of(arguments, &directory, &failure) == 0 &&
-                                 load_renewable(directory, &certificate, &failure) == 0);
+    return arguments->follow || load_renewable(directory, &certificate, &failure) == 0;
 }
 
 static int become(const struct stat *owned) {
@@ -275,56 +275,52 @@ static int become(const struct stat *owned) {
     return unsetenv("HOME");
 }
 
-int renewal_prepare(struct invocation *invocation, struct arguments *arguments) {
-    static char configuration[PATH_MAX + sizeof "/client.conf"];
-    _cleanup_free_ char *given = NULL, *directory = NULL;
-    struct failure failure;
-    struct stat status;
-
-    if (directory_of(arguments, &given, &failure) != 0)
-        return fail_with(invocation, &failure);
-    /* The working directory changes below. */
-    if (arguments->config && strcmp(arguments->config, CONFIG_NONE) != 0 &&
-        realpath(arguments->config, configuration))
-        arguments->config = configuration;
-    directory = realpath(given, NULL);
-    if (!directory || chdir(directory) < 0 || stat(".", &status) < 0 ||
-        (geteuid() == 0 && status.st_uid != 0 && become(&status) < 0))
-        return fail_local(invocation, "%s: %s", given, strerror(errno));
-    /* The owner of a parent directory could still exchange it, so root stays where it is. */
-    setenv("RAFTKV_TLS", geteuid() == 0 ? "." : directory, true);
-    if (!arguments->config && access("client.conf", F_OK) == 0) {
-        snprintf(configuration, sizeof configuration, "%s/client.conf", directory);
-        arguments->config = configuration;
-    }
-    return 0;
-}
-
-int renewal_run(struct invocation *invocation, struct arguments *arguments) {
-    _cleanup_(tracker_deinit) struct tracker tracker = {0};
-    _cleanup_free_ char *directory = tls_directory_of_user(), *place = getcwd(NULL, 0),
-                        *path = NULL;
+/* `place` is the absolute path of the route's directory. */
+static int renew_and_show(struct invocation *invocation, struct tracker *tracker,
+                          const char *place) {
+    const struct invocation routed = {.arguments = invocation->arguments, .route = &tracker->route};
+    const char *directory = tracker->route.login.tls.directory;
+    _cleanup_free_ char *path = certificate_path(place, FILE_CERTIFICATE);
     _cleanup_(certificate_free) X509 *certificate = NULL;
     struct failure failure;
-    struct transport *transport;
     int r;
 
     new_authority_take_local(directory);
-    transport = new_transport(arguments);
-    renewal_follow_rotation(arguments, transport);
-    transport_free(transport);
+    tracker->transport = route_connect(routed.route, 0);
+    renewal_follow_rotation(&routed, tracker->transport);
     r = load_renewable(directory, &certificate, &failure);
-    if (r == 0 && arguments->follow)
-        follow(arguments, directory);
+    if (r == 0 && routed.arguments->follow)
+        follow(&routed, tracker, directory);
     if (r == 0)
-        r = renew(arguments, directory, arguments->timeout_ms, &certificate, &failure);
+        r = renew(routed.route, directory, routed.arguments->timeout_ms, &certificate, &failure);
     invocation->failure.unreachable = r < 0;
     if (r != 0)
         return fail_result(invocation, r, &failure);
-    track_members(&tracker, arguments);
-    path = certificate_path(place ? place : directory, FILE_CERTIFICATE);
+    track_members(tracker);
     certificate_show(&invocation->output, path, certificate);
     return 0;
+}
+
+int renewal_run(struct invocation *invocation, const char *directory) {
+    struct arguments arguments = *invocation->arguments;
+    bool names_file = arguments.config && strcmp(arguments.config, CONFIG_NONE) != 0;
+    /* The working directory changes below. */
+    _cleanup_free_ char *config = names_file ? absolute_path(arguments.config) : NULL;
+    _cleanup_free_ char *place = realpath(directory, NULL);
+    _cleanup_(tracker_deinit) struct tracker tracker = {0};
+    struct stat status;
+
+    if (!place || chdir(place) < 0 || stat(".", &status) < 0 ||
+        (geteuid() == 0 && status.st_uid != 0 && become(&status) < 0))
+        return fail_local(invocation, "%s: %s", directory, strerror(errno));
+    if (!arguments.config && access(CONFIG_CLIENT_FILE, F_OK) == 0)
+        config = xasprintf("%s/" CONFIG_CLIENT_FILE, place);
+    arguments.config = config ?: arguments.config;
+    /* The owner of a parent directory could still exchange it, so root stays where it is. */
+    arguments.tls = (struct tls_choice){.directory = geteuid() == 0 ? "." : place};
+    arguments.flags = COMMAND_TLS_FILES | (arguments.follow ? COMMAND_KEEPS_RUNNING : 0);
+    return route_resolve(invocation, &arguments, &tracker.route)
+               ?: renew_and_show(invocation, &tracker, place);
 }
 
 /* As "systemd-escape --path". */

@@ -85,7 +85,8 @@ const struct command commands[] = {
      GROUP_SETUP,
      .examples = "raftkvctl leave\n"
                  "raftkvctl leave --directory=/etc/shop/raftkv --yes",
-     .flags = COMMAND_LOCAL, .refused = OPTIONS(OPTIONS_CONNECTION, OPTION_TIMEOUT)},
+     .flags = COMMAND_LOCAL | COMMAND_OWN_FILES,
+     .refused = OPTIONS(OPTIONS_CONNECTION, OPTION_TIMEOUT)},
     {"recover", "", "Go on after the loss of a majority",
      "Makes this machine's node the only member of a new cluster, and prints a join command for "
      "each other member. Run it as root on a survivor, and only if a majority of the voters is "
@@ -98,7 +99,7 @@ const struct command commands[] = {
      GROUP_BACKUP,
      .examples = "raftkvctl recover\n"
                  "raftkvctl recover --yes --output=json",
-     .flags = COMMAND_LOCAL, .refused = OPTIONS(OPTIONS_CONNECTION)},
+     .flags = COMMAND_LOCAL | COMMAND_OWN_CLUSTER, .refused = OPTIONS(OPTIONS_CONNECTION)},
     {"invitation", "ACTION [ID|NAME]", "List or revoke invitations",
      "Manages the invitations that \"raftkvctl invite\" has created.",
      .group = GROUP_SETUP},
@@ -406,7 +407,7 @@ const struct command commands[] = {
      INT_MAX, run_rotate, GROUP_ACCESS,
      .examples = "raftkvctl certificate rotate\n"
                  "raftkvctl certificate rotate --stolen",
-     .flags = COMMAND_LOCAL, .refused = OPTIONS(OPTIONS_CONNECTION)},
+     .flags = COMMAND_LOCAL | COMMAND_OWN_CLUSTER, .refused = OPTIONS(OPTIONS_CONNECTION)},
     {"certificate show", "[FILE...]", "Show certificates and signing requests",
      "Shows the subject, issuer and expiry date of what is in the files, or on standard input.",
      NULL, 0, INT_MAX, run_certificate_show, GROUP_ACCESS,
@@ -544,7 +545,7 @@ const struct command commands[] = {
      OPTIONS(OPTION_RETENTION, OPTION_BASE_INTERVAL), 1, 1, run_archive, GROUP_BACKUP,
      .examples = "raftkvctl archive /var/backups/shop.archive\n"
                  "raftkvctl archive --retention=30d --base-interval=6h /var/backups/shop.archive",
-     .ignored = OPTIONS(OPTION_OUTPUT)},
+     .flags = COMMAND_ANY_MEMBER | COMMAND_KEEPS_RUNNING, .ignored = OPTIONS(OPTION_OUTPUT)},
     {"check", "PATH", "Verify a backup or an archive",
      "Verifies the backup in PATH, or on standard input for \"-\", and shows what it holds and "
      "when it was taken. PATH may also be a snapshot of etcd. For the directory of an archive, "

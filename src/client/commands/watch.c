@@ -62,7 +62,7 @@ static void set_number(const char *name, uint64_t number) {
 static void set_environment(const struct watch_command *command, const struct occasion *occasion) {
     const Raftkv__V1__Event *event = occasion->event;
     const Raftkv__V1__KeyValue *item = event ? event->item : NULL;
-    const char *private_key = tls_named_key();
+    const char *private_key = tls_choice_of_environment().key;
 
     if (private_key)
         setenv(TLS_VARIABLE_KEY_FILE, private_key, true);
@@ -299,7 +299,7 @@ static int run(struct watch *watch, struct follow *follow) {
     watch->command.signals = follow->signals = follow_catch_signals(&watch->command.mask);
     if (follow->signals < 0)
         return fail_local(watch->invocation, "%s", strerror(errno));
-    r = follow->bus ? follow_over_bus(follow, &failure) : follow_over_tcp(follow, &failure);
+    r = follow->route->bus ? follow_over_bus(follow, &failure) : follow_over_tcp(follow, &failure);
     close(follow->signals);
     if (r == ENDED)
         return watch->status;
@@ -316,7 +316,6 @@ int run_watch(struct invocation *invocation, const struct arguments *arguments) 
     Raftkv__V1__KeyRange range, *ranges[] = {&range};
     char **words = arguments->positional + arguments->command_at;
     bool runs = arguments->command_at < arguments->positional_count;
-    char *const node = (char *)(uintptr_t)arguments->node; /* it is only read */
     struct watch watch = {
         .invocation = invocation,
         .command = {.words = runs ? words : NULL,
@@ -326,10 +325,7 @@ int run_watch(struct invocation *invocation, const struct arguments *arguments) 
                     .kill_descendants = arguments->kill_descendants},
     };
     struct follow follow = {
-        .bus = arguments->bus,
-        .endpoints = arguments->bus ? &node : arguments->endpoints,
-        .count = arguments->bus ? 1 : arguments->endpoints_count,
-        .login = &arguments->login,
+        .route = invocation->route,
         .request = &request,
         .timeout_ms = arguments->timeout_ms,
         .output = runs ? -1 : STDOUT_FILENO,
@@ -345,7 +341,7 @@ int run_watch(struct invocation *invocation, const struct arguments *arguments) 
                         "all keys.");
     if (!runs && (arguments->initial || arguments->batch_ms > 0))
         return fail_usage(invocation, "--initial and --batch require a command after \"--\".");
-    if (runs && !arguments->bus)
-        pass_endpoints_on(arguments);
+    if (runs)
+        route_export(invocation->route);
     return run(&watch, &follow);
 }

@@ -49,7 +49,7 @@ int writes_try(struct writes *writes, Request *request, Response **ret, struct f
     int r;
 
     progress_set_waiting(true);
-    writes->plain |= invocation->arguments->bus || !request_writes(request);
+    writes->plain |= invocation->route->bus || !request_writes(request);
     /* Nothing renews the lease while an import waits for its input. */
     if (writes->lease && raftkv_session_get_state(writes->lease) != RAFTKV_SESSION_ALIVE)
         writes_end(writes);

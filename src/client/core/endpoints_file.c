@@ -11,8 +11,7 @@
 #include "tls/certificates/files.h"
 
 /* Returns the new text of the file (malloc'd), or NULL if there is none. */
-static char *ask_for_change(const struct arguments *arguments, struct transport *transport,
-                            bool stale) {
+static char *ask_for_change(const struct route *route, struct transport *transport, bool stale) {
     Raftkv__V1__MembersRequest body = RAFTKV__V1__MEMBERS_REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
     _cleanup_free_ char *members = NULL;
@@ -25,8 +24,8 @@ static char *ask_for_change(const struct arguments *arguments, struct transport 
     members = members_list_addresses(response->members);
     if (!members)
         return NULL;
-    return arguments->members_file ? saved_members_revise(arguments->members_file, members)
-                                   : saved_endpoints_revise(arguments->endpoints_file, members);
+    return route->members_file ? saved_members_revise(route->members_file, members)
+                               : saved_endpoints_revise(route->endpoints_file, members);
 }
 
 /* A new file gets the caller's group, which could lock other readers out. */
@@ -57,25 +56,35 @@ static char *members_target(const char *path) {
     return xstrdup(path);
 }
 
-int endpoints_file_update(const struct arguments *arguments, struct transport *transport,
-                          bool trust_node, struct failure *failure) {
+int endpoints_file_update(const struct route *route, struct transport *transport, bool trust_node,
+                          struct failure *failure) {
     mode_t mode = 0644;
     _cleanup_free_ char *reported = NULL, *text = NULL;
-    _cleanup_free_ char *target = arguments->members_file
-                                      ? members_target(arguments->members_file)
-                                      : endpoints_target(arguments->endpoints_file, &mode);
+    _cleanup_free_ char *target = route->members_file
+                                      ? members_target(route->members_file)
+                                      : endpoints_target(route->endpoints_file, &mode);
     char *slash;
 
     if (!target)
         return 0;
     if (trust_node)
-        reported = ask_for_change(arguments, transport, true);
+        reported = ask_for_change(route, transport, true);
     if (reported || !trust_node)
-        text = ask_for_change(arguments, transport, false);
+        text = ask_for_change(route, transport, false);
     if (!text)
         return 0;
     slash = strrchr(target, '/');
     *slash = '\0';
     return file_replace(*target ? target : "/", slash + 1, mode,
+                        &(struct buffer){.data = (uint8_t *)text, .size = strlen(text)}, failure);
+}
+
+int members_file_save(const char *directory, const char *members, struct failure *failure) {
+    _cleanup_free_ char *path = xasprintf("%s/" SAVED_MEMBERS_FILE, directory);
+    _cleanup_free_ char *text = saved_members_revise(path, members);
+
+    if (!text)
+        return 0;
+    return file_replace(directory, SAVED_MEMBERS_FILE, 0644,
                         &(struct buffer){.data = (uint8_t *)text, .size = strlen(text)}, failure);
 }

@@ -1,15 +1,17 @@
 /* endpoints_file: keeps the files of base/saved_endpoints.h current. */
 #pragma once
 
-#include "client/core/options.h"
+#include "client/transport/route.h"
 #include "client/transport/transport.h"
 
 /*
- * Asks for the members, and replaces the arguments' endpoints_file or members_file if they have
+ * Asks for the members, and replaces the route's endpoints_file or members_file if they have
  * changed. It does nothing unless the caller owns the file. With `trust_node`, the leader is asked
  * only to confirm a change.
  *
  * Returns 0, also if the cluster does not answer, or nonzero if the file cannot be replaced.
  */
-int endpoints_file_update(const struct arguments *arguments, struct transport *transport,
-                          bool trust_node, struct failure *failure);
+int endpoints_file_update(const struct route *route, struct transport *transport, bool trust_node,
+                          struct failure *failure);
+/* Saves these members in a directory of TLS files. Returns as file_replace(). */
+int members_file_save(const char *directory, const char *members, struct failure *failure);

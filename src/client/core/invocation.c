@@ -71,7 +71,7 @@ int fail_call(struct invocation *invocation, int r, const Response *response,
     if (r >= 0)
         return fail_result(invocation, r, failure);
     invocation->failure.unreachable = true;
-    invocation->failure.endpoints_origin = invocation->arguments->endpoints_origin;
+    invocation->failure.endpoints_origin = invocation->route ? invocation->route->origin : NULL;
     return fail_local(invocation, "no node could be reached: %s", failure->message);
 }
 
@@ -103,16 +103,15 @@ int invocation_read_password(struct invocation *invocation, const char *user, co
     return *ret ? 0 : fail_local(invocation, "%s", failure.message);
 }
 
-struct transport *new_transport(const struct arguments *arguments) {
-    uint64_t deadline = transport_now() + arguments->timeout_ms;
+struct transport *route_connect(const struct route *route, uint32_t timeout_ms) {
+    uint64_t deadline = transport_now() + timeout_ms;
     struct transport *transport;
 
-    if (arguments->bus)
-        transport = transport_bus_new(arguments->bus, arguments->node, deadline);
+    if (route->bus)
+        transport = transport_bus_new(route->bus, route->node, deadline);
     else
-        transport = transport_tcp_new((const char *const *)arguments->endpoints,
-                                      arguments->endpoints_count, deadline);
-    transport->login = &arguments->login;
+        transport = transport_tcp_new((const char *[]){route->endpoints}, 1, deadline);
+    transport->login = &route->login;
     return transport;
 }
 
@@ -139,22 +138,4 @@ int invocation_try(struct invocation *invocation, Request *request, Response **r
     r = transport_call(invocation->transport, request, ret, failure);
     progress_set_waiting(false);
     return r;
-}
-
-void pass_endpoints_on(const struct arguments *arguments) {
-    _cleanup_free_ char *list =
-        endpoints_join((const char *const *)arguments->endpoints, arguments->endpoints_count, 0);
-    bool has_file = arguments->config && strcmp(arguments->config, CONFIG_NONE) != 0;
-    /* The child may change its directory. */
-    _cleanup_free_ char *config = has_file ? realpath(arguments->config, NULL) : NULL;
-
-    if (arguments->config)
-        setenv("RAFTKV_CONFIG", config ? config : CONFIG_NONE, true);
-    /* Without a certificate in a file, the child has to find its own way to the local node. */
-    if (!arguments->login.certify)
-        setenv("RAFTKV_ENDPOINTS", list, true);
-    if (arguments->login.user)
-        setenv("RAFTKV_USER", arguments->login.user, true);
-    if (arguments->password_file)
-        setenv("RAFTKV_PASSWORD_FILE", arguments->password_file, true);
 }

@@ -34,7 +34,8 @@ struct command_failure {
 /* One invocation of raftkvctl. */
 struct invocation {
     const struct arguments *arguments;
-    struct transport *transport;
+    const struct route *route;
+    struct transport *transport; /* NULL for COMMAND_LOCAL */
     struct output output;
     struct command_failure failure;
 };
@@ -63,8 +64,8 @@ void command_failure_print(struct command_failure *failure, FILE *file);
 /* Fits backup_context.warn. */
 void report_warning(void *unused, const char *sentence);
 
-/* A transport to the nodes that the command line names. It connects at its first call. */
-struct transport *new_transport(const struct arguments *arguments);
+/* The transport connects at its first call. The route must outlive it. */
+struct transport *route_connect(const struct route *route, uint32_t timeout_ms);
 /* Returns an exit status. *ret may be set in either case. */
 int invocation_call(struct invocation *invocation, Request *request, Response **ret);
 /* Gives the following calls the whole --timeout= again. */
@@ -77,6 +78,3 @@ int invocation_try(struct invocation *invocation, Request *request, Response **r
 /* Reads the password of a user, as password_read() does. Returns an exit status. */
 int invocation_read_password(struct invocation *invocation, const char *user, const char *path,
                              char **ret);
-
-/* Sets the environment so that a raftkvctl in a child process uses the same nodes and user. */
-void pass_endpoints_on(const struct arguments *arguments);

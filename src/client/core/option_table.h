@@ -12,7 +12,7 @@
 
 /* ---- global options: all before OPTION_FILE ---- */
 
-OPTION(OPTION_ENDPOINTS, char **, endpoints, parse_endpoints, "endpoints", "HOST:PORT,...",
+OPTION(OPTION_ENDPOINTS, char *, endpoints, parse_endpoints, "endpoints", "HOST:PORT,...",
        "Nodes to connect to, in order (default: $RAFTKV_ENDPOINTS, the configuration, the node of "
        "this machine, or " ENDPOINT_DEFAULT ")",
        .repeat = REPEAT_OVERRIDES)
@@ -27,7 +27,7 @@ OPTION(OPTION_OUTPUT, bool, json, parse_output, "output", "FORMAT",
 OPTION(OPTION_TIMEOUT, uint32_t, timeout_ms, parse_timeout, "timeout", "SECONDS",
        "Time limit, in seconds or with a unit such as 500ms (default: 20)",
        .repeat = REPEAT_OVERRIDES)
-OPTION(OPTION_USER, struct login, login, parse_user, "user", "NAME",
+OPTION(OPTION_USER, const char *, user, parse_text, "user", "NAME",
        "Log in as this user (default: $RAFTKV_USER)", .repeat = REPEAT_OVERRIDES)
 OPTION(OPTION_PASSWORD_FILE, const char *, password_file, parse_text, "password-file", "PATH",
        "Read the login password from this file (default: $RAFTKV_PASSWORD_FILE, or prompt)",

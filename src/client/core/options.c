@@ -12,6 +12,7 @@
 #include "base/environment.h"
 #include "base/limits.h"
 #include "base/memory.h"
+#include "base/saved_endpoints.h"
 #include "client/transport/transport.h"
 
 enum {
@@ -193,27 +194,20 @@ static int parse_output(const char *option, const char *text, bool *ret_json) {
     return 0;
 }
 
-int arguments_set_endpoints(struct arguments *arguments, const char *list) {
-    char *rest, *endpoint;
+static int parse_endpoints(const char *option, const char *text, char **list) {
+    _cleanup_free_ char *copy = xstrdup(text);
+    char *rest = copy, *endpoint;
 
-    free(arguments->endpoints);
-    free(arguments->endpoints_text);
-    arguments->endpoints_text = rest = xstrdup(list);
-    arguments->endpoints = xcalloc(strlen(list) + 1, sizeof *arguments->endpoints);
-    arguments->endpoints_count = 0;
+    (void)option;
+    free(TAKE(*list));
     while ((endpoint = endpoint_next(&rest))) {
         if (strchr(endpoint, '@')) /* do not echo USER:PASSWORD@HOST */
             return wrong("An endpoint must be HOST:PORT, without a user. Use --user=NAME.");
         if (!address_valid(endpoint))
             return wrong("Invalid endpoint \"%s\": expected HOST:PORT.", endpoint);
-        arguments->endpoints[arguments->endpoints_count++] = endpoint;
+        endpoint_list_add(list, endpoint);
     }
-    return arguments->endpoints_count > 0 ? 0 : wrong("The list of endpoints is empty.");
-}
-
-static int parse_endpoints(const char *option, const char *text, char ***ret) {
-    (void)option;
-    return arguments_set_endpoints(container_of(ret, struct arguments, endpoints), text);
+    return *list ? 0 : wrong("The list of endpoints is empty.");
 }
 
 /* Joins the values of a repeated option with commas. */
@@ -235,10 +229,6 @@ static int parse_text(const char *option, const char *text, const char **ret) {
     (void)option;
     *ret = text;
     return 0;
-}
-
-static int parse_user(const char *option, const char *text, struct login *login) {
-    return parse_text(option, text, &login->user);
 }
 
 /* An empty path usually comes from an unset shell variable. */
@@ -329,9 +319,10 @@ static int check_positional(const struct arguments *arguments) {
                  command->arguments);
 }
 
-static int check_transport(struct arguments *arguments) {
-    const char *list = environment_value("RAFTKV_ENDPOINTS");
-
+static int check_bus(const struct arguments *arguments) {
+    if (arguments->bus && arguments->user)
+        return wrong(
+            "--user cannot be used with --bus: D-Bus identifies you by your Unix user ID.");
     if (arguments->bus && !arguments->node)
         return wrong("--bus requires --node=NAME.");
     if (arguments->node && !arguments->bus)
@@ -340,27 +331,28 @@ static int check_transport(struct arguments *arguments) {
         return wrong("Invalid node name \"%s\": use " MEMBER_NAME_RULE ".", arguments->node);
     if (arguments->bus && arguments->endpoints)
         return wrong("--endpoints cannot be used with --bus.");
-    if (arguments->bus || arguments->endpoints)
-        return 0;
-    arguments->endpoints_are_default = !list;
-    arguments->endpoints_origin = list ? "The endpoints are set in $RAFTKV_ENDPOINTS."
-                                       : "This is the default endpoint. Choose another with "
-                                         "--endpoints=, or in raftkv-client.conf(5).";
-    return arguments_set_endpoints(arguments, list ? list : ENDPOINT_DEFAULT);
+    return 0;
 }
 
-/* Over D-Bus the node knows the account. */
-static int check_user(struct arguments *arguments) {
-    if (arguments->bus && arguments->login.user)
-        return wrong(
-            "--user cannot be used with --bus: D-Bus identifies you by your Unix user ID.");
+/* An option overrides its variable, and --bus overrides all of them. */
+static int read_variables(struct arguments *arguments) {
+    const char *endpoints = environment_value("RAFTKV_ENDPOINTS");
+    const struct tls_choice tls = tls_choice_of_environment();
+
+    arguments->tls = (struct tls_choice){
+        .directory = arguments->cacert || arguments->cert ? NULL : tls.directory,
+        .authority = arguments->cacert ?: tls.authority,
+        .certificate = arguments->cert ?: tls.certificate,
+        .key = arguments->key ?: tls.key,
+    };
+    arguments->config = arguments->config ?: environment_value("RAFTKV_CONFIG");
     if (arguments->bus)
         return 0;
-    if (!arguments->login.user)
-        arguments->login.user = environment_value("RAFTKV_USER");
-    if (!arguments->password_file)
-        arguments->password_file = environment_value("RAFTKV_PASSWORD_FILE");
-    return 0;
+    arguments->user = arguments->user ?: environment_value("RAFTKV_USER");
+    arguments->password_file = arguments->password_file ?: environment_value("RAFTKV_PASSWORD_FILE");
+    if (arguments->endpoints || !endpoints)
+        return 0;
+    return parse_endpoints(NULL, endpoints, &arguments->endpoints);
 }
 
 /* The first element of argv after `word` that is not an option, or NULL. */
@@ -410,21 +402,15 @@ int command_arguments_parse(struct arguments *arguments, int argc, char **argv,
     arguments->flags = arguments->command->flags;
     if (arguments->command->variant.flags && arguments->given[arguments->command->variant.option])
         arguments->flags = arguments->command->variant.flags;
-    if (!arguments->config)
-        arguments->config = environment_value("RAFTKV_CONFIG");
-    if (check_user(arguments) < 0)
-        return -EINVAL;
-    return check_transport(arguments);
+    return check_bus(arguments) ?: read_variables(arguments);
 }
 
 void arguments_deinit(struct arguments *arguments) {
     free(arguments->endpoints);
-    free(arguments->endpoints_text);
     free(arguments->addresses);
     free(arguments->roles);
     free(arguments->match.words);
     free(arguments->exclude.words);
     free(arguments->positional);
-    password_free(arguments->login.password);
     *arguments = (struct arguments){0};
 }

@@ -7,10 +7,9 @@
 #include <stdio.h>
 
 #include "base/moment.h"
-#include "client/transport/login.h"
+#include "client/transport/route.h"
 
 #define ENDPOINT_DEFAULT "127.0.0.1:4711"
-#define CONFIG_NONE "none" /* for --config= */
 
 enum { ENDPOINT_DEFAULT_PORT = 4711 };
 
@@ -51,7 +50,9 @@ enum command_flag {
     COMMAND_ANY_MEMBER = 1 << 2,    /* another member can stand in for the local node */
     COMMAND_KEEPS_RUNNING = 1 << 3, /* it must outlast the nodes that it starts with */
     COMMAND_NEEDS_TCP = 1 << 4,
-    COMMAND_RARE = 1 << 5, /* it is listed by "help more" */
+    COMMAND_RARE = 1 << 5,        /* it is listed by "help more" */
+    COMMAND_OWN_CLUSTER = 1 << 6, /* it changes this machine's cluster, and can reach no other */
+    COMMAND_OWN_FILES = 1 << 7,   /* it deletes this machine's node, or else the caller's files */
 };
 
 /*
@@ -100,37 +101,22 @@ struct arguments {
     int positional_count;
     int command_at; /* the index of the first one after "--", or positional_count */
 
-    /* One field for each option. */
+    /* One field for each option. A variable that stands for an option sets the same field. */
 #define OPTION(id, type, field, ...) type field;
 #include "client/core/option_table.h"
     bool given[OPTION_COUNT]; /* the options on the command line */
     bool timeout_given;
-
-    /* `endpoints` may also come from the environment, a file or the default. */
-    size_t endpoints_count;
-    char *endpoints_text; /* owns their strings */
-    bool endpoints_are_default;
-    const char *endpoints_origin; /* a sentence for the case that none answers; NULL: none */
-    const char *endpoints_file;   /* that sets them; NULL: none */
-    const char *members_file;     /* with the other members of the local node; NULL: none */
-    /* The node of this machine, if the command goes there and the user lacks the TLS files that TCP
-     * would need; otherwise NULL. */
-    const char *node_needing_certificate;
+    struct tls_choice tls; /* --cacert, --cert, --key, their variables, and $RAFTKV_TLS */
 
     /* Set by points_resolve(). */
     uint64_t revision;      /* of `read_at`; 0: the latest */
     uint64_t from_revision; /* of `watch_from`; 0: from now on */
 };
 
-/*
- * Reads argv and the variables RAFTKV_ENDPOINTS, RAFTKV_USER, RAFTKV_PASSWORD_FILE and
- * RAFTKV_CONFIG, but no files. Returns 0, or -EINVAL after printing an error.
- */
+/* Reads argv and the environment, but no files. Returns 0, or -EINVAL after printing an error. */
 int command_arguments_parse(struct arguments *arguments, int argc, char **argv,
                             const struct command *commands);
 void arguments_deinit(struct arguments *arguments);
-/* Replaces the endpoints with those of a list. Returns 0, or -EINVAL after printing an error. */
-int arguments_set_endpoints(struct arguments *arguments, const char *list);
 
 /* The name of an option, without the dashes. */
 const char *option_name(enum option_id id);

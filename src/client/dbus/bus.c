@@ -80,6 +80,24 @@ int bus_connect(const char *address, uint64_t deadline, sd_bus **ret, struct fai
     return 0;
 }
 
+enum bus_presence bus_probe(const char *address, const char *node, uint32_t timeout_ms) {
+    _cleanup_(sd_bus_error_free) sd_bus_error error = SD_BUS_ERROR_NULL;
+    _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
+    _cleanup_free_ char *destination = member_bus_name(node), *leader = NULL;
+    struct failure ignored;
+
+    if (bus_connect(address, transport_now() + TRANSPORT_PROBE_MS, &bus, &ignored) < 0)
+        return BUS_ABSENT;
+    (void)sd_bus_set_method_call_timeout(bus, (uint64_t)timeout_ms * 1000);
+    if (sd_bus_get_property_string(bus, destination, BUS_PATH, "org.raftkv1.Node", "Leader", &error,
+                                   &leader) >= 0)
+        return leader[0] ? BUS_READY : BUS_LEADERLESS;
+    if (sd_bus_error_has_name(&error, SD_BUS_ERROR_SERVICE_UNKNOWN) ||
+        sd_bus_error_has_name(&error, SD_BUS_ERROR_NAME_HAS_NO_OWNER))
+        return BUS_ABSENT;
+    return BUS_SILENT;
+}
+
 bool bus_node_gave_up(enum error_code code, uint64_t sent_at) {
     /* An error that comes much earlier has another cause, such as a node that is in no cluster. */
     return (code == ERROR_NO_LEADER || code == ERROR_TIMEOUT) &&

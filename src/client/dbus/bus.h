@@ -16,3 +16,7 @@ struct transport *transport_bus_new(const char *address, const char *node, uint6
 
 /* Like follow_over_tcp(), for the node on follow->bus. */
 int follow_over_bus(struct follow *follow, struct failure *failure);
+
+enum bus_presence { BUS_ABSENT, BUS_SILENT, BUS_LEADERLESS, BUS_READY };
+/* Finds out with one call, which needs no permission and no other member. */
+enum bus_presence bus_probe(const char *address, const char *node, uint32_t timeout_ms);

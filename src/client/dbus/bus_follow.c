@@ -63,7 +63,7 @@ static int fail(struct bus_follow *f, const char *name, const char *message, uin
     if (code != ERROR_OK)
         return failure_set(f->failure, code, "%s", message);
     failure_set(f->failure, ERROR_UNAVAILABLE, "%s on the D-Bus bus %s: %s", f->destination,
-                f->follow->bus, message);
+                f->follow->route->bus, message);
     return -EHOSTUNREACH;
 }
 
@@ -236,7 +236,7 @@ static int run(struct bus_follow *f) {
 }
 
 static int try(struct bus_follow *f) {
-    int r = bus_connect(f->follow->bus, f->give_up, &f->bus, f->failure);
+    int r = bus_connect(f->follow->route->bus, f->give_up, &f->bus, f->failure);
 
     if (r < 0)
         return r;
@@ -249,7 +249,7 @@ static int try(struct bus_follow *f) {
         r = run(f);
     if (r < 0 && r != ENDED && r != -EHOSTUNREACH)
         return failure_set(f->failure, ERROR_UNAVAILABLE, "Cannot connect to the D-Bus bus %s: %s.",
-                           f->follow->bus, strerror(-r));
+                           f->follow->route->bus, strerror(-r));
     return r;
 }
 
@@ -262,7 +262,7 @@ static bool may_go_on(const struct bus_follow *f, int r) {
 int follow_over_bus(struct follow *follow, struct failure *failure) {
     struct bus_follow f = {.follow = follow,
                            .failure = failure,
-                           .destination = member_bus_name(follow->endpoints[0]),
+                           .destination = member_bus_name(follow->route->node),
                            .turn_ms = follow->timeout_ms};
     int r;
 

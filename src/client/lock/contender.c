@@ -26,8 +26,9 @@ int contender_open(struct contender *contender) {
 }
 
 void contender_process(struct contender *contender) {
-    login_refresh(&contender->invocation->arguments->login, contender->client);
+    login_refresh(&contender->invocation->route->login, contender->client);
     raftkv_client_process(contender->client);
+    route_export_members(contender->client);
 }
 
 /* ---- the queue ---- */

@@ -276,7 +276,8 @@ static int start_command(const struct holder *holder) {
     setenv("RAFTKV_LOCK_TOKEN", token, true);
     setenv("RAFTKV_LOCK_NAME", holder->contender.claim.name, true);
     setenv("RAFTKV_LOCK_KEY", lock_key(holder->contender.lock), true);
-    pass_endpoints_on(holder->invocation->arguments);
+    route_export(holder->invocation->route);
+    route_export_members(holder->contender.client);
     job_set_deadline(holder->job, contender_time(&holder->contender, LEASE_KILL));
     r = job_start(holder->job, holder->contender.claim.words, -1);
     if (r == 0)

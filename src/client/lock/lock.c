@@ -128,7 +128,7 @@ static void run_mirror(struct follower *follower, struct raftkv_client *client) 
             return;
         if (poll(entries, 3, -1) > 0 && (entries[1].revents || entries[2].revents))
             return;
-        login_refresh(&follower->invocation->arguments->login, client);
+        login_refresh(&follower->invocation->route->login, client);
         raftkv_client_process(client);
         if (!raftkv_mirror_failure(follower->mirror))
             follow_report_leader(&no_leader, raftkv_mirror_no_leader(follower->mirror));

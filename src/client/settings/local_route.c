@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 
 #include "base/address.h"
@@ -12,13 +13,24 @@
 #include "base/saved_endpoints.h"
 #include "client/core/invocation.h"
 #include "client/dbus/bus.h"
-#include "config/local_nodes.h"
+#include "client/settings/local_admin.h"
 #include "config/parser.h"
 #include "tls/certificates/files.h"
 #include "tls/certificates/signer.h"
 #include "tls/user.h"
 
 #define NOTE_FILE "default-endpoint"
+#define BUS "system"
+
+enum {
+    BUS_PROBE_MS = 250,     /* as long as a client waits before it dials a second endpoint */
+    MEMBER_PROBE_MS = 5000, /* a slow member must not be taken for a stranger */
+};
+
+static void replace(char **field, char *value) {
+    free(*field);
+    *field = value;
+}
 
 /* ---- what the files say ---- */
 
@@ -91,8 +103,8 @@ static bool is_expired_and_of_root(const char *directory) {
            X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0;
 }
 
-static bool user_has_tls_files_for(const struct local_node *node) {
-    _cleanup_free_ char *directory = tls_directory_of_user();
+static bool user_has_tls_files_for(const struct route *route, const struct local_node *node) {
+    _cleanup_free_ char *directory = tls_directory_of_user(&route->login.tls);
 
     if (!directory)
         return node->allows_plain;
@@ -129,22 +141,50 @@ static bool default_port_is_closed(void) {
 }
 
 /* A node that is only slow or busy has not refused. */
-static bool default_refuses(void) {
-    static const char *const endpoint = ENDPOINT_DEFAULT;
+static bool default_refuses(const struct route *route) {
     uint64_t deadline = transport_now() + TRANSPORT_PROBE_MS;
-    int r = transport_probe(transport_tcp_new(&endpoint, 1, 0), NULL);
+    int r = transport_probe(transport_tcp_new_with(ENDPOINT_DEFAULT, route->login.tls, 0), NULL);
 
     return r == ERROR_UNAUTHENTICATED || (r < 0 && transport_left(deadline) > 0);
 }
 
-static bool is_on_bus(const struct local_node *node) {
-    return transport_probe(transport_bus_new(LOCAL_ROUTE_BUS, node->name, 0), NULL) >= 0;
+enum verdict { ACCEPTED, REFUSED, UNDECIDED };
+
+/* Asks whether the route's certificate is an administrator's. An early failure is a refusal. */
+static enum verdict check_administrator(const struct route *route, uint32_t timeout_ms) {
+    Raftkv__V1__WhoAmIRequest body = RAFTKV__V1__WHO_AM_IREQUEST__INIT;
+    _cleanup_(response_free) Response *response = NULL;
+    struct transport *transport = route_connect(route, MIN(timeout_ms, TRANSPORT_PROBE_MS));
+    uint64_t deadline = transport_now() + MIN(timeout_ms, TRANSPORT_PROBE_MS) / 2;
+    struct failure ignored;
+    int r = transport_call_checked(transport, REQUEST_OF(WHO_AM_I, who_am_i, &body), &response,
+                                   &ignored);
+
+    transport_free(transport);
+    if (r == 0)
+        return response->who_am_i->administers ? ACCEPTED : REFUSED;
+    return r == ERROR_UNAUTHENTICATED || (r < 0 && transport_left(deadline) > 0) ? REFUSED
+                                                                                 : UNDECIDED;
 }
 
-static bool answers_at_default(const struct local_node *node) {
-    static const char *const endpoint = ENDPOINT_DEFAULT;
+/* Whether an endpoint has a certificate of this machine's CA. It is sent no password. */
+static bool answers_as_member(const struct route *route, const struct local_node *node,
+                              uint32_t timeout_ms) {
+    _cleanup_(route_deinit) struct route trial = {.endpoints = xstrdup(route->endpoints)};
+    struct transport *transport = route_connect(&trial, MIN(timeout_ms, MEMBER_PROBE_MS));
+    struct failure ignored;
+    int r;
+
+    local_admin_enable(&trial.login, node->name);
+    r = transport_get_status(transport, false, NULL, &ignored);
+    transport_free(transport);
+    return r == 0;
+}
+
+static bool answers_at_default(const struct route *route, const struct local_node *node) {
     _cleanup_(response_free) Response *response = NULL;
-    int r = transport_probe(transport_tcp_new(&endpoint, 1, 0), &response);
+    int r =
+        transport_probe(transport_tcp_new_with(ENDPOINT_DEFAULT, route->login.tls, 0), &response);
 
     return r == 0 && response->status->self &&
            strcmp(response->status->self->name, node->name) == 0;
@@ -176,25 +216,27 @@ static void write_note(const char *directory) {
  * even if that is down now. A tunnel or a node with --config= leaves no trace, so this takes a note
  * when it sees one. The node itself may still listen there, if its file has just been changed.
  */
-static bool default_is_taken(const struct local_node *node, char **ret_origin) {
+static bool default_is_taken(struct route *route, const struct local_node *node) {
     _cleanup_free_ char *directory = note_directory(), *other = local_node_without_file();
     _cleanup_free_ char *endpoint = endpoint_of(node);
 
     if (other) {
-        *ret_origin = xasprintf("Node %s has no file in " CONFIG_DIRECTORY ", so it is expected "
-                                "there. For node %s, use --endpoints=%s.",
-                                other, node->name, endpoint);
+        replace(&route->origin,
+                xasprintf("Node %s has no file in " CONFIG_DIRECTORY ", so it is expected "
+                          "there. For node %s, use --endpoints=%s.",
+                          other, node->name, endpoint));
         return true;
     }
     if (directory && can_access(directory, NOTE_FILE, F_OK)) {
-        *ret_origin = xasprintf("Earlier commands went there. For node %s, which may be in another "
-                                "cluster, use --endpoints=%s or remove %s/" NOTE_FILE ".",
-                                node->name, endpoint, directory);
+        replace(&route->origin,
+                xasprintf("Earlier commands went there. For node %s, which may be in another "
+                          "cluster, use --endpoints=%s or remove %s/" NOTE_FILE ".",
+                          node->name, endpoint, directory));
         return true;
     }
     if (default_port_is_closed())
         return false;
-    if (directory && !answers_at_default(node))
+    if (directory && !answers_at_default(route, node))
         write_note(directory);
     return true;
 }
@@ -203,8 +245,8 @@ static bool default_is_taken(const struct local_node *node, char **ret_origin) {
 
 /* Only a certificate from init or join has a CA that belongs to one cluster. With any other, a
  * saved address could lead to another cluster. */
-static char *find_members_file(void) {
-    _cleanup_free_ char *directory = tls_directory_of_user();
+static char *find_members_file(const struct route *route) {
+    _cleanup_free_ char *directory = tls_directory_of_user(&route->login.tls);
     _cleanup_(certificate_free) X509 *certificate = NULL;
     struct failure ignored;
 
@@ -214,47 +256,123 @@ static char *find_members_file(void) {
     return xasprintf("%s/" SAVED_MEMBERS_FILE, directory);
 }
 
-/* Root on a node from init or join needs no certificate of its own; see local_admin.h. */
-static char *find_members_file_of_root(const struct local_node *node) {
-    if (geteuid() != 0 || !authority_is_shared(CONFIG_DIRECTORY "/authority"))
-        return NULL;
+static char *members_file_of(const struct local_node *node) {
     return xasprintf(CONFIG_DIRECTORY "/%s/" SAVED_MEMBERS_FILE, node->name);
 }
 
-static struct local_route route_to(const struct local_node *node, bool may_use_bus) {
-    struct local_route route = {0};
-    _cleanup_free_ char *endpoint = endpoint_of(node);
-    bool lacks_files = node->has_tls && !user_has_tls_files_for(node);
-    bool wants_bus = may_use_bus && lacks_files;
-    bool is_default = listens_at_default(node);
+/* The node's own file is from join. It serves until the caller's has been written. */
+static void add_saved_members(char **list, const char *path, const struct local_node *node) {
+    _cleanup_free_ char *of_node = members_file_of(node);
+    _cleanup_free_ char *members =
+        (path ? saved_members_read(path) : NULL) ?: saved_members_read(of_node);
 
-    if (!is_default && default_is_taken(node, &route.origin))
-        return route;
-    route.origin = xasprintf("The node is configured in " CONFIG_DIRECTORY "/%s.conf; see "
-                             "\"systemctl status raftkv@%s\".",
-                             node->name, node->name);
-    if (node->has_tls)
-        route.members_file = lacks_files ? find_members_file_of_root(node) : find_members_file();
-    if (is_default && (!node->has_tls || (!lacks_files && strcmp(endpoint, ENDPOINT_DEFAULT) == 0)))
-        return route;
-    /* A node uses a new certificate only from its next start. One from init or join always has one.
-     */
-    if (is_default && !(lacks_files && route.members_file) && !default_refuses())
-        return route;
-    if (wants_bus && is_on_bus(node))
-        route.bus_node = xstrdup(node->name);
-    route.endpoint = TAKE(endpoint);
-    if (lacks_files)
-        route.node_needing_certificate = xstrdup(node->name);
-    return route;
+    endpoint_list_merge(list, members);
 }
 
-struct local_route local_route_find(bool may_use_bus) {
+char *local_node_addresses(const struct local_node *node, bool members) {
+    _cleanup_free_ char *path = members ? find_members_file(&(struct route){0}) : NULL;
+    char *list = endpoint_of(node);
+
+    endpoint_list_merge(&list, node->listen_clients);
+    if (members)
+        add_saved_members(&list, path, node);
+    return list;
+}
+
+static bool is_root_on_member(void) {
+    return geteuid() == 0 && authority_is_shared(CONFIG_AUTHORITY_DIRECTORY);
+}
+
+/* Neither D-Bus nor root's certificate may replace TLS files that were asked for. */
+static bool has_chosen_tls(const struct route *route) {
+    return tls_choice_is_made(&route->login.tls) || tls_directory_of_unit();
+}
+
+/* D-Bus comes first, because root needs no user there. But it leads to no other member. */
+static bool prefers_bus(const struct arguments *arguments, const struct route *route,
+                        const struct local_node *node) {
+    enum bus_presence presence = bus_probe(BUS, node->name, BUS_PROBE_MS);
+    bool serves = presence == BUS_READY || (presence == BUS_LEADERLESS && arguments->stale);
+
+    if (presence == BUS_ABSENT)
+        return false;
+    if (!route->login.certify || !(arguments->flags & COMMAND_ANY_MEMBER))
+        return true;
+    if (!serves)
+        return check_administrator(route, arguments->timeout_ms) == REFUSED;
+    return !(arguments->flags & COMMAND_KEEPS_RUNNING) ||
+           check_administrator(route, arguments->timeout_ms) != ACCEPTED;
+}
+
+/* For a caller who lacks the TLS files that the node requires. */
+static void choose_identity(const struct arguments *arguments, struct route *route,
+                            const struct local_node *node) {
+    bool needs_tcp = arguments->flags & COMMAND_NEEDS_TCP;
+
+    /* A CA that was made by hand may know no user admin, so it is the last resort. */
+    if (is_root_on_member() || (geteuid() == 0 && needs_tcp && !route->login.user))
+        local_admin_enable(&route->login, node->name);
+    if (needs_tcp || route->login.user || !prefers_bus(arguments, route, node))
+        return;
+    route->bus = BUS;
+    route->node = xstrdup(node->name);
+}
+
+/* For a node that listens at the default endpoint. */
+static bool default_will_do(const struct route *route, const struct local_node *node,
+                            bool lacks_files) {
+    if (!node->has_tls || (!lacks_files && strcmp(node->advertise_clients, ENDPOINT_DEFAULT) == 0))
+        return true;
+    /* A node uses a new certificate only from its next start. One from init or join has one. */
+    return !(lacks_files && is_root_on_member()) && !default_refuses(route);
+}
+
+static void route_to(const struct arguments *arguments, struct route *route,
+                     const struct local_node *node) {
+    bool lacks_files = node->has_tls && !user_has_tls_files_for(route, node);
+    bool keeps_default = listens_at_default(node) && default_will_do(route, node, lacks_files);
+
+    replace(&route->origin, xasprintf("The node is configured in " CONFIG_DIRECTORY "/%s.conf; see "
+                                      "\"systemctl status raftkv@%s\".",
+                                      node->name, node->name));
+    if (!keeps_default)
+        replace(&route->endpoints, endpoint_of(node));
+    if (lacks_files && is_root_on_member())
+        route->members_file = members_file_of(node);
+    else if (node->has_tls && !lacks_files)
+        route->members_file = find_members_file(route);
+    if (route->members_file && (arguments->flags & COMMAND_ANY_MEMBER))
+        add_saved_members(&route->endpoints, route->members_file, node);
+    if (lacks_files && !keeps_default && !has_chosen_tls(route))
+        choose_identity(arguments, route, node);
+}
+
+void local_route_find(const struct arguments *arguments, struct route *route) {
     _cleanup_free_ struct local_node *nodes = NULL;
     size_t count = local_nodes_list(&nodes);
     const struct local_node *node = choose_node(nodes, count);
 
-    if (node)
-        return route_to(node, may_use_bus);
-    return (struct local_route){.origin = nodes && count > 0 ? describe_nodes(nodes, count) : NULL};
+    if (arguments->flags & COMMAND_ANY_MEMBER)
+        route->login.follows_members = true;
+    if (node && (listens_at_default(node) || !default_is_taken(route, node)))
+        route_to(arguments, route, node);
+    else if (!node && nodes && count > 0)
+        replace(&route->origin, describe_nodes(nodes, count));
+}
+
+void local_route_certify(const struct arguments *arguments, struct route *route) {
+    _cleanup_free_ struct local_node *nodes = NULL;
+    size_t count = !has_chosen_tls(route) && is_root_on_member() ? local_nodes_list(&nodes) : 0;
+
+    for (size_t i = 0; i < count && !route->login.certify; i++) {
+        const struct local_node *node = &nodes[i];
+        _cleanup_free_ char *members = NULL;
+
+        if (!node->is_readable || !node->has_tls || user_has_tls_files_for(route, node))
+            continue;
+        members = local_node_addresses(node, true);
+        if (endpoint_lists_overlap(route->endpoints, members) ||
+            answers_as_member(route, node, arguments->timeout_ms))
+            local_admin_enable(&route->login, node->name);
+    }
 }

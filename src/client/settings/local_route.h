@@ -1,5 +1,5 @@
 /*
- * Finds the way to the node of this machine, for a command that names no endpoint.
+ * What the node of this machine adds to a route: its address, D-Bus, and for root a certificate.
  *
  * The node is chosen from the files in /etc/raftkv, not from what is running: while one node is
  * stopped, a write must not go to another, which may belong to another cluster. The default
@@ -7,18 +7,13 @@
  */
 #pragma once
 
-#include <stdbool.h>
+#include "client/core/options.h"
+#include "config/local_nodes.h"
 
-#define LOCAL_ROUTE_BUS "system"
+/* Completes a route that has the default endpoint, because none was named. */
+void local_route_find(const struct arguments *arguments, struct route *route);
+/* For named endpoints: gives root a certificate, if it has none and they are members. */
+void local_route_certify(const struct arguments *arguments, struct route *route);
 
-/* The strings are malloc'd. If the first two are NULL, the default endpoint applies. */
-struct local_route {
-    char *endpoint;
-    char *bus_node;                 /* the node's name on LOCAL_ROUTE_BUS */
-    char *origin;                   /* a sentence for the case that nothing answers; may be NULL */
-    char *members_file;             /* where the members of its cluster are saved; may be NULL */
-    char *node_needing_certificate; /* as in struct arguments */
-};
-
-/* Sends at most two status requests to this machine. */
-struct local_route local_route_find(bool may_use_bus);
+/* The client addresses of the node, and with `members` those saved for its cluster (malloc'd). */
+char *local_node_addresses(const struct local_node *node, bool members);

@@ -5,11 +5,11 @@
 #include <syslog.h>
 #include <unistd.h>
 
-#include "base/check.h"
 #include "base/environment.h"
 #include "base/memory.h"
 #include "base/saved_endpoints.h"
 #include "client/settings/local_route.h"
+#include "client/settings/own_target.h"
 #include "tls/user.h"
 
 static void report(void *data, int priority, const char *file, unsigned line, const char *message) {
@@ -22,22 +22,6 @@ static void report(void *data, int priority, const char *file, unsigned line, co
         notice("%s%s: %s", severity, file, message);
 }
 
-static bool tls_is_chosen(void) {
-    const char *value = getenv("RAFTKV_TLS");
-
-    return (value && *value) || tls_files_are_named();
-}
-
-/* The path is made absolute, because a command that raftkvctl runs may change its directory. */
-static void export_path(const char *variable, const char *path) {
-    _cleanup_free_ char *absolute = path ? absolute_path(path) : NULL;
-
-    if (!path)
-        return;
-    setenv(variable, absolute, true);
-    unsetenv("RAFTKV_TLS");
-}
-
 /* TLS= in a client.conf among the credentials names the originals, which the unit may not be able
  * to read. `file` is the one that was asked for, or NULL. */
 static bool credentials_override(const char *tls, const char *file) {
@@ -47,35 +31,28 @@ static bool credentials_override(const char *tls, const char *file) {
            (!file || strncmp(file, directory, strlen(directory)) == 0);
 }
 
-/* The variable reaches libraftkv, here and in the commands that lock, elect and watch run. */
-static void apply_tls(const struct client_options *options, const char *file, bool writes_tls) {
+/* `writes_tls`: the user's new TLS files must not go to the machine's directory. */
+static void choose_tls(struct route *route, bool writes_tls) {
+    const struct client_options *settings = &route->settings;
     _cleanup_free_ char *own = NULL;
 
-    if (!options->tls || tls_is_chosen() || credentials_override(options->tls, file))
+    if (!settings->tls || tls_choice_is_made(&route->login.tls) ||
+        credentials_override(settings->tls, route->config))
         return;
     own = environment_value("HOME") ? tls_directory_in_home() : NULL;
-    if (!options->tls_is_of_machine || !(own || writes_tls))
-        setenv("RAFTKV_TLS", options->tls, true);
+    if (!settings->tls_is_of_machine || !(own || writes_tls))
+        route->login.tls.directory = settings->tls;
 }
 
-int settings_load(struct invocation *invocation, struct settings *settings, bool writes_tls) {
-    const struct arguments *arguments = invocation->arguments;
-    const char *file = arguments->config;
-
-    if (!arguments->cert != !arguments->key)
+static int read_files(struct invocation *invocation, const struct arguments *arguments,
+                      struct route *route) {
+    if ((arguments->cert || arguments->key) && !arguments->tls.certificate != !arguments->tls.key)
         return fail_usage(invocation, "--cert and --key must be given together.");
-    export_path(TLS_VARIABLE_AUTHORITY, arguments->cacert);
-    export_path(TLS_VARIABLE_CERTIFICATE, arguments->cert);
-    /* Under its earlier name, a command that raftkvctl runs can override it with either. */
-    export_path(TLS_VARIABLE_KEY, arguments->key);
-    if (arguments->key)
-        unsetenv(TLS_VARIABLE_KEY_FILE);
-    if (file && strcmp(file, CONFIG_NONE) == 0)
+    if (route->config && strcmp(route->config, CONFIG_NONE) == 0)
         return 0;
-    if (client_options_load(&settings->options, file, report, NULL) != 0)
+    if (client_options_load(&route->settings, route->config, report, NULL) != 0)
         return EXIT_STATUS_USAGE;
-    settings->is_of_machine = !file;
-    apply_tls(&settings->options, file, writes_tls);
+    choose_tls(route, arguments->flags & COMMAND_TLS_FILES);
     return 0;
 }
 
@@ -92,82 +69,97 @@ static int check_password_file(struct invocation *invocation, const char *path) 
                       path, (unsigned)status.st_mode & 07777);
 }
 
-static int apply_user(struct invocation *invocation, const struct client_options *options,
-                      struct arguments *arguments) {
-    const char *user;
-
-    /* An empty $RAFTKV_USER selects no user. */
-    if (!arguments->login.user && !getenv("RAFTKV_USER"))
-        arguments->login.user = options->user;
-    user = arguments->login.user;
-    if (!user || arguments->password_file || !options->password_file ||
-        (options->password_user && strcmp(options->password_user, user) != 0))
-        return 0;
-    arguments->password_file = options->password_file;
-    return check_password_file(invocation, options->password_file);
-}
-
-/* Any member can serve keys and leases. Other commands, such as status, concern the node itself. */
-static void add_other_members(struct arguments *arguments) {
-    _cleanup_free_ char *list = NULL, *members = NULL;
-
-    if (!(arguments->flags & COMMAND_ANY_MEMBER))
-        return;
-    arguments->login.follows_members = true;
-    if (!arguments->members_file)
-        return;
-    list = xstrdup(arguments->endpoints[0]);
-    members = saved_members_read(arguments->members_file);
-    endpoint_list_merge(&list, members);
-    check(arguments_set_endpoints(arguments, list) == 0);
-}
-
-static void apply_local_route(struct settings *settings, struct arguments *arguments,
-                              bool needs_tcp) {
-    /* D-Bus would ignore a user or a certificate that was asked for. */
-    bool has_identity = arguments->login.user || tls_is_chosen() || tls_directory_of_unit();
-    struct local_route route = local_route_find(!needs_tcp && !has_identity);
-
-    if (route.endpoint)
-        check(arguments_set_endpoints(arguments, route.endpoint) == 0);
-    free(route.endpoint);
-    arguments->members_file = settings->members_file = route.members_file;
-    add_other_members(arguments);
-    if (route.bus_node)
-        arguments->bus = LOCAL_ROUTE_BUS;
-    arguments->node = settings->node = route.bus_node;
-    settings->node_needing_certificate = route.node_needing_certificate;
-    if (!has_identity)
-        arguments->node_needing_certificate = route.node_needing_certificate;
-    settings->endpoints_origin = route.origin;
-    if (route.origin)
-        arguments->endpoints_origin = route.origin;
-}
-
-int settings_apply(struct invocation *invocation, struct settings *settings,
-                   struct arguments *arguments, bool needs_tcp) {
-    const struct client_options *options = &settings->options;
-    int status = apply_user(invocation, options, arguments);
-
-    if (status != 0 || !arguments->endpoints_are_default)
-        return status;
-    if (options->endpoints) {
-        check(arguments_set_endpoints(arguments, options->endpoints) == 0);
-        settings->endpoints_origin = xasprintf("The endpoints are set in %s:%u.",
-                                               options->endpoints_file, options->endpoints_line);
-        arguments->endpoints_file = options->endpoints_file;
-        arguments->login.follows_members = true;
-        arguments->endpoints_origin = settings->endpoints_origin;
-    } else if (settings->is_of_machine) {
-        apply_local_route(settings, arguments, needs_tcp);
-    }
+static int require_user(struct invocation *invocation, const struct arguments *arguments) {
+    if (!arguments->user && arguments->given[OPTION_PASSWORD_FILE] && !arguments->bus)
+        return fail_usage(invocation, "--password-file requires --user=NAME.");
     return 0;
 }
 
-void client_settings_deinit(struct settings *settings) {
-    client_options_deinit(&settings->options);
-    free(settings->node);
-    free(settings->members_file);
-    free(settings->node_needing_certificate);
-    free(settings->endpoints_origin);
+static int choose_user(struct invocation *invocation, const struct arguments *arguments,
+                       struct route *route) {
+    const struct client_options *settings = &route->settings;
+    /* An empty $RAFTKV_USER selects no user. */
+    const char *user = arguments->user || getenv("RAFTKV_USER") ? arguments->user : settings->user;
+
+    route->login.user = user;
+    route->password_file = arguments->password_file;
+    if (!user)
+        return require_user(invocation, arguments);
+    if (!route->password_file && settings->password_file &&
+        (!settings->password_user || strcmp(settings->password_user, user) == 0)) {
+        route->password_file = settings->password_file;
+        if (check_password_file(invocation, route->password_file) != 0)
+            return EXIT_STATUS_LOCAL;
+    }
+    return invocation_read_password(invocation, user, route->password_file, &route->login.password);
+}
+
+/* A command about one node stays with its endpoints while one of them is a member. */
+static void add_inherited_members(struct route *route, unsigned flags) {
+    _cleanup_free_ char *members = inherited_members_read();
+
+    if ((flags & COMMAND_ANY_MEMBER) || !endpoint_lists_overlap(route->endpoints, members))
+        endpoint_list_merge(&route->endpoints, members);
+}
+
+static void choose_endpoints(const struct arguments *arguments, struct route *route) {
+    const struct client_options *settings = &route->settings;
+
+    route->login.follows_members = arguments->flags & COMMAND_KEEPS_RUNNING;
+    if (arguments->given[OPTION_ENDPOINTS]) {
+        route->endpoints = xstrdup(arguments->endpoints);
+    } else if (arguments->endpoints) {
+        route->endpoints = xstrdup(arguments->endpoints);
+        route->origin = xstrdup("The endpoints are set in $RAFTKV_ENDPOINTS.");
+        add_inherited_members(route, arguments->flags);
+    } else if (settings->endpoints) {
+        endpoint_list_merge(&route->endpoints, settings->endpoints);
+        route->origin = xasprintf("The endpoints are set in %s:%u.", settings->endpoints_file,
+                                  settings->endpoints_line);
+        route->endpoints_file = settings->endpoints_file;
+        route->login.follows_members = true;
+    } else {
+        route->endpoints = xstrdup(ENDPOINT_DEFAULT);
+        route->origin = xstrdup("This is the default endpoint. Choose another with --endpoints=, "
+                                "or in raftkv-client.conf(5).");
+        route->is_local = !route->config;
+    }
+}
+
+static int resolve_local_command(struct invocation *invocation, const struct arguments *arguments,
+                                 struct route *route) {
+    int status = require_user(invocation, arguments);
+
+    if (status == 0 && (arguments->flags & COMMAND_TLS_FILES))
+        status = read_files(invocation, arguments, route);
+    if (status == 0 && (arguments->flags & (COMMAND_OWN_CLUSTER | COMMAND_OWN_FILES)))
+        status = own_target_check(invocation, arguments);
+    return status;
+}
+
+int route_resolve(struct invocation *invocation, const struct arguments *arguments,
+                  struct route *route) {
+    int status;
+
+    route->config = arguments->config;
+    route->login.tls = arguments->tls;
+    if (arguments->flags & COMMAND_LOCAL)
+        return resolve_local_command(invocation, arguments, route);
+    if (arguments->bus) {
+        route->bus = arguments->bus;
+        route->node = xstrdup(arguments->node);
+        return 0;
+    }
+    status = read_files(invocation, arguments, route);
+    /* For its own renewal, a certificate is the only proof of identity. */
+    if (status == 0 && !(arguments->flags & COMMAND_TLS_FILES))
+        status = choose_user(invocation, arguments, route);
+    if (status != 0)
+        return status;
+    choose_endpoints(arguments, route);
+    if (route->is_local)
+        local_route_find(arguments, route);
+    else
+        local_route_certify(arguments, route);
+    return 0;
 }

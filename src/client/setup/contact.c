@@ -59,7 +59,7 @@ static int load_credentials(const struct new_node *node, const struct authority 
     int r;
 
     if (certificate_file_refuse(directory, FILE_AUTHORITIES, NULL) == 0)
-        return tls_credentials_of_user(ret, failure);
+        return tls_credentials_of_user(NULL, ret, failure);
     if (node->options.renews_certificate &&
         authority_load(authority_directory(node->task->arguments), &authority, failure) == 0)
         signer = &authority;

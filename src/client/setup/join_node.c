@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "base/address.h"
+#include "client/core/endpoints_file.h"
 #include "client/setup/credentials.h"
 #include "client/setup/former.h"
 #include "client/setup/survivors.h"
@@ -145,6 +146,14 @@ static unsigned find_etcd_port(const Raftkv__V1__UseInvitationResponse *cluster)
     return 0;
 }
 
+/* With these, root's commands work while this node is down. */
+static int save_members(const struct new_node *node, const struct invitation_token *token,
+                        const Raftkv__V1__UseInvitationResponse *cluster) {
+    _cleanup_free_ char *members = invitation_list_members(token, cluster);
+
+    return members_file_save(node->marker.directory, members, &node->task->failure);
+}
+
 static int write_files(struct new_node *node, const struct invitation_token *token) {
     _cleanup_(response_free) Response *response = NULL;
     Raftkv__V1__UseInvitationResponse *received;
@@ -158,6 +167,8 @@ static int write_files(struct new_node *node, const struct invitation_token *tok
     if (r == 0)
         r = credentials_install(node->task, &node->marker, CERTIFICATE_NODE, received);
     explicit_bzero(received->authority_key, strlen(received->authority_key));
+    if (r == 0)
+        r = save_members(node, token, received);
     if (r != 0 || node->text)
         return r;
     node_addresses_inherit(node->task, &node->addresses, find_etcd_port(received),

@@ -9,26 +9,9 @@
 #include "client/setup/addresses.h"
 #include "client/setup/credentials.h"
 #include "client/setup/join.h"
+#include "client/transport/invitation.h"
 #include "config/client_options.h"
 #include "config/parser.h"
-
-static char *list_addresses(const Raftkv__V1__UseInvitationResponse *response, bool loopback) {
-    char *list = NULL;
-
-    for (size_t i = 0; i < response->n_client_addresses; i++)
-        if (address_valid(response->client_addresses[i]) &&
-            address_is_loopback(response->client_addresses[i]) == loopback)
-            word_list_add(&list, " ", response->client_addresses[i]);
-    return list;
-}
-
-/* Loopback addresses are the last resort, as in members_list_addresses(). */
-static char *list_endpoints(const struct invitation_token *token,
-                            const Raftkv__V1__UseInvitationResponse *response) {
-    char *list = list_addresses(response, false) ?: list_addresses(response, true);
-
-    return list ? list : xstrdup(token->addresses[0]);
-}
 
 static int write_configuration(struct task *task, const char *directory, const char *endpoints) {
     _cleanup_free_ char *path = xasprintf("%s/" CONFIG_CLIENT_FILE, directory);
@@ -91,7 +74,7 @@ static int write_files(struct task *task, const struct invitation_token *token,
         r = credentials_install(task, marker, CERTIFICATE_USER, response->use_invitation);
     if (r != 0)
         return r;
-    endpoints = list_endpoints(token, response->use_invitation);
+    endpoints = invitation_list_members(token, response->use_invitation);
     return write_configuration(task, directory, endpoints);
 }
 

@@ -404,7 +404,7 @@ int run_leave(struct invocation *invocation, const struct arguments *arguments) 
 }
 
 void leave_advise(struct invocation *invocation, const char *member) {
-    _cleanup_free_ char *directory = tls_directory_of_user();
+    _cleanup_free_ char *directory = tls_directory_of_user(&invocation->route->login.tls);
     _cleanup_(certificate_free) X509 *own = NULL;
     struct failure ignored;
 

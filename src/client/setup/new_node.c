@@ -37,8 +37,7 @@ static Response *ask_status(struct transport *transport) {
 }
 
 static struct transport *connect_with(const char *endpoint, const char *tls, uint64_t deadline) {
-    setenv("RAFTKV_TLS", tls, true);
-    return transport_tcp_new(&endpoint, 1, deadline);
+    return transport_tcp_new_with(endpoint, (struct tls_choice){.directory = tls}, deadline);
 }
 
 char *new_node_find_waiting(void) {

@@ -95,17 +95,16 @@ static void take(void *data, Response **response, const struct failure *failure)
             client_status(f->client).revision ? client_status(f->client).revision + 1 : 0;
         f->result = client_status(f->client).reached_node ? (int)failure->code : -EHOSTUNREACH;
     } else if (f->result == 0) {
+        route_export_members(f->client);
         f->result = follow_deliver(f->follow, changes, 0);
     }
 }
 
 int follow_over_tcp(struct follow *follow, struct failure *failure) {
-    _cleanup_free_ char *endpoints =
-        endpoints_join((const char *const *)follow->endpoints, follow->count, 0);
     struct tcp_follow f = {.follow = follow, .failure = failure};
     struct raftkv_client *client;
     struct raftkv_pending *call;
-    int r = login_new_client(follow->login, endpoints, &client, failure);
+    int r = login_new_client(&follow->route->login, follow->route->endpoints, &client, failure);
 
     if (r < 0)
         return r;
@@ -116,7 +115,7 @@ int follow_over_tcp(struct follow *follow, struct failure *failure) {
     watch_set_limit(call, follow->timeout_ms);
     while (f.result == 0) {
         r = follow_wait(follow, raftkv_client_descriptor(client), transport_now() + FOREVER_MS);
-        login_refresh(follow->login, client);
+        login_refresh(&follow->route->login, client);
         if (r == 0)
             r = raftkv_client_process(client);
         if (r < 0 && r != SILENT)

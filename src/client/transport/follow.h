@@ -13,14 +13,11 @@
 #include <stdio.h>
 
 #include "base/error.h"
-#include "client/transport/login.h"
+#include "client/transport/route.h"
 #include "proto/unpack.h"
 
 struct follow {
-    const char *bus;        /* over this D-Bus bus; NULL: over TCP */
-    char *const *endpoints; /* HOST:PORT, at least one; over D-Bus the name of one node */
-    size_t count;
-    const struct login *login; /* as in struct transport */
+    const struct route *route;
     Raftkv__V1__WatchRequest *request;
     uint32_t timeout_ms; /* it fails if no endpoint responds for this long */
     int signals;         /* a signalfd; a signal ends it */

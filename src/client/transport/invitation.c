@@ -5,7 +5,9 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+#include "base/address.h"
 #include "base/check.h"
+#include "base/saved_endpoints.h"
 #include "client/transport/direct.h"
 #include "client/transport/transport.h"
 #include "proto/bytes.h"
@@ -168,4 +170,22 @@ int invitation_call(const struct invitation_token *token, Raftkv__V1__Request *r
     failure_set(failure, ERROR_UNAVAILABLE, "The token was not sent to any member.%.470s",
                 pass.unreached);
     return -EHOSTUNREACH;
+}
+
+static char *list_addresses(const Raftkv__V1__UseInvitationResponse *response, bool loopback) {
+    char *list = NULL;
+
+    for (size_t i = 0; i < response->n_client_addresses; i++)
+        if (address_valid(response->client_addresses[i]) &&
+            address_is_loopback(response->client_addresses[i]) == loopback)
+            endpoint_list_add(&list, response->client_addresses[i]);
+    return list;
+}
+
+/* Loopback addresses are the last resort, as in members_list_addresses(). */
+char *invitation_list_members(const struct invitation_token *token,
+                              const Raftkv__V1__UseInvitationResponse *response) {
+    _cleanup_free_ char *list = list_addresses(response, false) ?: list_addresses(response, true);
+
+    return endpoint_list_spread(NULL, list ?: token->addresses[0]);
 }

@@ -16,3 +16,6 @@ int invitation_call(const struct invitation_token *token, Raftkv__V1__Request *r
 
 /* Opens a TCP connection to a valid address, and closes it. Returns 0 or -EHOSTUNREACH. */
 int invitation_probe(const char *address, struct failure *failure);
+/* The members' client addresses in a random order, separated by spaces (malloc'd). */
+char *invitation_list_members(const struct invitation_token *token,
+                              const Raftkv__V1__UseInvitationResponse *response);

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/token.h"
+#include "library/internal.h"
 
 int login_new_client(const struct login *login, const char *endpoints, struct raftkv_client **ret,
                      struct failure *failure) {
@@ -14,8 +15,10 @@ int login_new_client(const struct login *login, const char *endpoints, struct ra
         return r;
     }
     raftkv_client_set_follow_members(*ret, login && login->follows_members);
-    if (login)
-        raftkv_client_set_user(*ret, login->user, login->password);
+    if (!login)
+        return 0;
+    raftkv_client_set_user(*ret, login->user, login->password);
+    client_set_tls_choice(*ret, &login->tls);
     login_refresh(login, *ret);
     return 0;
 }

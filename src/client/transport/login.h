@@ -6,17 +6,20 @@
 #include "base/error.h"
 #include "client/input/password.h"
 #include "library/raftkv.h"
+#include "tls/user.h"
 
 struct login {
     const char *user;     /* NULL: no login */
     char *password;       /* malloc'd */
     bool follows_members; /* the endpoints stand for their cluster, not for particular nodes */
+    struct tls_choice tls;
     /* Supplies a certificate that is in no file; may be NULL. */
     void (*certify)(const struct login *login, struct raftkv_client *client);
+    char *trusted; /* the path of the CAs for `certify`; malloc'd */
 };
 
-/* Creates a client that logs in as this user; `login` may be NULL. Returns 0, or a negative errno
- * with the failure. */
+/* Creates a client that logs in as this user; `login` must outlive it, or be NULL. Returns 0, or a
+ * negative errno with the failure. */
 int login_new_client(const struct login *login, const char *endpoints, struct raftkv_client **ret,
                      struct failure *failure);
 

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/saved_endpoints.h"
 #include "client/transport/transport.h"
 #include "library/internal.h"
 #include "proto/copy.h"
@@ -12,6 +13,7 @@ struct tcp_transport {
     char *endpoints;
     struct raftkv_client *client; /* NULL until it is needed */
     uint64_t deadline;
+    struct login own_login; /* for transport_tcp_new_with() */
 };
 
 /* A call that is waited for. */
@@ -53,6 +55,14 @@ int transport_tcp_client(struct transport *base, struct raftkv_client **ret,
     return r;
 }
 
+char *transport_tcp_endpoints(struct transport *base) {
+    const struct tcp_transport *t = container_of(base, struct tcp_transport, base);
+    char *list = xstrdup(t->endpoints);
+
+    endpoint_list_merge(&list, t->client ? client_known_members(t->client) : NULL);
+    return list;
+}
+
 void transport_tcp_leave(struct transport *base) {
     const struct tcp_transport *t = container_of(base, struct tcp_transport, base);
 
@@ -77,6 +87,7 @@ static int tcp_call(struct transport *base, Request *request, Response **ret,
 
     if (r < 0)
         return r;
+    login_refresh(base->login, t->client);
     request->progress = base->progress != NULL;
     call = client_call_new(t->client, request, timeout_ms,
                            (struct receiver){.take = take, .data = &waiter});
@@ -115,4 +126,14 @@ struct transport *transport_tcp_new(const char *const *endpoints, size_t count, 
     t->endpoints = endpoints_join(endpoints, count, 0);
     t->deadline = deadline;
     return &t->base;
+}
+
+struct transport *transport_tcp_new_with(const char *endpoints, struct tls_choice tls,
+                                         uint64_t deadline) {
+    struct transport *base = transport_tcp_new(&endpoints, 1, deadline);
+    struct tcp_transport *t = container_of(base, struct tcp_transport, base);
+
+    t->own_login.tls = tls;
+    base->login = &t->own_login;
+    return base;
 }

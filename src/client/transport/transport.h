@@ -39,6 +39,11 @@ struct transport {
  * in milliseconds of transport_now() and holds for all calls together.
  */
 struct transport *transport_tcp_new(const char *const *endpoints, size_t count, uint64_t deadline);
+/* The same for a list, without a login. The paths of the TLS files must outlive the transport. */
+struct transport *transport_tcp_new_with(const char *endpoints, struct tls_choice tls,
+                                         uint64_t deadline);
+/* The endpoints of a TCP transport, followed by the members that it has learned (malloc'd). */
+char *transport_tcp_endpoints(struct transport *transport);
 /* The libraftkv client of a TCP transport, which keeps owning it. Returns 0 or a negative errno. */
 int transport_tcp_client(struct transport *transport, struct raftkv_client **ret,
                          struct failure *failure);

@@ -97,8 +97,8 @@ def test_applications_follow_the_members(network):
     revision = person.ok("put", "app/key", "first")["revision"]
 
     def has_endpoints(user, *members):
-        endpoints = " ".join(f"{address(member)}:4711" for member in members)
-        return f"\nEndpoints={endpoints}\n" in files[user].read_text()
+        endpoints = files[user].read_text().partition("\nEndpoints=")[2].splitlines()[0].split()
+        return sorted(endpoints) == sorted(f"{address(member)}:4711" for member in members)
 
     def put(program):
         program.stdin.write("value\n")

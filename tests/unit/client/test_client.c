@@ -48,15 +48,14 @@ static void assert_refused(const char *const *words) {
 
 #define REFUSED(...) assert_refused((const char *const[]){__VA_ARGS__, NULL})
 
-static void the_default_is_the_local_node(void **state) {
+static void no_endpoints_are_named_by_default(void **state) {
     struct arguments arguments;
 
     (void)state;
     unsetenv("RAFTKV_ENDPOINTS");
     PARSE(&arguments, "status");
     assert_int_equal(result, 0);
-    assert_int_equal(arguments.endpoints_count, 1);
-    assert_string_equal(arguments.endpoints[0], "127.0.0.1:4711");
+    assert_null(arguments.endpoints);
     assert_int_equal(arguments.timeout_ms, 20000);
     arguments_deinit(&arguments);
 }
@@ -69,15 +68,13 @@ static void endpoints_come_from_the_environment_unless_given(void **state) {
     {
         PARSE(&arguments, "status");
         assert_int_equal(result, 0);
-        assert_int_equal(arguments.endpoints_count, 2);
-        assert_string_equal(arguments.endpoints[1], "[::1]:2");
+        assert_string_equal(arguments.endpoints, "a:1 [::1]:2");
         arguments_deinit(&arguments);
     }
     {
         PARSE(&arguments, "--endpoints=b:3", "status");
         assert_int_equal(result, 0);
-        assert_int_equal(arguments.endpoints_count, 1);
-        assert_string_equal(arguments.endpoints[0], "b:3");
+        assert_string_equal(arguments.endpoints, "b:3");
         arguments_deinit(&arguments);
     }
     unsetenv("RAFTKV_ENDPOINTS");
@@ -199,9 +196,7 @@ static void endpoints_are_separated_as_people_write_them(void **state) {
 
         PARSE(&arguments, lists[i], "status");
         assert_int_equal(result, 0);
-        assert_int_equal(arguments.endpoints_count, 2);
-        assert_string_equal(arguments.endpoints[0], "a:1");
-        assert_string_equal(arguments.endpoints[1], "b:2");
+        assert_string_equal(arguments.endpoints, "a:1 b:2");
         arguments_deinit(&arguments);
     }
 }
@@ -661,7 +656,7 @@ static void an_error_of_a_node_has_its_own_exit_status(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_default_is_the_local_node),
+        cmocka_unit_test(no_endpoints_are_named_by_default),
         cmocka_unit_test(endpoints_come_from_the_environment_unless_given),
         cmocka_unit_test(options_may_stand_on_both_sides_of_the_command),
         cmocka_unit_test(arguments_behind_two_dashes_are_no_options),

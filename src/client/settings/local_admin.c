@@ -1,4 +1,4 @@
-#include "client/certificates/local_admin.h"
+#include "client/settings/local_admin.h"
 
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -8,8 +8,6 @@
 #include "base/file.h"
 #include "base/user_name.h"
 #include "base/without_const.h"
-#include "client/certificates/certificate_files.h"
-#include "client/core/invocation.h"
 #include "config/parser.h"
 #include "library/internal.h"
 #include "tls/certificates/files.h"
@@ -64,33 +62,14 @@ static int current_file(const char *authority) {
 }
 
 static void certify(const struct login *login, struct raftkv_client *client) {
-    struct login *own = without_const(login);
-    const struct arguments *arguments = container_of(own, struct arguments, login);
-    _cleanup_free_ char *trusted =
-        xasprintf(CONFIG_DIRECTORY "/%s/ca.crt", arguments->node_needing_certificate);
-    int fd = path_exists(trusted) ? current_file(authority_directory(arguments)) : -1;
+    int fd = path_exists(login->trusted) ? current_file(CONFIG_AUTHORITY_DIRECTORY) : -1;
     _cleanup_free_ char *path = xasprintf("/proc/self/fd/%d", fd);
 
     if (fd >= 0)
-        raftkv_client_set_tls(client, trusted, path, path);
+        raftkv_client_set_tls(client, login->trusted, path, path);
 }
 
-void local_admin_enable(struct arguments *arguments) {
-    if (arguments->node_needing_certificate && geteuid() == 0)
-        arguments->login.certify = certify;
-}
-
-void local_admin_leave_bus(struct arguments *arguments) {
-    Raftkv__V1__WhoAmIRequest body = RAFTKV__V1__WHO_AM_IREQUEST__INIT;
-    _cleanup_(response_free) Response *response = NULL;
-    const char *bus = TAKE(arguments->bus);
-    struct transport *transport = new_transport(arguments);
-    struct failure ignored;
-
-    transport_set_deadline(transport, transport_now() + TRANSPORT_PROBE_MS);
-    if (transport_call_checked(transport, REQUEST_OF(WHO_AM_I, who_am_i, &body), &response,
-                               &ignored) != 0 ||
-        !response->who_am_i->administers)
-        arguments->bus = bus;
-    transport_free(transport);
+void local_admin_enable(struct login *login, const char *node) {
+    login->trusted = xasprintf(CONFIG_DIRECTORY "/%s/ca.crt", node);
+    login->certify = certify;
 }

@@ -1,0 +1,253 @@
+"""Where a command connects and as whom, for each kind of machine, option, variable and file."""
+
+import json
+import re
+import signal
+
+import pytest
+
+from documents import REPOSITORY, blocks, examples, form, section
+from lib.cluster import RAFTKVCTL, make_directory, run
+from lib.locks import Program
+from lib.machines import Network, add_user, form_cluster, refusal, write
+from lib.small_disks import needs_mounts
+from lib.waiting import wait_until
+
+pytestmark = needs_mounts
+
+UNREACHABLE, USAGE, UNAUTHENTICATED = 1, 2, 23
+ONE, TWO, THREE, PLAIN = (f"192.0.2.{number}:4711" for number in (11, 12, 13, 14))
+SHOP = "/etc/shop"  # the files of an application, on the first two members
+BUS = ""  # root needs no user there, while TCP to a member always has one
+
+
+@pytest.fixture(scope="module")
+def machines():
+    """Three members, a cluster without TLS on db-4, and the machine of the user alice."""
+    network = Network(make_directory())
+    first, joined, third = form_cluster(network, 3)
+    plain = network.add(with_bus=False)
+    write(plain.etc / "db-4.conf", "[Node]", f"ListenClients={PLAIN}", "Bootstrap=yes")
+    plain.launch("db-4")
+    first.ok("user", "set", "bob", "app")
+    password = first.ok("user", "token", "bob")["token"]
+    for member in (first, joined):
+        member.ok("join", f"--directory={SHOP}", first.ok("invite", "--user=shop", "--role=app")["token"])
+        write(member.directory / "etc/password", password, mode=0o600)
+        write(member.directory / "etc/three.conf", "[Client]", f"Endpoints={THREE}")
+        write(member.directory / "etc/plain.conf", "[Client]", f"Endpoints={PLAIN}")
+        member.write_hosts("192.0.2.12 two.example")
+    user = add_user(network, first, "alice")
+    yield {"first": first, "joined": joined, "third": third, "plain": plain, "user": user}
+    network.close()
+
+
+def ctl(machine, line, *words):
+    """The line has variables and options."""
+    variables = dict(word.split("=") for word in line.split() if word[0].isupper())
+    return machine.ctl(*(word for word in line.split() if word[0] == "-"), *words, **variables)
+
+
+FILES = f"--cacert={SHOP}/ca.crt --cert={SHOP}/tls.crt --key={SHOP}/tls.key"
+BOB = "--user=bob --password-file=/etc/password"
+MEMBER = "db-[123]"
+
+# The machine, the settings, and the node and user that result, or the exit status.
+ROUTES = [
+    ("first", "", ("db-1", "admin")),
+    ("first", f"--endpoints={THREE}", ("db-3", "admin")),
+    ("first", "--endpoints=localhost:4711", ("db-1", "admin")),
+    ("first", f"RAFTKV_ENDPOINTS={TWO} --endpoints={THREE}", ("db-3", "admin")),
+    ("first", f"RAFTKV_ENDPOINTS={TWO} --config=/etc/three.conf", ("db-2", "admin")),
+    ("first", f"RAFTKV_ENDPOINTS={TWO} RAFTKV_USER=bob --bus=system --node=db-1", ("db-1", BUS)),
+    ("first", "--config=none", ("db-1", "admin")),
+    ("first", BOB, ("db-1", "bob")),
+    ("first", FILES, ("db-1", "shop")),
+    ("first", f"RAFTKV_TLS=no {FILES}", ("db-1", "shop")),
+    ("first", f"RAFTKV_TLS={SHOP} RAFTKV_CACERT=/missing", ("db-1", "shop")),
+    ("first", f"--config={SHOP}/client.conf", (MEMBER, "shop")),
+    ("first", f"--endpoints={PLAIN}", UNREACHABLE),
+    ("first", f"RAFTKV_TLS=no --endpoints={PLAIN}", ("db-4", "")),
+    ("joined", "", ("db-2", BUS)),
+    ("joined", "RAFTKV_TLS=no", UNAUTHENTICATED),
+    ("joined", f"RAFTKV_TLS=no --endpoints={THREE}", UNAUTHENTICATED),
+    ("joined", f"RAFTKV_TLS={SHOP}", ("db-2", "shop")),
+    ("joined", f"CREDENTIALS_DIRECTORY={SHOP} --endpoints={THREE}", ("db-3", "shop")),
+    ("joined", f"{FILES} --endpoints={THREE}", ("db-3", "shop")),
+    ("joined", f"--cacert={SHOP}/ca.crt --endpoints={THREE}", UNREACHABLE),
+    ("joined", f"--config={SHOP}/client.conf --endpoints={THREE}", ("db-3", "shop")),
+    ("joined", f"--endpoints={PLAIN}", ("db-4", "")),
+    ("joined", "--config=/etc/plain.conf", ("db-4", "")),
+    ("plain", "", ("db-4", "")),
+    ("plain", "--config=none", UNREACHABLE),
+    ("plain", f"--endpoints={ONE}", UNAUTHENTICATED),
+    ("user", "", (MEMBER, "alice")),
+    ("user", f"--endpoints={TWO}", ("db-2", "alice")),
+    ("user", "--config=none", UNREACHABLE),
+    # The rows above hold for 0.5.0 too.
+    ("joined", f"--endpoints={ONE}", ("db-1", "admin")),
+    ("joined", f"HOME= --endpoints={THREE}", ("db-3", "admin")),
+    ("joined", "--endpoints=localhost:4711", ("db-2", "admin")),
+    ("joined", "--config=/etc/three.conf", ("db-3", "admin")),
+    ("joined", "--config=none", ("db-2", "admin")),
+    ("joined", BOB, ("db-2", "bob")),
+    ("joined", f"{BOB} --endpoints={THREE}", ("db-3", "bob")),
+]
+VARIABLES = {
+    "--endpoints": "RAFTKV_ENDPOINTS", "--config": "RAFTKV_CONFIG", "--user": "RAFTKV_USER",
+    "--password-file": "RAFTKV_PASSWORD_FILE", "--cacert": "RAFTKV_CACERT", "--cert": "RAFTKV_CERT",
+    "--key": "RAFTKV_KEY_FILE",
+}  # fmt: skip
+
+
+@pytest.mark.parametrize(("place", "line", "expected"), ROUTES)
+def test_a_command_takes_its_route_with_options_and_with_their_variables(machines, place, line, expected):
+    as_variables = line if "RAFTKV_" in line else re.sub("--[a-z-]+", lambda found: VARIABLES[found[0]], line)
+    for settings in {line, as_variables}:
+        result = ctl(machines[place], settings, "whoami")
+        assert result.returncode == (expected if isinstance(expected, int) else 0), result.stderr
+        if result.returncode == 0:
+            assert json.loads(result.stdout)["user"] == expected[1]
+            status = json.loads(ctl(machines[place], settings, "status").stdout)
+            assert re.fullmatch(expected[0], status["node"])
+
+
+def start(machine, name, *words):
+    return Program(machine.directory, name, *machine.enter, RAFTKVCTL, *words, **machine.variables)
+
+
+def shell(machine, command):
+    """Runs it in the machine's directory, and returns the lines of all output."""
+    path = f"{RAFTKVCTL.parent}:{REPOSITORY}/examples:{machine.directory}/bin:{machine.variables['PATH']}"
+    words = ["bash", "-c", f'exec 2>&1; set -o pipefail; cd "$0"; {command}', machine.directory]
+    result = run(*machine.enter, *words, variables=machine.variables | {"PATH": path})
+    assert result.returncode == 0, f"{command}: {result.stdout}"
+    return result.stdout.splitlines()
+
+
+@pytest.mark.parametrize("place", ["first", "joined"])
+@pytest.mark.parametrize(
+    ("line", "user"),
+    [
+        (f"raftkvctl --endpoints={THREE}", "admin"),
+        ("raftkvctl " + BOB.replace("/etc", "etc"), "bob"),
+        ("raftkvctl " + FILES.replace("/etc", "etc"), "shop"),
+        ("raftkvctl --config=etc/shop/client.conf", "shop"),
+        ("RAFTKV_TLS=etc/shop raftkvctl", "shop"),
+    ],
+)
+def test_the_command_of_a_lock_is_the_same_user_in_any_directory(machines, place, line, user):
+    machines["first"].ok("role", "set", "app", "read-write:app/", "read-write:locks/")
+    [answer] = shell(machines[place], f"{line} lock job -- sh -c 'cd /proc && raftkvctl -o json whoami'")
+    assert json.loads(answer)["user"] == user
+
+
+def test_join_saves_the_members_in_an_order_that_varies(machines):
+    def first_endpoint(number):
+        token = machines["first"].ok("invite", "--user=shop")["token"]
+        machines["plain"].ok("join", f"--directory=/etc/{number}", token)
+        file = machines["plain"].directory / f"etc/{number}/client.conf"
+        text = file.read_text()
+        machines["plain"].ok(f"--config={file}", "whoami")
+        assert file.read_text() == text, "the order then stays"
+        endpoints = re.search("^Endpoints=(.*)", text, re.MULTILINE)[1].split()
+        assert sorted(endpoints) == [ONE, TWO, THREE]
+        return endpoints[0]
+
+    one = first_endpoint(0)
+    assert any(first_endpoint(number) != one for number in range(1, 30))
+
+
+# Commands that act on this machine
+
+
+@pytest.mark.parametrize(
+    ("command", "line", "is_refused"),
+    [
+        ("leave", f"RAFTKV_CONFIG={SHOP}/client.conf", True),
+        ("leave", f"RAFTKV_TLS={SHOP}", True),
+        ("leave", f"RAFTKV_CERT={SHOP}/tls.crt", True),
+        ("leave", "RAFTKV_USER=bob", True),
+        ("leave", f"RAFTKV_ENDPOINTS={ONE}", True),
+        ("leave", f"RAFTKV_ENDPOINTS={ONE},two.example:4711", False),
+        ("leave", "RAFTKV_ENDPOINTS=localhost:4711 RAFTKV_CONFIG=none RAFTKV_TLS=no", False),
+        ("leave --name=db-2", f"RAFTKV_ENDPOINTS={ONE}", False),
+        (f"leave --directory={SHOP}", f"RAFTKV_CONFIG={SHOP}/client.conf", False),
+        ("recover", f"RAFTKV_ENDPOINTS={PLAIN}", True),
+        ("recover", f"RAFTKV_ENDPOINTS={ONE}", False),
+        ("certificate rotate", "RAFTKV_CONFIG=/etc/plain.conf", True),
+        ("certificate rotate", f"RAFTKV_CONFIG={SHOP}/client.conf", False),
+    ],
+)
+def test_a_variable_that_selects_another_target_is_refused(machines, command, line, is_refused):
+    """A command that is not refused gets as far as its confirmation."""
+    variables = dict(word.split("=") for word in line.split())
+    words = command.split() + ["--yes"] * is_refused
+    message = refusal(machines["joined"].ctl(*words, input="", **variables), USAGE)
+    assert (f"${next(iter(variables))} selects another" if is_refused else "asks for confirmation") in message
+
+
+# The guides, as root on a machine from join
+
+
+@pytest.mark.parametrize("page", ["leases", "locks", "transactions", "watches"])
+def test_the_examples_of_a_guide_give_what_it_shows(machines, page):
+    for command, shown in examples(f"docs/guide/{page}.md"):
+        assert list(map(form, shell(machines["joined"], command))) == list(map(form, shown)), command
+
+
+@pytest.mark.parametrize("place", ["first", "joined"])
+def test_the_crontab_line_runs_the_job(machines, place):
+    [line] = blocks(section("docs/guide/locks.md", "## Run a job on one machine at a time"), "cron")
+    machine = machines[place]
+    write(machine.directory / "bin/report", "#!/bin/sh", "raftkvctl list locks/report/ --count", mode=0o755)
+    assert shell(machine, line.partition(" root ")[2].replace("sleep 10", "true")) == ["1"]
+
+
+def test_the_guide_on_backups_works(machines):
+    machine, guide = machines["joined"], "docs/guide/backups.md"
+    write(machine.directory / "bin/ssh", "#!/bin/sh", 'eval "$2"', mode=0o755)
+    [backups] = blocks(section(guide, "## Take and check a backup"))
+    for command in [*backups.replace("/srv/", "srv-").splitlines(), "raftkvctl check raftkv.backup"]:
+        shell(machine, command)
+    _, *words, _ = blocks(section(guide, "## Archive on another machine"))[0].split()
+    archive = machine.directory / "archive"
+    with start(machine, "archiver", *words, archive):
+        wait_until("there is a base", lambda: list(archive.glob("[!.]*.base")))
+
+
+# Changes of the cluster
+
+
+@pytest.fixture
+def network(directory):
+    made = Network(directory)
+    yield made
+    made.close()
+
+
+def test_root_reads_while_its_node_is_stopped_or_hangs(network):
+    first, _, joined = form_cluster(network, 3)
+    first.ok("put", "key", "value")
+    joined.stop(joined.name)
+    joined.ok("get", "key")  # its first command
+    joined.launch(joined.name)
+    for machine in (joined, first):
+        machine.nodes[machine.name].send_signal(signal.SIGSTOP)
+        machine.ok("get", "key", "--timeout=60")
+        machine.nodes[machine.name].send_signal(signal.SIGCONT)
+
+
+def test_a_user_who_names_endpoints_follows_a_rotation(network):
+    [member] = form_cluster(network, 1)
+    user = add_user(network, member, "alice")
+    (user.home / ".config/raftkv/client.conf").unlink()
+
+    def has_ended():
+        user.ctl("whoami", RAFTKV_ENDPOINTS=ONE)
+        return rotation.process.poll() is not None
+
+    with start(member, "rotate", "certificate", "rotate", "--yes", "--timeout=600") as rotation:
+        wait_until("the rotation has ended", has_ended)
+        assert rotation.wait() == 0, rotation.said()
+    assert user.ok("whoami", f"--endpoints={ONE}")["user"] == "alice"
