@@ -25,6 +25,7 @@ def check_exposure(unit):
     status, text = run("systemd-analyze", "security", "--offline=true", f"--threshold={EXPOSURE_MAX}", unit)
     print(text.strip().splitlines()[-1])
     assert status == 0, text
+    assert "\nPrivateUsers=" not in Path(unit).read_text(), "hardened systems have no user namespaces"
 
 
 def check_soundness(directory, *units):
