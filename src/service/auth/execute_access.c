@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "backup/format/bcrypt_password.h"
 #include "base/memory.h"
 #include "base/without_const.h"
 #include "service/auth/audit.h"
@@ -59,8 +60,8 @@ static bool is_about_role(const Raftkv__V1__Request *request) {
 static void propose_user(struct call *call) {
     Raftkv__V1__SetUserCommand set = RAFTKV__V1__SET_USER_COMMAND__INIT;
     Raftkv__V1__User user = *call->request->set_user->user;
+    struct bcrypt_record locked;
 
-    user.has_password = false; /* only for responses */
     set.user = &user;
     set.password = call->forwarding.new_password;
     /* The member that hashed the password may not have known that an older member exists. */
@@ -69,6 +70,12 @@ static void propose_user(struct call *call) {
     set.only_new = call->request->set_user->only_new;
     set.only_password = call->request->set_user->only_password;
     set.remove_password = call->request->set_user->remove_password;
+    if (user.has_password && set.only_new && !set.password && !set.remove_password &&
+        service_members_speak(call->service, PROTOCOL_V6)) {
+        bcrypt_store_locked(&locked);
+        set.password = &locked.message;
+    }
+    user.has_password = false; /* it is not stored */
     write_propose_command(call, COMMAND_OF(SET_USER, set_user, &set));
 }
 

@@ -1,6 +1,7 @@
 #include "service/auth/passwords.h"
 
 #include <openssl/crypto.h>
+#include <openssl/err.h>
 #include <openssl/evp.h>
 #include <string.h>
 
@@ -78,7 +79,23 @@ static bool is_correct(const struct password_job *work) {
            CRYPTO_memcmp(work->made, work->expected, HASH_SIZE) == 0;
 }
 
+/* Tells a missing algorithm from a lack of memory. */
+static bool has_scrypt(void) {
+    uint8_t hash[HASH_SIZE];
+    bool works = EVP_PBE_scrypt("", 0, NULL, 0, 2, 1, 1, 0, hash, sizeof hash) == 1;
+
+    ERR_clear_error();
+    return works;
+}
+
 static void tell(const struct password_job *work) {
+    if (!work->made_it && work->bcrypt.cost == 0 && !has_scrypt()) {
+        call_fail_with(work->call, ERROR_UNSUPPORTED,
+                       "Passwords and tokens need scrypt, which OpenSSL does not offer on member "
+                       "%s, as in FIPS mode. Use a certificate instead.",
+                       work->call->service->identity->name);
+        return;
+    }
     if (!work->made_it) {
         call_fail_with(work->call, ERROR_INTERNAL, "The password could not be hashed.");
         return;
