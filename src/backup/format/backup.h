@@ -46,12 +46,21 @@ enum {
 #define BACKUP_NUMBER_LIMIT (UINT64_C(1) << 61)
 #define BACKUP_TAKEN_MAX UINT64_C(253402300799) /* the end of the year 9999 */
 
+/* What "raftkvctl init --restore" needs besides the data. Zeroed: it is not known. */
+struct backup_settings {
+    bool is_known;
+    uint8_t authority[32]; /* the SHA-256 of the CA */
+    uint64_t lifetime_ms;  /* of certificates */
+    unsigned etcd_port, metrics_port; /* 0: none for other machines */
+};
+
 struct backup_header {
     uint64_t cluster_id;
     char version[BACKUP_VERSION_MAX + 1]; /* of the raftkv that wrote it */
     struct snapshot_header snapshot;
     uint64_t taken; /* seconds since 1970, at most BACKUP_TAKEN_MAX; 0: unknown */
     bool stale;     /* no leader confirmed that it holds all acknowledged writes */
+    struct backup_settings settings;
 };
 
 void backup_header_encode(const struct backup_header *header, struct buffer *buffer);

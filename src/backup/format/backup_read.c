@@ -100,6 +100,20 @@ static int bad_header(struct failure *failure, const char *reason) {
     return -EBADMSG;
 }
 
+/* Invalid settings count as unknown, because the data can be restored without them. */
+static struct backup_settings decode_settings(const Raftkv__V1__BackupHeader *message) {
+    struct backup_settings settings = {.is_known = true,
+                                       .lifetime_ms = message->certificate_lifetime_ms,
+                                       .etcd_port = message->etcd_port,
+                                       .metrics_port = message->metrics_port};
+
+    if (message->authority.len != sizeof settings.authority ||
+        MAX(settings.etcd_port, settings.metrics_port) > UINT16_MAX)
+        return (struct backup_settings){0};
+    memcpy(settings.authority, message->authority.data, sizeof settings.authority);
+    return settings;
+}
+
 int backup_header_decode(struct backup_header *ret, const void *data, size_t size,
                          struct failure *failure) {
     struct backup_header header = {0};
@@ -127,6 +141,7 @@ int backup_header_decode(struct backup_header *ret, const void *data, size_t siz
         header.cluster_id = message->cluster_id;
         header.taken = message->taken;
         header.stale = message->stale;
+        header.settings = decode_settings(message);
         snprintf(header.version, sizeof header.version, "%s", message->version);
         *ret = header;
     }

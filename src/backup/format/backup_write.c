@@ -38,6 +38,13 @@ void backup_header_encode(const struct backup_header *header, struct buffer *buf
     message.snapshot = &snapshot;
     message.taken = header->taken;
     message.stale = header->stale;
+    if (header->settings.is_known) {
+        message.authority.data = without_const(header->settings.authority);
+        message.authority.len = sizeof header->settings.authority;
+        message.certificate_lifetime_ms = header->settings.lifetime_ms;
+        message.etcd_port = header->settings.etcd_port;
+        message.metrics_port = header->settings.metrics_port;
+    }
     data = pack(&message.base, 0, &size);
     buffer_append(buffer, data, size);
 }

@@ -3,18 +3,50 @@
  * the service knows of a backup is in its operation: its token, how far it has been read, the
  * request that waits for a chunk, and for some minutes why there are no more of them.
  */
+#include "backup/format/backup.h"
+#include "base/address.h"
 #include "base/check.h"
+#include "base/cluster/signer.h"
 #include "base/memory.h"
 #include "proto/bytes.h"
 #include "service/cluster/cluster.h"
 #include "service/core/core.h"
 #include "service/core/operations.h"
 
+static unsigned public_etcd_port(const struct service *service) {
+    const char *address = address_without_scheme(service->cluster->records.etcd_url, NULL);
+    char host[ADDRESS_MAX + 1];
+    unsigned port;
+
+    return address_split(address, host, &port) == 0 && !host_is_loopback(host) ? port : 0;
+}
+
+/* The node's header describes only the state. Returns false if there is nothing to add. */
+static bool add_settings(const struct service *service, const struct service_backup *backup,
+                         struct buffer *ret) {
+    _cleanup_(backup_header_deinit) struct backup_header header = {0};
+    struct failure ignored;
+
+    if (!service->signer || backup->header_size == 0 ||
+        backup_header_decode(&header, backup->header, backup->header_size, &ignored) != 0)
+        return false;
+    header.settings = (struct backup_settings){.is_known = true,
+                                               .lifetime_ms = service->signer->lifetime_ms,
+                                               .etcd_port = public_etcd_port(service),
+                                               .metrics_port = service->metrics_port};
+    memcpy(header.settings.authority, service->signer->fingerprint, SIGNER_HASH_SIZE);
+    backup_header_encode(&header, ret);
+    return true;
+}
+
 static void answer(struct call *call, const struct service_backup *backup) {
     Raftkv__V1__BackupResponse body = RAFTKV__V1__BACKUP_RESPONSE__INIT;
+    _cleanup_(buffer_deinit) struct buffer header = BUFFER_NULL;
 
     body.token = backup->token;
     body.header = bytes_field(backup->header, backup->header_size);
+    if (add_settings(call->service, backup, &header))
+        body.header = bytes_field(header.data, header.size);
     body.chunk = bytes_field(backup->chunk, backup->chunk_size);
     body.last = backup->last;
     call_answer(call, RESPONSE_OF(BACKUP, backup, &body));

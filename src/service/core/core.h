@@ -37,6 +37,7 @@ struct service {
     const struct identity *identity;
     const struct service_node *node;
     const struct signer *signer; /* NULL: this node cannot sign; a reload replaces it */
+    unsigned metrics_port;       /* for other machines; 0: none */
     bool asks_to_join;
     bool etcd_access_rules; /* never changes once there are requests */
 

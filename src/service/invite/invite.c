@@ -13,7 +13,7 @@ bool service_admits_guests(const struct service *service) {
 }
 
 void service_set_metrics_port(struct service *service, unsigned port) {
-    service->invite->metrics_port = port;
+    service->metrics_port = port;
 }
 
 void invite_hash_secret(const uint8_t secret[static INVITATION_SECRET_SIZE],

@@ -37,7 +37,6 @@ struct invite {
     size_t former_count;
     bool has_new_former;
     struct complaints complaints; /* its own, so that a flood hides no other refusal */
-    unsigned metrics_port;        /* 0: none */
 
     struct rotator *rotator;        /* NULL: none */
     uint64_t rotation_paused_until; /* host time */
