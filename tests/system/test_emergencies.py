@@ -31,7 +31,7 @@ def site(work, root, bare_hosts, packages):
         host.scrap()
 
 
-def play(site, directory):
+def play(site, directory, *options):
     """Returns the number of changes. Ansible's modules enter the hosts in place of SSH."""
     lines = []
     for name, host in site.items():
@@ -44,8 +44,9 @@ def play(site, directory):
     (directory / "play.yml").write_text(text)
     variables = {**os.environ, "ANSIBLE_PIPELINING": "1", "HOME": str(directory), "LC_ALL": "C.UTF-8"}
     result = subprocess.run(
-        ["ansible-playbook", "--connection=local", "--inventory=inventory", "play.yml"], cwd=directory,
-        env=variables, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=3 * LIMIT,
+        ["ansible-playbook", "--connection=local", "--inventory=inventory", *options, "play.yml"],
+        cwd=directory, env=variables, stdin=subprocess.DEVNULL, capture_output=True, text=True,
+        timeout=3 * LIMIT,
     )  # fmt: skip
     assert result.returncode == 0, result.stdout + result.stderr
     return sum(map(int, re.findall(r"changed=(\d+)", result.stdout)))
@@ -121,8 +122,14 @@ def lose_the_cluster(first, second, third, load, packages):
 
 def test_each_emergency_takes_one_command(site, packages, tmp_path):
     *members, web = site.values()
+    assert play(site, tmp_path, "--limit=db-1") > 0
+    site["db-1"].run("raftkvctl", "role", "remove", "app")
+    with pytest.raises(AssertionError, match="raftkvctl: NotFound"):
+        play(site, tmp_path, "--limit=web")
+    site["db-1"].run("raftkvctl", "role", "set", "app", "read-write:app/")
     assert play(site, tmp_path) > 0
-    assert play(site, tmp_path) == 0
+    with_domain = {name if name == "web" else f"{name}.example.org": host for name, host in site.items()}
+    assert play(with_domain, tmp_path) == 0
     web.run(*AS_SHOP, "put", "app/colour", "blue", user="www-data")
     replace_the_ca(*members, web)
     with Load(web, "--timeout=5") as load:
