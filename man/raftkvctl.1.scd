@@ -64,6 +64,9 @@ With *--config*= or _$RAFTKV\_CONFIG_, the default is always 127.0.0.1:4711.
 you have written. Without systemd they write the files and name the program to start; repeat the command once it runs. Their JSON output
 has _kind_, _name_, _steps_ and _finished_, and if that is false _start_. They accept no option that selects a connection.
 
+*init*, *join*, *leave*, *recover* and *certificate rotate* first examine the machine. A refusal lists every hazard by name, and says which
+ones *--force* does not override. With *--force*, each overridden hazard is printed as a warning. _reference/hazards.md_ lists them.
+
 *init*
 	Creates a cluster of one node, with TLS and access control. As root, it creates a CA in _/etc/raftkv/authority_, certificates for
 	the node and for the user _admin_, and _/etc/raftkv/NAME.conf_. It enables and starts _raftkv@NAME.service_, and a unit that renews
@@ -96,7 +99,14 @@ has _kind_, _name_, _steps_ and _finished_, and if that is false _start_. They a
 	*--restore*=_PATH_
 		Start with the keys, leases, users and roles of this backup or archive, which is verified first. Without *--authority*=, it uses
 		the CA of this machine, or else creates one and lists the users to invite again. Once an unfinished run has restored the data, the
-		command refuses a different backup or point.
+		command refuses a different backup or point. It always refuses on a machine that a running cluster lists as a member. The defaults of
+		*--etcd-port*=, *--metrics-port*= and *--lifetime*= come from the backup; a warning says if it lacks them.
+
+	*--min-revision*=_N_
+		With *--restore*=, make all new revisions higher than _N_ (at most 2^52). See *raftkvd*(8).
+
+	*--continue-revisions*
+		With *--restore*=, start just above the revision of the data, for clients that keep only 32 bits. See *raftkvd*(8).
 
 	*--until*=_POINT_
 		Restore an archive as of this revision or time.
@@ -107,7 +117,7 @@ has _kind_, _name_, _steps_ and _finished_, and if that is false _start_. They a
 
 	*--force*
 		Create a cluster although another machine is calling the peer port, as the members do after this one was reinstalled. Set aside
-		your certificate for another cluster, and with *--restore*= the node's data.
+		your certificate for another cluster, and with *--restore*= the node's data. Accept a CA that the cluster has replaced.
 
 *invite* [_NAME_]
 	Invites the node _NAME_, and prints a token for *join*. The token works once, and is a secret until then. It replaces earlier tokens
@@ -174,8 +184,8 @@ has _kind_, _name_, _steps_ and _finished_, and if that is false _start_. They a
 		Do not ask for confirmation. Required if standard input is not a terminal.
 
 	*--force*
-		Delete the node even if it cannot leave its cluster. If it is the only voter, all keys are lost. Also delete the data that
-		was set aside in _former_.
+		Delete the node even if it cannot leave its cluster, or has the last copy of the CA's key. If it is the only voter, all keys are
+		lost. Also delete the data that was set aside in _former_.
 
 *recover*
 	Makes this machine's node the only member of a new cluster, after the permanent loss of a majority. As root, it asks all members, and
@@ -195,7 +205,7 @@ has _kind_, _name_, _steps_ and _finished_, and if that is false _start_. They a
 
 	*--force*
 		Go on although the node does not answer, was removed or is damaged, a majority is running, another survivor has newer data or belongs to
-		another cluster, or there is no room for the copy.
+		another cluster, a running member refuses TLS, a survivor has stopped meanwhile, or there is no room for the copy.
 
 *invitation* _ACTION_ [_ID_|_NAME_]
 	Manages invitations. The actions are:

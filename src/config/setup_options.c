@@ -52,6 +52,7 @@ int setup_options_load(struct setup_options *ret, const char *name, const char *
         return r != 0 ? r : (int)failure->code;
     strcpy(ret->data_directory, options->data_directory);
     strcpy(ret->peer_address, options->advertise_peers);
+    strcpy(ret->client_address, options->advertise_clients);
     find_endpoint(options, ret->endpoint);
     ret->lifetime_ms = options->certificate_lifetime;
     ret->renews_certificate = options->signing_directory[0];

@@ -9,11 +9,12 @@
 
 struct setup_options {
     char data_directory[PATH_MAX];
-    char endpoint[ADDRESS_MAX + 1];     /* at which its own machine reaches the node */
-    char peer_address[ADDRESS_MAX + 1]; /* the advertised one */
-    uint64_t lifetime_ms;               /* of certificates */
-    bool renews_certificate;            /* it has SigningDirectory= */
-    bool admits_strangers;              /* clients without a certificate may connect */
+    char endpoint[ADDRESS_MAX + 1];       /* at which its own machine reaches the node */
+    char peer_address[ADDRESS_MAX + 1];   /* the advertised one */
+    char client_address[ADDRESS_MAX + 1]; /* likewise */
+    uint64_t lifetime_ms;                 /* of certificates */
+    bool renews_certificate;              /* it has SigningDirectory= */
+    bool admits_strangers;                /* clients without a certificate may connect */
 };
 
 /*

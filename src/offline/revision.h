@@ -12,8 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Leaves half of the integers that a JSON number can hold exactly. */
-#define REVISION_MINIMUM_MAX (UINT64_C(1) << 52)
+#include "base/revision_limit.h"
 
 struct revision_options {
     uint64_t now_us;  /* since 1970 */

@@ -51,6 +51,7 @@ unit_tests = [
   {'folder': 'base', 'names': ['file'], 'link': [support['directories'], lib_base]},
 
   {'folder': 'client', 'names': ['client', 'client_bus', 'client_tcp'], 'link': client_libraries, 'dependencies': client_dependencies},
+  {'folder': 'client', 'names': ['plan'], 'link': client_libraries, 'dependencies': client_dependencies},
   {'folder': 'client', 'names': ['bench'], 'link': [lib_bench, client_libraries], 'dependencies': client_dependencies},
 
   {

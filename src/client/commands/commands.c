@@ -46,7 +46,8 @@ const struct command commands[] = {
      "With --restore, the cluster starts with the data of a backup or an archive. With the saved CA "
      "in --authority, applications keep their certificates. --force sets existing data aside.",
      OPTIONS(OPTIONS_OF_NEW_NODE, OPTION_NODE_NAME, OPTION_LIFETIME, OPTION_DIRECTORY,
-             OPTION_RESTORE, OPTION_RESTORE_UNTIL, OPTION_SAVED_AUTHORITY, OPTION_FORCE),
+             OPTION_RESTORE, OPTION_RESTORE_UNTIL, OPTION_SAVED_AUTHORITY, OPTION_RESTORE_MINIMUM,
+             OPTION_CONTINUE_REVISIONS, OPTION_FORCE),
      0, 0, run_init, GROUP_SETUP,
      .examples = "raftkvctl init\n"
                  "raftkvctl init --restore=/srv/raftkv.backup --authority=/srv/authority\n"

@@ -202,6 +202,10 @@ OPTION(OPTION_RESTORE, const char *, restore, parse_path, "restore", "PATH",
        "Start with the data of this backup or archive", .exact = true)
 OPTION(OPTION_RESTORE_UNTIL, struct point, restore_until, parse_point, "until", "POINT",
        "Restore an archive as of this revision or time", .exact = true)
+OPTION(OPTION_RESTORE_MINIMUM, uint64_t, restore_minimum, parse_number, "min-revision", "N",
+       "Make the restored cluster's new revisions higher than this", .exact = true)
+OPTION(OPTION_CONTINUE_REVISIONS, bool, continue_revisions, parse_flag, "continue-revisions", NULL,
+       "Start just above the revision of the restored data", .exact = true)
 OPTION(OPTION_SAVED_AUTHORITY, const char *, saved_authority, parse_path, "authority", "DIR",
        "Saved copy of the old cluster's /etc/raftkv/authority", .exact = true)
 OPTION(OPTION_INVITEE, const char *, invitee, parse_text, "user", "NAME",

@@ -147,7 +147,7 @@ static void inherit_port(struct node_addresses *addresses, struct port port) {
     if (is_free(addresses, &port))
         add_port(addresses, &port);
     else
-        warning("Other members have port %u in Listen%s=, but here it is in "
+        warning("The cluster has port %u in Listen%s=, but here it is in "
                 "use. Choose another in the node's configuration.",
                 port.number, port.name);
 }

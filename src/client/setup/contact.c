@@ -45,10 +45,21 @@ static int add_certificate(struct tls_contents *contents, const struct authority
     return 0;
 }
 
+/* Before a restore, the machine may have nothing but a CA. */
+static const char *choose_directory(const struct new_node *node) {
+    const struct arguments *arguments = node->task->arguments;
+
+    if (node->task->command != SETUP_RESTORE ||
+        certificate_file_refuse(node->marker.directory, FILE_AUTHORITIES, NULL) != 0)
+        return node->marker.directory;
+    return arguments->saved_authority ?: authority_directory(arguments);
+}
+
 /* The certificate in the directory of a node with the CA expires, as its renewals are elsewhere. */
 static int load_credentials(const struct new_node *node, const struct authority *spare,
                             struct tls_credentials **ret, struct failure *failure) {
-    const char *directory = node->marker.directory;
+    const char *directory = choose_directory(node);
+    bool is_of_node = directory == node->marker.directory;
     _cleanup_free_ char *trusted = certificate_path(directory, FILE_AUTHORITIES);
     _cleanup_free_ char *certificate = certificate_path(directory, FILE_CERTIFICATE);
     _cleanup_free_ char *key = certificate_path(directory, FILE_KEY);
@@ -60,8 +71,9 @@ static int load_credentials(const struct new_node *node, const struct authority 
 
     if (certificate_file_refuse(directory, FILE_AUTHORITIES, NULL) == 0)
         return tls_credentials_of_user(NULL, ret, failure);
-    if (node->options.renews_certificate &&
-        authority_load(authority_directory(node->task->arguments), &authority, failure) == 0)
+    if ((node->options.renews_certificate || !is_of_node) &&
+        authority_load(is_of_node ? authority_directory(node->task->arguments) : directory,
+                       &authority, failure) == 0)
         signer = &authority;
     if (!signer) {
         files.certificate = certificate;
@@ -79,10 +91,15 @@ static const char *identify(struct tcp_stream *stream, const struct tls_credenti
     struct certificate_text key_id;
 
     stream->tls = tls_new(credentials, &(struct tls_options){.role = TLS_DIALS_NODE});
-    while (!tls_is_open(stream->tls))
-        if (tcp_stream_exchange(stream, deadline) < 0)
+    while (!tls_is_open(stream->tls)) {
+        int r = tcp_stream_exchange(stream, deadline);
+
+        contact->is_running |= r > 0 || r == -EPROTO;
+        if (r < 0)
             return stream->reason;
-    if (!member_name_matches_certificate(contact->name, tls_peer_name(stream->tls)))
+    }
+    if (contact->name[0] &&
+        !member_name_matches_certificate(contact->name, tls_peer_name(stream->tls)))
         return "it has the certificate of another node";
     key_id = certificate_key_id(tls_peer_certificate(stream->tls));
     if (contact->key_id.text[0] && strcmp(contact->key_id.text, key_id.text) != 0)
@@ -100,6 +117,7 @@ int contact_call(const struct new_node *node, const struct authority *spare,
     const char *reason = NULL;
     int r = load_credentials(node, spare, &credentials, failure);
 
+    contact->is_running = false;
     if (r != 0)
         return r;
     if (tcp_stream_open(&stream, contact->address, CONNECT_MS, CONNECT_MS, deadline) < 0)
@@ -108,8 +126,11 @@ int contact_call(const struct new_node *node, const struct authority *spare,
         reason = identify(&stream, credentials, contact, deadline);
     else if (contact->key_id.text[0])
         reason = "this machine's TLS files are gone";
-    if (!reason)
-        return direct_call(&stream, contact->address, request, deadline, ret, failure);
+    if (!reason) {
+        r = direct_call(&stream, contact->address, request, deadline, ret, failure);
+        contact->is_running |= r >= 0;
+        return r;
+    }
     failure_set(failure, ERROR_UNAVAILABLE, "%s: %s.", contact->address, reason);
     return -EHOSTUNREACH;
 }

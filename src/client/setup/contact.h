@@ -7,9 +7,10 @@
 #include "client/setup/new_node.h"
 
 struct contact {
-    char name[MEMBER_NAME_MAX + 1];
-    char address[ADDRESS_MAX + 1]; /* of its client port */
+    char name[MEMBER_NAME_MAX + 1]; /* empty: any node */
+    char address[ADDRESS_MAX + 1];  /* of its client port */
     bool is_voter;
+    bool is_running; /* the last call has reached a server, even if TLS has failed */
     /* The first call with TLS sets it. Later ones send nothing to the holder of another key. */
     struct certificate_text key_id;
 };

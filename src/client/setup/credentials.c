@@ -31,23 +31,35 @@ bool credentials_trust(const char *directory, const struct invitation_token *tok
     return false;
 }
 
-bool credentials_are_leftover(const struct task *task, const char *directory) {
+enum own_certificate credentials_examine(struct task *task, const char *directory) {
     _cleanup_(certificate_summary_deinit) struct certificate_summary summary = {0};
     _cleanup_(authority_deinit) struct authority authority = {0};
     _cleanup_(certificate_free) X509 *certificate = NULL;
     struct failure ignored;
     struct terms terms;
+    bool is_administrator;
 
+    hazard_set_subject(task, HAZARD_USER_CERTIFICATE, "%s", directory);
+    hazard_set_subject(task, HAZARD_FOREIGN_CERTIFICATE, "%s", directory);
+    if (certificate_file_refuse(directory, FILE_CERTIFICATE, NULL) == 0)
+        return OWN_NONE;
     if (certificate_load(directory, &certificate, &ignored) != 0)
-        return task->arguments->force &&
-               certificate_file_refuse(directory, FILE_CERTIFICATE, NULL) != 0;
+        return OWN_FOREIGN;
+    certificate_summarize(certificate, &summary);
+    is_administrator = strcmp(summary.identity.name, ADMINISTRATOR) == 0;
     if (authority_load(authority_directory(task->arguments), &authority, &ignored) == 0 &&
         certificate_is_signed_by(certificate, authority.certificate))
-        return false;
-    certificate_summarize(certificate, &summary);
+        return is_administrator ? OWN_ADMINISTRATOR : OWN_USER;
     terms = certificate_terms(certificate, 0);
-    return task->arguments->force || (terms.renewable && terms.invitation == 0 &&
-                                      strcmp(summary.identity.name, ADMINISTRATOR) == 0);
+    return is_administrator && terms.renewable && terms.invitation == 0 ? OWN_LEFTOVER
+                                                                        : OWN_FOREIGN;
+}
+
+bool credentials_are_leftover(struct task *task, const char *directory) {
+    enum own_certificate own = credentials_examine(task, directory);
+
+    return own == OWN_LEFTOVER ||
+           (own == OWN_FOREIGN && (task->announced & HAZARD(FOREIGN_CERTIFICATE)));
 }
 
 /* The certificate comes last: it is what makes a client use the key. */
@@ -137,7 +149,7 @@ int credentials_request(struct task *task, const struct invitation_token *token,
         return r;
     r = use_invitation(task, token, marker->key, identity, peer_address, ret);
     /* After any other error the token may have been used, and then works only with this key. */
-    if (!marker->is_resumed && (r < 0 || r == ERROR_PERMISSION_DENIED))
+    if (marker->left_by != SETUP_JOIN && (r < 0 || r == ERROR_PERMISSION_DENIED))
         marker_remove(task, marker, identity->kind);
     return r;
 }

@@ -4,6 +4,7 @@
 #include "base/cluster/invitation_token.h"
 #include "base/user_name.h"
 #include "client/setup/marker.h"
+#include "client/setup/plan.h"
 
 #define INVITE_AGAIN \
     "These users need \"raftkvctl invite --user=NAME\", and \"join --force\" on their machines: "
@@ -14,9 +15,10 @@
 bool credentials_exist(const char *directory);
 /* Whether the directory's ca.crt has the CA of the token. */
 bool credentials_trust(const char *directory, const struct invitation_token *token);
-/* Whether root's certificate is not of this machine's CA, and may be set aside: an earlier init or
- * join has left it, as after a purge, or --force was given. */
-bool credentials_are_leftover(const struct task *task, const char *directory);
+/* Compares the caller's certificate with this machine's CA. */
+enum own_certificate credentials_examine(struct task *task, const char *directory);
+/* Once the machine has its CA: whether the caller's certificate is to be set aside. */
+bool credentials_are_leftover(struct task *task, const char *directory);
 
 /* Certifies a key with this machine's CA, and writes both to the directory. The certificate is
  * renewable. */

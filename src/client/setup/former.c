@@ -74,19 +74,16 @@ static int is_moved(const struct dirent *entry) {
 
 /* The name changes only when the node starts, so a repeated command goes on in the same place.
  * A copy has a place of its own, because the same data may be moved later. */
-static int choose_place(const struct new_node *node, bool copies, char **ret) {
-    const char *directory = node->options.data_directory;
-    _cleanup_free_ char *path = xasprintf("%s/" DIRECTORY_IDENTITY, directory), *text = NULL;
-    uint64_t member = 0, incarnation;
-    int r = task_read(node->task, path, &text);
+static int choose_place(struct new_node *node, bool copies, char **ret) {
+    const struct data_identity *data = &node->data;
+    int r = new_node_examine_data(node);
 
     if (r != 0)
         return r;
-    if (!text || store_text_get_number(text, "member", &member) < 0 ||
-        store_text_get_number(text, "incarnation", &incarnation) < 0)
-        incarnation = (uint64_t)time(NULL);
     *ret = xasprintf("%s/" DATA_FILE_FORMER "/%016" PRIx64 "-%016" PRIx64 "-%" PRIu64 "%s",
-                     directory, node->cluster_id, member, incarnation, copies ? "-copy" : "");
+                     node->options.data_directory, data->cluster_id, data->member_id,
+                     data->member_id != 0 ? data->incarnation : (uint64_t)time(NULL),
+                     copies ? "-copy" : "");
     return 0;
 }
 

@@ -5,9 +5,11 @@
  * certificate, and the administrator has the only one.
  */
 #include <inttypes.h>
+#include <signal.h>
 #include <unistd.h>
 
 #include "base/address.h"
+#include "base/revision_limit.h"
 #include "base/without_const.h"
 #include "client/certificates/issuer.h"
 #include "client/setup/credentials.h"
@@ -16,24 +18,18 @@
 #include "client/setup/machine.h"
 #include "client/setup/new_node.h"
 #include "client/setup/setup.h"
-#include "config/local_nodes.h"
 #include "config/parser.h"
 
 enum { CALLER_WAIT_MS = 2200 }; /* members dial a missing peer at least every 2 s */
 
 /* ---- the name ---- */
 
-static char *find_configured(void) {
-    _cleanup_free_ struct local_node *nodes = NULL;
-
-    return local_nodes_list(&nodes) == 1 ? xstrdup(nodes[0].name) : NULL;
-}
-
 /* A second node needs --name, so that repeating the command never creates a second cluster. */
 static int choose_name(struct task *task) {
-    task->name = task->arguments->name ? xstrdup(task->arguments->name) : marker_find_node();
-    if (!task->name)
-        task->name = find_configured();
+    int r = new_node_choose(task);
+
+    if (r != 0)
+        return r;
     if (!task->name)
         task->name = new_node_find_waiting();
     if (task->name)
@@ -45,88 +41,44 @@ static int choose_name(struct task *task) {
                        "The host name \"%s\" is not suitable for a node. Use --name=.", task->name);
 }
 
-/* ---- files ---- */
-
-static bool is_our_administrator(const struct task *task, const char *directory) {
-    _cleanup_(certificate_summary_deinit) struct certificate_summary summary = {0};
-    _cleanup_(issuer_close) struct issuer issuer = ISSUER_NULL;
-    _cleanup_(certificate_free) X509 *certificate = NULL;
-    struct failure ignored;
-
-    if (certificate_load(directory, &certificate, &ignored) != 0 ||
-        issuer_open(&issuer, authority_directory(task->arguments), &ignored) != 0)
-        return false;
-    certificate_summarize(certificate, &summary);
-    return issuer_has_signed(&issuer, certificate) &&
-           strcmp(summary.identity.name, ADMINISTRATOR) == 0;
-}
-
-/* Unless an earlier run has left them, existing files are the administrator's own. */
-static int check_files(struct new_node *node) {
-    struct task *task = node->task;
-    const char *authority = authority_directory(task->arguments);
-    bool is_new = !node->marker.is_resumed;
-
-    if (node->has_data && (is_new || !node->text))
-        return new_node_refuse_data(node);
-    if (is_new && new_node_was_created_by(node, NULL))
-        return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
-                           "Node %s was set up before, and has lost its data. To get it back, "
-                           "remove the member from its cluster and invite it again. To create a "
-                           "new cluster, move %s away first.",
-                           task->name, node->file);
-    if (node->text && (is_new || !new_node_was_created_by(node, "init")))
-        return new_node_refuse_file(node, node->file);
-    if (is_new && credentials_exist(node->marker.directory))
-        return new_node_refuse_file(node, node->marker.directory);
-    if (is_new && access(authority, F_OK) == 0)
-        return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
-                           "%s already exists, so nothing was changed. init creates a new CA, and "
-                           "gives its key to all nodes. Move that directory away first.",
-                           authority);
-    return 0;
-}
-
-static int check_administrator(struct new_node *node, const char *own_directory) {
-    struct task *task = node->task;
-
-    if (certificate_file_refuse(own_directory, FILE_CERTIFICATE, NULL) != 0 &&
-        !is_our_administrator(task, own_directory) &&
-        !credentials_are_leftover(task, own_directory))
-        return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
-                           "%s already has a certificate, so nothing was changed. Move it away, or "
-                           "choose a directory for the administrator's with --directory=.",
-                           own_directory);
-    if (node->options.admits_strangers)
-        return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
-                           "AllowPlain= or ClientCertificates= would let anyone use the cluster "
-                           "before access control is on. Set them after init has finished.");
-    return 0;
-}
+/* ---- the survey ---- */
 
 /* A reinstalled machine has no trace of its cluster, but the other members keep dialling it. */
-static int check_callers(struct new_node *node) {
+static char *await_caller(const struct new_node *node) {
     const char *advertised = node->addresses.peer_address, *hosts = node->addresses.listened_hosts;
-    _cleanup_free_ char *address = NULL, *caller = NULL;
-    struct task *task = node->task;
+    _cleanup_free_ char *address = NULL;
 
-    if (node->marker.is_resumed || task->arguments->force || address_is_loopback(advertised))
-        return 0;
+    if (address_is_loopback(advertised))
+        return NULL;
     if (hosts ? strcmp(hosts, node->addresses.advertised_host) == 0 : *advertised == '[')
         address = xstrdup(advertised);
     else
         address = xasprintf("0.0.0.0%s", strrchr(advertised, ':'));
-    caller = machine_await_caller(address, CALLER_WAIT_MS);
-    if (!caller)
-        return 0;
-    return failure_set(
-        &task->failure, ERROR_ALREADY_EXISTS,
-        "%s is calling this machine's peer port, so a cluster probably counts it as "
-        "a member. Nothing was changed. To return to that cluster, run \"raftkvctl "
-        "member remove %s\" and \"raftkvctl invite\" there, or \"raftkvctl recover\" "
-        "if it has no majority. To create a second cluster, use --force.",
-        caller, task->name);
+    return machine_await_caller(address, CALLER_WAIT_MS);
 }
+
+static int examine(struct restore *restore, const char *own_directory) {
+    struct new_node *node = restore->node;
+    struct survey *survey = &node->survey;
+    struct task *task = node->task;
+    bool restores = task->command == SETUP_RESTORE;
+    _cleanup_free_ char *caller = NULL;
+    int r;
+
+    survey->own = credentials_examine(task, own_directory);
+    r = (restores ? restore_examine_source(restore) : 0) ?: new_node_choose_addresses(node, NULL);
+    if (r != 0 || plan_make(task->command, survey).steps == 0)
+        return r;
+    if (survey->unfinished == SETUP_NONE || survey->unfinished == SETUP_RECOVER)
+        caller = await_caller(node);
+    survey->is_called = caller;
+    hazard_set_subject(task, HAZARD_CALLED, "%s", caller ?: "");
+    if (restores)
+        restore_examine_cluster(restore, own_directory, caller);
+    return 0;
+}
+
+/* ---- files ---- */
 
 static int create_authority(struct task *task) {
     _cleanup_(certificate_free) X509 *certificate = NULL;
@@ -143,9 +95,8 @@ static int create_authority(struct task *task) {
     return authority_share(directory, &task->failure);
 }
 
-static int write_files(struct new_node *node, const char *own_directory) {
+static int write_files(struct new_node *node, const char *own_directory, uint64_t lifetime_ms) {
     struct task *task = node->task;
-    uint64_t lifetime_ms = task->arguments->lifetime_ms;
     int64_t lifetime = (int64_t)((lifetime_ms ? lifetime_ms : node->options.lifetime_ms) / 1000);
     int r = marker_create(task, &node->marker, CERTIFICATE_NODE);
 
@@ -178,7 +129,7 @@ static int create_cluster(struct task *task, struct transport *transport) {
 }
 
 /* The first role requires an administrator with a password. Nobody needs to know it: root can set
- * another one over D-Bus. */
+ * another one over D-Bus. A node that cannot hash it, as in FIPS mode, stores a locked one. */
 static int create_administrator(struct task *task, struct transport *transport) {
     Raftkv__V1__SetUserRequest set_user;
     Raftkv__V1__SetRoleRequest set_role = RAFTKV__V1__SET_ROLE_REQUEST__INIT;
@@ -200,7 +151,13 @@ static int create_administrator(struct task *task, struct transport *transport) 
     r = transport_call_checked(transport, REQUEST_OF(SET_USER, set_user, &set_user), NULL,
                                &task->failure);
     password_free(password);
-    if (r == 0)
+    if (r == ERROR_UNSUPPORTED) {
+        set_user.password = without_const("");
+        set_user.only_new = user.has_password = true;
+        r = transport_call_checked(transport, REQUEST_OF(SET_USER, set_user, &set_user), NULL,
+                                   &task->failure);
+    }
+    if (r == 0 || r == ERROR_ALREADY_EXISTS)
         r = transport_call_checked(transport, REQUEST_OF(SET_ROLE, set_role, &set_role), NULL,
                                    &task->failure);
     if (r == 0)
@@ -223,34 +180,67 @@ static int set_up_cluster(struct new_node *node, const char *own_directory) {
     return r;
 }
 
+/* ---- a cluster that may be left open ---- */
+
+static volatile sig_atomic_t may_be_open;
+
+static void warn_if_open(void) {
+    static const char text[] =
+        "raftkvctl: warning: Access control may still be off, so every certificate of this CA can "
+        "administer the cluster. Repeat this command before you invite anyone.\n";
+
+    if (may_be_open && write(STDERR_FILENO, text, sizeof text - 1) > 0)
+        may_be_open = false;
+}
+
+static void end_by_signal(int number) {
+    warn_if_open();
+    raise(number);
+}
+
+static void expect_open_cluster(void) {
+    static const int numbers[] = {SIGHUP, SIGINT, SIGPIPE, SIGTERM};
+    const struct sigaction action = {.sa_handler = end_by_signal, .sa_flags = (int)SA_RESETHAND};
+    struct sigaction old;
+
+    may_be_open = true;
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+        if (sigaction(numbers[i], NULL, &old) == 0 && old.sa_handler != SIG_IGN)
+            sigaction(numbers[i], &action, NULL);
+}
+
 /* ---- the command ---- */
 
 static int set_up(struct new_node *node, const char *own_directory) {
     struct task *task = node->task;
     bool restores = task->arguments->restore;
+    _cleanup_(restore_deinit) struct restore restore = {.node = node};
+    uint64_t lifetime_ms = task->arguments->lifetime_ms;
     int r;
 
-    if (!restores && node->has_data && !node->marker.is_resumed &&
-        new_node_was_created_by(node, "init")) {
-        r = new_node_plan(node, NULL);
-        if (r == 0)
-            task_report(task, "Node %s is already set up; nothing was changed.", task->name);
+    if (node->survey.unfinished == SETUP_INIT && node->survey.data != DATA_NONE)
+        expect_open_cluster();
+    r = new_node_decide(node, examine(&restore, own_directory));
+    if (r != 0)
         return r;
+    if (node->plan.steps == 0) {
+        task_report(task, "Node %s is already set up; nothing was changed.", task->name);
+        return 0;
     }
-    r = restores ? restore_check(node) : check_files(node);
-    if (r == 0)
-        r = check_administrator(node, own_directory);
-    if (r == 0)
-        r = new_node_plan(node, NULL) ?: check_callers(node);
-    if (r == 0)
-        r = write_files(node, own_directory);
-    if (r == 0 && restores)
+    if (node->plan.steps & STEP_WRITE_DATA)
+        restore_begin(&restore);
+    if (restores)
+        restore_inherit_settings(&restore, &lifetime_ms);
+    r = write_files(node, own_directory, lifetime_ms);
+    if (r == 0 && (node->plan.steps & STEP_WRITE_DATA))
         r = restore_data(node);
     if (r == 0)
         r = new_node_start(node);
     if (r != 0 || task->awaits)
         return r;
+    expect_open_cluster();
     r = restores ? restore_report(node, own_directory) : set_up_cluster(node, own_directory);
+    may_be_open = r != 0;
     if (r == 0)
         r = credentials_keep_renewed(task, own_directory);
     if (r == 0)
@@ -272,7 +262,14 @@ int run_init(struct invocation *invocation, const struct arguments *arguments) {
     if (!arguments->restore &&
         arguments_have_any(arguments, OPTIONS(OPTION_SAVED_AUTHORITY, OPTION_RESTORE_UNTIL)))
         return fail_usage(invocation, "--authority and --until require --restore=PATH.");
-    task_init(&task, invocation);
+    if (!arguments->restore &&
+        arguments_have_any(arguments, OPTIONS(OPTION_RESTORE_MINIMUM, OPTION_CONTINUE_REVISIONS)))
+        return fail_usage(invocation,
+                          "--min-revision and --continue-revisions require --restore=PATH.");
+    if (arguments->given[OPTION_RESTORE_MINIMUM] &&
+        (arguments->restore_minimum == 0 || arguments->restore_minimum > REVISION_MINIMUM_MAX))
+        return fail_usage(invocation, "--min-revision must be a number from 1 to 2^52.");
+    task_init(&task, invocation, arguments->restore ? SETUP_RESTORE : SETUP_INIT);
     r = arguments->lifetime_ms ? setup_options_check_lifetime(arguments->lifetime_ms, &task.failure)
                                : 0;
     if (r == 0)
@@ -285,5 +282,6 @@ int run_init(struct invocation *invocation, const struct arguments *arguments) {
         r = new_node_open(&node, &task);
     if (r == 0)
         r = set_up(&node, own_directory);
+    warn_if_open();
     return task_end(&task, r);
 }

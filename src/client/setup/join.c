@@ -56,7 +56,7 @@ int run_join(struct invocation *invocation, const struct arguments *arguments) {
     if (!arguments->positional[0] == !arguments->file)
         return fail_usage(invocation,
                           "join takes either a TOKEN, \"-\" for standard input, or --file=PATH.");
-    task_init(&task, invocation);
+    task_init(&task, invocation, SETUP_JOIN);
     r = read_token(&task, &token);
     if (r != 0)
         return task_end(&task, r);

@@ -17,73 +17,36 @@
 /* In the marker, since the data that has allowed it is moved first. */
 #define REPLACES_FILES "replaces=yes\n"
 
-static bool has_old_data(const struct new_node *node, const struct invitation_token *token) {
-    return node->has_data &&
-           (node->cluster_id != token->cluster_id || !marker_key_is_installed(&node->marker));
-}
-
-/*
- * A token of the same cluster shows that the node was removed, and one of the same CA that the
- * cluster was recovered or restored. That may have been a test, so a live cluster is left alone.
- */
-static int check_old_data(struct new_node *node, const struct invitation_token *token) {
-    struct survivors survivors = {0};
-    struct task *task = node->task;
-
-    if (!new_node_was_created_by(node, NULL))
-        return new_node_refuse_data(node);
-    if (task->arguments->force || node->cluster_id == token->cluster_id)
-        return 0;
-    if (!credentials_trust(node->marker.directory, token))
-        return failure_set(
-            &task->failure, ERROR_ALREADY_EXISTS,
-            "Node %s already has data of cluster %016" PRIx64 ", but the token is "
-            "for another cluster, with another CA. Nothing was changed. If init has "
-            "run on a reinstalled machine, that cluster is empty: invite the machine "
-            "from here instead. To change clusters, use --force, which sets this "
-            "node's data aside.",
-            task->name, node->cluster_id);
-    survivors_find(&survivors, node);
-    if (!survivors.has_majority && !(survivors.leader[0] && survivors.members.count == 1))
-        return 0;
-    return failure_set(
-        &task->failure, ERROR_ALREADY_EXISTS,
-        "The token is for another cluster, and the cluster %016" PRIx64
-        " of %s still has a majority. Nothing was changed, because it may have newer "
-        "writes. To change clusters, use --force, which sets this node's data aside.",
-        node->cluster_id, task->name);
-}
-
 static bool has_other_authority(const char *directory, const struct invitation_token *token) {
     return !credentials_trust(directory, token) &&
            (certificate_file_refuse(directory, FILE_AUTHORITIES, NULL) != 0 ||
             certificate_file_refuse(directory, FILE_AUTHORITY_KEY, NULL) != 0);
 }
 
-/* A node that joins again keeps its configuration. Its cluster may have replaced the CA since. */
-static int check_files(struct new_node *node, const struct invitation_token *token) {
+static int examine(struct new_node *node, const struct invitation_token *token,
+                   const char *own_directory) {
+    _cleanup_(survivors_deinit) struct survivors survivors = {.cluster_id = node->data.cluster_id};
+    struct survey *survey = &node->survey;
     struct task *task = node->task;
-    const char *directory = node->marker.directory;
-    const char *authority = authority_directory(task->arguments);
-    bool replaces = task->arguments->force || node->cluster_id == token->cluster_id ||
-                    (node->marker.is_resumed && strcmp(node->marker.notes, REPLACES_FILES) == 0);
-    bool is_known = replaces || node->marker.is_resumed || credentials_trust(directory, token);
-    int r = has_old_data(node, token) ? check_old_data(node, token) : 0;
 
-    if (r != 0)
-        return r;
-    if (node->text && (!is_known || !new_node_was_created_by(node, NULL)))
-        return new_node_refuse_file(node, node->file);
-    if (!node->text && !node->marker.is_resumed && credentials_exist(directory))
-        return new_node_refuse_file(node, directory);
-    if (has_other_authority(authority, token) && !(replaces && new_node_is_alone(node)))
-        return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
-                           "%s holds the CA of another cluster, so nothing was changed. Move it "
-                           "away first.",
-                           authority);
-    if (replaces && !node->marker.notes)
-        node->marker.notes = xstrdup(REPLACES_FILES);
-    return 0;
+    survey->is_of_token = node->data.cluster_id == token->cluster_id;
+    survey->data_is_new &= survey->is_of_token;
+    survey->trusts_token = credentials_trust(node->marker.directory, token);
+    survey->is_voter =
+        survey->is_of_token && survey->unfinished != SETUP_JOIN && new_node_is_voter(node);
+    survey->was_replacing = node->marker.notes && strcmp(node->marker.notes, REPLACES_FILES) == 0;
+    if (has_other_authority(authority_directory(task->arguments), token))
+        survey->authority = CA_OTHER;
+    if (own_directory)
+        survey->own = credentials_examine(task, own_directory);
+    /* The token's CA will be that of the machine. */
+    if (survey->own != OWN_NONE && survey->own != OWN_LEFTOVER && survey->authority != CA_SAME)
+        survey->own = credentials_trust(own_directory, token) ? OWN_USER : OWN_FOREIGN;
+    if (survey->data != DATA_NONE && !survey->is_of_token)
+        survivors_find(&survivors, node);
+    if (survey->is_voter && !survey->has_file)
+        return 0;
+    return new_node_choose_addresses(node, token->addresses[0]);
 }
 
 /* A node that has missed the end of a rotation has the right CA, but trusts the old one too. */
@@ -95,10 +58,10 @@ static int set_aside(struct new_node *node, const struct invitation_token *token
     bool is_outdated = has_other_authority(directory, token) ||
                        rotation_load(&rotation, directory, &task->failure) != 0 ||
                        rotation_is_unfinished(&rotation);
-    int r = node->has_data ? former_move_data(node) : 0;
+    int r = node->plan.steps & STEP_MOVE_DATA ? former_move_data(node) : 0;
 
     if (r == 0 &&
-        (has_other_authority(authority, token) || (is_outdated && new_node_is_alone(node))))
+        (has_other_authority(authority, token) || (is_outdated && !node->survey.has_other_node)))
         r = former_move_credentials(task, authority);
     return r == 0 && is_outdated ? former_move_credentials(task, directory) : r;
 }
@@ -127,7 +90,7 @@ static int check_peer_ports(struct new_node *node,
     for (size_t i = 0; i < cluster->n_members && r == 0; i++)
         r = check_peer_port(cluster->members[i], &task->failure);
     /* Without systemd the first run only writes files, for example to prepare an image. */
-    if (r == 0 || node->text || units_are_available())
+    if (r == 0 || node->survey.has_file || units_are_available())
         return r;
     warning("%s", task->failure.message);
     return 0;
@@ -169,7 +132,7 @@ static int write_files(struct new_node *node, const struct invitation_token *tok
     explicit_bzero(received->authority_key, strlen(received->authority_key));
     if (r == 0)
         r = save_members(node, token, received);
-    if (r != 0 || node->text)
+    if (r != 0 || node->survey.has_file)
         return r;
     node_addresses_inherit(node->task, &node->addresses, find_etcd_port(received),
                            received->metrics_port);
@@ -224,12 +187,12 @@ static int admit_root(struct new_node *node, const char *directory,
 
 static int become_voter(struct new_node *node, const struct invitation_token *token) {
     struct task *task = node->task;
-    int r = node->has_data && !has_old_data(node, token) ? 0 : write_files(node, token);
+    int r = node->plan.steps & STEP_WRITE_FILES ? write_files(node, token) : 0;
 
     if (r == 0)
         r = new_node_start(node);
     /* The token may have expired since it was added. */
-    if (r != 0 || task->awaits || (node->has_data && new_node_is_voter(node)))
+    if (r != 0 || task->awaits || (node->survey.data_is_new && new_node_is_voter(node)))
         return r;
     return add_voter(task, token);
 }
@@ -237,20 +200,17 @@ static int become_voter(struct new_node *node, const struct invitation_token *to
 static int set_up(struct new_node *node, const struct invitation_token *token,
                   const char *own_directory) {
     struct task *task = node->task;
-    int r;
+    int r = new_node_decide(node, examine(node, token, own_directory));
 
-    if (!node->marker.is_resumed && node->has_data && node->cluster_id == token->cluster_id &&
-        new_node_is_voter(node)) {
-        r = node->text ? new_node_plan(node, token->addresses[0]) : 0;
-        if (r == 0)
-            task_report(task, "Node %s has already joined; nothing was changed.", task->name);
+    if (r != 0)
         return r;
+    if (node->plan.steps == 0) {
+        task_report(task, "Node %s has already joined; nothing was changed.", task->name);
+        return 0;
     }
-    r = check_files(node, token);
-    if (r == 0)
-        r = new_node_plan(node, token->addresses[0]);
-    if (r == 0)
-        r = become_voter(node, token);
+    if (node->survey.authority == CA_OTHER && !node->marker.notes)
+        node->marker.notes = xstrdup(REPLACES_FILES);
+    r = become_voter(node, token);
     if (r != 0 || task->awaits)
         return r;
     r = own_directory ? admit_root(node, own_directory, token) : 0;

@@ -49,6 +49,19 @@ static bool is_from_token(const char *directory, const struct invitation_token *
            credentials_trust(directory, token);
 }
 
+static struct plan make_plan(struct task *task, const struct invitation_token *token,
+                             const struct marker *marker) {
+    const struct survey survey = {
+        .is_user = true,
+        .unfinished = marker->left_by,
+        .own = credentials_exist(marker->directory) ? OWN_USER : OWN_NONE,
+        .is_of_token = is_from_token(marker->directory, token),
+    };
+
+    hazard_set_subject(task, HAZARD_USER_KEY, "%s", marker->directory);
+    return plan_make(SETUP_JOIN, &survey);
+}
+
 /* The marker has no key afterwards if there was nothing to do. */
 static int write_files(struct task *task, const struct invitation_token *token,
                        struct marker *marker) {
@@ -56,19 +69,19 @@ static int write_files(struct task *task, const struct invitation_token *token,
     _cleanup_(response_free) Response *response = NULL;
     _cleanup_free_ char *endpoints = NULL;
     _cleanup_free_ char *directory = TAKE(marker->directory);
+    struct plan plan;
     int r = marker_load(task, directory, marker);
 
     if (r != 0)
         return r;
-    if (!marker->is_resumed && is_from_token(directory, token)) {
+    plan = make_plan(task, token, marker);
+    r = task_check(task, plan.hazards);
+    if (r != 0)
+        return r;
+    if (plan.steps == 0) {
         task_report(task, "User %s has already joined; nothing was changed.", task->name);
         return 0;
     }
-    if (!marker->is_resumed && !task->arguments->force && credentials_exist(directory))
-        return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
-                           "%s already has a key or certificate, so nothing was changed. Replace "
-                           "them with --force, or use --directory=.",
-                           directory);
     r = credentials_request(task, token, marker, &identity, NULL, &response);
     if (r == 0)
         r = credentials_install(task, marker, CERTIFICATE_USER, response->use_invitation);

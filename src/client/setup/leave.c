@@ -8,12 +8,13 @@
 
 #include "base/address.h"
 #include "base/cleanup.h"
-#include "base/store_text.h"
+#include "base/saved_endpoints.h"
 #include "client/certificates/renewal.h"
 #include "client/setup/credentials.h"
 #include "client/setup/new_node.h"
 #include "client/setup/removal.h"
 #include "client/setup/setup.h"
+#include "client/setup/survivors.h"
 #include "config/local_nodes.h"
 #include "config/parser.h"
 #include "tls/user.h"
@@ -21,13 +22,14 @@
 /* How long a node may take to record a removal whose response was lost. */
 enum { NOTICE_MS = 2000, POLL_INTERVAL_US = 50 * 1000 };
 
-enum membership { NOT_A_MEMBER, MEMBER, ONLY_VOTER, MEMBERSHIP_UNKNOWN };
+/* With these, the node is deleted although its cluster may still list it. */
+#define STAYS_LISTED (HAZARD(LOST_FILE) | HAZARD(LOST_DATA) | HAZARD(NODE_SILENT))
 
-struct plan {
+struct leaving {
     struct new_node node;
     const char *own_directory; /* may be NULL */
-    enum membership membership;
-    bool deletes_authority, deletes_own;
+    char *members;             /* client addresses; may be NULL */
+    bool removal_failed;
 };
 
 /* ---- a user ---- */
@@ -80,35 +82,25 @@ static int leave_as_user(struct task *task, const char *directory) {
 
 /* ---- the membership ---- */
 
-static bool was_removed(const struct new_node *node) {
-    _cleanup_free_ char *path = xasprintf("%s/" DIRECTORY_IDENTITY, node->options.data_directory);
-    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
-    struct failure ignored;
-    uint64_t index;
-
-    if (certificate_file_read(path, &text, &ignored) != 0)
-        return false;
-    buffer_append(&text, "", 1);
-    return store_text_get_number((const char *)text.data, "removed", &index) == 0;
+static bool was_removed(struct new_node *node) {
+    return new_node_examine_data(node) == 0 && node->survey.data == DATA_OF_REMOVED;
 }
 
-static enum membership find_membership(struct plan *plan) {
+static void ask_node(struct leaving *leaving) {
     Raftkv__V1__MembersRequest body = RAFTKV__V1__MEMBERS_REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
-    struct new_node *node = &plan->node;
+    struct new_node *node = &leaving->node;
     bool is_listed = false, has_other_voter = false;
 
-    if (node->marker.is_resumed || was_removed(node))
-        return NOT_A_MEMBER;
-    if (!node->has_data)
-        return marker_exists(node->marker.directory) ? NOT_A_MEMBER : MEMBERSHIP_UNKNOWN;
     /* Without the file, its address is not known. */
-    if (!node->text && !new_node_is_on_bus(node))
-        return MEMBERSHIP_UNKNOWN;
+    if (!node->survey.has_file && !new_node_is_on_bus(node))
+        return;
     body.stale = true;
-    if (new_node_call(&plan->node, plan->own_directory, REQUEST_OF(MEMBERS, members, &body),
-                      &response) != 0)
-        return was_removed(node) ? NOT_A_MEMBER : MEMBERSHIP_UNKNOWN;
+    if (new_node_call(node, leaving->own_directory, REQUEST_OF(MEMBERS, members, &body),
+                      &response) != 0) {
+        (void)new_node_examine_data(node); /* it may just have learnt of its removal */
+        return;
+    }
     for (size_t i = 0; i < response->members->n_members; i++) {
         const Raftkv__V1__Member *member = response->members->members[i];
 
@@ -116,49 +108,72 @@ static enum membership find_membership(struct plan *plan) {
             is_listed = true;
         else if (member->role == RAFTKV__V1__ROLE__ROLE_VOTER && !member->reserved)
             has_other_voter = true;
+        if (address_valid(member->client_address))
+            endpoint_list_add(&leaving->members, member->client_address);
     }
-    return is_listed && !has_other_voter ? ONLY_VOTER : MEMBER;
+    node->survey.answers = true;
+    if (is_listed && !has_other_voter)
+        node->survey.cluster = CLUSTER_ALONE;
 }
 
-static int check_membership(struct plan *plan) {
-    struct task *task = plan->node.task;
+/* Returns whether the node at this address signs certificates, and adds its members to the list. */
+static enum evidence ask_for_key(struct leaving *leaving, struct contact *contact) {
+    Raftkv__V1__RotateAuthorityRequest body = RAFTKV__V1__ROTATE_AUTHORITY_REQUEST__INIT;
+    struct new_node *node = &leaving->node;
+    _cleanup_(response_free) Response *status =
+                                          contact_status(node, contact, !node->survey.answers),
+                                      *response = NULL;
+    struct failure ignored;
+    int r;
 
-    plan->membership = find_membership(plan);
-    if (task->arguments->force || plan->membership == NOT_A_MEMBER || plan->membership == MEMBER)
-        return 0;
-    if (plan->membership == ONLY_VOTER)
-        return failure_set(&task->failure, ERROR_WOULD_LOSE_QUORUM,
-                           "%s is the only voter, so nothing was changed. To delete the cluster "
-                           "with all its keys, use --force.",
-                           task->name);
-    if (!plan->node.text)
-        return failure_set(&task->failure, ERROR_UNAVAILABLE,
-                           "%s is missing, so %s cannot leave its cluster, and nothing was "
-                           "changed. Restore the file, or run \"raftkvctl member remove %s\" on "
-                           "another node, stop this one, and use --force here.",
-                           plan->node.file, task->name, task->name);
-    return failure_set(&task->failure, ERROR_UNAVAILABLE,
-                       "%s %s, so it cannot leave its cluster, and nothing was changed. %s "
-                       "\"raftkvctl member remove %s\" on another node and use --force here.",
-                       task->name, plan->node.has_data ? "does not answer" : "has lost its data",
-                       plan->node.has_data ? "Start it, or run" : "Run", task->name);
+    if (!status || !status->status->self ||
+        strcmp(status->status->self->name, node->task->name) == 0)
+        return EVIDENCE_MISSING;
+    for (size_t i = 0; i < status->status->n_members; i++)
+        if (address_valid(status->status->members[i]->client_address))
+            endpoint_list_merge(&leaving->members, status->status->members[i]->client_address);
+    r = contact_call(node, NULL, contact, REQUEST_OF(ROTATE_AUTHORITY, rotate_authority, &body),
+                     &response, &ignored);
+    /* A release before 0.5.0 cannot tell, but join has given it the key. */
+    if (r != 0)
+        return r == ERROR_UNSUPPORTED ? EVIDENCE_FOR : EVIDENCE_MISSING;
+    return response->rotate_authority->authority.len > 0 ? EVIDENCE_FOR : EVIDENCE_AGAINST;
 }
 
-static int leave_cluster(struct plan *plan) {
+static enum evidence find_key_copy(struct leaving *leaving) {
+    enum evidence result = EVIDENCE_MISSING;
+
+    /* The list grows meanwhile. */
+    for (size_t done = 0; leaving->members && result != EVIDENCE_FOR;) {
+        const char *rest = leaving->members + done;
+        struct contact contact = {0};
+        enum evidence answer;
+
+        if (!address_list_next(&rest, contact.address))
+            break;
+        done = (size_t)(rest - leaving->members);
+        answer = ask_for_key(leaving, &contact);
+        if (answer != EVIDENCE_MISSING)
+            result = answer;
+    }
+    return result;
+}
+
+static int leave_cluster(struct leaving *leaving) {
     Raftkv__V1__RemoveServerRequest body;
-    struct task *task = plan->node.task;
+    struct task *task = leaving->node.task;
     uint64_t deadline;
     int r;
 
     raftkv__v1__remove_server_request__init(&body);
     body.name = task->name;
-    r = new_node_call(&plan->node, plan->own_directory,
+    r = new_node_call(&leaving->node, leaving->own_directory,
                       REQUEST_OF(REMOVE_SERVER, remove_server, &body), NULL);
     /* The node stops when it learns of its removal, which may be before it has responded. */
     deadline = transport_now() + NOTICE_MS;
-    while (r != 0 && !was_removed(&plan->node) && transport_left(deadline) > 0)
+    while (r != 0 && !was_removed(&leaving->node) && transport_left(deadline) > 0)
         usleep(POLL_INTERVAL_US);
-    if (r == 0 || was_removed(&plan->node)) {
+    if (r == 0 || was_removed(&leaving->node)) {
         task_report(task, "Removed %s from its cluster.", task->name);
         return 0;
     }
@@ -169,7 +184,7 @@ static int leave_cluster(struct plan *plan) {
         return r;
     }
     warning("%s", task->failure.message);
-    plan->membership = MEMBERSHIP_UNKNOWN;
+    leaving->removal_failed = true;
     return 0;
 }
 
@@ -203,30 +218,35 @@ static bool is_only_for(const struct new_node *node, const char *directory) {
             return false;
     }
     /* An unfinished init or join writes the CA before the node's files. */
-    if (count == 0 && !node->marker.is_resumed && !credentials_exist(node->marker.directory))
+    if (count == 0 && node->survey.unfinished != SETUP_LEAVE &&
+        !credentials_exist(node->marker.directory))
         return trust_same_authority(authority_directory(node->task->arguments), directory);
     return trust_same_authority(node->marker.directory, directory);
 }
 
-static void describe(const struct plan *plan) {
-    static const char *const effects[] = {
-        [NOT_A_MEMBER] = "is not in a cluster. This stops it",
-        [MEMBER] = "will be removed from its cluster. This also stops it",
-        [ONLY_VOTER] = "is the only voter, so ALL KEYS WILL BE LOST. This stops it",
-        [MEMBERSHIP_UNKNOWN] = "may still be a member, or even the only one. This stops it",
-    };
-    const struct new_node *node = &plan->node;
+static const char *describe_membership(const struct plan *plan) {
+    if (plan->steps & STEP_REMOVE_MEMBER)
+        return "will be removed from its cluster. This also stops it";
+    if (plan->hazards & HAZARD(ONLY_VOTER))
+        return "is the only voter, so ALL KEYS WILL BE LOST. This stops it";
+    if (plan->hazards & STAYS_LISTED)
+        return "may still be a member, or even the only one. This stops it";
+    return "is not in a cluster. This stops it";
+}
+
+static void describe(const struct leaving *leaving) {
+    const struct new_node *node = &leaving->node;
 
     fprintf(stderr,
             "%s %s, disables its units, and deletes:\n  its data in %s\n  %s\n"
             "  its key and certificate in %s\n",
-            node->task->name, effects[plan->membership], node->options.data_directory, node->file,
-            node->marker.directory);
-    if (plan->deletes_authority)
+            node->task->name, describe_membership(&node->plan), node->options.data_directory,
+            node->file, node->marker.directory);
+    if (node->plan.steps & STEP_DELETE_AUTHORITY)
         fprintf(stderr, "  the CA in %s; invitations and renewals need a copy on another node\n",
                 authority_directory(node->task->arguments));
-    if (plan->deletes_own)
-        fprintf(stderr, "  your key and certificate in %s\n", plan->own_directory);
+    if (node->plan.steps & STEP_DELETE_CERTIFICATE)
+        fprintf(stderr, "  your key and certificate in %s\n", leaving->own_directory);
 }
 
 static int stop_units(struct task *task) {
@@ -243,84 +263,79 @@ static int stop_units(struct task *task) {
 }
 
 /* The node's ca.crt shows which other directories are its cluster's, so it goes after them. */
-static int delete_files(struct plan *plan) {
-    struct new_node *node = &plan->node;
+static int delete_files(struct leaving *leaving) {
+    struct new_node *node = &leaving->node;
     struct task *task = node->task;
     const char *authority = authority_directory(task->arguments);
-    _cleanup_free_ char *file = xasprintf("%s.conf", task->name);
     _cleanup_close_ int lock = -1;
-    int r = lock_data(task, node->options.data_directory, plan->membership != ONLY_VOTER, &lock);
+    int r =
+        lock_data(task, node->options.data_directory, node->survey.cluster != CLUSTER_ALONE, &lock);
 
     if (r == 0)
         r = marker_create(task, &node->marker, CERTIFICATE_NODE);
     if (r == 0)
-        r = remove_data(task, node->options.data_directory);
-    if (r == 0 && plan->deletes_own)
-        r = forget_user(task, plan->own_directory);
-    if (r == 0 && plan->deletes_authority)
+        r = remove_data(node);
+    if (r == 0 && (node->plan.steps & STEP_DELETE_CERTIFICATE))
+        r = forget_user(task, leaving->own_directory);
+    if (r == 0 && (node->plan.steps & STEP_DELETE_AUTHORITY))
         r = remove_credentials(task, authority, "the CA");
-    if (r == 0 && plan->deletes_authority)
+    if (r == 0 && (node->plan.steps & STEP_DELETE_AUTHORITY))
         rmdir(authority);
     if (r == 0)
         r = remove_credentials(task, node->marker.directory, "the node's key and certificate");
     if (r == 0)
-        r = remove_own_configuration(task, CONFIG_DIRECTORY, file);
+        r = remove_file(task, node->file);
     return r != 0 ? r : marker_remove(task, &node->marker, CERTIFICATE_NODE);
 }
 
 /* ---- a node ---- */
 
-/* Whether init or join has written to this TLS directory of a node. */
-static bool is_from_setup(const char *directory) {
-    _cleanup_(certificate_free) X509 *certificate = NULL;
-    struct failure ignored;
+static int decide(struct leaving *leaving) {
+    struct new_node *node = &leaving->node;
+    const char *authority = authority_directory(node->task->arguments);
+    struct survey *survey = &node->survey;
 
-    return marker_exists(directory) ||
-           (certificate_load(directory, &certificate, &ignored) == 0 &&
-            certificate_is_of_node(certificate) && certificate_terms(certificate, 0).renewable);
+    survey->owns_authority = is_only_for(node, authority);
+    survey->owns_certificate = leaving->own_directory && is_only_for(node, leaving->own_directory);
+    if (survey->origin != NODE_FROM_SETUP || survey->unfinished == SETUP_LEAVE)
+        return new_node_decide(node, 0);
+    if (survey->data == DATA_OF_MEMBER)
+        ask_node(leaving);
+    survivors_add_saved(&leaving->members, node, leaving->own_directory);
+    if (survey->owns_authority && certificate_file_refuse(authority, FILE_AUTHORITY_KEY, NULL) != 0)
+        survey->key_copy = find_key_copy(leaving);
+    return new_node_decide(node, 0);
 }
 
-static int make_plan(struct plan *plan) {
-    struct new_node *node = &plan->node;
-    struct task *task = node->task;
+/* The member with the other copy may have left at the same time. */
+static int check_key_again(struct leaving *leaving) {
+    struct survey survey = leaving->node.survey;
 
-    if (!node->text && !is_from_setup(node->marker.directory))
-        return failure_set(&task->failure, ERROR_NOT_FOUND,
-                           "%s does not exist, and %s has no certificate from init or join, so "
-                           "nothing was changed.%s",
-                           node->file, node->marker.directory,
-                           node->has_data ? " The node has data. Use \"raftkvctl member remove\", "
-                                            "disable its unit, and move its files away. To "
-                                            "delete only a user's files, use --directory=."
-                                          : "");
-    if (node->text && !new_node_was_created_by(node, NULL))
-        return failure_set(&task->failure, ERROR_NOT_FOUND,
-                           "%s was not written by init or join, so nothing was changed. To remove "
-                           "another node, use \"raftkvctl member remove\", and disable its unit.",
-                           node->file);
-    plan->deletes_authority = is_only_for(node, authority_directory(task->arguments));
-    plan->deletes_own = plan->own_directory && is_only_for(node, plan->own_directory);
-    return check_membership(plan);
+    if (survey.key_copy != EVIDENCE_FOR)
+        return 0;
+    survey.key_copy = find_key_copy(leaving);
+    survey.data = DATA_OF_REMOVED;
+    return task_check(leaving->node.task, plan_make(SETUP_LEAVE, &survey).hazards);
 }
 
-static int leave_as_node(struct task *task, struct plan *plan) {
+static int leave_as_node(struct task *task, struct leaving *leaving) {
     int r = task_lock(task, CONFIG_DIRECTORY, CERTIFICATE_NODE);
 
     if (r == 0)
-        r = new_node_open(&plan->node, task);
+        r = new_node_open(&leaving->node, task);
     if (r == 0)
-        r = make_plan(plan);
+        r = decide(leaving);
     if (r == 0 && !task->arguments->yes)
-        describe(plan);
+        describe(leaving);
     if (r == 0)
         r = task_ask(task);
-    if (r == 0 && plan->membership == MEMBER)
-        r = leave_cluster(plan);
+    if (r == 0 && (leaving->node.plan.steps & STEP_REMOVE_MEMBER))
+        r = leave_cluster(leaving);
     if (r == 0)
-        r = stop_units(task);
+        r = stop_units(task) ?: check_key_again(leaving);
     if (r == 0)
-        r = delete_files(plan);
-    if (r == 0 && plan->membership == MEMBERSHIP_UNKNOWN)
+        r = delete_files(leaving);
+    if (r == 0 && (leaving->removal_failed || (leaving->node.plan.hazards & STAYS_LISTED)))
         task_report(task,
                     "If the cluster still lists %s, run \"raftkvctl member remove %s\" on another "
                     "node.",
@@ -330,76 +345,32 @@ static int leave_as_node(struct task *task, struct plan *plan) {
 
 /* ---- the command ---- */
 
-static int is_node_directory(const struct dirent *entry) {
-    _cleanup_free_ char *directory = xasprintf(CONFIG_DIRECTORY "/%s", entry->d_name);
-
-    return member_name_valid(entry->d_name) && is_from_setup(directory);
-}
-
-static int refuse_several(struct task *task, const char *first, const char *second) {
-    return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
-                       "This machine has several nodes, such as %s and %s. Choose one with "
-                       "--name=.",
-                       first, second);
-}
-
-/* The file has not been written yet, or was lost. */
-static int choose_node_without_file(struct task *task) {
-    struct dirent **entries = NULL;
-    int count = scandir(CONFIG_DIRECTORY, &entries, is_node_directory, alphasort), r = 0;
-
-    if (count > 1)
-        r = refuse_several(task, entries[0]->d_name, entries[1]->d_name);
-    else
-        task->name = count == 1 ? xstrdup(entries[0]->d_name) : local_node_without_file();
-    for (int i = 0; i < count; i++)
-        free(entries[i]);
-    free(entries);
-    return r;
-}
-
-/* Leaves the name NULL if the command is about a user. */
-static int choose_node(struct task *task) {
-    _cleanup_free_ struct local_node *nodes = NULL;
-    size_t count;
-
-    if (task->arguments->name) {
-        task->name = xstrdup(task->arguments->name);
-        return 0;
-    }
-    if (task->arguments->directory || access(CONFIG_DIRECTORY, W_OK) < 0)
-        return 0;
-    count = local_nodes_list(&nodes);
-    if (count > 1)
-        return refuse_several(task, nodes[0].name, nodes[1].name);
-    if (count == 0)
-        return choose_node_without_file(task);
-    task->name = xstrdup(nodes[0].name);
-    return 0;
+static bool is_about_user(const struct arguments *arguments) {
+    return !arguments->name && (arguments->directory || access(CONFIG_DIRECTORY, W_OK) < 0);
 }
 
 int run_leave(struct invocation *invocation, const struct arguments *arguments) {
     const struct identity user = {.kind = CERTIFICATE_USER};
     _cleanup_free_ char *own_directory = NULL;
-    struct plan plan = {0};
+    struct leaving leaving = {0};
     struct task task;
     int r;
 
     if (task_require_terminal(invocation, "leave") != 0)
         return EXIT_STATUS_USAGE;
-    task_init(&task, invocation);
-    task.undoes = true;
-    r = choose_node(&task);
+    task_init(&task, invocation, SETUP_LEAVE);
+    r = is_about_user(arguments) ? 0 : new_node_choose(&task);
     if (r != 0)
         return task_end(&task, r);
     /* A node needs none, and the account may have no home directory. */
     r = certificate_directory(arguments, &user, &own_directory, &task.failure);
-    plan.own_directory = own_directory;
+    leaving.own_directory = own_directory;
     if (task.name)
-        r = leave_as_node(&task, &plan);
+        r = leave_as_node(&task, &leaving);
     else if (r == 0)
         r = leave_as_user(&task, own_directory);
-    new_node_deinit(&plan.node);
+    free(leaving.members);
+    new_node_deinit(&leaving.node);
     return task_end(&task, r);
 }
 

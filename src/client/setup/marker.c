@@ -2,18 +2,17 @@
 
 #include <fcntl.h>
 
-#include "base/address.h"
 #include "base/cleanup.h"
-#include "config/parser.h"
 
 static char *marker_path(const char *directory) {
     return xasprintf("%s/" MARKER_FILE, directory);
 }
 
-static char *first_line(const struct task *task) {
-    return xasprintf("raftkvctl %s%s\n", task->arguments->command->name,
-                     task->arguments->restore ? " --restore" : "");
-}
+static const char *const first_lines[SETUP_COMMAND_COUNT] = {
+    [SETUP_INIT] = "raftkvctl init\n",       [SETUP_RESTORE] = "raftkvctl init --restore\n",
+    [SETUP_JOIN] = "raftkvctl join\n",       [SETUP_LEAVE] = "raftkvctl leave\n",
+    [SETUP_RECOVER] = "raftkvctl recover\n",
+};
 
 bool marker_exists(const char *directory) {
     _cleanup_free_ char *path = marker_path(directory);
@@ -21,39 +20,19 @@ bool marker_exists(const char *directory) {
     return access(path, F_OK) == 0;
 }
 
-static int is_unfinished(const struct dirent *entry) {
-    _cleanup_free_ char *directory = xasprintf(CONFIG_DIRECTORY "/%s", entry->d_name);
+static enum setup_command find_command(const struct buffer *text) {
+    for (enum setup_command command = 0; command < SETUP_COMMAND_COUNT; command++) {
+        const char *line = first_lines[command];
 
-    return member_name_valid(entry->d_name) && marker_exists(directory);
-}
-
-char *marker_find_node(void) {
-    struct dirent **entries = NULL;
-    int count = scandir(CONFIG_DIRECTORY, &entries, is_unfinished, NULL);
-    char *name = count == 1 ? xstrdup(entries[0]->d_name) : NULL;
-
-    for (int i = 0; i < count; i++)
-        free(entries[i]);
-    free(entries);
-    return name;
-}
-
-static bool starts_with(const struct buffer *text, const char *line) {
-    return text->size >= strlen(line) && memcmp(text->data, line, strlen(line)) == 0;
-}
-
-/* A recovery of damaged data never finishes. The way out is a command that sets that data aside. */
-static bool takes_over(const struct task *task, const struct buffer *text) {
-    bool replaces_data =
-        task->arguments->restore || strcmp(task->arguments->command->name, "join") == 0;
-
-    return task->undoes || (replaces_data && starts_with(text, "raftkvctl recover\n"));
+        if (line && text->size >= strlen(line) && memcmp(text->data, line, strlen(line)) == 0)
+            return command;
+    }
+    return SETUP_UNKNOWN;
 }
 
 int marker_load(struct task *task, const char *directory, struct marker *marker) {
     _cleanup_(secret_buffer_deinit) struct buffer text = BUFFER_NULL;
-    _cleanup_free_ char *path = marker_path(directory), *line = first_line(task);
-    bool is_own;
+    _cleanup_free_ char *path = marker_path(directory);
     const char *notes, *end;
     int r;
 
@@ -63,18 +42,13 @@ int marker_load(struct task *task, const char *directory, struct marker *marker)
     r = certificate_file_read(path, &text, &task->failure);
     if (r != 0)
         return r;
-    is_own = starts_with(&text, line);
-    if (!is_own && takes_over(task, &text))
+    marker->left_by = find_command(&text);
+    hazard_set_subject(task, HAZARD_UNFINISHED, "%s", directory);
+    if (marker->left_by != task->command)
         return 0;
-    if (!is_own)
-        return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
-                           "Another command is not finished with %s. Repeat the one that is named "
-                           "in the first line of %s, or delete that file.",
-                           task->name, path);
-    marker->is_resumed = true;
     r = certificate_key_from_pem(buffer_bytes(&text), &marker->key, &task->failure);
     buffer_append(&text, "", 1);
-    notes = (const char *)text.data + strlen(line);
+    notes = (const char *)text.data + strlen(first_lines[task->command]);
     end = strstr(notes, "-----BEGIN ");
     marker->notes = xasprintf("%.*s", end ? (int)(end - notes) : 0, notes);
     return in_file(path, r, &task->failure);
@@ -82,9 +56,8 @@ int marker_load(struct task *task, const char *directory, struct marker *marker)
 
 int marker_save(struct task *task, const struct marker *marker) {
     _cleanup_(secret_buffer_deinit) struct buffer text = BUFFER_NULL;
-    _cleanup_free_ char *line = first_line(task);
 
-    buffer_append_text(&text, line);
+    buffer_append_text(&text, first_lines[task->command]);
     buffer_append_text(&text, marker->notes ?: "");
     certificate_key_to_pem(marker->key, &text);
     return file_replace(marker->directory, MARKER_FILE, 0600, &text, &task->failure);

@@ -13,15 +13,13 @@
 
 struct marker {
     char *directory;
-    bool is_resumed; /* an earlier run has created it */
-    EVP_PKEY *key;   /* NULL: it does not exist */
-    char *notes;     /* lines that the command needs when it is repeated; may be NULL */
+    enum setup_command left_by; /* an earlier run of this command has created it */
+    EVP_PKEY *key;              /* NULL: it does not exist, or is another command's */
+    char *notes;                /* lines that the command needs when it is repeated; may be NULL */
 };
 
 bool marker_exists(const char *directory);
-/* The name (malloc'd) of the only node of this machine that has one, or NULL. */
-char *marker_find_node(void);
-/* Looks for the marker. AlreadyExists: another command has left it. Needs marker_deinit(). */
+/* Looks for the marker. Needs marker_deinit(). */
 int marker_load(struct task *task, const char *directory, struct marker *marker);
 /* Creates it with a new key, unless it exists. */
 int marker_create(struct task *task, struct marker *marker, enum certificate_kind kind);

@@ -3,17 +3,23 @@
 #include <stdio.h>
 
 #include "base/address.h"
-#include "base/store_text.h"
 #include "client/certificates/new_authority.h"
 #include "client/dbus/bus.h"
 #include "client/setup/credentials.h"
 #include "client/setup/machine.h"
 #include "client/setup/units.h"
-#include "config/local_nodes.h"
 #include "config/parser.h"
 #include "tls/user.h"
 
 #define DEFAULT_PEER_ADDRESS "127.0.0.1:4712"
+
+void new_node_deinit(struct new_node *node) {
+    marker_deinit(&node->marker);
+    node_addresses_deinit(&node->addresses);
+    identity_deinit(&node->identity);
+    free(node->file);
+    free(node->text);
+}
 
 int new_node_check_name(const char *name, struct failure *failure) {
     if (!member_name_valid(name))
@@ -103,16 +109,16 @@ bool new_node_is_voter(const struct new_node *node) {
 
 /* A node that was started before its file was written has not seen it. */
 static bool is_running_with_file(const struct new_node *node) {
-    _cleanup_(response_free) Response *response = node->text ? ask_over_tls(node) : NULL;
+    _cleanup_(response_free) Response *response = node->survey.has_file ? ask_over_tls(node) : NULL;
 
-    return response || (node->has_data && new_node_is_on_bus(node));
+    return response || (node->survey.data != DATA_NONE && new_node_is_on_bus(node));
 }
 
 int new_node_start(struct new_node *node) {
     struct task *task = node->task;
     _cleanup_free_ char *unit = xasprintf("raftkv@%s.service", task->name);
     /* A node that is waiting has not seen the new files. */
-    int r = unit_enable_and_start(unit, !node->has_data, &task->failure);
+    int r = unit_enable_and_start(unit, node->survey.data == DATA_NONE, &task->failure);
 
     if (r == 0)
         task_report(task, "Enabled and started %s.", unit);
@@ -125,83 +131,13 @@ int new_node_start(struct new_node *node) {
     return 0;
 }
 
-/* ---- what exists ---- */
+/* ---- the plan ---- */
 
-/* A node that has only waited has no data. One with a damaged identity may have some. */
-int new_node_examine_data(struct new_node *node) {
-    _cleanup_free_ char *path = xasprintf("%s/" DIRECTORY_IDENTITY, node->options.data_directory);
-    _cleanup_free_ char *text = NULL;
-    char tool[16];
-    int r = task_read(node->task, path, &text);
-
-    node->cluster_id = 0;
-    node->is_half_written = text && store_text_get(text, "unfinished", tool, sizeof tool) == 0;
-    node->has_data =
-        text && (store_text_get_cluster_id(text, &node->cluster_id) < 0 || node->cluster_id != 0);
-    return r;
-}
-
-int new_node_open(struct new_node *node, struct task *task) {
-    _cleanup_free_ char *directory = xasprintf(CONFIG_DIRECTORY "/%s", task->name);
-    int r = new_node_check_name(task->name, &task->failure);
-
-    *node = (struct new_node){.task = task, .file = xasprintf("%s.conf", directory)};
-    if (r == 0)
-        r = marker_load(task, directory, &node->marker);
-    if (r == 0)
-        r = task_read(task, node->file, &node->text);
-    if (r == 0)
-        r = setup_options_load(&node->options, task->name, node->file, !node->text, &task->failure);
-    return r != 0 ? r : new_node_examine_data(node);
-}
-
-int new_node_open_local(struct new_node *node, struct task *task) {
-    _cleanup_free_ struct local_node *nodes = NULL;
-    size_t count = local_nodes_list(&nodes);
-
-    if (task->arguments->name)
-        task->name = xstrdup(task->arguments->name);
-    else if (count <= 1)
-        task->name = count == 1 ? xstrdup(nodes[0].name) : local_node_without_file();
-    if (!task->name)
-        return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
-                           count > 1 ? "This machine has several nodes. Choose one with --name=."
-                                     : "Run this command as root on the machine of a member.");
-    return task_lock(task, CONFIG_DIRECTORY, CERTIFICATE_NODE) ?: new_node_open(node, task);
-}
-
-void new_node_deinit(struct new_node *node) {
-    marker_deinit(&node->marker);
-    node_addresses_deinit(&node->addresses);
-    identity_deinit(&node->identity);
-    free(node->file);
-    free(node->text);
-}
-
-bool new_node_was_created_by(const struct new_node *node, const char *command) {
-    _cleanup_free_ char *start = xasprintf(CREATED_BY "%s", command ? command : "");
-
-    return node->text && strncmp(node->text, start, strlen(start)) == 0;
-}
-
-bool new_node_is_alone(const struct new_node *node) {
-    _cleanup_free_ struct local_node *nodes = NULL;
-
-    return local_nodes_list(&nodes) <= (node->text ? 1 : 0);
-}
-
-int new_node_refuse_data(struct new_node *node) {
-    return failure_set(&node->task->failure, ERROR_ALREADY_EXISTS,
-                       "Node %s already has data in %s, so nothing was changed. It may be the last "
-                       "copy; \"raftkvctl status\" shows its cluster.",
-                       node->task->name, node->options.data_directory);
-}
-
-int new_node_refuse_file(struct new_node *node, const char *path) {
-    return failure_set(&node->task->failure, ERROR_ALREADY_EXISTS,
-                       "%s already exists, so nothing was changed. Move it away first. Your own "
-                       "settings can go into %s.d/.",
-                       path, node->file);
+int new_node_decide(struct new_node *node, int examined) {
+    node->plan = plan_make(node->task->command, &node->survey);
+    if (examined != 0)
+        return task_refuse(node->task, node->plan.hazards) ?: examined;
+    return task_check(node->task, node->plan.hazards);
 }
 
 /* ---- the configuration ---- */
@@ -282,22 +218,23 @@ static int choose_identity(struct new_node *node) {
             word_list_add(&node->identity.addresses, ",", host);
     if (task->arguments->addresses)
         word_list_add(&node->identity.addresses, ",", task->arguments->addresses);
-    if (!node->text && !node->addresses.listened_hosts &&
+    if (!node->survey.has_file && !node->addresses.listened_hosts &&
         machine_default_address(&current, &ignored) == 0)
         word_list_add(&node->identity.addresses, ",", current);
     add_if_host(&node->identity, host_name);
     add_if_host(&node->identity, task->name);
-    if (node->text && certificate_load(node->marker.directory, &certificate, &ignored) == 0)
+    if (node->survey.has_file &&
+        certificate_load(node->marker.directory, &certificate, &ignored) == 0)
         certificate_summarize(certificate, &earlier);
     if (earlier.identity.addresses)
         word_list_add(&node->identity.addresses, ",", earlier.identity.addresses);
     return identity_check(&node->identity, &task->failure);
 }
 
-int new_node_plan(struct new_node *node, const char *member) {
+int new_node_choose_addresses(struct new_node *node, const char *member) {
     int r;
 
-    if (node->text) {
+    if (node->survey.has_file) {
         node->addresses.peer_address = xstrdup(node->options.peer_address);
         r = check_file_agrees(node, member);
     } else {
@@ -313,7 +250,7 @@ int new_node_configure(struct new_node *node, uint64_t lifetime_ms) {
     struct task *task = node->task;
     int r;
 
-    if (node->text)
+    if (node->survey.has_file)
         return 0;
     if (lifetime_ms != 0 && lifetime_ms / 1000 != CERTIFICATE_LIFETIME_DEFAULT)
         lifetime = setup_options_lifetime_line(lifetime_ms);

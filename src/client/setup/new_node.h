@@ -1,5 +1,5 @@
 /*
- * new_node: the steps that init and join have in common.
+ * new_node: the node of a set-up command, and the steps that init and join have in common.
  *
  * A node's files are written in the order marker, TLS files, NAME.conf. That file requires TLS, so
  * the node never listens on the network without it. An existing NAME.conf is never changed.
@@ -8,7 +8,14 @@
 
 #include "client/setup/addresses.h"
 #include "client/setup/marker.h"
+#include "client/setup/plan.h"
 #include "config/setup_options.h"
+
+/* From the file "identity" in the data directory. 0: none, or unknown. */
+struct data_identity {
+    uint64_t cluster_id, member_id, incarnation;
+    bool is_foreign; /* it is damaged, or another node's */
+};
 
 struct new_node {
     struct task *task; /* has the name */
@@ -16,9 +23,9 @@ struct new_node {
     char *file;
     char *text; /* of the file when the task began; NULL: it did not exist */
     struct setup_options options;
-    bool has_data;
-    bool is_half_written;            /* a restore or recovery of that data was interrupted */
-    uint64_t cluster_id;             /* of its data; 0: none, or unknown */
+    struct data_identity data;
+    struct survey survey;
+    struct plan plan;
     struct node_addresses addresses; /* without a file: all of it; with one: peer_address */
     struct identity identity;        /* for its certificate */
 };
@@ -29,6 +36,8 @@ int new_node_check_name(const char *name, struct failure *failure);
  */
 char *new_node_find_waiting(void);
 
+/* Sets the task's name to that of --name=, or of the machine's only node, if it has one. */
+int new_node_choose(struct task *task);
 /* Examines what exists of the node, and changes nothing. Needs new_node_deinit(). */
 int new_node_open(struct new_node *node, struct task *task);
 /* The same for the node of --name=, or the only one. It also sets the task's name and lock. */
@@ -36,17 +45,13 @@ int new_node_open_local(struct new_node *node, struct task *task);
 /* Looks at the data again, after it was changed. */
 int new_node_examine_data(struct new_node *node);
 void new_node_deinit(struct new_node *node);
-/* Whether its file was written by this command; NULL: by init or join. */
-bool new_node_was_created_by(const struct new_node *node, const char *command);
-/* Whether this machine has no other node, which might need the CA. */
-bool new_node_is_alone(const struct new_node *node);
-/* These return ERROR_ALREADY_EXISTS with advice. */
-int new_node_refuse_data(struct new_node *node);
-int new_node_refuse_file(struct new_node *node, const char *path);
+/* Makes the plan from the survey, and checks its hazards. `examined` is the result of the survey.
+ * Its error is returned only if there is no refusal, because a hazard may be the cause. */
+int new_node_decide(struct new_node *node, int examined);
 
 /* Chooses the addresses and checks that they are free. With an existing file, checks that the
  * options agree with it instead. `member` is as for node_addresses_choose(). */
-int new_node_plan(struct new_node *node, const char *member);
+int new_node_choose_addresses(struct new_node *node, const char *member);
 /* Writes NAME.conf unless it exists. 0 selects the default lifetime of certificates. */
 int new_node_configure(struct new_node *node, uint64_t lifetime_ms);
 /* Starts the unit. Without systemd, sets the task's `awaits` unless the node is running. */

@@ -62,16 +62,20 @@ int remove_credentials(struct task *task, const char *directory, const char *wha
     return remove_saved_members(task, directory);
 }
 
+int remove_file(struct task *task, const char *path) {
+    if (unlink(path) < 0)
+        return errno == ENOENT ? 0 : task_fail_errno(task, path);
+    task_report(task, "Deleted %s.", path);
+    return 0;
+}
+
 int remove_own_configuration(struct task *task, const char *directory, const char *name) {
     _cleanup_free_ char *path = xasprintf("%s/%s", directory, name), *text = NULL;
     int r = task_read(task, path, &text);
 
     if (r != 0 || !text || strncmp(text, CREATED_BY, strlen(CREATED_BY)) != 0)
         return r;
-    if (unlink(path) < 0)
-        return task_fail_errno(task, path);
-    task_report(task, "Deleted %s.", path);
-    return 0;
+    return remove_file(task, path);
 }
 
 /* ---- data ---- */
@@ -120,7 +124,7 @@ static int remove_tree(struct task *task, const char *directory, const char *nam
 static int remove_own_file(struct task *task, const char *directory, const struct data_file *file) {
     _cleanup_free_ char *path = xasprintf("%s/%s", directory, file->name);
 
-    if (strcmp(file->name, DATA_FILE_FORMER) == 0 && !task->arguments->force) {
+    if (strcmp(file->name, DATA_FILE_FORMER) == 0 && !(task->announced & HAZARD(FORMER_DATA))) {
         if (access(path, F_OK) == 0)
             task_report(task,
                         "Kept %s, which may be the last copy of an earlier cluster's data. Delete "
@@ -152,15 +156,13 @@ static void remove_source_record(const char *name) {
         rmdir(usual);
 }
 
-int remove_data(struct task *task, const char *directory) {
-    _cleanup_free_ char *identity = xasprintf("%s/" DIRECTORY_IDENTITY, directory), *text = NULL;
-    char owner[MEMBER_NAME_MAX + 1];
+int remove_data(const struct new_node *node) {
+    const char *directory = node->options.data_directory;
+    struct task *task = node->task;
     struct data_survey survey;
-    int r = task_read(task, identity, &text);
+    int r;
 
     remove_source_record(task->name);
-    if (r != 0)
-        return r;
     /* A damaged member may have values but no identity. */
     r = data_files_survey(directory, &survey);
     if (r < 0) {
@@ -169,11 +171,11 @@ int remove_data(struct task *task, const char *directory) {
     }
     if (!survey.has_data || !survey.is_of_node)
         return 0;
-    if (text &&
-        (store_text_get(text, "name", owner, sizeof owner) < 0 || strcmp(owner, task->name) != 0))
+    if (node->data.is_foreign)
         return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
-                           "%s is damaged or belongs to another node. Move that directory away.",
-                           identity);
+                           "%.300s/" DIRECTORY_IDENTITY
+                           " is damaged or belongs to another node. Move that directory away.",
+                           directory);
     r = remove_own_files(task, directory);
     if (r != 0)
         return r;

@@ -1,12 +1,13 @@
 /* removal: deletes what init and join have created. What is already gone is no error. */
 #pragma once
 
-#include "client/setup/task.h"
+#include "client/setup/new_node.h"
 
 /* Disables and stops the unit. */
 int remove_unit(struct task *task, const char *unit);
 /* Deletes the keys, certificates and CRLs in the directory. `what` names them in the report. */
 int remove_credentials(struct task *task, const char *directory, const char *what);
+int remove_file(struct task *task, const char *path);
 /* Deletes a configuration file, unless the user has written it. */
 int remove_own_configuration(struct task *task, const char *directory, const char *name);
 
@@ -14,6 +15,6 @@ int remove_own_configuration(struct task *task, const char *directory, const cha
  * node runs, and with `waits` has not stopped within the time limit. The caller closes *lock even
  * then. */
 int lock_data(struct task *task, const char *directory, bool waits, int *lock);
-/* Deletes the data of the task's node. The directory stays if it is a mount point, or has other
+/* Deletes the data of the node. The directory stays if it is a mount point, or has other
  * files. */
-int remove_data(struct task *task, const char *directory);
+int remove_data(const struct new_node *node);

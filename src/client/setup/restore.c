@@ -1,23 +1,29 @@
 #include "client/setup/restore.h"
 
+#include <glob.h>
 #include <inttypes.h>
 
 #include "backup/backup_source.h"
+#include "base/address.h"
+#include "base/saved_endpoints.h"
 #include "base/store_text.h"
 #include "client/setup/credentials.h"
 #include "client/setup/former.h"
 #include "client/setup/program.h"
+#include "tls/rotation/replaced.h"
 #include "tls/rotation/stages.h"
 
 /* In the marker, since a repeated command finds the CA that the first has created. */
 #define CREATES_AUTHORITY "authority=new\n"
 
+enum { BACKDATED_S = 3600 }; /* a new CA is valid from this long before its creation */
+
 static bool has_note(const struct new_node *node, const char *line) {
     return node->marker.notes && strstr(node->marker.notes, line);
 }
 
-static bool is_restored(const struct new_node *node) {
-    return node->has_data && !node->is_half_written && marker_key_is_installed(&node->marker);
+void restore_deinit(struct restore *restore) {
+    backup_summary_deinit(&restore->summary);
 }
 
 /* Whether the directory has a ca.crt that lacks this CA, which may be NULL. */
@@ -47,7 +53,7 @@ static int load_authority(struct task *task, struct authority *authority) {
                        saved ?: own, own);
 }
 
-/* ---- checks ---- */
+/* ---- the backup ---- */
 
 /* Returns the marker's line for --restore= and --until=. */
 static char *format_request(const struct arguments *arguments) {
@@ -58,13 +64,13 @@ static char *format_request(const struct arguments *arguments) {
 }
 
 /* *ret_contents (malloc'd) gets the marker's lines that tell this data from other data. */
-static int check_source(const struct new_node *node, char **ret_contents) {
-    struct task *task = node->task;
+static int check_source(struct restore *restore, char **ret_contents) {
+    struct task *task = restore->node->task;
     const char *path = task->arguments->restore;
     const struct backup_source_options options = {.until = task->arguments->restore_until};
     _cleanup_(backup_source_close) struct backup_source source = {0};
     _cleanup_free_ char *daemon = NULL;
-    const struct backup_summary *summary = &source.keys.summary;
+    const struct backup_summary *summary = &restore->summary;
     struct stat status;
     int r = program_find_daemon(task, &daemon);
 
@@ -79,18 +85,19 @@ static int check_source(const struct new_node *node, char **ret_contents) {
             ?: backup_keys_verify(&source.keys, &task->failure);
     if (r != 0)
         return in_file(path, r, &task->failure);
-    if (!is_restored(node))
-        task_report(task, "Checked %s: %" PRIu64 " keys at revision %" PRIu64 ".", path,
-                    summary->records, summary->header.snapshot.index);
+    restore->is_archive = source.kind == BACKUP_SOURCE_ARCHIVE;
+    restore->summary = source.keys.summary;
+    source.keys.summary = (struct backup_summary){0};
     *ret_contents =
         xasprintf("cluster=%" PRIu64 "\nrevision=%" PRIu64 "\nbytes=%" PRIu64 "\n",
                   summary->header.cluster_id, summary->header.snapshot.index, summary->bytes);
     return 0;
 }
 
-static int plan_restore(struct new_node *node, bool creates_authority) {
+static int note_source(struct restore *restore, bool creates_authority) {
+    struct new_node *node = restore->node;
     _cleanup_free_ char *request = format_request(node->task->arguments), *contents = NULL;
-    int r = check_source(node, &contents);
+    int r = check_source(restore, &contents);
 
     if (r != 0)
         return r;
@@ -102,7 +109,8 @@ static int plan_restore(struct new_node *node, bool creates_authority) {
 
 /* --force does not start again: it is often part of the repeated command, and the node may have
  * served clients since. */
-static int check_same_source(struct new_node *node) {
+static int compare_source(struct restore *restore) {
+    struct new_node *node = restore->node;
     struct task *task = node->task;
     _cleanup_free_ char *request = format_request(task->arguments), *contents = NULL;
     uint64_t revision = 0;
@@ -113,62 +121,217 @@ static int check_same_source(struct new_node *node) {
     if (has_note(node, request) &&
         (stat(task->arguments->restore, &status) < 0 || S_ISDIR(status.st_mode)))
         return 0;
-    r = check_source(node, &contents);
+    r = check_source(restore, &contents);
     if (!contents || has_note(node, contents))
         return r;
     (void)store_text_get_number(node->marker.notes, "revision", &revision);
-    return failure_set(
-        &task->failure, ERROR_ALREADY_EXISTS,
-        "An unfinished run has already restored other data, so nothing was changed. "
-        "To finish it, name the same backup, or the same archive with --until=%" PRIu64
-        ". To set that data aside and start again, delete %s/" MARKER_FILE " and use --force.",
-        revision, node->marker.directory);
+    node->survey.is_other_backup = true;
+    hazard_set_subject(task, HAZARD_OTHER_BACKUP, "%" PRIu64, revision);
+    return 0;
 }
 
-int restore_check(struct new_node *node) {
-    _cleanup_(authority_deinit) struct authority authority = {0};
-    struct task *task = node->task;
-    const char *own = authority_directory(task->arguments);
-    bool force = task->arguments->force;
-    int r;
+/* ---- the CA and the settings ---- */
 
-    if (node->has_data && !marker_key_is_installed(&node->marker) && !force)
-        return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
-                           "Node %s already has data, so nothing was changed. It may be newer than "
-                           "the backup; see \"raftkvctl help recover\". To set it aside and "
-                           "restore, stop the other members and use --force.",
-                           task->name);
-    if (node->text && !new_node_was_created_by(node, NULL))
-        return new_node_refuse_file(node, node->file);
-    if (!node->text && !node->marker.is_resumed && credentials_exist(node->marker.directory))
-        return new_node_refuse_file(node, node->marker.directory);
-    r = load_authority(task, &authority);
+/* The machine's CA lists those that it has replaced, and so do copies that were set aside. */
+static bool is_replaced(const char *own, const X509 *authority) {
+    _cleanup_free_ char *pattern = xasprintf("%s*", own);
+    bool is_listed = false;
+    glob_t found;
+
+    if (glob(pattern, 0, NULL, &found) != 0)
+        return false;
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        _cleanup_(trust_deinit) struct trust replaced = {0};
+        struct failure ignored;
+
+        is_listed |= is_of_other_authority(found.gl_pathv[i], authority) &&
+                     replaced_load(found.gl_pathv[i], &replaced, &ignored) == 0 &&
+                     certificates_contain(replaced.authorities, authority);
+    }
+    globfree(&found);
+    return is_listed;
+}
+
+static bool is_recorded(const struct backup_settings *settings, const X509 *authority) {
+    uint8_t fingerprint[sizeof settings->authority];
+
+    certificate_fingerprint(authority, fingerprint);
+    return memcmp(fingerprint, settings->authority, sizeof fingerprint) == 0;
+}
+
+/* Whether the CA in this directory has replaced that of the backup, or is being replaced by it. */
+static bool is_linked_by_rotation(const struct backup_settings *settings, const char *directory) {
+    _cleanup_(rotation_deinit) struct rotation rotation = {0};
+    _cleanup_(trust_deinit) struct trust replaced = {0};
+    struct failure ignored;
+
+    if (replaced_load(directory, &replaced, &ignored) == 0)
+        for (int i = 0; i < sk_X509_num(replaced.authorities); i++)
+            if (is_recorded(settings, sk_X509_value(replaced.authorities, i)))
+                return true;
+    return rotation_load(&rotation, directory, &ignored) == 0 && rotation.message &&
+           is_recorded(settings, rotation.new.certificate);
+}
+
+static enum evidence compare_authority(const struct restore *restore, const char *directory,
+                                       const X509 *authority) {
+    const struct backup_header *header = &restore->summary.header;
+    int64_t created = certificate_seconds(X509_get0_notBefore(authority)) + BACKDATED_S;
+
+    if (!header->settings.is_known)
+        return EVIDENCE_MISSING;
+    /* An archive has the header of its base, which may be much older than its data. */
+    if (is_recorded(&header->settings, authority) ||
+        is_linked_by_rotation(&header->settings, directory))
+        return restore->is_archive ? EVIDENCE_MISSING : EVIDENCE_FOR;
+    /* A member that has joined after a rotation has no list of the earlier CAs. */
+    return header->taken != 0 && created > (int64_t)header->taken ? EVIDENCE_MISSING
+                                                                  : EVIDENCE_AGAINST;
+}
+
+static void examine_authority(const struct restore *restore, const X509 *authority) {
+    struct new_node *node = restore->node;
+    struct task *task = node->task;
+    const char *own = authority_directory(task->arguments),
+               *saved = task->arguments->saved_authority;
+    struct survey *survey = &node->survey;
+
+    if (is_of_other_authority(own, authority))
+        survey->authority = CA_OTHER;
+    else if (saved && survey->authority == CA_PRIVATE)
+        survey->authority = CA_SAME;
+    if (!authority || (!saved && has_note(node, CREATES_AUTHORITY)))
+        return;
+    survey->current_ca = is_replaced(own, authority)
+                             ? EVIDENCE_AGAINST
+                             : compare_authority(restore, saved ?: own, authority);
+    hazard_set_subject(task, HAZARD_REPLACED_CA, "%s", saved ?: own);
+    hazard_set_subject(task, HAZARD_UNVERIFIED_CA, "%s (valid since %.10s)", saved ?: own,
+                       certificate_time(certificate_seconds(X509_get0_notBefore(authority))).text);
+}
+
+static void examine_settings(struct new_node *node) {
+    const struct arguments *arguments = node->task->arguments;
+    _cleanup_free_ char *omitted = NULL;
+
+    if (arguments->etcd_port == 0)
+        word_list_add(&omitted, ", ", "--etcd-port= (ListenEtcd=)");
+    if (arguments->metrics_port == 0)
+        word_list_add(&omitted, ", ", "--metrics-port= (ListenMetrics=)");
+    if (arguments->lifetime_ms == 0)
+        word_list_add(&omitted, ", ", "--lifetime= (CertificateLifetimeSec=)");
+    node->survey.omits_settings = omitted;
+    hazard_set_subject(node->task, HAZARD_DEFAULT_SETTINGS, "%s", omitted ?: "");
+}
+
+int restore_examine_source(struct restore *restore) {
+    _cleanup_(authority_deinit) struct authority authority = {0};
+    struct new_node *node = restore->node;
+    int r = load_authority(node->task, &authority);
+
     if (r != 0)
         return r;
-    if (!node->marker.is_resumed && certificate_file_refuse(own, FILE_AUTHORITIES, NULL) == 0 &&
-        certificate_file_refuse(own, FILE_AUTHORITY_KEY, NULL) != 0)
-        return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
-                           "%s has a CA's key but no ca.crt, so nothing was changed. Put that file "
-                           "back, or move the directory away.",
-                           own);
-    /* Even with --force, which is needed on any machine that still has data. */
-    if (is_of_other_authority(own, authority.certificate))
-        return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
-                           "%s holds another CA, which may have replaced the saved one. Nothing "
-                           "was changed. Leave out --authority=, or move that directory away.",
-                           own);
-    if (authority.certificate && !task->arguments->saved_authority && !node->marker.is_resumed &&
-        !authority_is_shared(own))
-        return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
-                           "The CA in %s is not shared with nodes, so nothing was changed. To give "
-                           "its key to all nodes, name it with --authority=.",
-                           own);
-    if (is_restored(node))
-        return check_same_source(node);
-    return plan_restore(node, !authority.certificate || has_note(node, CREATES_AUTHORITY));
+    if (plan_make(SETUP_RESTORE, &node->survey).steps & STEP_WRITE_DATA)
+        r = note_source(restore, !authority.certificate || has_note(node, CREATES_AUTHORITY));
+    else
+        r = compare_source(restore);
+    examine_authority(restore, authority.certificate);
+    if (!restore->summary.header.settings.is_known)
+        examine_settings(node);
+    return r;
+}
+
+/* ---- the old cluster ---- */
+
+/* Lists the client addresses of the backup's other members, and returns whether this node is among
+ * them. docs/internals/disk-format.md has the encoding of a configuration. */
+static bool list_members(const struct restore *restore, char **list) {
+    enum { HEADER_SIZE = 1 + 8, ID_SIZE = 8, END_SIZE = 1 + 1 };
+    const struct snapshot_header *header = &restore->summary.header.snapshot;
+    size_t at = HEADER_SIZE + ID_SIZE;
+    bool is_listed = false;
+
+    for (size_t i = 0; i < MEMBERS_MAX && at < header->configuration_size; i++) {
+        _cleanup_free_ char *text = xasprintf("%.*s", (int)(header->configuration_size - at),
+                                              (const char *)header->configuration + at);
+        char name[ADDRESS_MAX + 1], peer[ADDRESS_MAX + 1], client[ADDRESS_MAX + 1];
+        const char *rest = text;
+
+        at += strlen(text) + END_SIZE + ID_SIZE;
+        if (!address_list_next(&rest, name) || !address_list_next(&rest, peer) ||
+            !address_list_next(&rest, client) || !address_valid(client))
+            break;
+        if (survivors_is_this_node(restore->node, name, peer))
+            is_listed = true;
+        else
+            endpoint_list_merge(list, client);
+    }
+    return is_listed;
+}
+
+/* Members usually have the same ports, and init puts the peer port after the client port. */
+static void add_caller(char **list, const struct new_node *node, const char *caller) {
+    _cleanup_free_ char *address = NULL;
+    char host[ADDRESS_MAX + 1];
+    unsigned port;
+
+    if (address_split(node->addresses.peer_address, host, &port) != 0)
+        return;
+    address = xasprintf(strchr(caller, ':') ? "[%s]:%u" : "%s:%u", caller, port - 1);
+    if (address_valid(address))
+        endpoint_list_merge(list, address);
+}
+
+void restore_examine_cluster(struct restore *restore, const char *own_directory,
+                             const char *caller) {
+    _cleanup_(survivors_deinit) struct survivors survivors = {.settles = true};
+    _cleanup_free_ char *members = NULL;
+    struct new_node *node = restore->node;
+    uint64_t of_backup = restore->summary.header.cluster_id;
+    bool is_member = node->survey.data == DATA_OF_MEMBER && !node->survey.data_is_new;
+    bool was_member = list_members(restore, &members);
+
+    survivors.cluster_id = is_member ? node->data.cluster_id : of_backup;
+    if (is_member)
+        survivors_add_saved(&survivors.peers, node, own_directory);
+    if (caller)
+        add_caller(&survivors.peers, node, caller);
+    endpoint_list_merge(was_member && survivors.cluster_id == of_backup ? &survivors.peers
+                                                                        : &survivors.strangers,
+                        members);
+    survivors_find(&survivors, node);
 }
 
 /* ---- changes ---- */
+
+void restore_begin(const struct restore *restore) {
+    struct task *task = restore->node->task;
+
+    warning(STAY_OFF);
+    if (restore->node->survey.current_ca == EVIDENCE_FOR)
+        notice("hint: The CA matches the backup. A later rotation would be undone; then repeat "
+               "\"raftkvctl certificate rotate\".");
+    task_report(task, "Checked %s: %" PRIu64 " keys at revision %" PRIu64 ".",
+                task->arguments->restore, restore->summary.records,
+                restore->summary.header.snapshot.index);
+}
+
+/* Options and drop-ins come first. */
+void restore_inherit_settings(const struct restore *restore, uint64_t *lifetime_ms) {
+    const struct backup_settings *settings = &restore->summary.header.settings;
+    struct new_node *node = restore->node;
+
+    if (!settings->is_known || node->survey.has_file)
+        return;
+    node_addresses_inherit(node->task, &node->addresses, settings->etcd_port,
+                           settings->metrics_port);
+    if (*lifetime_ms == 0 && node->options.lifetime_ms / 1000 == CERTIFICATE_LIFETIME_DEFAULT &&
+        setup_options_check_lifetime(settings->lifetime_ms, NULL) == 0)
+        *lifetime_ms = settings->lifetime_ms;
+    notice("hint: A backup holds the certificates' lifetime, and the etcd and metrics ports that "
+           "served other machines. Add any other settings to %s.",
+           node->file);
+}
 
 /* Some users may already have certificates of its new CA. */
 static int install_rotation(struct task *task, const X509 *authority) {
@@ -209,10 +372,9 @@ int restore_prepare_files(struct new_node *node) {
     int r = load_authority(task, &authority);
 
     /* The earlier run may have had another source. */
-    if (r == 0 && node->marker.is_resumed && !is_restored(node))
+    if (r == 0 && node->survey.unfinished == SETUP_RESTORE && (node->plan.steps & STEP_WRITE_DATA))
         r = marker_save(task, &node->marker);
-    /* Even a node that has only waited has an identity, which a restore does not replace. */
-    if (r == 0 && !(node->has_data && marker_key_is_installed(&node->marker)))
+    if (r == 0 && (node->plan.steps & STEP_MOVE_DATA))
         r = former_move_data(node);
     if (r == 0 && is_of_other_authority(node->marker.directory, authority.certificate))
         r = former_move_credentials(task, node->marker.directory);
@@ -224,22 +386,31 @@ int restore_data(struct new_node *node) {
     const struct point point = task->arguments->restore_until;
     _cleanup_free_ char *source = xasprintf("--restore=%s", task->arguments->restore);
     _cleanup_free_ char *daemon = NULL, *until = NULL;
+    _cleanup_free_ char *minimum =
+        xasprintf("--min-revision=%" PRIu64, task->arguments->restore_minimum);
+    const char *words[7] = {NULL, source, task->name}, **next = words + 3;
     int r;
 
-    if (is_restored(node))
-        return 0;
     if (point.revision != 0)
         until = xasprintf("--until=%" PRIu64, point.revision);
     else if (point.time != 0)
         until = xasprintf("--until=%s",
                           point.time > time(NULL) ? "now" : moment_format_utc(point.time).text);
+    if (until)
+        *next++ = until;
+    if (task->arguments->continue_revisions)
+        *next++ = "--continue-revisions";
+    if (task->arguments->restore_minimum != 0)
+        *next = minimum;
     r = program_find_daemon(task, &daemon);
+    words[0] = daemon;
     if (r == 0)
-        r = program_run(task, (const char *[]){daemon, source, task->name, until, NULL}, NULL);
+        r = program_run(task, words, NULL);
     if (r == 0)
         r = new_node_examine_data(node);
     if (r == 0)
-        task_report(task, "Restored the data as the new cluster %016" PRIx64 ".", node->cluster_id);
+        task_report(task, "Restored the data as the new cluster %016" PRIx64 ".",
+                    node->data.cluster_id);
     return r;
 }
 
@@ -271,8 +442,13 @@ int restore_report(struct new_node *node, const char *own_directory) {
     if (certificate_file_refuse(authority_directory(task->arguments), FILE_ROTATION, NULL) != 0)
         task_report(task, "The CA was being replaced. Finish that with \"raftkvctl certificate "
                           "rotate\", so that all users can connect.");
-    else if (task->arguments->saved_authority || !has_note(node, CREATES_AUTHORITY))
+    else if (node->survey.current_ca == EVIDENCE_AGAINST)
+        task_report(task, "The CA is not the cluster's latest. " INVITE_AGAIN "%s.",
+                    names ?: "none");
+    else if (node->survey.current_ca == EVIDENCE_FOR)
         task_report(task, "The CA is unchanged, so users keep their certificates.");
+    else if (node->survey.current_ca == EVIDENCE_MISSING)
+        task_report(task, "If this CA is the cluster's latest, users keep their certificates.");
     else if (names)
         task_report(task, "The CA is new. " INVITE_AGAIN "%s.", names);
     return 0;

@@ -1,13 +1,30 @@
 /* restore: the steps that --restore= adds to init, in their order. */
 #pragma once
 
-#include "client/setup/new_node.h"
+#include "backup/format/backup.h"
+#include "client/setup/survivors.h"
 
-/* Checks the machine, the saved CA and the whole backup, and changes nothing. */
-int restore_check(struct new_node *node);
+/* Needs restore_deinit(). */
+struct restore {
+    struct new_node *node;
+    bool is_archive;
+    struct backup_summary summary; /* zeroed if an unfinished run has made the backup unnecessary */
+};
+
+void restore_deinit(struct restore *restore);
+
+/* These two complete the node's survey, and change nothing. The first reads the saved CA and the
+ * whole backup. `caller` is the IP address that dials the peer port, or NULL. */
+int restore_examine_source(struct restore *restore);
+void restore_examine_cluster(struct restore *restore, const char *own_directory,
+                             const char *caller);
+/* Reports the backup, once the plan is accepted. */
+void restore_begin(const struct restore *restore);
+/* For a new NAME.conf: adds the backup's ports, and sets its lifetime if *lifetime_ms is 0. */
+void restore_inherit_settings(const struct restore *restore, uint64_t *lifetime_ms);
 /* Sets aside what is in the way, and installs the saved CA. */
 int restore_prepare_files(struct new_node *node);
-/* Has raftkvd write the data, unless an earlier run has done that. */
+/* Has raftkvd write the data. */
 int restore_data(struct new_node *node);
 /* Once the node runs: says who can use the cluster. */
 int restore_report(struct new_node *node, const char *own_directory);

@@ -302,8 +302,7 @@ int run_rotate(struct invocation *invocation, const struct arguments *arguments)
 
     if (task_require_terminal(invocation, "certificate rotate") != 0)
         return EXIT_STATUS_USAGE;
-    task_init(&task, invocation);
-    task.undoes = true;
+    task_init(&task, invocation, SETUP_ROTATE);
     certificate_directory(arguments, &(struct identity){.kind = CERTIFICATE_USER}, &own_directory,
                           NULL);
     rotate.own_directory = own_directory;

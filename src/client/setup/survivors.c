@@ -1,7 +1,13 @@
 #include "client/setup/survivors.h"
 
+#include <unistd.h>
+
 #include "base/address.h"
+#include "base/saved_endpoints.h"
+#include "client/setup/machine.h"
 #include "proto/health.h"
+
+enum { POLL_INTERVAL_US = 200 * 1000 };
 
 typedef Raftkv__V1__MemberStatus MemberStatus;
 
@@ -9,9 +15,50 @@ struct log_end {
     uint64_t term, index;
 };
 
-struct newest_logs {
-    struct log_end intact, damaged;
+/* One round of questions. */
+struct search {
+    struct survivors *survivors;
+    struct new_node *node;
+    bool knows_log;                 /* of this node */
+    struct log_end intact, damaged; /* the newest ones */
+    bool has_leader;
+    char *asked;                /* addresses */
+    char *running, *unverified; /* lists for messages */
 };
+
+void survivors_deinit(struct survivors *survivors) {
+    free(survivors->peers);
+    free(survivors->strangers);
+    free(survivors->seen);
+}
+
+static void add_saved_in(char **list, const char *directory) {
+    _cleanup_free_ char *path = xasprintf("%s/" SAVED_MEMBERS_FILE, directory);
+    _cleanup_free_ char *saved = saved_members_read(path);
+
+    endpoint_list_merge(list, saved);
+}
+
+void survivors_add_saved(char **list, const struct new_node *node, const char *own_directory) {
+    add_saved_in(list, node->marker.directory);
+    if (own_directory && !node->survey.has_other_node)
+        add_saved_in(list, own_directory);
+}
+
+/* The name is not enough: a rehearsal on another machine may use it too. */
+bool survivors_is_this_node(const struct new_node *node, const char *name, const char *address) {
+    const char *own = node->addresses.peer_address ?: node->options.peer_address;
+    char host[ADDRESS_MAX + 1];
+    unsigned port;
+
+    if (strcmp(address, own) == 0)
+        return true;
+    return strcmp(name, node->task->name) == 0 && address_split(address, host, &port) == 0 &&
+           strcmp(strrchr(address, ':'), strrchr(own, ':')) == 0 &&
+           machine_locate(host) == HOST_HERE;
+}
+
+/* ---- one member ---- */
 
 static bool is_damaged(const MemberStatus *member) {
     return health_has_alarm(member, ALARM_DATA_DIFFERS) ||
@@ -42,24 +89,56 @@ static bool advance(struct log_end *end, const MemberStatus *member) {
     return true;
 }
 
-/* `newest` is NULL if this node's log is not known. */
-static void note(struct survivors *survivors, size_t i, const MemberStatus *member,
-                 uint64_t cluster_id, struct newest_logs *newest) {
-    const struct contact *contact = &survivors->members.list[i];
-
-    if (member->cluster_id != cluster_id) {
-        if (member->cluster_id != 0 && strcmp(member->name, contact->name) == 0)
-            strcpy(survivors->in_another, contact->name);
-        return;
-    }
-    survivors->answers[i] = true;
-    if (member->role == RAFTKV__V1__ROLE__ROLE_VOTER && member_name_valid(member->leader))
-        strcpy(survivors->leader, member->leader);
-    if (newest && !is_damaged(member) && advance(&newest->intact, member))
-        strcpy(survivors->newest, contact->name);
-    if (newest && is_damaged(member) && advance(&newest->damaged, member))
-        strcpy(survivors->newest_damaged, contact->name);
+static void found(struct search *search, bool *finding, enum hazard hazard, const char *subject) {
+    *finding = true;
+    hazard_set_subject(search->node->task, hazard, "%s", subject);
 }
+
+/* `member` is NULL if there was no response. */
+static enum survivor_state classify(const struct search *search, const struct contact *contact,
+                                    const MemberStatus *member) {
+    if (!member)
+        return contact->is_running ? SURVIVOR_UNVERIFIED : SURVIVOR_LOST;
+    if (member->cluster_id == 0)
+        return SURVIVOR_EMPTY;
+    if (member->cluster_id == search->survivors->cluster_id)
+        return SURVIVOR_RUNNING;
+    if (member->cluster_id == search->node->data.cluster_id)
+        return SURVIVOR_EMPTY;
+    return !contact->name[0] || strcmp(member->name, contact->name) == 0 ? SURVIVOR_MOVED
+                                                                         : SURVIVOR_LOST;
+}
+
+static void note_other(struct search *search, const char *name, enum survivor_state state,
+                       bool is_peer) {
+    struct survey *survey = &search->node->survey;
+
+    if (state == SURVIVOR_LOST || state == SURVIVOR_EMPTY)
+        return;
+    endpoint_list_merge(&search->running, name);
+    found(search, &survey->others_run, HAZARD_ORIGINAL_RUNNING, search->running);
+    if (is_peer && state == SURVIVOR_UNVERIFIED) {
+        endpoint_list_merge(&search->unverified, name);
+        found(search, &survey->has_unverified, HAZARD_UNVERIFIED_MEMBER, search->unverified);
+    }
+    if (is_peer && state == SURVIVOR_MOVED)
+        found(search, &survey->has_moved, HAZARD_OTHER_CLUSTER, name);
+    if (is_peer && (state == SURVIVOR_MOVED || !survey->has_moved))
+        hazard_set_subject(search->node->task, HAZARD_SECOND_CLUSTER, "%s", name);
+}
+
+static void note_log(struct search *search, const char *name, const MemberStatus *member) {
+    struct survey *survey = &search->node->survey;
+
+    if (member->role == RAFTKV__V1__ROLE__ROLE_VOTER && member_name_valid(member->leader))
+        found(search, &search->has_leader, HAZARD_LEADER, member->leader);
+    if (search->knows_log && !is_damaged(member) && advance(&search->intact, member))
+        found(search, &survey->has_newer, HAZARD_NEWER_DATA, name);
+    if (search->knows_log && is_damaged(member) && advance(&search->damaged, member))
+        found(search, &survey->has_newer_damaged, HAZARD_NEWER_DAMAGED, name);
+}
+
+/* ---- all members ---- */
 
 /* After a restart without a leader, a member reports the role that it had at its last snapshot. */
 static bool is_voter(const MemberStatus *member) {
@@ -90,37 +169,149 @@ static const MemberStatus *find_linked(const Raftkv__V1__StatusResponse *status,
 }
 
 /* A member without a link may still answer on its client port, and know of a leader. */
-bool survivors_find(struct survivors *survivors, const struct new_node *node) {
-    struct contact self = contact_of_node(node);
-    _cleanup_(response_free) Response *own = contact_status(node, &self, true);
-    struct contacts *members = &survivors->members;
-    size_t voters = 0, answering = 0;
-    struct newest_logs newest = {0};
+static enum survivor_state ask_member(struct search *search, struct contact *contact,
+                                      const Response *listing) {
+    const MemberStatus *member = listing ? find_linked(listing->status, contact->name) : NULL;
+    bool is_self = strcmp(contact->name, search->node->task->name) == 0;
+    _cleanup_(response_free) Response *asked = NULL;
+    struct survey *survey = &search->node->survey;
+    enum survivor_state state;
 
-    *survivors = (struct survivors){.members = *members};
-    if (own) {
-        list_members(members, own->status);
-        newest.intact = newest.damaged =
-            (struct log_end){own->status->self->last_term, own->status->self->last_index};
-        survivors->is_damaged = is_damaged(own->status->self);
-        survivors->is_outsider = members->count <= 1 && (!is_voter(own->status->self) ||
-                                                         own->status->self->n_unlinked > 0);
-    }
-    for (size_t i = 0; i < members->count; i++) {
-        struct contact *contact = &members->list[i];
-        const MemberStatus *member = own ? find_linked(own->status, contact->name) : NULL;
-        _cleanup_(response_free) Response *asked =
-            member ? NULL : contact_status(node, contact, false);
+    contact->key_id = (struct certificate_text){0}; /* it gets a new key when it joins again */
+    if (!member && !is_self)
+        asked = contact_status(search->node, contact, false);
+    if (asked)
+        member = asked->status->self;
+    state = classify(search, contact, member);
+    if (member && state == SURVIVOR_RUNNING)
+        note_log(search, contact->name, member);
+    if (is_self)
+        return state;
+    if (asked && member && hides_log(member))
+        found(search, &survey->has_newer_damaged, HAZARD_NEWER_DAMAGED, contact->name);
+    if (state == SURVIVOR_RUNNING)
+        endpoint_list_merge(&search->survivors->seen, contact->name);
+    if (state == SURVIVOR_LOST && endpoint_list_has(search->survivors->seen, contact->name))
+        found(search, &survey->has_vanished, HAZARD_VANISHED_MEMBER, contact->name);
+    note_other(search, contact->name, state, true);
+    return state;
+}
 
-        if (asked)
-            member = asked->status->self;
-        if (member)
-            note(survivors, i, member, node->cluster_id, own ? &newest : NULL);
-        if (asked && member && hides_log(member))
-            strcpy(survivors->newest_damaged, contact->name);
+/* `listing` is a member's status of the cluster, or NULL for the members that are known. */
+static void ask_members(struct search *search, const Response *listing) {
+    struct survivors *survivors = search->survivors;
+    struct survey *survey = &search->node->survey;
+    size_t voters = 0, answering = 0, others = 0;
+
+    if (listing)
+        list_members(&survivors->members, listing->status);
+    search->has_leader = false;
+    for (size_t i = 0; i < survivors->members.count; i++) {
+        struct contact *contact = &survivors->members.list[i];
+
+        survivors->states[i] = ask_member(search, contact, listing);
         voters += contact->is_voter;
-        answering += contact->is_voter && survivors->answers[i];
+        answering += contact->is_voter && survivors->states[i] == SURVIVOR_RUNNING;
+        others += contact->is_voter && strcmp(contact->name, search->node->task->name) != 0;
     }
-    survivors->has_majority = answering > 1 && answering > voters / 2;
-    return own;
+    if (others == 0 && search->has_leader)
+        survey->cluster = CLUSTER_ALONE;
+    else if (others > 0 && answering > voters / 2)
+        survey->cluster = search->has_leader ? CLUSTER_LEADER : CLUSTER_MAJORITY;
+    else
+        survey->cluster = survivors->members.count > 0 ? CLUSTER_SILENT : CLUSTER_UNKNOWN;
+}
+
+/* ---- the cluster of a node that cannot name its members ---- */
+
+static bool lists_this_node(const struct new_node *node, const Raftkv__V1__StatusResponse *status) {
+    for (size_t i = 0; i < status->n_members; i++)
+        if (survivors_is_this_node(node, status->members[i]->name,
+                                   status->members[i]->peer_address))
+            return true;
+    return false;
+}
+
+static bool was_asked(const struct search *search, const char *address) {
+    const struct contacts *members = &search->survivors->members;
+
+    for (size_t i = 0; i < members->count; i++)
+        if (strcmp(members->list[i].address, address) == 0)
+            return true;
+    return endpoint_list_has(search->asked, address) ||
+           (search->node->survey.has_file &&
+            strcmp(address, search->node->options.client_address) == 0);
+}
+
+static void ask_addresses(struct search *search, const char *list, bool are_peers) {
+    struct new_node *node = search->node;
+
+    while (list && node->survey.cluster < CLUSTER_MAJORITY) {
+        _cleanup_(response_free) Response *response = NULL;
+        struct contact contact = {0};
+        const MemberStatus *member;
+
+        if (!address_list_next(&list, contact.address))
+            return;
+        if (was_asked(search, contact.address))
+            continue;
+        endpoint_list_add(&search->asked, contact.address);
+        response = contact_status(node, &contact, true);
+        member = response ? response->status->self : NULL;
+        if (member && survivors_is_this_node(node, member->name, member->peer_address))
+            continue;
+        if (member && node->survey.data_is_new && member->cluster_id == node->data.cluster_id)
+            continue;
+        if (member && lists_this_node(node, response->status)) {
+            search->knows_log &= member->cluster_id == node->data.cluster_id;
+            search->survivors->cluster_id = member->cluster_id;
+            ask_members(search, response);
+        } else {
+            note_other(search, contact.address, classify(search, &contact, member), are_peers);
+        }
+    }
+}
+
+/* Returns whether a voter knows of a leader. */
+static bool search_once(struct survivors *survivors, struct new_node *node) {
+    struct search search = {.survivors = survivors, .node = node};
+    struct contact self = contact_of_node(node);
+    struct survey *survey = &node->survey;
+    _cleanup_(response_free) Response *own =
+        survey->data != DATA_NONE ? contact_status(node, &self, true) : NULL;
+    const MemberStatus *member = own && !survey->data_is_new ? own->status->self : NULL;
+
+    survey->answers = own;
+    survey->has_newer = survey->has_newer_damaged = survey->others_run = false;
+    survey->has_moved = survey->has_unverified = survey->has_vanished = false;
+    search.knows_log = member;
+    if (member)
+        search.intact = search.damaged = (struct log_end){member->last_term, member->last_index};
+    ask_members(&search, member ? own : NULL);
+    survey->is_damaged = member && is_damaged(member);
+    survey->is_outsider =
+        member && survivors->members.count <= 1 && (!is_voter(member) || member->n_unlinked > 0);
+    /* A node that names its members knows better than a list from the past. */
+    ask_addresses(&search, survivors->peers, !member || survey->is_outsider);
+    ask_addresses(&search, survivors->strangers, false);
+    free(search.asked);
+    free(search.running);
+    free(search.unverified);
+    return search.has_leader;
+}
+
+/* A leader that was just lost is remembered for a while. One that stays has its majority among
+ * members that this machine cannot reach. */
+void survivors_find(struct survivors *survivors, struct new_node *node) {
+    bool has_leader = search_once(survivors, node);
+    uint64_t deadline = task_deadline(node->task);
+
+    while (survivors->settles && has_leader && node->survey.cluster == CLUSTER_SILENT) {
+        if (transport_left(deadline) == 0) {
+            node->survey.cluster = CLUSTER_LEADER;
+            return;
+        }
+        usleep(POLL_INTERVAL_US);
+        has_leader = search_once(survivors, node);
+    }
 }

@@ -3,21 +3,38 @@
 
 #include "client/setup/contact.h"
 
-/* The names are empty if there is no such member. */
-struct survivors {
-    struct contacts members; /* including this node */
-    bool answers[MEMBERS_MAX + 1];
-    bool has_majority; /* of several voters */
-    bool is_damaged;   /* this node's data is not to be trusted */
-    bool is_outsider;  /* this node does not name the members, as after its removal */
-    char leader[MEMBER_NAME_MAX + 1];         /* that a voter knows of */
-    char newest[MEMBER_NAME_MAX + 1];         /* whose log is newer than this node's */
-    char newest_damaged[MEMBER_NAME_MAX + 1]; /* with damaged data, whose log may be newer */
-    char in_another[MEMBER_NAME_MAX + 1];     /* that now belongs to another cluster */
+#define STAY_OFF \
+    "Old members that are off must stay off until they join, or there may be two clusters."
+
+enum survivor_state {
+    SURVIVOR_LOST,
+    SURVIVOR_RUNNING,
+    SURVIVOR_EMPTY,      /* it has no usable data, or has already joined the new cluster */
+    SURVIVOR_MOVED,      /* it belongs to another cluster */
+    SURVIVOR_UNVERIFIED, /* it answers, but TLS fails */
 };
+
+/* The strings are malloc'd lists with spaces, or NULL. */
+struct survivors {
+    uint64_t cluster_id;     /* of the old cluster */
+    struct contacts members; /* including this node */
+    enum survivor_state states[MEMBERS_MAX + 1];
+    /* Client addresses at which to look for the cluster: of nodes that were members together with
+     * this one, and of any others. */
+    char *peers, *strangers;
+    char *seen;   /* the names of the other members that were running in any search */
+    bool settles; /* wait until the members forget a leader that has no majority */
+};
+
+void survivors_deinit(struct survivors *survivors);
+
+/* Adds the client addresses that earlier commands have saved. `own_directory` may be NULL. */
+void survivors_add_saved(char **list, const struct new_node *node, const char *own_directory);
+/* Whether a member with this name and peer address is the node of this machine. */
+bool survivors_is_this_node(const struct new_node *node, const char *name, const char *address);
 
 /*
  * Asks the node for its members, and then each of those. If the node does not answer, it asks the
- * members that are already in the list, and returns false.
+ * members that are already in the list. It sets the cluster's part of the node's survey.
  */
-bool survivors_find(struct survivors *survivors, const struct new_node *node);
+void survivors_find(struct survivors *survivors, struct new_node *node);

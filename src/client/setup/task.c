@@ -10,13 +10,95 @@
 #include "client/input/confirmation.h"
 #include "client/output/json.h"
 
-void task_init(struct task *task, struct invocation *invocation) {
+void task_init(struct task *task, struct invocation *invocation, enum setup_command command) {
     *task = (struct task){.invocation = invocation,
                           .arguments = invocation->arguments,
+                          .command = command,
                           .kind = "node",
                           .steps = json_object_new_array(),
                           .lock = -1};
 }
+
+/* ---- hazards ---- */
+
+void hazard_set_subject(struct task *task, enum hazard hazard, const char *format, ...) {
+    va_list list;
+
+    free(task->subjects[hazard]);
+    va_start(list, format);
+    check(vasprintf(&task->subjects[hazard], format, list) >= 0);
+    va_end(list);
+}
+
+static hazard_set select_blocking(const struct task *task, hazard_set hazards) {
+    return hazards & hazards_blocking(task->command, task->arguments->force);
+}
+
+static enum hazard first_of(hazard_set hazards) {
+    return (enum hazard)__builtin_ctzll(hazards);
+}
+
+static char *describe(const struct task *task, enum hazard hazard) {
+    bool blocks = select_blocking(task, HAZARD_BIT(hazard));
+
+    return hazard_format(hazard, blocks ? task->command : SETUP_NONE, task->name,
+                         task->subjects[hazard] ?: "");
+}
+
+int task_refuse(struct task *task, hazard_set hazards) {
+    hazard_set blocking = select_blocking(task, hazards);
+    _cleanup_free_ char *text = NULL;
+
+    if (!blocking)
+        return 0;
+    task->refused = hazards;
+    text = describe(task, first_of(blocking));
+    return failure_set(&task->failure, hazard_table[first_of(blocking)].code, "%s", text);
+}
+
+int task_check(struct task *task, hazard_set hazards) {
+    int r = task_refuse(task, hazards);
+
+    if (r != 0)
+        return r;
+    hazards &= hazards_announced(task->command, task->arguments->force) & ~task->announced;
+    task->announced |= hazards;
+    for (; hazards; hazards &= hazards - 1) {
+        _cleanup_free_ char *text = describe(task, first_of(hazards));
+
+        warning("%s", text);
+    }
+    return 0;
+}
+
+/* The lines that follow the first hazard. */
+static char *format_refusal(const struct task *task) {
+    hazard_set rest = task->refused & ~HAZARD_BIT(first_of(select_blocking(task, task->refused)));
+    hazard_set firm = task->refused & hazards_blocking(task->command, true);
+    char *lines = NULL;
+    size_t size;
+    FILE *file = open_memstream(&lines, &size);
+
+    check(file);
+    for (; rest; rest &= rest - 1) {
+        _cleanup_free_ char *text = describe(task, first_of(rest));
+
+        fprintf(file, "raftkvctl: %s\n", text);
+    }
+    fputs(json_object_array_length(task->steps) > 0
+              ? "raftkvctl: The command has stopped after the steps that it has reported."
+              : "raftkvctl: The command was refused, so nothing was changed.",
+          file);
+    if (firm)
+        fputs(" --force does not override:", file);
+    for (; firm; firm &= firm - 1)
+        fprintf(file, " [%s]", hazard_table[first_of(firm)].name);
+    fputc('\n', file);
+    check(fclose(file) == 0);
+    return lines;
+}
+
+/* ---- steps and the result ---- */
 
 static void print_result(struct task *task) {
     const struct output *output = &task->invocation->output;
@@ -47,12 +129,16 @@ int task_end(struct task *task, int r) {
     failure->unreachable = r == -EHOSTUNREACH;
     if (r == 0)
         print_result(task);
+    else if (task->refused)
+        failure->advice = format_refusal(task);
     else if (json_object_array_length(task->steps) > 0)
         failure->advice = xstrdup("raftkvctl: hint: Repeat the command to continue.\n");
     if (task->lock >= 0)
         close(task->lock);
     json_object_put(task->steps);
     json_object_put(task->tokens);
+    for (enum hazard hazard = 0; hazard < HAZARD_COUNT; hazard++)
+        free(task->subjects[hazard]);
     free(task->name);
     free(task->awaits);
     return fail_result(task->invocation, r, &task->failure);

@@ -8,6 +8,7 @@
 
 #include "client/certificates/certificate_files.h"
 #include "client/core/invocation.h"
+#include "client/setup/hazards.h"
 
 /* The first line of a configuration file that a command has written. */
 #define CREATED_BY "# Created by \"raftkvctl "
@@ -21,13 +22,24 @@ struct task {
     struct json_object *steps;
     struct json_object *tokens; /* of invitations, by the name of the node; may be NULL */
     char *awaits; /* the command that must be started before the task can finish; NULL: none */
-    bool undoes;  /* it also takes over what another command has left unfinished */
+    enum setup_command command;
+    char *subjects[HAZARD_COUNT];
+    hazard_set announced;
+    hazard_set refused; /* all hazards of the plan, once one of them has stopped the task */
     int lock;
 };
 
-void task_init(struct task *task, struct invocation *invocation);
+void task_init(struct task *task, struct invocation *invocation, enum setup_command command);
 /* Reports the result `r` of the steps, and releases the task. Returns the exit status. */
 int task_end(struct task *task, int r);
+
+/* Sets what the text of a hazard names, such as a member or a path. */
+void hazard_set_subject(struct task *task, enum hazard hazard, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Fails if one of the hazards stops the command. task_end() then lists them all. */
+int task_refuse(struct task *task, hazard_set hazards);
+/* The same. If the command may go on, it warns of each hazard, once in a task. */
+int task_check(struct task *task, hazard_set hazards);
 
 /* Reports what was done, as a sentence. */
 void task_report(struct task *task, const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -1,0 +1,248 @@
+#include "client/setup/hazards.h"
+
+#include <string.h>
+
+#include "base/memory.h"
+
+#define FINISH \
+    "Repeat the one that is named in the first line of {}/unfinished, or delete that file."
+#define SEE_STATUS "\"raftkvctl status\" shows its cluster."
+#define MOVE "Move it away first."
+#define MOVE_FILE "Move it away first. Your own settings can go into /etc/raftkv/{node}.conf.d/."
+#define CHOOSE_DIRECTORY \
+    "Move it away, or choose a directory for the administrator's with --directory=."
+#define STOP_OTHERS                                                                        \
+    "A restore here would split it. Stop the other members first, or rehearse on another " \
+    "machine. To bring keys back while it runs, see \"raftkvctl help revert\"."
+#define RETURN                                                                                    \
+    "To return to that cluster, run \"raftkvctl member remove {node}\" and \"raftkvctl invite\" " \
+    "there, or \"raftkvctl recover\" if it has no majority. To create a second cluster, use "     \
+    "--force."
+#define MISSED_ROTATION                                                                        \
+    "If they have replaced the CA without {node}, run \"raftkvctl invite {node}\" there, and " \
+    "join again."
+#define KEEP_ONE                                                                                   \
+    "To keep that cluster, run \"raftkvctl invite {node}\" there, and \"raftkvctl join --force\" " \
+    "here. Otherwise stop its nodes, and use --force."
+
+#define REFUSES(command, advice) [SETUP_##command] = {VERDICT_REFUSED, advice}
+#define NEEDS_FORCE(command, advice) [SETUP_##command] = {VERDICT_NEEDS_FORCE, advice}
+#define OF_FORCE(command) [SETUP_##command] = {VERDICT_OF_FORCE, NULL}
+#define WARNS(command) [SETUP_##command] = {VERDICT_WARNS, NULL}
+#define ROW(id, name, code, text, ...) [HAZARD_##id] = {name, ERROR_##code, text, {__VA_ARGS__}}
+
+const struct hazard_row hazard_table[HAZARD_COUNT] = {
+    ROW(UNFINISHED, "unfinished", ALREADY_EXISTS, "Another command is not finished with {node}.",
+        REFUSES(INIT, FINISH), REFUSES(RESTORE, FINISH), REFUSES(JOIN, FINISH)),
+    ROW(NO_NODE, "no-node", NOT_FOUND,
+        "/etc/raftkv/{node}.conf does not exist, and /etc/raftkv/{node} has no certificate from "
+        "init or join.",
+        REFUSES(LEAVE, NULL)),
+    ROW(UNMANAGED_DATA, "unmanaged-data", NOT_FOUND, "The node has data.",
+        REFUSES(LEAVE, "Use \"raftkvctl member remove\", disable its unit, and move its files "
+                       "away. To delete only a user's files, use --directory=.")),
+    ROW(UNMANAGED_NODE, "unmanaged-node", NOT_FOUND,
+        "/etc/raftkv/{node}.conf was not written by init or join.",
+        REFUSES(LEAVE,
+                "To remove another node, use \"raftkvctl member remove\", and disable its unit.")),
+    ROW(NO_DATA, "no-data", NOT_FOUND, "{node} has no data in {}.",
+        REFUSES(RECOVER,
+                "Use another survivor, or \"raftkvctl init --restore=PATH\" with a backup.")),
+    ROW(DATA, "data", ALREADY_EXISTS,
+        "Node {node} already has data in {}. It may be the last copy, and newer than any backup.",
+        REFUSES(INIT, SEE_STATUS), REFUSES(JOIN, SEE_STATUS),
+        NEEDS_FORCE(RESTORE, "See \"raftkvctl help recover\". To set it aside and restore, stop "
+                             "the other members and use --force.")),
+    ROW(UNRELATED_DATA, "unrelated-data", ALREADY_EXISTS,
+        "Node {node} already has data of cluster {}, but the token is for another cluster, with "
+        "another CA.",
+        NEEDS_FORCE(JOIN, "If init has run on a reinstalled machine, that cluster is empty: invite "
+                          "the machine from here instead. To change clusters, use --force, which "
+                          "sets this node's data aside.")),
+    ROW(SET_UP_BEFORE, "set-up-before", ALREADY_EXISTS,
+        "Node {node} was set up before, and has lost its data.",
+        REFUSES(INIT, "To get it back, remove the member from its cluster and invite it again. To "
+                      "create a new cluster, run \"raftkvctl leave --force\" first.")),
+    ROW(FILE, "file", ALREADY_EXISTS, "/etc/raftkv/{node}.conf already exists.",
+        REFUSES(INIT, MOVE_FILE), REFUSES(RESTORE, MOVE_FILE), REFUSES(JOIN, MOVE_FILE)),
+    ROW(UNRELATED_FILES, "unrelated-files", ALREADY_EXISTS,
+        "/etc/raftkv/{node}.conf already exists, for a cluster with another CA.",
+        NEEDS_FORCE(JOIN, "To keep that file and set the node's keys aside, use --force.")),
+    ROW(NODE_KEY, "node-key", ALREADY_EXISTS, "/etc/raftkv/{node} already exists.",
+        REFUSES(INIT, MOVE), REFUSES(RESTORE, MOVE), REFUSES(JOIN, MOVE)),
+    ROW(USER_KEY, "user-key", ALREADY_EXISTS, "{} already has a key or certificate.",
+        NEEDS_FORCE(JOIN, "Replace them with --force, or use --directory=.")),
+    ROW(CA_EXISTS, "ca-exists", ALREADY_EXISTS, "/etc/raftkv/authority already exists.",
+        REFUSES(INIT, "init creates a new CA, and gives its key to all nodes. Unless a node uses "
+                      "that directory, move it away first.")),
+    ROW(CA_INCOMPLETE, "ca-incomplete", ALREADY_EXISTS,
+        "/etc/raftkv/authority has a CA's key but no ca.crt.",
+        REFUSES(RESTORE, "Put that file back, or move the directory away.")),
+    ROW(OTHER_CA, "other-ca", ALREADY_EXISTS, "/etc/raftkv/authority holds another CA.",
+        REFUSES(RESTORE, "It may have replaced the saved one. Leave out --authority=, or move that "
+                         "directory away."),
+        NEEDS_FORCE(JOIN, "To set the CA of another cluster aside, use --force.")),
+    ROW(CA_IN_USE, "ca-in-use", ALREADY_EXISTS,
+        "/etc/raftkv/authority holds the CA of another cluster, which another node of this machine "
+        "may need.",
+        REFUSES(JOIN, MOVE)),
+    ROW(PRIVATE_CA, "private-ca", ALREADY_EXISTS,
+        "The CA in /etc/raftkv/authority is not shared with nodes.",
+        REFUSES(RESTORE, "To give its key to all nodes, name it with --authority=.")),
+    ROW(OTHER_BACKUP, "other-backup", ALREADY_EXISTS,
+        "An unfinished run has already restored other data.",
+        REFUSES(
+            RESTORE,
+            "To finish it, name the same backup, or the same archive with --until={}. To set that "
+            "data aside and start again, delete /etc/raftkv/{node}/unfinished and use --force.")),
+    ROW(USER_CERTIFICATE, "user-certificate", ALREADY_EXISTS,
+        "{} already has a certificate of another user than admin.", REFUSES(INIT, CHOOSE_DIRECTORY),
+        REFUSES(RESTORE, CHOOSE_DIRECTORY)),
+    ROW(FOREIGN_CERTIFICATE, "foreign-certificate", ALREADY_EXISTS,
+        "{} already has a certificate for another cluster, which --force sets aside.",
+        NEEDS_FORCE(INIT, CHOOSE_DIRECTORY), NEEDS_FORCE(RESTORE, CHOOSE_DIRECTORY),
+        OF_FORCE(JOIN)),
+    ROW(OPEN_PORT, "open-port", INVALID_ARGUMENT,
+        "AllowPlain= or ClientCertificates= would let anyone use the cluster before access control "
+        "is on.",
+        REFUSES(INIT, "Set them after init has finished."),
+        REFUSES(RESTORE, "Set them after init has finished.")),
+    ROW(ONLY_VOTER, "only-voter", WOULD_LOSE_QUORUM,
+        "{node} is the only voter, so all keys are lost with it.",
+        NEEDS_FORCE(LEAVE, "To delete the cluster, use --force.")),
+    ROW(LOST_FILE, "lost-file", UNAVAILABLE,
+        "/etc/raftkv/{node}.conf is missing, so {node} cannot leave its cluster.",
+        NEEDS_FORCE(LEAVE, "Restore the file, or run \"raftkvctl member remove {node}\" on another "
+                           "node, stop this one, and use --force here.")),
+    ROW(LOST_DATA, "lost-data", UNAVAILABLE,
+        "{node} has lost its data, so it cannot leave its cluster.",
+        NEEDS_FORCE(
+            LEAVE, "Run \"raftkvctl member remove {node}\" on another node and use --force here.")),
+    ROW(NODE_SILENT, "node-silent", UNAVAILABLE,
+        "{node} does not answer. Its cluster may be running without it, or may have no other copy "
+        "of the data.",
+        NEEDS_FORCE(LEAVE, "Start it, or run \"raftkvctl member remove {node}\" on another node "
+                           "and use --force here."),
+        NEEDS_FORCE(RECOVER, "Start the node, or use --force.")),
+    ROW(LEADER, "leader", ALREADY_EXISTS,
+        "The cluster has the leader {}, and counts {node} as a member.",
+        REFUSES(RESTORE, STOP_OTHERS),
+        REFUSES(RECOVER, "It needs no recovery. To replace a lost machine, use \"raftkvctl member "
+                         "remove\" and \"raftkvctl invite\".")),
+    ROW(OUTSIDER, "outsider", UNAVAILABLE,
+        "{node} was removed or cannot take part in its cluster, which may be running without it.",
+        NEEDS_FORCE(
+            RECOVER,
+            "Run \"raftkvctl status\" on another member. If no other is left, use --force.")),
+    ROW(OTHER_CLUSTER, "other-cluster", ALREADY_EXISTS,
+        "{} now belongs to another cluster, so there would be two.",
+        REFUSES(RESTORE, "If it was recovered or restored, run \"raftkvctl invite {node}\" there, "
+                         "and join it. Otherwise stop that node first."),
+        NEEDS_FORCE(RECOVER, "If it was recovered, run \"raftkvctl invite {node}\" there, and join "
+                             "it. Otherwise use --force.")),
+    ROW(MAJORITY, "majority", ALREADY_EXISTS,
+        "A majority of the voters is running, so the old cluster of {node} may go on taking "
+        "writes.",
+        REFUSES(RESTORE, STOP_OTHERS),
+        NEEDS_FORCE(JOIN, "The token is for another cluster. To leave one that still has a "
+                          "majority, use --force, which sets this node's data aside."),
+        NEEDS_FORCE(RECOVER,
+                    "See \"raftkvctl status\" for why they have no leader, or use --force.")),
+    ROW(NEWER_DATA, "newer-data", COMPARE_FAILED, "{} has newer data than {node}.",
+        NEEDS_FORCE(RECOVER, "Run this command there, or use --force to give up those writes.")),
+    ROW(NEWER_DAMAGED, "newer-damaged", COMPARE_FAILED,
+        "{} may have newer writes than {node}, but its data is damaged.",
+        NEEDS_FORCE(RECOVER, "To keep them, stop that node, " SALVAGE(
+                                 "{}") " To give them up, use --force.")),
+    ROW(DAMAGED, "damaged", COMPARE_FAILED,
+        "The data of {node} is damaged or incomplete; see \"raftkvctl status\".",
+        NEEDS_FORCE(RECOVER, "Use another survivor, a backup, or --force. To keep what is "
+                             "readable, stop the node, " SALVAGE("{node}"))),
+    ROW(NO_ROOM, "no-room", NO_SPACE, "{} has no room for a copy of its data.",
+        NEEDS_FORCE(RECOVER, "Free some space, or use --force to go on without one.")),
+    ROW(CALLED, "called", ALREADY_EXISTS,
+        "{} is calling this machine's peer port, so a running cluster probably counts it as a "
+        "member.",
+        NEEDS_FORCE(INIT, RETURN), NEEDS_FORCE(RESTORE, RETURN)),
+    ROW(UNVERIFIED_MEMBER, "unverified-member", ALREADY_EXISTS,
+        "These members are running and may have a leader, but TLS with them fails: {}.",
+        REFUSES(RESTORE, MISSED_ROTATION " Otherwise stop them first."),
+        NEEDS_FORCE(RECOVER, MISSED_ROTATION " To create a second cluster, use --force.")),
+    ROW(VANISHED_MEMBER, "vanished-member", ALREADY_EXISTS,
+        "{} has stopped since this recovery began. If it is being recovered too, there would be "
+        "two clusters.",
+        NEEDS_FORCE(RECOVER, "Recover only one survivor, and let the others join it. To go on with "
+                             "this one, use --force.")),
+    ROW(SECOND_CLUSTER, "second-cluster", ALREADY_EXISTS,
+        "{} is running in another cluster with this data, and {node} would serve as a second one.",
+        NEEDS_FORCE(RESTORE, KEEP_ONE), NEEDS_FORCE(RECOVER, KEEP_ONE)),
+    ROW(ORIGINAL_RUNNING, "original-running", ALREADY_EXISTS,
+        "The restored data forms a separate cluster, without these nodes that still answer: {}.",
+        WARNS(RESTORE)),
+    ROW(REPLACED_CA, "replaced-ca", ALREADY_EXISTS,
+        "The cluster has replaced the CA in {}, or never used it. That CA locks the current users "
+        "out, and admits "
+        "the holders of its own key and certificates.",
+        NEEDS_FORCE(RESTORE, "Name the current CA with --authority=, or restore without any CA to "
+                             "create a new one. To use this one, add --force.")),
+    ROW(UNVERIFIED_CA, "unverified-ca", ALREADY_EXISTS,
+        "This backup does not show whether the CA in {} is the current one. If it was replaced, it "
+        "locks the current users out, and admits the holders of the old key and certificates: then "
+        "run \"raftkvctl certificate rotate --stolen\".",
+        WARNS(RESTORE)),
+    ROW(DEFAULT_SETTINGS, "default-settings", INVALID_ARGUMENT,
+        "This backup holds no settings, and these options were not given: {}. If the old cluster "
+        "had "
+        "those settings, add them to /etc/raftkv/{node}.conf and restart the node before you "
+        "invite others.",
+        WARNS(RESTORE)),
+    ROW(LAST_CA_KEY, "last-ca-key", COMPARE_FAILED,
+        "No other member that answers has the CA's key, so this may be the last copy. Without it, "
+        "no certificate can be issued, renewed or revoked.",
+        NEEDS_FORCE(LEAVE, "Start a member that has it, or copy /etc/raftkv/authority to one, set "
+                           "SigningDirectory= there, and restart it. If you have saved that "
+                           "directory, use --force.")),
+    ROW(UNCONFIRMED_CA_KEY, "unconfirmed-ca-key", COMPARE_FAILED,
+        "No member could be asked whether it has the CA's key, so this may be the last copy.",
+        WARNS(LEAVE)),
+    ROW(FORMER_DATA, "former-data", ALREADY_EXISTS,
+        "--force also deletes {}/former, which may be the last copy of an earlier cluster's data.",
+        OF_FORCE(LEAVE)),
+};
+
+static hazard_set with_verdicts(enum setup_command command, enum verdict first, enum verdict last) {
+    hazard_set set = 0;
+
+    for (enum hazard hazard = 0; hazard < HAZARD_COUNT; hazard++) {
+        enum verdict verdict = hazard_table[hazard].rules[command].verdict;
+
+        if (verdict >= first && verdict <= last)
+            set |= HAZARD_BIT(hazard);
+    }
+    return set;
+}
+
+hazard_set hazards_blocking(enum setup_command command, bool force) {
+    return with_verdicts(command, force ? VERDICT_REFUSED : VERDICT_NEEDS_FORCE, VERDICT_REFUSED);
+}
+
+hazard_set hazards_announced(enum setup_command command, bool force) {
+    return with_verdicts(command, VERDICT_WARNS, force ? VERDICT_NEEDS_FORCE : VERDICT_WARNS);
+}
+
+char *hazard_format(enum hazard hazard, enum setup_command command, const char *node,
+                    const char *subject) {
+    const struct hazard_row *row = &hazard_table[hazard];
+    const char *advice = row->rules[command].advice;
+    _cleanup_free_ char *pattern =
+        xasprintf("[%s] %s%s%s", row->name, row->text, advice ? " " : "", advice ?: "");
+    struct buffer text = BUFFER_NULL;
+
+    for (char *rest = pattern; rest;) {
+        buffer_append_text(&text, strsep(&rest, "{"));
+        if (rest)
+            buffer_append_text(&text, *strsep(&rest, "}") ? node : subject);
+    }
+    buffer_append(&text, "", 1);
+    return (char *)text.data;
+}

@@ -1,0 +1,108 @@
+/* hazards: what can go wrong in a set-up command, and what each command does about it. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/error.h"
+
+#define SALVAGE(name)                    \
+    "run \"raftkvd --salvage=FILE " name \
+    "\" on its machine, and restore that file with \"raftkvctl init --restore=FILE\"."
+
+enum setup_command {
+    SETUP_NONE,
+    SETUP_INIT,
+    SETUP_RESTORE,
+    SETUP_JOIN,
+    SETUP_LEAVE,
+    SETUP_RECOVER,
+    SETUP_ROTATE,
+    SETUP_UNKNOWN, /* in a marker that is damaged, or from a later release */
+    SETUP_COMMAND_COUNT,
+};
+
+/* The first one in a refusal decides the exit status, so the order is part of the interface. */
+enum hazard {
+    /* on this machine */
+    HAZARD_UNFINISHED,
+    HAZARD_NO_NODE,
+    HAZARD_UNMANAGED_DATA,
+    HAZARD_UNMANAGED_NODE,
+    HAZARD_NO_DATA,
+    HAZARD_DATA,
+    HAZARD_UNRELATED_DATA,
+    HAZARD_SET_UP_BEFORE,
+    HAZARD_FILE,
+    HAZARD_UNRELATED_FILES,
+    HAZARD_NODE_KEY,
+    HAZARD_USER_KEY,
+    HAZARD_CA_EXISTS,
+    HAZARD_CA_INCOMPLETE,
+    HAZARD_OTHER_CA,
+    HAZARD_CA_IN_USE,
+    HAZARD_PRIVATE_CA,
+    HAZARD_OTHER_BACKUP,
+    HAZARD_USER_CERTIFICATE,
+    HAZARD_FOREIGN_CERTIFICATE,
+    HAZARD_OPEN_PORT,
+    /* in the cluster */
+    HAZARD_ONLY_VOTER,
+    HAZARD_LOST_FILE,
+    HAZARD_LOST_DATA,
+    HAZARD_NODE_SILENT,
+    HAZARD_LEADER,
+    HAZARD_OUTSIDER,
+    HAZARD_OTHER_CLUSTER,
+    HAZARD_MAJORITY,
+    HAZARD_NEWER_DATA,
+    HAZARD_NEWER_DAMAGED,
+    HAZARD_DAMAGED,
+    HAZARD_NO_ROOM,
+    HAZARD_CALLED,
+    HAZARD_UNVERIFIED_MEMBER,
+    HAZARD_VANISHED_MEMBER,
+    HAZARD_SECOND_CLUSTER,
+    HAZARD_ORIGINAL_RUNNING,
+    /* for the CA, settings and old data */
+    HAZARD_REPLACED_CA,
+    HAZARD_UNVERIFIED_CA,
+    HAZARD_DEFAULT_SETTINGS,
+    HAZARD_LAST_CA_KEY,
+    HAZARD_UNCONFIRMED_CA_KEY,
+    HAZARD_FORMER_DATA,
+    HAZARD_COUNT,
+};
+
+typedef uint64_t hazard_set;
+#define HAZARD_BIT(hazard) ((hazard_set)1 << (hazard))
+#define HAZARD(name) HAZARD_BIT(HAZARD_##name)
+_Static_assert(HAZARD_COUNT <= 64, "a set has one bit for each hazard");
+
+enum verdict {
+    VERDICT_NONE,     /* it does not concern the command */
+    VERDICT_WARNS,    /* allowed, with a warning */
+    VERDICT_OF_FORCE, /* a side effect of --force, which is announced */
+    VERDICT_NEEDS_FORCE,
+    VERDICT_REFUSED,
+};
+
+/* In the texts, {node} stands for the node's name, and {} for the hazard's subject. */
+struct hazard_row {
+    const char *name;
+    enum error_code code;
+    const char *text;
+    struct {
+        enum verdict verdict;
+        const char *advice; /* left out when --force overrides the hazard; may be NULL */
+    } rules[SETUP_COMMAND_COUNT];
+};
+
+extern const struct hazard_row hazard_table[HAZARD_COUNT];
+
+/* The hazards that stop the command, and those that it prints when it goes on. */
+hazard_set hazards_blocking(enum setup_command command, bool force);
+hazard_set hazards_announced(enum setup_command command, bool force);
+/* Returns "[NAME] TEXT ADVICE", malloc'd. With SETUP_NONE it has no advice. */
+char *hazard_format(enum hazard hazard, enum setup_command command, const char *node,
+                    const char *subject);

@@ -1,0 +1,210 @@
+#include "client/setup/plan.h"
+
+#define HAZARD_IF(name, condition) ((condition) ? HAZARD(name) : 0)
+#define STEP_IF(name, condition) ((condition) ? (unsigned)STEP_##name : 0)
+
+static bool has_old_data(const struct survey *survey) {
+    return survey->data != DATA_NONE && !survey->data_is_new;
+}
+
+static bool is_set_up(const struct survey *survey) {
+    return survey->has_file && survey->origin == NODE_FROM_SETUP;
+}
+
+/* ---- a new node ---- */
+
+/* A recovery of damaged data never finishes. The way out is a command that sets that data aside. */
+static hazard_set of_marker(enum setup_command command, const struct survey *survey) {
+    bool takes_over = survey->unfinished == SETUP_RECOVER && command != SETUP_INIT;
+
+    return HAZARD_IF(UNFINISHED, survey->unfinished != SETUP_NONE &&
+                                     survey->unfinished != command && !takes_over);
+}
+
+static hazard_set of_files(enum setup_command command, const struct survey *survey) {
+    if (survey->has_file)
+        return HAZARD_IF(FILE, survey->origin != NODE_FROM_SETUP);
+    return HAZARD_IF(NODE_KEY, survey->origin != NODE_NO_FILES && survey->unfinished != command);
+}
+
+static hazard_set of_first_node(enum setup_command command, const struct survey *survey) {
+    return of_marker(command, survey) | of_files(command, survey) |
+           HAZARD_IF(USER_CERTIFICATE, survey->own == OWN_USER) |
+           HAZARD_IF(FOREIGN_CERTIFICATE, survey->own == OWN_FOREIGN) |
+           HAZARD_IF(OPEN_PORT, survey->admits_strangers) | HAZARD_IF(CALLED, survey->is_called);
+}
+
+static struct plan plan_init(const struct survey *survey) {
+    bool is_new = survey->unfinished != SETUP_INIT, is_empty = survey->data == DATA_NONE;
+
+    if (survey->unfinished == SETUP_NONE && is_set_up(survey) && !survey->is_joined && !is_empty)
+        return (struct plan){0};
+    return (struct plan){
+        STEP_WRITE_FILES | STEP_START,
+        of_first_node(SETUP_INIT, survey) |
+            HAZARD_IF(DATA, !is_empty && (is_new || !survey->has_file)) |
+            HAZARD_IF(SET_UP_BEFORE, is_new && is_set_up(survey) && is_empty) |
+            HAZARD_IF(FILE, !is_new && survey->is_joined) |
+            HAZARD_IF(CA_EXISTS, is_new && survey->authority != CA_NONE),
+    };
+}
+
+/* A machine without a member's data may be a spare, on which the restore is only rehearsed. */
+static hazard_set of_restored_cluster(const struct survey *survey) {
+    bool is_member = survey->data == DATA_OF_MEMBER && !survey->data_is_new;
+    hazard_set hazards = HAZARD_IF(LEADER, survey->cluster == CLUSTER_LEADER) |
+                         HAZARD_IF(MAJORITY, survey->cluster == CLUSTER_MAJORITY) |
+                         HAZARD_IF(OTHER_CLUSTER, survey->has_moved && is_member) |
+                         HAZARD_IF(SECOND_CLUSTER, survey->has_moved && !is_member) |
+                         HAZARD_IF(UNVERIFIED_MEMBER, survey->has_unverified && is_member);
+
+    return hazards ?: HAZARD_IF(ORIGINAL_RUNNING, survey->others_run);
+}
+
+static struct plan plan_restore(const struct survey *survey) {
+    bool is_new = survey->unfinished != SETUP_RESTORE;
+    struct plan plan = {
+        STEP_WRITE_FILES | STEP_START,
+        of_first_node(SETUP_RESTORE, survey) | of_restored_cluster(survey) |
+            HAZARD_IF(DATA, has_old_data(survey)) |
+            HAZARD_IF(CA_INCOMPLETE, is_new && survey->authority == CA_INCOMPLETE) |
+            HAZARD_IF(PRIVATE_CA, is_new && survey->authority == CA_PRIVATE) |
+            HAZARD_IF(OTHER_CA, survey->authority == CA_OTHER) |
+            HAZARD_IF(OTHER_BACKUP, survey->is_other_backup) |
+            HAZARD_IF(DEFAULT_SETTINGS, survey->omits_settings && !survey->has_file) |
+            HAZARD_IF(REPLACED_CA, survey->current_ca == EVIDENCE_AGAINST) |
+            HAZARD_IF(UNVERIFIED_CA, survey->current_ca == EVIDENCE_MISSING),
+    };
+
+    /* Even a node that has only waited has an identity, which a restore does not replace. */
+    plan.steps |= STEP_IF(MOVE_DATA, !survey->data_is_new) |
+                  STEP_IF(WRITE_DATA, !survey->data_is_new || survey->data == DATA_HALF_WRITTEN);
+    return plan;
+}
+
+/*
+ * A token of the same cluster shows that the node was removed, and one of the same CA that the
+ * cluster was recovered or restored. That may have been a test, so a live cluster is left alone.
+ */
+static hazard_set of_leaving_data(const struct survey *survey) {
+    if (!is_set_up(survey))
+        return HAZARD(DATA);
+    if (survey->is_of_token)
+        return 0;
+    return HAZARD_IF(UNRELATED_DATA, !survey->trusts_token) |
+           HAZARD_IF(MAJORITY, survey->cluster >= CLUSTER_ALONE);
+}
+
+/* A node that joins again keeps its configuration. Its cluster may have replaced the CA since. */
+static struct plan plan_join(const struct survey *survey) {
+    bool is_new = survey->unfinished != SETUP_JOIN;
+    bool replaces = survey->is_of_token || survey->was_replacing;
+    hazard_set hazards = of_marker(SETUP_JOIN, survey);
+
+    if (is_new && survey->is_of_token && survey->is_voter)
+        return (struct plan){.hazards = hazards};
+    if (has_old_data(survey))
+        hazards |= of_leaving_data(survey);
+    else if (is_new && is_set_up(survey) && !replaces && !survey->trusts_token)
+        hazards |= HAZARD(UNRELATED_FILES);
+    if (survey->authority == CA_OTHER)
+        hazards |= survey->has_other_node ? HAZARD(CA_IN_USE) : HAZARD_IF(OTHER_CA, !replaces);
+    return (struct plan){
+        STEP_IF(MOVE_DATA, has_old_data(survey)) | STEP_IF(WRITE_FILES, !survey->data_is_new) |
+            STEP_START,
+        hazards | of_files(SETUP_JOIN, survey) |
+            HAZARD_IF(FOREIGN_CERTIFICATE, survey->own == OWN_FOREIGN),
+    };
+}
+
+static struct plan plan_join_user(const struct survey *survey) {
+    bool is_new = survey->unfinished != SETUP_JOIN, is_done = is_new && survey->is_of_token;
+
+    return (struct plan){
+        STEP_IF(WRITE_FILES, !is_done),
+        of_marker(SETUP_JOIN, survey) |
+            HAZARD_IF(USER_KEY, is_new && !is_done && survey->own != OWN_NONE),
+    };
+}
+
+/* ---- an existing node ---- */
+
+static struct plan plan_removal(const struct survey *survey) {
+    if (survey->unfinished == SETUP_LEAVE || survey->data == DATA_OF_REMOVED ||
+        (survey->data == DATA_NONE && survey->unfinished != SETUP_NONE))
+        return (struct plan){0};
+    if (survey->answers && survey->cluster == CLUSTER_ALONE)
+        return (struct plan){.hazards = HAZARD(ONLY_VOTER)};
+    if (survey->answers)
+        return (struct plan){.steps = STEP_REMOVE_MEMBER};
+    if (!survey->has_file)
+        return (struct plan){.hazards = HAZARD(LOST_FILE)};
+    return (struct plan){0, survey->data == DATA_NONE ? HAZARD(LOST_DATA) : HAZARD(NODE_SILENT)};
+}
+
+static struct plan plan_leave(const struct survey *survey) {
+    struct plan plan = plan_removal(survey);
+
+    if (survey->origin != NODE_FROM_SETUP && survey->has_file)
+        return (struct plan){.hazards = HAZARD(UNMANAGED_NODE)};
+    if (survey->origin != NODE_FROM_SETUP)
+        return (struct plan){0, HAZARD(NO_NODE) |
+                                    HAZARD_IF(UNMANAGED_DATA, survey->data != DATA_NONE)};
+    /* If no member answers a node that is already out, there may be no cluster left. */
+    if (survey->owns_authority && survey->key_copy == EVIDENCE_MISSING)
+        plan.hazards |=
+            plan.steps & STEP_REMOVE_MEMBER ? HAZARD(LAST_CA_KEY) : HAZARD(UNCONFIRMED_CA_KEY);
+    plan.hazards |=
+        HAZARD_IF(LAST_CA_KEY, survey->owns_authority && survey->key_copy == EVIDENCE_AGAINST) |
+        HAZARD_IF(FORMER_DATA, survey->has_former_data);
+    plan.steps |= STEP_IF(DELETE_AUTHORITY, survey->owns_authority) |
+                  STEP_IF(DELETE_CERTIFICATE, survey->owns_certificate);
+    return plan;
+}
+
+/* The data cannot return to the old cluster any more, but its node need not serve. */
+static struct plan plan_recovered(const struct survey *survey) {
+    return (struct plan){
+        STEP_IF(WRITE_DATA, survey->data == DATA_HALF_WRITTEN) | STEP_IF(START, !survey->answers),
+        HAZARD_IF(SECOND_CLUSTER, survey->has_moved || survey->cluster >= CLUSTER_MAJORITY) |
+            HAZARD_IF(UNVERIFIED_MEMBER, survey->has_unverified && !survey->answers) |
+            HAZARD_IF(VANISHED_MEMBER, survey->has_vanished && !survey->answers),
+    };
+}
+
+static struct plan plan_recover(const struct survey *survey) {
+    if (survey->data == DATA_NONE)
+        return (struct plan){.hazards = HAZARD(NO_DATA)};
+    if (survey->data_is_new)
+        return plan_recovered(survey);
+    return (struct plan){
+        STEP_STOP | STEP_IF(COPY_DATA, !survey->lacks_room) | STEP_WRITE_DATA | STEP_START,
+        HAZARD_IF(NODE_SILENT, !survey->answers && survey->unfinished != SETUP_RECOVER) |
+            HAZARD_IF(LEADER,
+                      survey->cluster == CLUSTER_LEADER || survey->cluster == CLUSTER_ALONE) |
+            HAZARD_IF(MAJORITY, survey->cluster == CLUSTER_MAJORITY) |
+            HAZARD_IF(OUTSIDER, survey->is_outsider) | HAZARD_IF(OTHER_CLUSTER, survey->has_moved) |
+            HAZARD_IF(UNVERIFIED_MEMBER, survey->has_unverified) |
+            HAZARD_IF(VANISHED_MEMBER, survey->has_vanished) |
+            HAZARD_IF(NEWER_DATA, survey->has_newer) |
+            HAZARD_IF(NEWER_DAMAGED, survey->has_newer_damaged) |
+            HAZARD_IF(DAMAGED, survey->is_damaged) | HAZARD_IF(NO_ROOM, survey->lacks_room),
+    };
+}
+
+struct plan plan_make(enum setup_command command, const struct survey *survey) {
+    switch (command) {
+    case SETUP_INIT:
+        return plan_init(survey);
+    case SETUP_RESTORE:
+        return plan_restore(survey);
+    case SETUP_JOIN:
+        return survey->is_user ? plan_join_user(survey) : plan_join(survey);
+    case SETUP_LEAVE:
+        return plan_leave(survey);
+    case SETUP_RECOVER:
+        return plan_recover(survey);
+    default:
+        return (struct plan){0};
+    }
+}

@@ -1,0 +1,103 @@
+/* plan: decides what a set-up command does, from what was found. It reads and changes nothing. */
+#pragma once
+
+#include "client/setup/hazards.h"
+
+/* Who has created the node's files in /etc/raftkv. */
+enum node_origin { NODE_NO_FILES, NODE_FROM_SETUP, NODE_BY_HAND };
+
+enum node_data {
+    DATA_NONE,         /* also for a node that has only waited */
+    DATA_HALF_WRITTEN, /* by an interrupted restore or recovery */
+    DATA_OF_MEMBER,
+    DATA_OF_REMOVED,
+};
+
+/* The machine's CA, compared with that of the token or of --authority=. */
+enum machine_ca {
+    CA_NONE,
+    CA_EMPTY,      /* only its directory exists */
+    CA_INCOMPLETE, /* a key without ca.crt */
+    CA_PRIVATE,    /* the nodes cannot read its key */
+    CA_SAME,
+    CA_OTHER,
+};
+
+/* The caller's certificate. */
+enum own_certificate {
+    OWN_NONE,
+    OWN_ADMINISTRATOR, /* this and the next are of the machine's CA */
+    OWN_USER,
+    OWN_LEFTOVER, /* from an earlier init or join, as after a purge */
+    OWN_FOREIGN,
+};
+
+/* The cluster that counts this node as a member. */
+enum old_cluster {
+    CLUSTER_UNKNOWN,
+    CLUSTER_SILENT,   /* no majority answers */
+    CLUSTER_ALONE,    /* this node is its only voter, and answers */
+    CLUSTER_MAJORITY, /* of voters without a leader */
+    CLUSTER_LEADER,
+};
+
+enum evidence { EVIDENCE_NOT_NEEDED, EVIDENCE_MISSING, EVIDENCE_FOR, EVIDENCE_AGAINST };
+
+/* What a command has found before its first change. What it has not examined is zero. */
+struct survey {
+    /* The machine: new_node_open() */
+    enum node_origin origin;
+    bool has_file;  /* NAME.conf */
+    bool is_joined; /* that file is from join */
+    enum node_data data;
+    enum setup_command unfinished;
+    bool data_is_new; /* an unfinished run of this command has written it */
+    enum machine_ca authority;
+    enum own_certificate own;
+    bool admits_strangers, has_other_node, has_former_data;
+
+    /* The cluster: survivors_find() */
+    enum old_cluster cluster;
+    bool answers, is_outsider, is_damaged; /* this node */
+    bool has_newer, has_newer_damaged;     /* another member has a newer log */
+    bool has_moved, has_unverified;        /* see enum survivor_state */
+    bool has_vanished;                     /* a member has stopped since the command began */
+    bool others_run;                       /* any other node has answered */
+    bool is_called;                        /* another machine dials the peer port */
+
+    /* init --restore */
+    bool is_other_backup;     /* than that of the unfinished run */
+    enum evidence current_ca; /* that the CA has not been replaced */
+    bool omits_settings;      /* neither it nor the options give the ports and the lifetime */
+    /* join */
+    bool is_user;
+    bool is_of_token;  /* the data is of the token's cluster; the user's certificate, from it */
+    bool trusts_token; /* the node trusts the token's CA */
+    bool is_voter;
+    bool was_replacing; /* the unfinished run was allowed to replace the files */
+    /* leave */
+    bool owns_authority, owns_certificate; /* no other node or cluster uses them */
+    enum evidence key_copy;                /* that another member has the CA's key */
+    /* recover */
+    bool lacks_room; /* for a copy of the data */
+};
+
+/* The steps that depend on the survey. init and join have none if their work was done before. */
+enum step {
+    STEP_REMOVE_MEMBER = 1 << 0,
+    STEP_STOP = 1 << 1,
+    STEP_COPY_DATA = 1 << 2,
+    STEP_MOVE_DATA = 1 << 3,
+    STEP_WRITE_FILES = 1 << 4,
+    STEP_WRITE_DATA = 1 << 5,
+    STEP_START = 1 << 6,
+    STEP_DELETE_AUTHORITY = 1 << 7,
+    STEP_DELETE_CERTIFICATE = 1 << 8,
+};
+
+struct plan {
+    unsigned steps;
+    hazard_set hazards;
+};
+
+struct plan plan_make(enum setup_command command, const struct survey *survey);

@@ -1,0 +1,226 @@
+"""The set-up commands at the wrong time or on the wrong machine. tests/unit/client/test_plan.c has all
+combinations; these tests check that the commands find the facts."""
+
+import re
+import shutil
+
+import pytest
+
+from documents import REPOSITORY
+from lib.cluster import run
+from lib.machines import Network, form_cluster, refusal, set_up, write
+from lib.small_disks import needs_mounts
+from lib.waiting import LIMIT, wait_until
+
+pytestmark = needs_mounts
+
+USAGE, ALREADY_EXISTS, COMPARE_FAILED, BUSY, UNSUPPORTED = 2, 13, 14, 19, 27
+RECOVER = ["recover", "--yes"]
+
+
+@pytest.fixture
+def network(directory):
+    made = Network(directory)
+    yield made
+    made.close()
+
+
+def stop(*machines):
+    for machine in machines:
+        machine.stop(machine.name)
+
+
+def purge(machine):
+    for directory in machine.etc, machine.data:
+        shutil.rmtree(directory)
+        directory.mkdir()
+
+
+def files(machine):
+    return {path: path.read_bytes() for path in machine.etc.rglob("*") if path.is_file()}
+
+
+def refused(machine, *words, status=ALREADY_EXISTS):
+    """Returns the names of the hazards."""
+    before = files(machine)
+    message = refusal(machine.ctl(*words), status)
+    assert files(machine) == before and "nothing was changed" in message
+    return set(re.findall(r"\[([a-z-]+)\]", message))
+
+
+def warned(machine, *words):
+    result = machine.ctl(*words)
+    assert result.returncode == 0, result.stderr
+    return set(re.findall(r"warning: \[([a-z-]+)\]", result.stderr))
+
+
+def test_the_reference_lists_every_hazard():
+    names = re.findall(r'ROW\(\s*\w+,\s*"([a-z-]+)"', (REPOSITORY / "src/client/setup/hazards.c").read_text())
+    page = (REPOSITORY / "docs/reference/hazards.md").read_text()
+    assert names and sorted(re.findall(r"^\| `([a-z-]+)` \|", page, re.MULTILINE)) == sorted(names)
+
+
+def test_a_restore_is_refused_on_a_member_of_a_running_cluster_but_not_elsewhere(network, directory):
+    [first] = form_cluster(network, 1)
+    first.ok("backup", directory / "alone")
+    second, third, spare = network.add(), network.add(), network.add()
+    for machine in second, third:
+        set_up(machine, "join", first.ok("invite", machine.name)["token"])
+    first.ok("backup", directory / "backup")
+    saved = shutil.copytree(first.etc / "authority", directory / "saved")
+    restore = ["init", f"--restore={directory}/backup", f"--authority={saved}"]
+
+    rehearsal = [*restore, "--name=db-1", "--continue-revisions", "--min-revision=5000"]
+    assert "1 to 2^52" in refusal(spare.ctl(*restore, f"--min-revision={2**52 + 1}"), USAGE)
+    assert "require --restore" in refusal(spare.ctl("init", "--continue-revisions"), USAGE)
+    assert warned(spare, *rehearsal) == {"original-running"}
+    spare.launch("db-1")
+    assert spare.ok(*rehearsal)["finished"] and 5000 < spare.ok("put", "key", "value")["revision"] < 6000
+    spare.stop("db-1")
+    assert warned(spare, *rehearsal, "--force") == {"data", "original-running"}
+
+    assert {"data", "leader"} <= refused(third, *restore)
+    stop(third)
+    assert "leader" in refused(third, *restore, "--force")
+    purge(third)
+    assert "leader" in refused(third, *restore, "--force")
+    assert "leader" in refused(third, "init", f"--restore={directory}/alone", restore[-1], "--force")
+
+    stop(first, second)
+    set_up(first, *restore[:2], "--force")
+    assert "other-cluster" in refused(second, *restore, "--force")
+    assert "second-cluster" in refused(third, *restore)
+
+
+def test_a_member_that_has_missed_a_rotation_creates_no_cluster(network, directory):
+    first, second = form_cluster(network, 2)
+    first.ok("demote-voter", second.name)
+    second.ok("backup", directory / "backup")
+    old = shutil.copytree(first.etc / "authority", directory / "old")
+    stop(second)
+    first.ok("member", "remove", second.name)
+    first.ok("certificate", "rotate", "--yes", "--stolen")
+    second.launch(second.name)
+    restore = ["init", f"--restore={directory}/backup"]
+    assert "unverified-member" in refused(second, *RECOVER)
+    assert "unverified-member" in refused(second, *restore, "--force")
+    stop(first, second)
+
+    (first.etc / "authority").rename(first.etc / "authority.moved")
+    shutil.rmtree(first.data / first.name)
+    assert refused(first, *restore, f"--authority={old}") == {"replaced-ca"}
+    assert "replaced-ca" in warned(first, *restore, f"--authority={old}", "--force")
+
+
+def test_a_backup_knows_its_ca_its_ports_and_the_lifetime(network, directory):
+    first = network.add()
+    set_up(first, "init", "--etcd-port=2379", "--metrics-port=4713", "--lifetime=30d")
+    settings = (first.etc / "db-1.conf").read_text()
+    for age in "old", "new":
+        shutil.copytree(first.etc / "authority", directory / f"{age}.ca")
+        first.ok("backup", directory / age)
+        first.ok("certificate", "rotate", "--yes", "--stolen")
+    stop(first)
+
+    def restore(backup, ca):
+        purge(first)
+        return ["init", f"--restore={directory / backup}", f"--authority={directory / ca}.ca"]
+
+    assert refused(first, *restore("new", "old")) == {"replaced-ca"}
+    assert warned(first, *restore("old", "new")) == set()
+    words = restore("new", "new")
+    assert warned(first, *words) == set()
+    first.launch(first.name)
+    assert any("The CA is unchanged" in step for step in first.ok(*words)["steps"])
+    assert (first.etc / "db-1.conf").read_text() == settings
+
+
+@pytest.fixture
+def survivors(network):
+    """Two of four voters, with the same log."""
+    first, second, *left = form_cluster(network, 4)
+    first.ok("transfer-leadership", second.name)
+    stop(first)
+    second.ok("put", "key", "value")  # which needs both survivors
+    stop(second)
+    wait_until("no leader is left", lambda: not any(m["leader"] for m in left[0].ok("status")["members"]))
+    return left
+
+
+def test_two_survivors_do_not_both_recover(survivors):
+    one, other = survivors
+    for machine in survivors:
+        assert "Stop it" in refusal(machine.ctl(*RECOVER), BUSY)
+    stop(one, other)
+    for machine in survivors:
+        assert refused(machine, *RECOVER) == {"vanished-member"}
+    for machine in survivors:
+        assert warned(machine, *RECOVER, "--force") == {"vanished-member"}
+    one.launch(one.name)
+    token = one.ok(*RECOVER)["tokens"][other.name]
+    assert refused(other, *RECOVER) == {"second-cluster"}
+    set_up(other, "join", "--force", token)
+    assert other.ok("get", "key")["value"] == "value"
+
+
+def test_the_last_key_of_the_ca_is_deleted_only_by_force(network):
+    first, second = form_cluster(network, 2)
+    stop(second)
+    file = second.etc / f"{second.name}.conf"
+    file.write_text(re.sub("SigningDirectory=.*\n", "", file.read_text()))
+    shutil.rmtree(second.etc / "authority")
+    assert refused(first, "leave", "--yes", status=COMPARE_FAILED) == {"last-ca-key"}
+    second.launch(second.name)
+    wait_until("it is back", lambda: first.ctl("put", "key", "value").returncode == 0)
+    assert refused(first, "leave", "--yes", status=COMPARE_FAILED) == {"last-ca-key"}
+
+    second.ok("member", "remove", first.name)
+    first.nodes[first.name].wait(LIMIT)
+    write(first.data / first.name / "former/old/identity")
+    assert refused(first, "leave", "--yes", status=COMPARE_FAILED) == {"last-ca-key", "former-data"}
+    assert warned(first, "leave", "--yes", "--force") == {"last-ca-key", "former-data"}
+
+
+def test_the_comments_in_the_file_of_a_node_do_not_matter(network, directory):
+    first, second = form_cluster(network, 2)
+    for machine in first, second:
+        file = machine.etc / f"{machine.name}.conf"
+        file.write_text("# Managed by Ansible\n" + re.sub("#.*\n", "", file.read_text()))
+    assert "already set up" in first.ok("init")["steps"][0]
+    first.ok("backup", directory / "backup")
+    stop(first, second)
+    set_up(first, "init", f"--restore={directory}/backup", "--force")
+    set_up(second, "join", first.ok("invite", second.name)["token"])
+    assert warned(second, "leave", "--yes") == set()
+    assert [path.name for path in files(second)] == ["patient.conf"]
+
+
+def test_init_needs_no_scrypt(network, directory):
+    machine = network.add()
+    source = write(directory / "fips.c", "int EVP_PBE_scrypt(void) { return 0; }")
+    run("cc", "-shared", "-fPIC", "-o", directory / "fips.so", source, check=True)
+    machine.variables["LD_PRELOAD"] = str(directory / "fips.so")
+    machine.variables["ASAN_OPTIONS"] = "verify_asan_link_order=0"
+    set_up(machine, "init", "--address=127.0.0.1")
+    assert machine.ok("whoami") == {"user": "admin", "roles": ["admin"], "administers": True, "open": False}
+    password = write(directory / "password", "guess", mode=0o600)
+    login = machine.ctl("--user=admin", f"--password-file={password}", "whoami")
+    assert "Invalid user name or password" in login.stderr
+    change = machine.ctl("user", "password", "admin", f"--file={password}")
+    assert "need scrypt" in refusal(change, UNSUPPORTED)
+
+
+def test_an_init_that_does_not_finish_says_that_the_cluster_is_open(network):
+    machine = network.add()
+    machine.ok("init", "--address=127.0.0.1")
+    machine.launch(machine.name)
+    for number in range(1, 200):
+        kill = f"--inject=sendto:signal=TERM:when={number}"
+        strace = ["strace", "-qq", "--output=/dev/null", "--trace=sendto", kill]
+        result = machine.ctl("init", "--output=table", wrapper=strace, ASAN_OPTIONS="detect_leaks=0")
+        if "Access control may still be off" in result.stderr and machine.ctl("health").returncode == 0:
+            break
+        assert "Created cluster" not in result.stdout
+    assert machine.ok("whoami")["open"]
+    assert "may still be off" in refusal(machine.ctl("init", "--port=5000"), ALREADY_EXISTS)
+    assert "may still be off" not in machine.ctl("init").stderr and not machine.ok("whoami")["open"]

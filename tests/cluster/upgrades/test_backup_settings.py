@@ -1,0 +1,54 @@
+"""The fields for the CA and the ports in a backup's header, which 0.5.0 does not know."""
+
+import shutil
+
+import pytest
+
+from lib.cluster import RAFTKVCTL, RAFTKVD, environment, run
+from lib.machines import Network, set_up
+from lib.processes import start_process
+from lib.releases import build_release
+from lib.small_disks import needs_mounts
+from lib.waiting import LIMIT, wait_until
+
+pytestmark = needs_mounts
+
+INIT = ["init", "--address=127.0.0.1"]
+
+
+@pytest.fixture
+def network(directory):
+    made = Network(directory)
+    yield made
+    made.close()
+
+
+def test_each_release_restores_the_backups_of_the_other(network, directory):
+    released = build_release("8426d4df")
+    first = network.add()
+    set_up(first, *INIT, "--lifetime=30d")
+    first.ok("put", "key", "value")
+    first.ok("backup", directory / "backup")
+    command = [RAFTKVCTL, "archive", directory / "archive"]
+    archiver = start_process(command, directory / "archiver", environment(**first.variables), first.enter)
+    wait_until("there is a base", lambda: list(directory.glob("archive/*.base")))
+    archiver.terminate()
+    archiver.wait(LIMIT)
+    first.raftkvctl = released / "client/raftkvctl"
+    first.ok("backup", directory / "released")
+    authority = f"--authority={shutil.copytree(first.etc / 'authority', directory / 'saved')}"
+
+    for source in directory / "backup", directory / "archive":
+        old = network.add()
+        old.raftkvctl, old.raftkvd = first.raftkvctl, released / "daemon/raftkvd"
+        old.variables["PATH"] = old.variables["PATH"].replace(str(RAFTKVD.parent), str(old.raftkvd.parent))
+        run(old.raftkvctl, "check", source, check=True)
+        set_up(old, *INIT, f"--restore={source}")
+        assert old.ok("get", "key")["value"] == "value"
+
+    for source, has_settings in ("released", False), ("archive", True):
+        new = network.add()
+        result = new.ctl(*INIT, f"--restore={directory / source}", authority)
+        assert result.returncode == 0 and "[unverified-ca]" in result.stderr
+        assert ("--etcd-port=" in result.stderr) != has_settings
+        assert ("=30d" in (new.etc / f"{new.name}.conf").read_text()) == has_settings

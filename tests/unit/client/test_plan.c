@@ -1,0 +1,266 @@
+/* The plans of the set-up commands, for every combination of what each command examines. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+#include <string.h>
+
+#include "base/memory.h"
+#include "client/setup/plan.h"
+
+struct field {
+    size_t offset, size;
+    unsigned count;
+};
+
+#define CHOICE(name, last) \
+    { offsetof(struct survey, name), sizeof((struct survey){0}.name), (last) + 1 }
+#define FLAG(name) CHOICE(name, true)
+#define STATE CHOICE(data, DATA_OF_REMOVED), CHOICE(unfinished, SETUP_UNKNOWN)
+#define FILES CHOICE(origin, NODE_BY_HAND), FLAG(has_file)
+#define KEYS CHOICE(authority, CA_OTHER), CHOICE(own, OWN_FOREIGN)
+#define CLUSTER CHOICE(cluster, CLUSTER_LEADER)
+#define FIELDS(...) ((const struct field[]){__VA_ARGS__, {0}})
+
+struct outcome {
+    unsigned steps;
+    bool runs, runs_by_force;
+    hazard_set printed; /* with --force */
+};
+
+#define IMPLIES(condition, consequence) assert_true(!(condition) || (consequence))
+/* Only --force gets past it, and then names it. */
+#define GUARDS(condition, name) \
+    IMPLIES(condition, !o->runs && (!o->runs_by_force || (o->printed & HAZARD(name))))
+
+static hazard_set raised[SETUP_COMMAND_COUNT];
+
+/* Counts through the fields. Returns false after the last combination. */
+static bool advance(struct survey *survey, const struct field *field) {
+    for (; field->count > 0; field++) {
+        void *place = (char *)survey + field->offset;
+        unsigned *number = field->size == sizeof(bool) ? NULL : place;
+        bool *flag = place;
+
+        if (number)
+            *number = (*number + 1) % field->count;
+        else
+            *flag = !*flag;
+        if (number ? *number != 0 : *flag)
+            return true;
+    }
+    return false;
+}
+
+static bool is_possible(enum setup_command command, const struct survey *s) {
+    if (s->data_is_new && (s->data == DATA_NONE || s->unfinished != command))
+        return false;
+    return s->unfinished != SETUP_ROTATE &&
+           (s->has_file ? s->origin != NODE_NO_FILES : !s->is_joined);
+}
+
+static void for_all(enum setup_command command, struct survey survey, const struct field *fields,
+                    void (*verify)(const struct survey *s, const struct outcome *o)) {
+    const hazard_set blocking = hazards_blocking(command, false),
+                     firm = hazards_blocking(command, true);
+    const hazard_set printed = hazards_announced(command, true);
+
+    do {
+        struct plan plan;
+
+        if (!is_possible(command, &survey))
+            continue;
+        plan = plan_make(command, &survey);
+        raised[command] |= plan.hazards;
+        verify(&survey, &(struct outcome){plan.steps, !(plan.hazards & blocking),
+                                          !(plan.hazards & firm), plan.hazards & printed});
+    } while (advance(&survey, fields));
+}
+
+static bool is_blank(const struct survey *s) {
+    return s->origin == NODE_NO_FILES && s->data == DATA_NONE && s->unfinished == SETUP_NONE &&
+           s->authority == CA_NONE && (s->own == OWN_NONE || s->own == OWN_LEFTOVER) &&
+           !s->admits_strangers && !s->is_called;
+}
+
+static void verify_init(const struct survey *s, const struct outcome *o) {
+    bool has_anything = s->origin != NODE_NO_FILES || s->data != DATA_NONE ||
+                        s->authority != CA_NONE || s->unfinished != SETUP_NONE;
+
+    if (o->steps == 0) {
+        assert_true(o->runs && s->origin == NODE_FROM_SETUP && s->data != DATA_NONE &&
+                    s->unfinished == SETUP_NONE);
+        return;
+    }
+    IMPLIES(is_blank(s), o->runs && !o->printed);
+    IMPLIES(has_anything && s->unfinished != SETUP_INIT, !o->runs_by_force);
+    IMPLIES(s->admits_strangers || s->own == OWN_USER || s->is_joined, !o->runs_by_force);
+    GUARDS(s->is_called, CALLED);
+    GUARDS(s->own == OWN_FOREIGN, FOREIGN_CERTIFICATE);
+}
+
+static void init_creates_a_cluster_only_on_a_blank_machine(void **state) {
+    (void)state;
+    for_all(SETUP_INIT, (struct survey){0},
+            FIELDS(FILES, STATE, KEYS, FLAG(is_joined), FLAG(admits_strangers), FLAG(is_called)),
+            verify_init);
+}
+
+static void verify_restore(const struct survey *s, const struct outcome *o) {
+    if (!o->runs_by_force) {
+        IMPLIES(is_blank(s), s->cluster >= CLUSTER_MAJORITY || s->is_other_backup);
+        return;
+    }
+    assert_true(s->cluster < CLUSTER_MAJORITY && s->authority != CA_OTHER && !s->is_other_backup);
+    IMPLIES(s->has_file, s->origin == NODE_FROM_SETUP);
+    IMPLIES(s->data == DATA_OF_MEMBER && !s->data_is_new, !s->has_moved && !s->has_unverified);
+    IMPLIES(s->data_is_new, !(o->steps & STEP_MOVE_DATA));
+    IMPLIES(s->data_is_new && s->data != DATA_HALF_WRITTEN, !(o->steps & STEP_WRITE_DATA));
+    GUARDS(s->data != DATA_NONE && (o->steps & STEP_MOVE_DATA), DATA);
+    GUARDS(s->has_moved, SECOND_CLUSTER);
+    GUARDS(s->is_called, CALLED);
+    GUARDS(s->current_ca == EVIDENCE_AGAINST, REPLACED_CA);
+    IMPLIES(s->others_run, o->printed & (HAZARD(ORIGINAL_RUNNING) | HAZARD(SECOND_CLUSTER)));
+    IMPLIES(s->current_ca == EVIDENCE_MISSING, o->printed & HAZARD(UNVERIFIED_CA));
+    IMPLIES(s->omits_settings && !s->has_file, o->printed & HAZARD(DEFAULT_SETTINGS));
+    /* A rehearsal */
+    IMPLIES(is_blank(s) && !s->has_moved && s->current_ca != EVIDENCE_AGAINST, o->runs);
+}
+
+static void a_restore_never_splits_a_cluster_and_can_be_rehearsed(void **state) {
+    (void)state;
+    for_all(SETUP_RESTORE, (struct survey){0},
+            FIELDS(FILES, STATE, KEYS, CLUSTER, FLAG(data_is_new), FLAG(admits_strangers),
+                   FLAG(is_called), FLAG(has_moved), FLAG(has_unverified), FLAG(others_run),
+                   FLAG(is_other_backup), CHOICE(current_ca, EVIDENCE_AGAINST),
+                   FLAG(omits_settings)),
+            verify_restore);
+}
+
+static void verify_join(const struct survey *s, const struct outcome *o) {
+    bool changes_cluster = (o->steps & STEP_MOVE_DATA) && !s->is_of_token;
+
+    if (o->steps == 0) {
+        assert_true(s->is_voter && s->is_of_token);
+        return;
+    }
+    IMPLIES(is_blank(s), o->runs && !o->printed);
+    assert_true(!!(o->steps & STEP_MOVE_DATA) == (s->data != DATA_NONE && !s->data_is_new));
+    IMPLIES(s->origin == NODE_BY_HAND && s->unfinished != SETUP_JOIN, !o->runs_by_force);
+    IMPLIES(s->authority == CA_OTHER && s->has_other_node, !o->runs_by_force);
+    GUARDS(changes_cluster && !s->trusts_token, UNRELATED_DATA);
+    GUARDS(changes_cluster && s->cluster >= CLUSTER_ALONE, MAJORITY);
+    /* A removed member returns, even after a rotation. */
+    IMPLIES(s->is_of_token && s->has_file && s->origin == NODE_FROM_SETUP && !s->has_other_node &&
+                s->unfinished == SETUP_NONE,
+            o->runs);
+}
+
+static void verify_user(const struct survey *s, const struct outcome *o) {
+    GUARDS(o->steps && s->own != OWN_NONE && s->unfinished != SETUP_JOIN, USER_KEY);
+    IMPLIES(s->unfinished == SETUP_JOIN, o->runs && o->steps);
+    IMPLIES(s->unfinished == SETUP_NONE && s->is_of_token, o->runs && !o->steps);
+}
+
+static void join_leaves_a_working_cluster_only_by_force(void **state) {
+    (void)state;
+    for_all(SETUP_JOIN, (struct survey){0},
+            FIELDS(FILES, STATE, KEYS, CLUSTER, FLAG(data_is_new), FLAG(has_other_node),
+                   FLAG(is_of_token), FLAG(trusts_token), FLAG(is_voter), FLAG(was_replacing)),
+            verify_join);
+    for_all(SETUP_JOIN, (struct survey){.is_user = true}, FIELDS(STATE, KEYS, FLAG(is_of_token)),
+            verify_user);
+}
+
+static void verify_leave(const struct survey *s, const struct outcome *o) {
+    bool is_member = s->data == DATA_OF_MEMBER && s->unfinished != SETUP_LEAVE;
+    bool deletes_key = o->steps & STEP_DELETE_AUTHORITY;
+
+    assert_true(o->runs_by_force == (s->origin == NODE_FROM_SETUP));
+    if (!o->runs_by_force)
+        return;
+    assert_true(deletes_key == s->owns_authority);
+    assert_true(!!(o->steps & STEP_DELETE_CERTIFICATE) == s->owns_certificate);
+    IMPLIES(is_member && o->runs, o->steps & STEP_REMOVE_MEMBER);
+    GUARDS(is_member && s->answers && s->cluster == CLUSTER_ALONE, ONLY_VOTER);
+    GUARDS(deletes_key && s->key_copy == EVIDENCE_AGAINST, LAST_CA_KEY);
+    IMPLIES(deletes_key && s->key_copy == EVIDENCE_MISSING,
+            !(is_member && o->runs) &&
+                (o->printed & (HAZARD(LAST_CA_KEY) | HAZARD(UNCONFIRMED_CA_KEY))));
+    IMPLIES(s->has_former_data, o->printed & HAZARD(FORMER_DATA));
+    IMPLIES(s->data == DATA_OF_REMOVED && s->key_copy != EVIDENCE_AGAINST, o->runs);
+}
+
+static void leave_deletes_no_last_copy_unannounced(void **state) {
+    (void)state;
+    for_all(SETUP_LEAVE, (struct survey){0},
+            FIELDS(FILES, STATE, CLUSTER, FLAG(answers), FLAG(owns_authority),
+                   FLAG(owns_certificate), CHOICE(key_copy, EVIDENCE_AGAINST),
+                   FLAG(has_former_data)),
+            verify_leave);
+}
+
+static void verify_recover(const struct survey *s, const struct outcome *o) {
+    bool rewrites = (o->steps & STEP_WRITE_DATA) && !s->data_is_new;
+    bool has_rival = s->has_moved || s->cluster >= CLUSTER_MAJORITY;
+
+    IMPLIES(s->data == DATA_NONE || (rewrites && s->cluster == CLUSTER_LEADER), !o->runs_by_force);
+    IMPLIES(has_rival, !o->runs);
+    GUARDS(s->data_is_new && has_rival, SECOND_CLUSTER);
+    GUARDS((o->steps & STEP_START) && s->has_unverified, UNVERIFIED_MEMBER);
+    GUARDS((o->steps & STEP_START) && s->has_vanished, VANISHED_MEMBER);
+    GUARDS(rewrites && s->has_newer, NEWER_DATA);
+    GUARDS(rewrites && s->has_newer_damaged, NEWER_DAMAGED);
+    GUARDS(rewrites && s->is_damaged, DAMAGED);
+    GUARDS(rewrites && s->is_outsider, OUTSIDER);
+    GUARDS(rewrites && !(o->steps & STEP_COPY_DATA), NO_ROOM);
+    GUARDS(rewrites && !s->answers && s->unfinished != SETUP_RECOVER, NODE_SILENT);
+    IMPLIES(s->data_is_new, o->runs_by_force && !(o->steps & (STEP_STOP | STEP_COPY_DATA)));
+    IMPLIES(s->data != DATA_NONE && s->cluster == CLUSTER_SILENT, o->runs == !o->printed);
+}
+
+static void recover_needs_force_for_every_sign_of_another_cluster(void **state) {
+    (void)state;
+    for_all(SETUP_RECOVER, (struct survey){0},
+            FIELDS(STATE, CLUSTER, FLAG(data_is_new), FLAG(answers), FLAG(is_outsider),
+                   FLAG(is_damaged), FLAG(has_newer), FLAG(has_newer_damaged), FLAG(has_moved),
+                   FLAG(has_unverified), FLAG(has_vanished), FLAG(lacks_room)),
+            verify_recover);
+}
+
+/* Runs after the others. */
+static void the_table_has_a_rule_for_exactly_the_hazards_that_plans_have(void **state) {
+    (void)state;
+    for (enum setup_command command = 0; command < SETUP_COMMAND_COUNT; command++)
+        assert_int_equal(raised[command],
+                         hazards_blocking(command, true) | hazards_announced(command, true));
+}
+
+static void a_hazard_that_needs_force_says_so_and_fits_a_message(void **state) {
+    (void)state;
+    for (enum hazard hazard = 0; hazard < HAZARD_COUNT; hazard++)
+        for (enum setup_command command = 0; command < SETUP_COMMAND_COUNT; command++) {
+            _cleanup_free_ char *text = hazard_format(hazard, command, "db-1.example.org",
+                                                      "/var/lib/raftkv/db-1.example.org");
+
+            assert_true(strlen(text) < sizeof((struct failure){0}.message) && !strpbrk(text, "{}"));
+            IMPLIES(hazard_table[hazard].rules[command].verdict == VERDICT_NEEDS_FORCE,
+                    strstr(text, "--force"));
+        }
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(init_creates_a_cluster_only_on_a_blank_machine),
+        cmocka_unit_test(a_restore_never_splits_a_cluster_and_can_be_rehearsed),
+        cmocka_unit_test(join_leaves_a_working_cluster_only_by_force),
+        cmocka_unit_test(leave_deletes_no_last_copy_unannounced),
+        cmocka_unit_test(recover_needs_force_for_every_sign_of_another_cluster),
+        cmocka_unit_test(the_table_has_a_rule_for_exactly_the_hazards_that_plans_have),
+        cmocka_unit_test(a_hazard_that_needs_force_says_so_and_fits_a_message),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
