@@ -30,7 +30,7 @@ alive() { grep -qs '^State:.[^Z]' "/proc/$(cat pid)/status" && kill -9 "$(cat pi
 """
 START_DAEMON = "echo $(setsid --fork sh -c 'echo $$; exec sleep 600 > /dev/null 2>&1') > pid"
 
-ID = r"\b[0-9a-f]{16}\b"
+ID = r"\b(?:[0-9a-f]{16}){1,2}\b"  # the longer form identifies a key
 MASKS = {"": r"\d+ ms\b", "~": rf"{ID}|\d{{3,}}", "~~": rf"{ID}|\d[\d.]*", "+": rf"{ID}|\d[\d.]*"}
 
 

@@ -8,15 +8,20 @@ from lib.archiver import Archiver
 from lib.cluster import RAFTKVCTL, RAFTKVD, run
 from lib.etcd_command import RAFTKV_ETCD, Member, initial_cluster
 from lib.machines import Network
-from lib.releases import FROM_0_3, build_release
+from lib.releases import FROM_0_3, RELEASES, build_release
 from lib.small_disks import needs_mounts
 from lib.waiting import PATIENT, wait_until
 from lib.writers import Writers, assert_nothing_is_lost
 
 
 @pytest.fixture(params=FROM_0_3)
-def released(request):
-    return build_release(request.param) / "src"
+def release(request):
+    return request.param
+
+
+@pytest.fixture
+def released(release):
+    return build_release(release) / "src"
 
 
 def test_a_released_archive_is_continued_and_restores_every_point(make_cluster, directory, released):
@@ -73,7 +78,7 @@ def set_up(machine, *command):
 
 
 @needs_mounts
-def test_a_cluster_from_a_released_init_keeps_its_certificates_and_invitations(network, released):
+def test_a_cluster_from_a_released_init_keeps_its_certificates_and_invitations(network, release, released):
     first, second, third, application = [network.add() for _ in range(4)]
     for machine in first, second:
         machine.raftkvctl, machine.raftkvd = released / "client/raftkvctl", released / "daemon/raftkvd"
@@ -90,12 +95,14 @@ def test_a_cluster_from_a_released_init_keeps_its_certificates_and_invitations(n
         machine.raftkvctl, machine.raftkvd = RAFTKVCTL, RAFTKVD
         machine.launch(machine.name)
         wait_until("it accepts writes", lambda: first.ctl("put", "by", machine.name).returncode == 0)
-        if machine is second:
+        if machine is second and RELEASES[release] < 8:
             assert "db-1 runs a release before 0.5.0" in second.ctl("certificate", "rotate", "--yes").stderr
     kept = first.ok("invitation", "list")["invitations"]
     assert all(old.items() <= new.items() for old, new in zip(invitations, kept, strict=True))
     assert initialized <= shape(first.ok("init")) | {("start", str)}
     assert shape(used) <= shape(first.ok("invite", "db-9"))
+
+    assert second.ok("--endpoints=192.0.2.11:4711", "whoami")["user"] == "admin"
 
     assert third.ctl("join", used["token"]).returncode != 0
     assert joined <= set_up(third, "join", for_node["token"])

@@ -392,6 +392,15 @@ def test_the_options_that_a_release_knows_are_sent_to_it(released_cluster, relea
         assert ctl(node, "get", "owner", f"--revision={revision}").stdout.strip() == "alice"
 
 
+def test_the_status_of_a_released_node_is_read_over_the_bus(released_cluster):
+    (node,) = released_cluster("8426d4df", 1).nodes
+    bus = [RAFTKVCTL, f"--bus={node.bus.address}", f"--node={node.name}", "--output=json"]
+    for value in "old", "new":
+        wait_until("it is on the bus", lambda: run(*bus, "put", "key", value).returncode == 0)
+    status = json.loads(run(*bus, "status").stdout)
+    assert status["health"]["state"] == "healthy" and status["members"][0]["history_bytes"] > 0
+
+
 def test_a_request_that_a_release_does_not_know_asks_for_an_upgrade(released_cluster):
     cluster = released_cluster(LAST_0_1)
     leader, current = cluster.leader(), cluster.followers()[0]
