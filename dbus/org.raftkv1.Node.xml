@@ -34,6 +34,22 @@
     </method>
 
     <!--
+        GetStatusWithOptions:
+        @options: cluster (b): also query the other members
+        @results: self (a{sv}): the status of this node; protocol (u): its protocol version; members (aa{sv}): with
+            "cluster", the status of each member; health (a{sv}): with "cluster", the results of GetHealth, and warnings (as)
+
+        Returns the same status as over TCP. Each status has an entry for every field of MemberStatus in raftkv.proto, so
+        later versions may add entries. Alarms are (ss): name and message. It has the limits of GetStatus. Since 0.6.0.
+
+        Errors: org.raftkv1.Error.InvalidArgument, Busy, Unavailable, Internal.
+    -->
+    <method name="GetStatusWithOptions">
+      <arg name="options" type="a{sv}" direction="in"/>
+      <arg name="results" type="a{sv}" direction="out"/>
+    </method>
+
+    <!--
         GetHealth:
         @state: "healthy"; "degraded" if a member has a problem; "unavailable" if writes fail; "unknown" if this node
           is no current member, or has too few answers to tell

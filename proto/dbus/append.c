@@ -4,6 +4,7 @@
 
 #include "proto/dbus/mapping.h"
 #include "proto/dbus/fields.h"
+#include "proto/dbus/irregular.h"
 #include "proto/dbus/text.h"
 #include "proto/requests.h"
 
@@ -149,7 +150,7 @@ static int append_variant(sd_bus_message *message, const ProtobufCFieldDescripto
     char type[SIGNATURE_SIZE];
     int r;
 
-    snprintf(type, sizeof type, "%s%s", field_is_repeated(field) ? "a" : "", field_type(field));
+    snprintf(type, sizeof type, "%s%s", field_is_array(field) ? "a" : "", field_type(field));
     r = sd_bus_message_open_container(message, SD_BUS_TYPE_VARIANT, type);
     if (r >= 0)
         r = append_field(message, field, from, style);
@@ -235,6 +236,19 @@ int mapping_append_field(sd_bus_message *message, const ProtobufCMessage *from, 
     return append_fields(message, from, NAMES(name), STYLE_CLEANED);
 }
 
+int append_statuses(sd_bus_message *reply, const struct mapped_method *method,
+                    const Raftkv__V1__Response *response, struct failure *failure) {
+    const Raftkv__V1__StatusResponse *status = response->status;
+    int r = sd_bus_message_open_container(reply, SD_BUS_TYPE_ARRAY, member_status_tuple.type);
+
+    (void)method, (void)failure;
+    if (r >= 0 && status->n_members == 0 && status->self)
+        r = append_tuple(reply, &member_status_tuple, &status->self->base, STYLE_CLEANED);
+    for (size_t i = 0; r >= 0 && i < status->n_members; i++)
+        r = append_tuple(reply, &member_status_tuple, &status->members[i]->base, STYLE_CLEANED);
+    return r < 0 ? r : sd_bus_message_close_container(reply);
+}
+
 int mapping_append_response(sd_bus_message *message, const struct mapped_method *method,
                             const Raftkv__V1__Response *response, struct failure *failure) {
     const ProtobufCMessage *body = message_body(&response->base, response->body_case);
@@ -244,7 +258,10 @@ int mapping_append_response(sd_bus_message *message, const struct mapped_method 
         return method->append(message, method, response, failure);
     if (!method->options)
         return append_fields(message, body, method->results, STYLE_CLEANED);
-    r = append_dictionary(message, body, NULL, STYLE_RESPONSE);
+    /* A status quotes other machines and the names of files, which need not be UTF-8. */
+    r = append_dictionary(message, body, NULL,
+                          method->body == RAFTKV__V1__REQUEST__BODY_STATUS ? STYLE_CLEANED
+                                                                           : STYLE_RESPONSE);
     return r < 0 ? r : 0;
 }
 

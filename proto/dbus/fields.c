@@ -31,12 +31,13 @@ static const struct tuple tuples[] = {
     TUPLE(alarm, "ss", "name", "message"),
     TUPLE(snapshot_progress, BUS_PROGRESS_TYPES, "member", "bytes", "total_bytes", "milliseconds",
           "percent", "bytes_per_second"),
-    TUPLE(member_status, "stsststtttbssssttstttta(" BUS_PROGRESS_TYPES ")a(" BUS_PROGRESS_TYPES ")",
-          "name", "id", "role", "state", "term", "leader", "commit_index", "applied_index",
-          "last_index", "lag", "answers", "error", "version", "peer_address", "client_address",
-          "first_index", "cluster_id", "alarm", "snapshot_count", "snapshot_index",
-          "snapshot_milliseconds", "snapshot_bytes", "receiving", "sending"),
 };
+
+const struct tuple member_status_tuple =
+    TUPLE(member_status, MEMBER_STATUS_TYPES, "name", "id", "role", "state", "term", "leader",
+          "commit_index", "applied_index", "last_index", "lag", "answers", "error", "version",
+          "peer_address", "client_address", "first_index", "cluster_id", "alarm", "snapshot_count",
+          "snapshot_index", "snapshot_milliseconds", "snapshot_bytes", "receiving", "sending");
 
 const struct tuple *tuple_of(const ProtobufCMessageDescriptor *type) {
     for (size_t i = 0; i < sizeof tuples / sizeof tuples[0]; i++)
@@ -182,8 +183,12 @@ bool field_is_optional_tuple(const ProtobufCFieldDescriptor *field) {
            !field_is_repeated(field);
 }
 
+bool field_is_array(const ProtobufCFieldDescriptor *field) {
+    return field_is_repeated(field) || field_is_optional_tuple(field);
+}
+
 bool field_takes(const ProtobufCFieldDescriptor *field, const char *type) {
-    if (field_is_repeated(field) && *type++ != 'a')
+    if (field_is_array(field) && *type++ != 'a')
         return false;
     return strcmp(type, field_type(field)) == 0 ||
            (field->type == PROTOBUF_C_TYPE_BYTES && strcmp(type, "s") == 0);

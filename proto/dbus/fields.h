@@ -29,6 +29,10 @@ struct tuple {
     const char *const *fields;
 };
 
+/* Only for GetStatus. Elsewhere a MemberStatus is a dictionary. */
+#define MEMBER_STATUS_TYPES "stsststtttbssssttstttta(stttut)a(stttut)"
+extern const struct tuple member_status_tuple;
+
 /* Returns NULL if the message has another form. */
 const struct tuple *tuple_of(const ProtobufCMessageDescriptor *type);
 /* Whether all its fields are alternative messages. */
@@ -71,6 +75,7 @@ bool field_is_repeated(const ProtobufCFieldDescriptor *field);
 bool field_is_one_of(const ProtobufCFieldDescriptor *field);
 /* Whether it is a tuple that may be absent, and is therefore an array of at most one. */
 bool field_is_optional_tuple(const ProtobufCFieldDescriptor *field);
+bool field_is_array(const ProtobufCFieldDescriptor *field);
 
 /* Pointers into the message: to the field's value or array, to the length of that array, and to the
  * number of the field that is set in a oneof. */

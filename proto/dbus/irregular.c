@@ -97,19 +97,6 @@ int append_text_list(sd_bus_message *reply, const struct mapped_method *method,
 
 /* ---- status and statistics ---- */
 
-int append_statuses(sd_bus_message *reply, const struct mapped_method *method,
-                    const Raftkv__V1__Response *response, struct failure *failure) {
-    Raftkv__V1__StatusResponse status = *response->status;
-
-    (void)method;
-    (void)failure;
-    if (status.n_members == 0 && status.self) {
-        status.members = &status.self;
-        status.n_members = 1;
-    }
-    return mapping_append_field(reply, &status.base, "members");
-}
-
 static int append_statistic(sd_bus_message *reply, const Raftkv__V1__Statistic *statistic) {
     const Raftkv__V1__Histogram *histogram = statistic->histogram;
 

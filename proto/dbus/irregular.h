@@ -9,9 +9,10 @@ int append_text_value(sd_bus_message *reply, const struct mapped_method *method,
 int append_text_list(sd_bus_message *reply, const struct mapped_method *method,
                      const Raftkv__V1__Response *response, struct failure *failure);
 
-/* A node that has no members returns its own status. */
+/* For GetStatus, in append.c and read.c. A node that has no members returns its own status. */
 int append_statuses(sd_bus_message *reply, const struct mapped_method *method,
                     const Raftkv__V1__Response *response, struct failure *failure);
+int read_statuses(sd_bus_message *reply, Raftkv__V1__Response *response);
 
 /* An a{sv} keyed by the names of the statistics, without their units and descriptions. */
 int append_statistics(sd_bus_message *reply, const struct mapped_method *method,

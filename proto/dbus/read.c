@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "proto/dbus/mapping.h"
 #include "proto/dbus/fields.h"
+#include "proto/dbus/irregular.h"
 #include "proto/requests.h"
 
 /* Each level of a reply takes five containers, and the bus disconnects a sender above 64. */
@@ -28,6 +29,7 @@ struct reader {
     size_t *parts;    /* counts the messages in all arrays of a request, including nested ones */
     unsigned nesting; /* of transactions */
     bool limited;     /* arrays have at most LIST_ITEMS_MAX elements */
+    bool status_is_tuple;
 };
 
 static int read_field(const struct reader *reader, const ProtobufCFieldDescriptor *field,
@@ -153,6 +155,8 @@ static int read_message(const struct reader *reader, const ProtobufCFieldDescrip
                         ProtobufCMessage **ret) {
     const struct tuple *tuple = tuple_of(field->descriptor);
 
+    if (reader->status_is_tuple && field->descriptor == member_status_tuple.message)
+        tuple = &member_status_tuple;
     *ret = message_new(field->descriptor);
     if (tuple)
         return read_tuple(reader, tuple, *ret);
@@ -479,6 +483,13 @@ int mapping_read_request(sd_bus_message *message, const struct mapped_method *me
             return r;
     }
     return read_entries(&reader, method->name, &options);
+}
+
+int read_statuses(sd_bus_message *reply, Raftkv__V1__Response *response) {
+    const struct reader reader = {.message = reply, .limited = true, .status_is_tuple = true};
+    int r = read_fields(&reader, NAMES("members"), &response->status->base);
+
+    return r > 0 ? -EBADMSG : r;
 }
 
 int mapping_read_response(sd_bus_message *message, const struct mapped_method *method,

@@ -65,7 +65,7 @@ static void maintain_files(const struct invocation *invocation) {
 }
 
 static bool knows_leader(const Raftkv__V1__StatusResponse *status) {
-    /* D-Bus reports the node only as one of the members. */
+    /* Over D-Bus, an older node reports itself only as one of the members. */
     for (size_t i = 0; i < status->n_members; i++)
         if (strcmp(status->members[i]->name, status->self->name) == 0)
             return *status->members[i]->leader;

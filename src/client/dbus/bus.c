@@ -25,6 +25,7 @@ struct bus_transport {
     uint64_t deadline;
     sd_bus *bus;          /* NULL until the first call */
     bool without_options; /* the node is of the first release, whose methods take none */
+    bool fixed_status;    /* it is older than 0.6.0, and lacks GetStatusWithOptions */
 };
 
 static int open_address(const char *address, sd_bus **ret) {
@@ -249,11 +250,13 @@ static int send_once(struct transport *base, Raftkv__V1__Request *request,
     _cleanup_(sd_bus_message_unrefp) sd_bus_message *m = NULL, *reply = NULL, *health = NULL;
     _cleanup_(sd_bus_error_free) sd_bus_error error = SD_BUS_ERROR_NULL;
     _cleanup_(sd_bus_slot_unrefp) sd_bus_slot *health_call = NULL;
+    bool is_status = request->body_case == RAFTKV__V1__REQUEST__BODY_STATUS;
+    bool *is_older = is_status ? &t->fixed_status : &t->without_options;
     int r;
 
     r = t->bus ? 0 : bus_connect(t->address, t->deadline, &t->bus, failure);
     if (r == 0)
-        r = bus_call_new(t->bus, t->destination, request, t->without_options, &m, failure);
+        r = bus_call_new(t->bus, t->destination, request, *is_older, &m, failure);
     if (r != 0)
         return r;
     if (transport_left(t->deadline) == 0) {
@@ -262,16 +265,16 @@ static int send_once(struct transport *base, Raftkv__V1__Request *request,
         return -ETIMEDOUT;
     }
     /* GetHealth runs together with GetStatus, because each waits for members that are silent. */
-    if (request->body_case == RAFTKV__V1__REQUEST__BODY_STATUS) {
+    if (is_status && *is_older) {
         limit_calls(t);
         (void)sd_bus_call_method_async(t->bus, &health_call, t->destination, BUS_PATH,
                                        "org.raftkv1.Node", "GetHealth", bus_keep_reply, &health,
                                        NULL);
     }
     r = bus_call_with_progress(t->bus, m, request, base, limit_calls(t), &error, &reply);
-    if (r < 0 && !t->without_options && bus_needs_no_options(request) &&
+    if (r < 0 && !*is_older && bus_needs_no_options(request) &&
         sd_bus_error_has_name(&error, SD_BUS_ERROR_UNKNOWN_METHOD)) {
-        t->without_options = true;
+        *is_older = true;
         return send_once(base, request, ret, failure);
     }
     if (r < 0)
@@ -279,14 +282,14 @@ static int send_once(struct transport *base, Raftkv__V1__Request *request,
     if (is_operation(request) &&
         request->operation->action == RAFTKV__V1__OPERATION_ACTION__OPERATION_ACTION_CANCEL)
         return show_operation(base, request, ret, failure);
-    r = bus_read_reply(reply, request, t->without_options, t->node, ret);
+    r = bus_read_reply(reply, request, *is_older, t->node, ret);
     if (r < 0) {
         failure_set(failure, ERROR_UNAVAILABLE, "%s sent an invalid reply: %s.", t->destination,
                     strerror(-r));
         failure->outcome_unknown = !request_may_repeat(request);
         return failure->code;
     }
-    if (request->body_case == RAFTKV__V1__REQUEST__BODY_STATUS) {
+    if (is_status && *is_older) {
         if (health_call && bus_await_reply(t->bus, &health) == 0)
             (*ret)->status->health = read_health(health);
         add_properties(t, (*ret)->status);

@@ -16,6 +16,8 @@ bool bus_needs_no_options(const Request *request) {
     const Raftkv__V1__ListRequest *list = request->list;
 
     switch (request->body_case) {
+    case RAFTKV__V1__REQUEST__BODY_STATUS:
+        return true;
     case RAFTKV__V1__REQUEST__BODY_GET:
         return request->get->min_revision == 0 && request->get->revision == 0;
     case RAFTKV__V1__REQUEST__BODY_LIST:

@@ -25,12 +25,12 @@ enum error_code bus_error_code(const char *name);
 
 /*
  * Makes the method call for a request; a negative errno with a failure where that fails. To cancel
- * an operation replies nothing: to show it is a call of its own. `without_options`: for a
- * node of the first release, whose methods take none, where the request needs none.
+ * an operation replies nothing: to show it is a call of its own. `without_options`: for an
+ * older node, which lacks the method with options, where the request needs none.
  */
 int bus_call_new(sd_bus *bus, const char *destination, const Raftkv__V1__Request *request,
                  bool without_options, sd_bus_message **ret, struct failure *failure);
-/* Whether it is a get or list that a method without options answers as well, but for leases. */
+/* Whether a method without options answers it as well, except for newer fields. */
 bool bus_needs_no_options(const Raftkv__V1__Request *request);
 
 /* The method that bus_call_new() calls, or NULL for the requests about operations. */

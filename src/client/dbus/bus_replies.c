@@ -1,6 +1,7 @@
 /* What a D-Bus reply says, as the Response that the same request gets over TCP. */
 #include "client/dbus/bus_messages.h"
 
+#include <errno.h>
 #include <string.h>
 
 #include "base/memory.h"
@@ -56,6 +57,9 @@ int bus_read_reply(sd_bus_message *reply, const Request *request, bool without_o
         r = bus_read_operation(reply, request->operation, response);
     else
         r = bus_read_operations(reply, response);
+    if (r >= 0 && method && method->options && method->body == RAFTKV__V1__REQUEST__BODY_STATUS &&
+        !response->status->self)
+        r = -EBADMSG;
     if (r < 0) {
         raftkv__v1__response__free_unpacked(response, NULL);
         return r;

@@ -260,13 +260,15 @@ void output_status(const struct output *output, const Raftkv__V1__StatusResponse
     output_status_table(output, members, count);
     output_history_reach(output, response->self);
     output_progress(output, members, count);
+    if (output->over_bus && !output->terminal)
+        return; /* scripts expect only the tables there */
     if (health_has_alarm(response->self, ALARM_REPAIRING) ||
         health_has_alarm(response->self, ALARM_REPAIR_BLOCKED)) {
         if (!output->terminal)
             output_health(output, health);
         return;
     }
-    /* Over D-Bus no more than its name is known here. */
+    /* Over D-Bus, an older node reports only its name here. */
     if (response->self->peer_address[0] && response->self->cluster_id == 0 &&
         response->self->role == RAFTKV__V1__ROLE__ROLE_NONE)
         output_ways_in(output, response->self);

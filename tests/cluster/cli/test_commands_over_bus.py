@@ -187,3 +187,10 @@ def test_a_terminal_shows_how_it_comes_on(cluster, door, newcomers):
     assert result.returncode == 0, result.stdout
     assert "\033[Kstarted" in result.stdout
     assert re.search("configuration index", result.stdout.rsplit("\033[K", 1)[1])
+
+
+def test_the_status_of_other_members_is_complete(cluster, door):
+    door.ask("put", "complete", "old")
+    door.ask("put", "complete", "new")
+    cluster.wait_until_all_are_equal()
+    assert all(member["history_bytes"] > 0 for member in door.ask("status")["members"])

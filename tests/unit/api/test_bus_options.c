@@ -5,6 +5,7 @@
 
 #include "base/limits.h"
 #include "base/memory.h"
+#include "proto/dbus/fields.h"
 #include "proto/dbus/mapping.h"
 #include "proto/requests.h"
 
@@ -265,6 +266,10 @@ static void fill(ProtobufCMessage *message) {
         char *value = (char *)message + field->offset,
              *count = (char *)message + field->quantifier_offset;
 
+        /* A Member is a tuple, which has all that a status sets in `latest_members`. */
+        if (message->descriptor == &raftkv__v1__member__descriptor &&
+            !names_contain(tuple_of(message->descriptor)->fields, field->name))
+            continue;
         if (field->label == PROTOBUF_C_LABEL_REPEATED) {
             *(size_t *)count = 1;
             *(void **)value = xcalloc(1, 16);
