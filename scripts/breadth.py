@@ -4,6 +4,7 @@ Every test runs without sanitizers in any case. RAFTKV_ROTATION is "all", or a n
 of the repetitions; eight successive commits cover all of them."""
 
 import os
+import shutil
 import subprocess
 from collections.abc import Iterable
 from functools import cache
@@ -61,7 +62,9 @@ TESTS_OF = {
 
 def git(query: str) -> list[str]:
     """Nothing if the query fails, as it does for a commit without a parent."""
-    command = ["git", "-c", "safe.directory=*", *query.split()]
+    if not shutil.which("git"):
+        return []
+    command = ["git", "--git-dir=.git", *query.split()]
     return subprocess.run(command, cwd=REPOSITORY, capture_output=True, text=True).stdout.splitlines()
 
 

@@ -33,14 +33,11 @@ def language(path: Path) -> str:
 
 def new_files() -> dict[str, list[str]]:
     """The files to check, by language; those that git does not know yet, too."""
-    # A container may run this as another user than the one who cloned.
-    command = ["git", "-c", "safe.directory=*", "ls-files", "--cached", "--others", "--exclude-standard"]
-    result = subprocess.run(command, cwd=REPOSITORY, check=True, capture_output=True, text=True)
+    names = subprocess.check_output([REPOSITORY / "scripts/list-sources"], text=True).split("\0")
     exempt = set((REPOSITORY / "scripts/lint-exempt").read_text().split("\n"))
     found: dict[str, list[str]] = {"c": [], "h": [], "sh": [], "py": [], "js": []}
-    for name in sorted(set(result.stdout.split("\n")) - exempt - {""}):
-        path = REPOSITORY / name
-        if path.exists() and (kind := language(path)):
+    for name in sorted(set(names) - exempt - {""}):
+        if kind := language(REPOSITORY / name):
             found[kind].append(name)
     return found
 

@@ -40,7 +40,7 @@ def host(work, root, bare_hosts, packages):
     host = Host(work, root, 7)
     host.boot()
     packages.install(host)
-    tracked = subprocess.run(["git", "-C", REPOSITORY, "ls-files", "-z"], capture_output=True, check=True).stdout
+    tracked = subprocess.check_output([REPOSITORY / "scripts/list-sources"])
     archive = subprocess.check_output(["tar", "-C", REPOSITORY, "--null", "--files-from=-", "-cf", "-"], input=tracked)
     host.run("mkdir", "-p", PLACE)
     subprocess.run(host.enter("tar", "-C", PLACE, "-xf", "-"), input=archive, check=True)

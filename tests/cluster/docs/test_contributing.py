@@ -3,7 +3,6 @@
 import json
 import re
 import shlex
-import shutil
 import subprocess
 
 import pytest
@@ -44,11 +43,10 @@ def execute(*command, **options):
     assert result.returncode == 0, result.stdout[-4000:] + result.stderr[-4000:]
 
 
-def copy_tracked_files(tree):
-    command = ["git", "-c", "safe.directory=*", "ls-files"]
-    for path in subprocess.check_output(command, cwd=REPOSITORY, text=True).splitlines():
-        (tree / path).parent.mkdir(parents=True, exist_ok=True)
-        shutil.copy(REPOSITORY / path, tree / path, follow_symlinks=False)
+@pytest.fixture
+def tree(directory):
+    execute(REPOSITORY / "scripts/copy-sources", directory / "tree")
+    return directory / "tree"
 
 
 def compile_copy(tree, path):
@@ -61,14 +59,13 @@ def compile_copy(tree, path):
     execute(*words, "-c", tree / path, "-o", tree / "copy.o", cwd=BUILD)
 
 
-def test_the_example_compiles(tmp_path):
-    copy_tracked_files(tmp_path)
-    changed = apply_steps(tmp_path)
-    schemas = tmp_path / "proto"
+def test_the_example_compiles(tree):
+    changed = apply_steps(tree)
+    schemas = tree / "proto"
     execute("protoc-c", f"--proto_path={schemas}", f"--c_out={schemas}", *schemas.glob("*.proto"))
     for path in changed:
         if path.endswith(".c"):
-            compile_copy(tmp_path, path)
+            compile_copy(tree, path)
 
 
 def test_the_example_uses_the_newest_protocol_version():
@@ -77,9 +74,7 @@ def test_the_example_uses_the_newest_protocol_version():
 
 
 @pytest.mark.long
-def test_the_example_builds_and_prints_what_is_shown(make_cluster, directory):
-    tree = directory / "tree"
-    copy_tracked_files(tree)
+def test_the_example_builds_and_prints_what_is_shown(tree, make_cluster):
     apply_steps(tree)
     building, using = map(commands, blocks(EXAMPLE, "console"))
     options = ["-Dwerror=true", "-Doptimization=0", "-Ddebug=false", "-Dtests=false"]
