@@ -1,7 +1,6 @@
 """kubeadm's static Pods with raftkv-etcd as their etcd, as docs/guide/kubernetes.md describes."""
 
 import json
-import os
 import re
 import shutil
 
@@ -13,11 +12,12 @@ from control_plane import PATHS
 from documents import blocks, section
 from kubeadm_hosts import CONFIGURATION, ETCDCTL, Host, install_programs
 from lib.machines import Network
+from lib.rights import needs_namespaces
 from lib.waiting import LIMIT, wait_until
 
 pytestmark = [
     pytest.mark.skipif(not PATHS, reason=kubernetes_programs.MISSING),
-    pytest.mark.skipif(os.geteuid() != 0, reason="needs root, for namespaces"),
+    needs_namespaces,
 ]
 
 GUIDE = "docs/guide/kubernetes.md"

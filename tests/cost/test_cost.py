@@ -52,7 +52,7 @@ def main():
     recorded = json.loads(FIGURES.read_text())
     here = system()
     if options != ["--record"] and here not in recorded:
-        print(f"skipped: there are no figures for {here}")
+        print(f"skipped: needs recorded figures for {here}")
         return SKIPPED
     with tempfile.TemporaryDirectory() as directory:
         counted = count(program, directory)

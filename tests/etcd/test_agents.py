@@ -117,7 +117,7 @@ BUDGETS = [(NativeAgent, 39), (GrpcAgent, 63), (GrpcAgentWithTenStreams, 87)]
 def test_the_memory_for_each_agent(fleet, kind, budget, count):
     most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     if most < count * 5 // 4 + 1000:
-        pytest.skip("the limit of open files is too low")
+        pytest.skip("needs a higher limit of open files")
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     before = fleet.grow(kind, 100)
     assert (fleet.grow(kind, count) - before) / count / 1024 < budget

@@ -11,6 +11,7 @@ from lib.bus import Bus
 from lib.client import Client
 from lib.cluster import RAFTKVCTL, RAFTKVD, assert_no_complaint, environment, run
 from lib.processes import die_with_the_tests, start_process
+from lib.rights import require_namespaces
 from lib.terminal import Terminal
 from lib.waiting import LIMIT, PATIENT, wait_until
 
@@ -29,6 +30,7 @@ class Namespaces:
     """They exist until close(), and are prepared by a shell script."""
 
     def __init__(self, script, *arguments):
+        require_namespaces()
         script += "; echo ready; exec cat"
         command = ["unshare", *NAMESPACES, "--propagation=private", "sh", "-ec", script]
         self.holder = subprocess.Popen(

@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from lib.rights import refusal_of
+
 MIB = 1 << 20
 DISK = 320 * MIB
 MOUNT = 'mount -t tmpfs -o size=%d,nr_inodes=4096,mode=0700 tmpfs "$0" && exec "$@"'
@@ -18,15 +20,8 @@ def own_mounts(directory, size=DISK):
     return ["unshare", "--mount", "--propagation", "private", "sh", "-c", MOUNT % size, directory]
 
 
-def why_not():
-    try:
-        tried = subprocess.run([*own_mounts("/mnt"), "true"], capture_output=True, text=True)
-    except FileNotFoundError as error:
-        return str(error)
-    return tried.stderr.strip() if tried.returncode else ""
-
-
-needs_mounts = pytest.mark.skipif(bool(why_not()), reason=f"needs to mount a file system: {why_not()}")
+_REFUSAL = refusal_of(*own_mounts("/mnt"))
+needs_mounts = pytest.mark.skipif(bool(_REFUSAL), reason=f"needs to mount a file system: {_REFUSAL}")
 
 
 class Disk:

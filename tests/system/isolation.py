@@ -4,6 +4,7 @@ only an empty directory and empty cgroups are left to remove."""
 
 import ctypes
 import os
+import platform
 import shutil
 import signal
 import subprocess
@@ -21,6 +22,8 @@ def why_not():
     """Why hosts can't be booted here, or None."""
     if os.geteuid() != 0:
         return "booting hosts needs root"
+    if platform.freedesktop_os_release()["ID"] != "debian":
+        return "the hosts are made from this machine's release, which must be Debian"
     for program in ("systemd-nspawn", "mmdebstrap", "unshare", "nsenter", "ip", "strace", "dpkg-buildpackage"):
         if not shutil.which(program):
             return f"{program} is missing: scripts/deps system installs it"

@@ -159,6 +159,7 @@ def machine(directory):
     made.close()
 
 
+@needs_mounts
 def test_a_node_without_a_file_waits_on_loopback_until_one_call_makes_it_a_cluster(machine):
     journal, variables = machine.directory / "journal", environment(**machine.variables)
     machine.nodes["nodeA"] = start_process([RAFTKVD, "nodeA"], journal, variables, machine.enter)

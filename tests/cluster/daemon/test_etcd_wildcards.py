@@ -1,6 +1,5 @@
 """raftkv-etcd: 0.0.0.0 accepts IPv6 only on the ports that IPv4 cannot reach."""
 
-import os
 import re
 import socket
 
@@ -8,6 +7,7 @@ import pytest
 
 from lib.cluster import run
 from lib.etcd_command import RAFTKV_ETCD, Member, initial_cluster
+from lib.rights import needs_namespaces
 from lib.waiting import LIMIT, wait_until
 
 HOSTS = "2001:db8::1 six both\n192.0.2.1 four both\n"
@@ -33,7 +33,7 @@ def test_members_that_advertise_ipv6_form_a_cluster(make_cluster):
             socket.create_connection((host, member.client_address.split(":")[1]), LIMIT).close()
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="needs root, for namespaces")
+@needs_namespaces
 @pytest.mark.parametrize(
     "peer, clients, own_addresses, extended",
     [

@@ -11,6 +11,7 @@ import pytest
 
 from lib.cluster import RAFTKVCTL, RAFTKVD, free_port, run
 from lib.processes import AS_UNITS
+from lib.small_disks import needs_mounts
 from lib.supervisor import Supervisor
 from lib.waiting import wait_until
 
@@ -237,11 +238,7 @@ def test_a_directory_that_is_none_of_raftkv_is_refused(make_node):
     assert (node.data / "log" / "something").read_text() == "precious"
 
 
-def can_mount():
-    return subprocess.run(["unshare", "-m", "true"], capture_output=True).returncode == 0
-
-
-@pytest.mark.skipif(not can_mount(), reason="needs a private mount namespace")
+@needs_mounts
 @pytest.mark.parametrize("used", [False, True], ids=["new", "used before"])
 def test_a_read_only_data_directory_is_named(make_node, used):
     node = make_node(bootstrap=True)

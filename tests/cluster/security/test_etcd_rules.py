@@ -12,10 +12,9 @@ from lib.cluster import RAFTKVCTL, Node, free_port, run
 from lib.fake_member import checked_frame, receive_checked_frame
 from lib.http_clients import read_to_end
 from lib.protocol import peer
+from lib.rights import needs_namespaces
 from lib.secured import reload, says, serial_number
 from lib.waiting import LIMIT, wait_until
-
-needs_root = pytest.mark.skipif(os.getuid() != 0, reason="needs root for a mount namespace")
 
 
 class Replacement(Node):
@@ -304,7 +303,7 @@ def start_with_hosts(site):
     return node
 
 
-@needs_root
+@needs_namespaces
 def test_the_host_names_of_a_peer_are_looked_up_in_both_directions(site):
     hosts = site.directory / "hosts"
     hosts.write_text("127.0.0.1 a.db.example\n127.0.0.1 alias\n127.0.0.2 elsewhere\n")
@@ -315,7 +314,7 @@ def test_the_host_names_of_a_peer_are_looked_up_in_both_directions(site):
     assert not welcomes(node, site.caller(hosts=f"DNS:elsewhere,DNS:*.b.example,DNS:db.example,{unknown}"))
 
 
-@needs_root
+@needs_namespaces
 def test_a_lookup_that_hangs_admits_no_peer_and_blocks_nothing(site):
     os.mkfifo(site.directory / "hosts")
     node = start_with_hosts(site)

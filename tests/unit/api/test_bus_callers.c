@@ -12,6 +12,7 @@
 #include "base/memory.h"
 #include "api/dbus/core/connection.h"
 #include "api/dbus/core/sender.h"
+#include "tests/support/skip.h"
 
 #define BUSY "org.raftkv1.Error.Busy"
 
@@ -311,7 +312,7 @@ static void a_user_who_waits_does_not_keep_out_others_who_wait(void **state) {
     sd_bus *nobody;
 
     if (geteuid() != 0)
-        skip();
+        skip_because("needs root");
     nobody = connect_nobody(f);
     fake.hold = true;
     for (int i = 0; i < BUS_USER_OPEN_CALLS_MAX + 1; i++)
@@ -427,7 +428,7 @@ static void another_user_may_only_read_the_status(void **state) {
     int status;
 
     if (geteuid() != 0)
-        skip();
+        skip_because("needs root");
     response.body_case = RAFTKV__V1__RESPONSE__BODY_STATUS;
     response.status = &body;
     fake.response = &response;
@@ -454,7 +455,7 @@ static void the_installed_policy_lets_root_own_the_names_and_anyone_call(void **
 
     *state = f;
     if (geteuid() != 0)
-        skip();
+        skip_because("needs root");
     fixture_open(f);
     response.body_case = RAFTKV__V1__RESPONSE__BODY_STATUS;
     response.status = &body;

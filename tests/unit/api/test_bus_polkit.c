@@ -12,6 +12,7 @@
 #include "base/journal.h"
 #include "base/memory.h"
 #include "proto/dbus/mapping.h"
+#include "tests/support/skip.h"
 
 #define DENIED "org.raftkv1.Error.PermissionDenied"
 #define PROPERTIES "org.freedesktop.DBus.Properties"
@@ -90,7 +91,7 @@ static sd_bus *connect_nobody(struct fixture *f) {
     sd_bus *client;
 
     if (geteuid() != 0)
-        skip();
+        skip_because("needs root");
     assert_int_equal(seteuid(65534), 0);
     client = connect_client(f);
     assert_int_equal(seteuid(0), 0);

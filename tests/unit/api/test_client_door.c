@@ -19,6 +19,7 @@
 #include "service/core/clients.h"
 #include "service/watch/watcher.h"
 #include "tests/support/net/wire.h"
+#include "tests/support/skip.h"
 
 /* ---- the service ---- */
 
@@ -825,7 +826,7 @@ static void two_thousand_idle_connections_cost_little(void **state) {
     limit.rlim_cur = limit.rlim_max;
     setrlimit(RLIMIT_NOFILE, &limit);
     if (limit.rlim_cur < 2 * COUNT + 100)
-        skip();
+        skip_because("needs a higher limit of open files");
     close_door(world);
     open_door(world, CLIENT_CONNECTIONS_MAX, 10);
     before = memory_in_use();

@@ -9,6 +9,7 @@
 
 #include "base/allocator.h"
 #include "base/memory.h"
+#include "tests/support/skip.h"
 
 enum { MIB = 1024 * 1024, PIECES = 8 };
 
@@ -47,7 +48,7 @@ static void a_thread_keeps_freed_memory_until_it_trims(void **state) {
 
     (void)state;
     if (sizeof(void *) < 8 || mallinfo2().arena == 0) /* a sanitizer has replaced malloc */
-        skip();
+        skip_because("needs glibc's malloc on 64 bits");
     allocator_keep_freed();
     assert_int_equal(pthread_create(&thread, NULL, measure, &sizes), 0);
     assert_int_equal(pthread_join(thread, NULL), 0);

@@ -123,7 +123,7 @@ int main(void) {
     };
 
     if (unshare(CLONE_NEWUSER | CLONE_NEWNET) < 0 || !set_network(true)) {
-        puts("no network of its own");
+        puts("skipped: needs to create namespaces");
         return 77; /* skipped */
     }
     return cmocka_run_group_tests(tests, NULL, NULL);
