@@ -27,7 +27,7 @@ class Authority:
     def __init__(self, directory, name="authority", issuer=None, days=60, options=()):
         self.certificate = directory / f"{name}.crt"
         self.key = directory / f"{name}.key"
-        extensions = ["basicConstraints=critical,CA:TRUE"]
+        extensions = ["basicConstraints=critical,CA:TRUE", "keyUsage=critical,keyCertSign,cRLSign"]
         _make(self.certificate, self.key, name, days, issuer, extensions, options=options)
 
     def revoke(self, certificate, *options):

@@ -101,7 +101,8 @@ int certificate_request_new(const struct identity *identity, EVP_PKEY *key, X509
     _cleanup_(certificate_request_free) X509_REQ *request = X509_REQ_new();
     _cleanup_(extensions_free) STACK_OF(X509_EXTENSION) *extensions = NULL;
 
-    if (!request || !set_name(X509_REQ_get_subject_name(request), identity->name) ||
+    if (!request || !X509_REQ_set_version(request, X509_REQ_VERSION_1) ||
+        !set_name(X509_REQ_get_subject_name(request), identity->name) ||
         !add_purpose(&extensions, identity) || !X509_REQ_add_extensions(request, extensions) ||
         !X509_REQ_set_pubkey(request, key) || !X509_REQ_sign(request, key, hash_for(key)))
         return could_not("request", failure);

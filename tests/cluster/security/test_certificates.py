@@ -65,7 +65,7 @@ def test_three_commands_make_what_mutual_tls_needs(tmp_path, umask):
     assert not verify(node, "-verify_hostname", "db2.example")
     assert verify(user, "-x509_strict", "-purpose", "sslclient")
     assert not verify(user, "-purpose", "sslserver")
-    assert "CN = alice" in openssl("x509", "-noout", "-subject", "-in", user / "tls.crt")
+    assert "CN=alice" in openssl("x509", "-noout", "-subject", "-nameopt", "RFC2253", "-in", user / "tls.crt")
     assert public_key(node) != public_key(user)
 
     modes = {str(path.relative_to(tmp_path)): path.stat().st_mode & 0o777 for path in tmp_path.glob("**/*")}

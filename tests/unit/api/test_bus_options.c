@@ -130,8 +130,8 @@ static void a_write_can_have_a_lease_and_belong_to_a_session(void **state) {
 
 static void leases_are_renewed_many_at_a_time(void **state) {
     struct fixture *f = *state;
-    Raftkv__V1__RenewLeasesResponse renewed = RAFTKV__V1__RENEW_LEASES_RESPONSE__INIT;
-    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+    static Raftkv__V1__RenewLeasesResponse renewed = RAFTKV__V1__RENEW_LEASES_RESPONSE__INIT;
+    static Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
     static const uint64_t leases[LEASES_RENEWED_MAX + 1] = {5, 6};
 
     response.body_case = RAFTKV__V1__RESPONSE__BODY_RENEW_LEASES;

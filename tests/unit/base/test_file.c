@@ -17,7 +17,7 @@ static void assert_only_file(const char *path, const char *text) {
     glob_t others;
 
     assert_int_equal(file_load(path, 0, strlen(text), &found), 0);
-    assert_string_equal(found.data, text);
+    assert_string_equal((const char *)found.data, text);
     assert_int_equal(glob(pattern, 0, NULL, &others), GLOB_NOMATCH);
 }
 
