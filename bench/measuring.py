@@ -160,3 +160,8 @@ def plot(panels: Panels, columns: int, path: pathlib.Path) -> None:
         axis.grid(alpha=0.3)
         axis.legend()
     figure.savefig(path)
+
+
+def preloading(library: pathlib.Path) -> list[str]:
+    """A command prefix. LD_PRELOAD cannot hold a path with spaces."""
+    return ["env", f"LD_LIBRARY_PATH={library.parent}", f"LD_PRELOAD={library.name}"]

@@ -9,7 +9,7 @@ from functools import partial
 
 import cgroups
 import objects
-from measuring import errors, throughput
+from measuring import errors, preloading, throughput
 from scenarios import Rows, Scenario, each, running
 from sides import SIDES, WITH_ETCD_PORT, BenchSide, Load, Side
 
@@ -71,7 +71,7 @@ def slow_disk(options: Namespace) -> Rows:
         for side in sides:
             side.wait_until_idle()
             side.stop(signal.SIGTERM)
-            side.launcher = ["env", f"LD_PRELOAD={options.build}/bench/slow-disk.so"]
+            side.launcher = preloading(options.build / "bench/slow-disk.so")
             side.start()
         many = each(sides, lambda side: rate(side, Load("get", 64), keys, seconds / 2, seconds))
         one = each(sides, lambda side: rate(side, Load("get", 1), keys, 0, seconds))

@@ -35,10 +35,12 @@ def environment(**additions):
     kept = {k: v for k, v in os.environ.items() if not k.startswith(("RAFTKV", "DBUS_", "NOTIFY"))}
     kept["ASAN_OPTIONS"] = "exitcode=99:detect_leaks=1"
     kept["UBSAN_OPTIONS"] = "print_stacktrace=1:halt_on_error=1"
-    kept["TSAN_OPTIONS"] = f"suppressions={Path(__file__).with_name('thread-sanitizer.supp')}"
+    kept["TSAN_OPTIONS"] = f"suppressions='{Path(__file__).with_name('thread-sanitizer.supp')}'"
     kept["LC_ALL"] = "C.UTF-8"
     kept["RAFTKV_TLS"] = "no"
     kept["RAFTKV_CONFIG"] = "none"
+    if " " in str(library := additions.get("LD_PRELOAD")):  # where the loader would split the path
+        additions |= {"LD_PRELOAD": Path(library).name, "LD_LIBRARY_PATH": Path(library).parent}
     return {**kept, **additions}
 
 

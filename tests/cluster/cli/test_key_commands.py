@@ -304,7 +304,7 @@ def test_a_lease_is_granted_shown_renewed_and_ended(ctl, cluster):
     shell = lambda script: run("bash", "-c", script, variables=where)  # noqa: E731
     lease = done(ctl("lease", "grant", "1h")).strip()  # longer than the test takes
     done(ctl("put", "leased/a", "1", f"--lease={lease}"))
-    done(shell(f"echo put leased/b 2 --lease={lease} | {RAFTKVCTL} txn"))
+    done(shell(f"echo put leased/b 2 --lease={lease} | '{RAFTKVCTL}' txn"))
     assert parsed(ctl("get", "leased/b", "--min-revision=1", "-o", "json"))["lease"] == int(lease)
     shown = parsed(ctl("lease", "show", lease, "-o", "json"))
     assert 0 < shown.pop("remaining_ms") <= 3600000
@@ -324,7 +324,7 @@ def test_a_lease_is_granted_shown_renewed_and_ended(ctl, cluster):
     for action in ("show", "renew", "revoke"):
         assert ctl("lease", action, lease).returncode == 12
     assert ctl("put", "leased/a", "1", f"--lease={lease}").returncode == 12
-    watch = f"{RAFTKVCTL} watch leased/a --from-revision={ended['revision']} -o json | head -n 1"
+    watch = f"'{RAFTKVCTL}' watch leased/a --from-revision={ended['revision']} -o json | head -n 1"
     assert parsed(shell(watch))["ended_lease"] == int(lease)
 
 

@@ -276,7 +276,7 @@ def test_the_changed_key_does_not_replace_the_private_key(secured, directory, wa
         variables |= {"RAFTKV_CACERT": f"{files}/ca.crt", "RAFTKV_CERT": f"{files}/tls.crt"}
         variables[way] = f"{files}/tls.key"
     first = secured.cluster.put(node, b"key", b"one").revision
-    command = ["sh", "-c", f'echo "$RAFTKV_KEY $({RAFTKVCTL} get "$RAFTKV_KEY")"']
+    command = ["sh", "-c", f'echo "$RAFTKV_KEY $("{RAFTKVCTL}" get "$RAFTKV_KEY")"']
     words = [*options, "watch", "key", f"--from-revision={first}", "--", *command]
     with Program(directory, "watch", RAFTKVCTL, *words, **variables) as watch:
         assert watch.lines(1) == ["key one"]

@@ -4,7 +4,6 @@ import os
 import re
 import shutil
 import socket
-import subprocess
 from signal import SIGINT, SIGTERM
 
 import pytest

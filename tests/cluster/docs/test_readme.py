@@ -67,7 +67,7 @@ def test_the_first_command_starts_a_node_and_can_be_repeated(directory):
     [(_, start, shown)], [(_, test, _)] = map(commands, blocks(section("README.md", "## Try it"), "console"))
     assert test == "scripts/test"
     port = free_port()
-    start += f" --built={BUILD} --ports={port},{free_port()},{free_port()}"
+    start += f" --built='{BUILD}' --ports={port},{free_port()},{free_port()}"
     with quickstart_shell(directory) as shell:
         fresh = shell.run(f"PATH={path_without(directory, 'etcdctl')} {start}")
         assert [form(line.replace(f" --endpoints=127.0.0.1:{port}", "")) for line in fresh] == list(map(form, shown))

@@ -27,7 +27,7 @@ def test_code_from_gdbus_codegen_writes_the_bytes_that_it_is_given(cluster, bus,
     (directory / "main.c").write_text(GLIB_CLIENT)
     script = f"""
         gdbus-codegen --interface-prefix=org.raftkv1. --c-namespace=Store --generate-c-code=kv \
-            {REPOSITORY}/dbus/org.raftkv1.KV.xml
+            '{REPOSITORY}/dbus/org.raftkv1.KV.xml'
         cc main.c kv.c $(pkg-config --cflags --libs gio-unix-2.0)
         DBUS_SESSION_BUS_ADDRESS='{bus.address}' ./a.out org.raftkv1.{cluster.nodes[0].name}"""
     subprocess.run(["sh", "-ec", script], cwd=directory, check=True, timeout=LIMIT)

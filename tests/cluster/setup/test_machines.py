@@ -159,7 +159,7 @@ def test_a_machine_does_not_need_its_own_node(network):
     for other in others:
         join(other, own)
     own.ok("transfer-leadership", others[0].name)
-    script = f"echo started; until {RAFTKVCTL} get go; do sleep 0.1; done"
+    script = f"echo started; until '{RAFTKVCTL}' get go; do sleep 0.1; done"
     with start(own, "holder", RAFTKVCTL, "lock", "job", "--", "sh", "-c", script) as holder:
         holder.lines(1)
         own.stop(own.name)

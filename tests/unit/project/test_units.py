@@ -114,7 +114,7 @@ def main():
         instance = Path(directory) / "raftkv@nodeA.service"
         text = unit.read_text()
         # The daemon that was built stands in for the one that is not installed.
-        instance.write_text(re.sub(r"=/\S*/raftkvd ", f"={raftkvd.resolve()} ", text))
+        instance.write_text(re.sub(r"=/\S*/raftkvd ", f'="{raftkvd.resolve()}" ', text))
         shutil.copy(target, directory)
         check_restarts(text)
         check_exposure(instance)
