@@ -9,6 +9,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "tests/support/memory_directory.h"
+
 uint8_t take_byte(struct input *input) {
     return (uint8_t)take_number(input, 1);
 }
@@ -90,7 +92,7 @@ static void remove_directory(void) {
 const char *fuzz_directory(void) {
     if (!directory[0]) {
         snprintf(directory, sizeof directory, "%s/raftkv-fuzz-XXXXXX",
-                 access("/dev/shm", W_OK | X_OK) == 0 ? "/dev/shm" : "/tmp");
+                 memory_directory());
         check(mkdtemp(directory));
         atexit(remove_directory);
     }

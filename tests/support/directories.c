@@ -16,6 +16,7 @@
 #include <cmocka.h>
 
 #include "base/memory.h"
+#include "tests/support/memory_directory.h"
 
 enum { DESCRIPTORS = 8 };
 
@@ -33,7 +34,7 @@ char *make_directory(void) {
 }
 
 char *make_directory_in_memory(void) {
-    return access("/dev/shm", W_OK | X_OK) == 0 ? make_under("/dev/shm") : make_directory();
+    return make_under(memory_directory());
 }
 
 static int remove_one(const char *path, const struct stat *status, int type, struct FTW *place) {

@@ -18,6 +18,7 @@
 #include "base/memory.h"
 #include "base/without_const.h"
 #include "store/log/log.h"
+#include "tests/support/memory_directory.h"
 
 enum { TEST_MEMBER = 4711 };
 
@@ -46,7 +47,7 @@ static inline int test_log_setup(void **state) {
 
     /* In memory where that can be had: thousands of syncs would only wait for the disk. */
     snprintf(test->directory, sizeof test->directory, "%s/raftkv-test-log-XXXXXX",
-             access("/dev/shm", W_OK | X_OK) == 0 ? "/dev/shm" : "/tmp");
+             memory_directory());
     assert_non_null(mkdtemp(test->directory));
     test->options = (struct log_store_options){
         .directory = test->directory,

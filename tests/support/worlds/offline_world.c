@@ -11,6 +11,7 @@
 #include "kv/kv.h"
 #include "raft/configuration.h"
 #include "tests/support/store/backup_fixture.h"
+#include "tests/support/memory_directory.h"
 
 const struct revision_options world_clock = {.now_us = 1735689600000000 + WORLD_REVISION};
 
@@ -19,7 +20,7 @@ int world_setup(void **state) {
 
     /* In memory where that can be had: thousands of syncs would only wait for the disk. */
     world->parent = xasprintf("%s/raftkv-test-offline-XXXXXX",
-                              access("/dev/shm", W_OK | X_OK) == 0 ? "/dev/shm" : "/tmp");
+                              memory_directory());
     assert_non_null(mkdtemp(world->parent));
     world->path = xasprintf("%s/data", world->parent);
     *state = world;
