@@ -1,5 +1,5 @@
 """What the long tests of other systems need from the network. scripts/test calls prepare() before it takes
-the network away. Everything is made anew each time, because Debian testing changes daily."""
+the network away. Everything is made anew each time."""
 
 import os
 import platform
@@ -26,12 +26,12 @@ def _script(name, *words, **options):
     return subprocess.check_output([REPOSITORY / "scripts" / name, *words], text=True, **options).split()
 
 
-def _bootstrap(suite, root, packages, *options):
+def bootstrap(suite, root, packages, *options):
     """Uses this machine's mirror, and its rule for that mirror's age, which mmdebstrap does not read."""
     rule = subprocess.check_output(["apt-config", "dump", "Acquire::Check-Valid-Until"], text=True)
     command = ["unshare", "--mount", "mmdebstrap", "--quiet", "--mode=root", *options]
     command += [f"--aptopt={line}" for line in rule.splitlines()]
-    command += [f"--include={','.join(packages)}", suite, root, *_script("debian-mirror")]
+    command += [*(f"--include={package}" for package in packages), suite, root, *_script("debian-mirror")]
     subprocess.run(command, check=True)
 
 
@@ -42,20 +42,15 @@ def build_archives(directory):
 
 def fetch_libraries(directory):
     options = ["--variant=extract", "--architectures=arm64"]
-    _bootstrap("bookworm", directory / "arm64", ["libssl3", "libsystemd0"], *options)
+    bootstrap("bookworm", directory / "arm64", ["libssl3", "libsystemd0"], *options)
     if shutil.which("micromamba"):
         command = ["micromamba", "create", "--quiet", "--yes", "--prefix", directory / "oldest"]
         subprocess.run([*command, "--override-channels", "-c", "conda-forge", *OLDEST_LIBRARIES], check=True)
-
-
-def fetch_debian_testing(directory):
-    packages = [*_script("deps", "--list", "build"), "ccache"]
-    _bootstrap("testing", directory / "testing", packages, "--variant=apt")
 
 
 def prepare(build):
     if why_not():
         return
     shutil.rmtree(place(build), ignore_errors=True)
-    for step in build_archives, fetch_libraries, fetch_debian_testing:
+    for step in build_archives, fetch_libraries:
         step(place(build))

@@ -1,4 +1,4 @@
-"""The archives on arm64 and on the oldest libraries that they allow, and the source on Debian testing."""
+"""The archives on arm64 and on the oldest libraries that they allow."""
 
 import re
 import shlex
@@ -8,10 +8,9 @@ import tarfile
 import pytest
 
 from lib import other_systems
-from lib.cache import CACHE
 from lib.cluster import RAFTKVD, run
 from lib.etcd_command import RAFTKV_ETCD
-from lib.waiting import BUILD, PATIENT, wait_until
+from lib.waiting import BUILD, PATIENT
 
 pytestmark = [
     pytest.mark.long,
@@ -19,7 +18,6 @@ pytestmark = [
 ]
 
 PLACE = other_systems.place(BUILD)
-BUILD_SECONDS = 3600
 
 
 def succeed(*command, **options):
@@ -98,22 +96,3 @@ def test_the_source_of_each_library_is_offered_or_reported_as_missing(architectu
     for library in set(libraries) - set(missing):
         assert re.sub(r"=(\d+:)?", "_", library) + ".dsc" in files
     assert {"db5.3", "libxcrypt", "raft"} <= {name.split("_")[0] for name in files if ".orig.tar" in name}
-
-
-def test_the_source_builds_and_runs_on_debian_testing(make_node):
-    root, node = PLACE / "testing", make_node(bootstrap=True)
-    (CACHE / "ccache").mkdir(parents=True, exist_ok=True)
-    shared = {"/proc": "/proc", "/dev": "/dev", "/ccache": CACHE / "ccache"}
-    shared |= {"/source": other_systems.REPOSITORY, node.data.parent: node.data.parent}
-    mounts = [shlex.join(["mount", "--mkdir", "--bind", str(shared[to]), f"{root}{to}"]) for to in shared]
-    inside = ["unshare", "--mount", "sh", "-ec", "\n".join([*mounts, 'exec "$@"']), "sh"]
-    inside += ["chroot", str(root), "env", "-i", "PATH=/usr/bin", "CCACHE_DIR=/ccache", "CCACHE_DEPEND=1"]
-    succeed(*inside, "meson", "setup", "--buildtype=plain", "-Dtests=false", "/build", "/source")
-    print(succeed(*inside, "ninja", "--quiet", "-C", "/build", timeout=BUILD_SECONDS))  # any new warnings
-
-    node.program = "/build/src/daemon/raftkvd"
-    node.launch(inside)
-    node.wait_until_it_answers()
-    put = ["/build/src/client/raftkvctl", f"--endpoints={node.client_address}", "put", "greeting", "hello"]
-    wait_until("a write succeeds", lambda: run(*inside, *put).returncode == 0)
-    assert node.contents()[b"greeting"][0] == b"hello"

@@ -1,0 +1,89 @@
+"""README's two commands in new root file systems, from a download without .git, with a container's rights."""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import pytest
+
+from documents import REPOSITORY, blocks, commands, section
+from lib.cluster import free_port, make_directory
+from lib.other_systems import bootstrap
+from lib.rights import needs_namespaces
+
+pytestmark = [pytest.mark.long, needs_namespaces]
+
+SYSTEMS = {"bookworm": "root", "trixie": "newcomer", "testing": "root"}  # and who runs the commands there
+DOWNLOAD = "/srv/my downloads"
+PACKAGES_MAX = 230
+
+
+class System:
+    def __init__(self, root, suite):
+        self.root, self.suite, self.user = root, suite, SYSTEMS[suite]
+        bootstrap(suite, root, [] if self.user == "root" else ["passwd", "sudo"], "--variant=minbase")
+        shutil.copy("/etc/hosts", root / "etc")
+        subprocess.run([REPOSITORY / "scripts/copy-sources", f"{root}{DOWNLOAD}"], check=True)
+        if self.user != "root":
+            (root / "etc/sudoers.d/newcomer").write_text(f"{self.user} ALL=(ALL) NOPASSWD: ALL\n")
+            self.run(f"/usr/sbin/useradd --create-home {self.user}; chown -R {self.user}: .", "root")
+
+    def run(self, script, user):
+        """Shows the output as it comes, and returns it."""
+        path = "/usr/sbin:/usr/bin:/sbin:/bin" if user == "root" else "/usr/bin:/bin"
+        command = [sys.executable, Path(__file__).with_name("container.py"), self.root]
+        command += ["runuser", "-u", user, "--", "env", f"--chdir={DOWNLOAD}", f"PATH={path}"]
+        kept = {name: value for name, value in os.environ.items() if re.search("^PATH$|_proxy$", name)}
+        lines = []
+        with subprocess.Popen(
+            [*command, "bash", "-ec", script], env=kept, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE
+        ) as process:
+            try:
+                for line in process.stdout:
+                    lines.append(line.decode(errors="replace").rstrip())
+                    print(lines[-1], flush=True)
+                assert process.wait() == 0
+            finally:
+                process.kill()
+        return lines
+
+    def packages(self):
+        return (self.root / "var/lib/dpkg/status").read_text().count("\nStatus: install ok installed")
+
+    def measure(self, what, script):
+        began, before = time.monotonic(), self.packages()
+        lines = self.run(script, self.user)
+        added, minutes = self.packages() - before, (time.monotonic() - began) / 60
+        print(f"Fresh: {what} on {self.suite} as {self.user}: {minutes:.1f} minutes, {added} packages")
+        assert added <= PACKAGES_MAX
+        return lines
+
+
+@pytest.fixture(params=SYSTEMS)
+def system(request):
+    directory = make_directory()
+    yield System(directory / "root", request.param)
+    shutil.rmtree(directory)
+
+
+def first_command(number):
+    [(_, command, _)] = commands(blocks(section("README.md", "## Try it"), "console")[number])
+    return command
+
+
+def test_the_quick_start_leads_to_a_put_and_a_get(system):
+    """The ports are others, because the network is the machine's."""
+    start = f"{first_command(0)} --ports={free_port()},{free_port()},{free_port()}"
+    follow = "sed -n '/^raftkv is running/,$s/^    //p' /tmp/printed | bash -e"
+    *_, put, get, stop = system.measure("the quick start", f"{start} | tee /tmp/printed | tail; {follow}")
+    assert put.startswith("revision ") and get == "hello" and stop.startswith("raftkv has stopped")
+
+
+def test_the_short_run_passes(system):
+    *_, left_out, totals = system.measure("the short run", first_command(1))
+    assert left_out.endswith("scripts/test all")
+    assert re.fullmatch(r"\d{3,} passed, 0 failed, \d skipped", totals)
