@@ -2,16 +2,20 @@
 
 import fcntl
 import hashlib
+import math
 import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from functools import cache
 from pathlib import Path
 
+import unrun
+
 REPOSITORY = Path(__file__).resolve().parent.parent
-BUILD_ROOT = Path(os.environ.get("RAFTKV_BUILD_ROOT", REPOSITORY))
+BUILD_ROOT = Path(os.environ.get("RAFTKV_BUILD_ROOT", REPOSITORY)).resolve()
 LOGS = BUILD_ROOT / "build-logs"
 
 sys.path.insert(0, str(REPOSITORY / "tests"))
@@ -21,7 +25,6 @@ from lib.cache import CACHE  # noqa: E402
 # -g1 is enough for stack traces, and quicker to build.
 CHECKED = "-Ddebug=false -Doptimization=1 -Db_sanitize=address,undefined -Db_lundef=false -Dfuzz=true".split()
 OPTIONS = {
-    "build-test": ["--buildtype=debugoptimized"],
     "build-long": ["--buildtype=release"],
     # Short fuzz runs do not use compared values, and tracing them would slow down all other tests.
     "build-sanitize": [*CHECKED, "-Dc_args=-g1 -fno-sanitize-coverage=trace-cmp,indirect-calls"],
@@ -35,12 +38,33 @@ LIBRAFTS: dict[str, dict[str, str]] = {
     "libraft-asserts": {},
     "libraft-fuzz": {"LIBRAFT_SANITIZE": "address,fuzzer-no-link", "CC": "clang"},
 }
+EXIT_STATUS_NO_SOURCE = 77
+
+
+def cores() -> int:
+    """A container sees all of its machine's processors, also if it may use only some."""
+    count = len(os.sched_getaffinity(0))
+    with suppress(OSError, ValueError):
+        quota, period = map(int, Path("/sys/fs/cgroup/cpu.max").read_text().split())
+        count = min(count, math.ceil(quota / period))
+    return count
+
+
+def test_flags() -> str:
+    """Of build-test. A whole run builds the packages with them too, so that ccache has their objects."""
+    return "-O2 -g" + ("" if "RAFTKV_WARNINGS_PASS" in os.environ else " -Werror")
+
+
+def options_of(name: str) -> list[str]:
+    if name == "build-test":
+        return ["--buildtype=plain", f"-Dc_args={test_flags()}"]
+    return ["-Dwerror=true", *OPTIONS[name]]
 
 
 def use_compiler_cache() -> None:
     """For all builds of this process and its children. Clones in different places share their results."""
     os.environ.setdefault("CCACHE_DIR", str(CACHE / "ccache"))
-    os.environ.setdefault("CCACHE_BASEDIR", os.path.commonpath([REPOSITORY, BUILD_ROOT.resolve()]))
+    os.environ.setdefault("CCACHE_BASEDIR", os.path.commonpath([REPOSITORY, BUILD_ROOT]))
     os.environ.setdefault("CCACHE_NOHASHDIR", "1")
     os.environ.setdefault("CCACHE_DEPEND", "1")  # a miss then costs no run of the preprocessor
 
@@ -53,26 +77,33 @@ def locked(path: Path) -> Iterator[None]:
         yield
 
 
-def build_libraft(name: str) -> Path:
-    """Builds a variant of libraft unless the cache has it, and returns the directory of the library."""
+@cache
+def build_libraft(name: str) -> Path | None:
+    """Builds a variant of libraft unless the cache has it, and returns the directory of the library.
+    Returns None if this system does not offer the source."""
     script, settings = REPOSITORY / "scripts/libraft-asserts", LIBRAFTS[name]
-    versions = subprocess.check_output(["dpkg-query", "-W", "libraft-dev"])
+    versions = subprocess.check_output(["pkg-config", "--modversion", "raft"])
     versions += subprocess.check_output([settings.get("CC", "gcc"), "--version"])
     recipe = hashlib.sha256(script.read_bytes() + repr(settings).encode() + versions).hexdigest()
     prefix = CACHE / f"{name}-{recipe[:12]}"
     with locked(prefix):
         if not (prefix / "complete").exists():
-            subprocess.run([script, prefix], env={**os.environ, **settings}, check=True)
+            result = subprocess.run([script, prefix], env={**os.environ, **settings})
+            if result.returncode == EXIT_STATUS_NO_SOURCE:
+                unrun.record_skip("libraft's assertions", "needs the source package of libraft")
+                return None
+            result.check_returncode()
             (prefix / "complete").touch()
     return prefix / "lib"
 
 
 def settings_of(name: str) -> dict[str, str]:
     """The environment in which meson sets a build directory up."""
-    settings = {"CC_LD": os.environ.get("CC_LD", "mold")}
+    settings = {"CC_LD": os.environ.get("CC_LD", "mold")} if shutil.which("mold") else {}
     if name in WITH_CLANG:
-        settings["CC"] = "ccache clang"
-        settings["PKG_CONFIG_PATH"] = str(build_libraft("libraft-fuzz") / "pkgconfig")
+        settings["CC"] = "ccache clang" if shutil.which("ccache") else "clang"
+        if libraft := build_libraft("libraft-fuzz"):
+            settings["PKG_CONFIG_PATH"] = str(libraft / "pkgconfig")
     return settings
 
 
@@ -80,8 +111,7 @@ def build(name: str, *targets: str) -> Path:
     """Sets a build directory up, builds the targets or everything, and returns its path."""
     directory = BUILD_ROOT / name
     record = directory / "options"
-    settings = settings_of(name)
-    options = ["-Dwerror=true", *OPTIONS[name]]
+    settings, options = settings_of(name), options_of(name)
     wanted = repr([options, settings])
     with locked(LOGS / name):
         if not record.exists() or record.read_text() != wanted:
@@ -89,5 +119,16 @@ def build(name: str, *targets: str) -> Path:
             command = ["meson", "setup", str(directory), str(REPOSITORY), *options]
             subprocess.run(command, env={**os.environ, **settings}, check=True)
             record.write_text(wanted)
-        subprocess.run(["ninja", "-C", str(directory), f"-j{os.cpu_count()}", *targets], check=True)
+        status = subprocess.run(["ninja", "-C", str(directory), f"-j{cores()}", *targets]).returncode
+    if status:
+        raise subprocess.CalledProcessError(status, f"ninja -C {name}")
     return directory
+
+
+def build_for_tests(suite: str, names: Sequence[str] = ()) -> Path:
+    """Builds in build-test only what the named tests of a meson suite need, or all of its tests."""
+    directory = build("build-test", "build.ninja")
+    tests = [test for test in unrun.introspect(directory, "tests") if f"raftkv:{suite}" in test["suite"]]
+    needed = {target for test in tests if not names or test["name"] in names for target in test["depends"]}
+    files = [each["filename"][0] for each in unrun.introspect(directory, "targets") if each["id"] in needed]
+    return build("build-test", *(os.path.relpath(file, directory) for file in files))

@@ -6,13 +6,16 @@ repository, so a shallow clone checks the same files.
 
 import os
 import re
+import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import breadth
-from builds import REPOSITORY
+from builds import REPOSITORY, cores
 
+# Other versions format the same code differently, and have other checks.
+FORMAT, TIDY = "clang-format-14", "clang-tidy-14"
 MYPY = ["--disallow-untyped-defs", "--ignore-missing-imports", "--follow-imports=silent"]
 MYPY += ["--scripts-are-modules"]  # or all programs without a suffix have the same name
 # A Node.js that is not Debian's does not search Debian's modules by itself.
@@ -76,20 +79,21 @@ def clang_tidy(sources: list[str], headers: list[str], build: Path) -> str:
     """Headers are checked in the sources that include them. For a source that this build leaves out, such
     as a fuzz target, clang-tidy takes the compiler options of a similar one."""
     pattern = "|".join(re.escape(name) for name in headers) or "none"
-    command = ["clang-tidy", "-p", str(build), "--quiet", f"--header-filter=({pattern})$"]
+    command = [TIDY, "-p", str(build), "--quiet", f"--header-filter=({pattern})$"]
     folders = (REPOSITORY, REPOSITORY / "src", build / "proto", build / "proto/etcd")
     command += [f"--extra-arg=-I{folder}" for folder in folders]
-    with ThreadPoolExecutor(os.cpu_count()) as pool:
+    with ThreadPoolExecutor(cores()) as pool:
         return "".join(pool.map(lambda name: run([*command, name]), sources))
 
 
-def lint(build: Path) -> dict[str, str]:
-    """Tool -> its complaints. The build directory says how each C file is compiled."""
+def lint(build: Path) -> dict[str, str | None]:
+    """Tool -> its complaints, or None if it is missing. The build says how each C file is compiled."""
     files = new_files()
     programs = [name for name in files["py"] if not name.startswith("tests/")]
+    sources, headers = files["c"], files["h"]
     return {
-        "clang-format": run(["clang-format", "--dry-run", "--Werror", *files["c"], *files["h"]]),
-        "clang-tidy": clang_tidy(sources_to_analyze(files["c"], build), files["h"], build),
+        FORMAT: run([FORMAT, "--dry-run", "--Werror", *sources, *headers]) if shutil.which(FORMAT) else None,
+        TIDY: clang_tidy(sources_to_analyze(sources, build), headers, build) if shutil.which(TIDY) else None,
         "shellcheck": run(["shellcheck", *files["sh"]]) if files["sh"] else "",
         "flake8": run(["/usr/bin/flake8", *files["py"]]) if files["py"] else "",
         "mypy": run(["/usr/bin/mypy", *MYPY, *programs]) if programs else "",

@@ -13,22 +13,25 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import breadth
+import short
 import suites
 import unrun
-from builds import BUILD_ROOT, LOGS, use_compiler_cache
+from builds import BUILD_ROOT, LOGS, test_flags, use_compiler_cache
 
 # A whole run has four queues of suites, each with its niceness, which run side by side. The first three often
 # wait for timers and disks. The last one computes at a lower priority, and so uses the idle time.
 QUEUES = [
-    (0, ["system", "sanitize-threads"]),
+    (0, ["short-build", "system", "sanitize-threads"]),
     (0, ["build", "cluster"]),
     (0, ["build-releases", "etcd", "clients", "sanitize-daemon"]),
     (7, ["build-sanitize", "sanitize", "sanitize-faults", "fuzz", "unit", "faults", "cost", "sim", "lint"]),
 ]
-PROGRESS_SECONDS = 30
+SHORT_QUEUES = [(0, ["short-cluster", "short-etcd"]), (7, ["unit", "short-sim"])]
+PROGRESS_SECONDS = 20
 # As pytest, ninja and meson print it.
 PROGRESS = re.compile(r"\[ *(\d+%)\]|^\[(\d+/\d+)\]|^ *(\d+/\d+) ", re.MULTILINE)
 TOTALS = re.compile(r"(\d+) passed, (\d+) failed, (\d+) skipped")
+NESTED = "RAFTKV_NESTED"  # set for the process of one suite
 BEGIN = time.monotonic()
 
 
@@ -49,7 +52,7 @@ def timed(name: str) -> Iterator[None]:
     print(f"Time: {name} took {minutes(elapsed)}, and {minutes(cpu)} of CPU time", flush=True)
 
 
-class WholeRun:
+class Scheduler:
     """Runs each suite as a process with a log file of its own."""
 
     def __init__(self, counts: suites.Counts, arguments: list[str]) -> None:
@@ -63,7 +66,7 @@ class WholeRun:
         log = self.running[name] = LOGS / f"{name}.log"
         command = ["nice", f"-n{niceness}", sys.executable, __file__, name, "--", *self.arguments]
         with log.open("w") as file:
-            status = subprocess.run(command, stdout=file, stderr=file)
+            status = subprocess.run(command, stdout=file, stderr=file, env={**os.environ, NESTED: "yes"})
         del self.running[name]
         lines = log.read_text(errors="replace").splitlines() or [""]
         totals = TOTALS.fullmatch(lines[-1])
@@ -73,8 +76,10 @@ class WholeRun:
         self.counts.skipped += skipped
         self.times += [line for line in lines if line.startswith("Time: ")]
         self.failures += [f"{line} (in {name})" for line in lines if line.startswith("FAILED: ")]
-        shown = [line for line in lines[:-1] if failed or line.startswith(("Breadth: ", "system: "))]
+        shown = [line for line in lines[:-1] if failed or line.startswith("Breadth: ")]
         result = lines[-1] if totals else f"FAILED: it ended with status {status.returncode}: {lines[-1]}"
+        if passed + failed + skipped == 0:
+            result = "built"
         shown.append(f"{minutes(time.monotonic() - BEGIN)} {name} has ended: {result}")
         print("\n".join(shown), flush=True)
 
@@ -89,47 +94,76 @@ class WholeRun:
             states.append(f"{name} {''.join(found[-1])}" if found else name)
         print(f"{minutes(time.monotonic() - BEGIN)} running: {', '.join(states)}", flush=True)
 
-    def run(self) -> None:
+    def run_side_by_side(self, queues: list[tuple[int, list[str]]]) -> None:
+        with ThreadPoolExecutor(len(queues)) as pool:
+            futures = [pool.submit(self.run_queue, *queue) for queue in queues]
+            while wait(futures, PROGRESS_SECONDS).not_done:
+                self.print_progress()
+        for future in futures:
+            future.result()
+
+    def run_short(self) -> None:
+        if not unrun.is_strict():
+            os.environ["RAFTKV_WARNINGS_PASS"] = "yes"
+        self.run_side_by_side([(0, ["short-build"])])
+        if not self.counts.failed:
+            self.run_side_by_side(SHORT_QUEUES)
+            unrun.record("run", "short")
+
+    def run_all(self) -> None:
+        print(f"RAFTKV_ROTATION={os.environ['RAFTKV_ROTATION']}", flush=True)
+        os.environ["RAFTKV_PACKAGE_CFLAGS"] = test_flags()
+        done = ["unit"] if short.has_run() else []
+        self.run_side_by_side([(nice, [n for n in names if n not in done]) for nice, names in QUEUES])
+        declaring = BUILD_ROOT / "build-sanitize"  # its suite has failed if it is not set up
+        if not self.arguments and (declaring / "options").exists():
+            for test in unrun.unrun(unrun.ledger_path(), suites.LONG_FOLDERS, declaring):
+                self.counts.fail(f"no suite runs {test}")
+
+    def run(self, name: str) -> None:
         LOGS.mkdir(parents=True, exist_ok=True)
         print(f"The output of each suite is in {LOGS}, and is printed here if the suite fails.", flush=True)
-        with ThreadPoolExecutor(len(QUEUES)) as pool:
-            queues = [pool.submit(self.run_queue, *queue) for queue in QUEUES]
-            while wait(queues, PROGRESS_SECONDS).not_done:
-                self.print_progress()
-        for queue in queues:
-            queue.result()
-        if not self.arguments:
-            for test in unrun.unrun(unrun.ledger_path(), suites.LONG_FOLDERS, BUILD_ROOT / "build-sanitize"):
-                self.counts.fail(f"no suite runs {test}")
+        RUNS[name](self)
         print(*self.times, *self.failures, sep="\n")
 
 
+RUNS = {"short": Scheduler.run_short, "all": Scheduler.run_all}
+
+
+def print_omissions(names: list[str]) -> None:
+    for reason, tests in unrun.skipped_everywhere(unrun.ledger_path()).items():
+        print(f"Skipped: {', '.join(tests) if len(tests) <= 3 else f'{len(tests)} tests'}: {reason}")
+    if names == ["short"]:
+        print(short.LEFT_OUT)
+    elif left_out := unrun.read_ledger(unrun.ledger_path(), "left out"):
+        print(f"Left out: {', '.join(left_out)}. scripts/test long runs them, and the tests marked long.")
+
+
 def main(names: list[str], arguments: list[str]) -> int:
-    if unknown := [name for name in names if name not in suites.SUITES]:
-        sys.exit(f"test: unknown suite {unknown[0]!r} (allowed: {', '.join(suites.SUITES)})")
+    allowed = [*RUNS, *suites.SUITES]
+    if unknown := [name for name in names if name not in allowed]:
+        sys.exit(f"test: unknown suite {unknown[0]!r} (allowed: {', '.join(allowed)})")
     counts = suites.Counts()
     ledger = tempfile.NamedTemporaryFile(prefix="raftkv-ledger-")
-    # The suites of a whole run share its ledger.
-    is_outermost = os.environ.setdefault("RAFTKV_LEDGER", ledger.name) == ledger.name
+    os.environ.setdefault("RAFTKV_LEDGER", ledger.name)  # the suites of a run share it
+    os.environ.setdefault("RAFTKV_ROTATION", breadth.rotation_of_commit() if names == ["all"] else "all")
+    os.environ["PATH"] += ":/usr/sbin"  # an ordinary user's lacks it
     use_compiler_cache()
-    if not names or (names == ["long"] and not arguments):
-        print(f"RAFTKV_ROTATION={os.environ['RAFTKV_ROTATION']}", flush=True)
-        with timed("the whole run"):
-            WholeRun(counts, arguments).run()
-    for name in names:
-        with timed(name):
+    for name in ["all", "long"] if names == ["long"] and not arguments else names:
+        with timed("the whole run" if name in RUNS else name):
             try:
-                suites.SUITES[name](suites.Run(counts, arguments))
-            except subprocess.CalledProcessError as error:
+                if name in RUNS:
+                    Scheduler(counts, arguments).run(name)
+                else:
+                    suites.SUITES[name](suites.Run(counts, arguments))
+            except (subprocess.CalledProcessError, FileNotFoundError) as error:
                 counts.fail(str(error))
+    if NESTED not in os.environ:
+        print_omissions(names)
     print(f"{counts.passed} passed, {counts.failed} failed, {counts.skipped} skipped", flush=True)
-    if is_outermost and (left_out := unrun.read_ledger(unrun.ledger_path(), "left out")):
-        print(f"Left out: {', '.join(left_out)}. scripts/test long runs them, and the tests marked long.")
     return 1 if counts.failed else 0
 
 
 if __name__ == "__main__":
     words = [*sys.argv[1:], "--"]
-    selected, passed_on = words[: words.index("--")], words[words.index("--") + 1 : -1]
-    os.environ.setdefault("RAFTKV_ROTATION", "all" if selected else breadth.rotation_of_commit())
-    sys.exit(main(selected, passed_on))
+    sys.exit(main(words[: words.index("--")] or ["short"], words[words.index("--") + 1 : -1]))

@@ -1,6 +1,8 @@
 """What each test suite runs. scripts/test documents them, and run-tests.py schedules them."""
 
+import json
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -11,10 +13,14 @@ from pathlib import Path
 
 import breadth
 import lint
+import short
 import unrun
-from builds import REPOSITORY, build, build_libraft
+from builds import BUILD_ROOT, REPOSITORY, build, build_for_tests, build_libraft, cores
+from lib.rights import refusal_of
 
-LONG_FOLDERS = ["cluster", "etcd", "clients", "system"]
+LONG_FOLDERS = ["cluster", "etcd", "clients", "system", "fresh"]
+# The time limits of single tests, where they differ from that in tests/pytest.ini.
+SHORT_LIMIT, LONG_LIMIT = "--timeout=300", "--timeout=14400"
 # How many files pytest runs at once. Tests wait most of the time, and those of one file share their nodes.
 WORKERS = {"cluster": 6, "etcd": 4, "clients": 3}
 
@@ -24,13 +30,8 @@ THREAD_TESTS = [
     "tests/cluster/keys/test_reads.py",
     "tests/cluster/storage/test_verify_and_usage.py",
 ]
-THREAD_TARGETS = [
-    "src/daemon/raftkvd",
-    "src/client/raftkvctl",
-    "bench/raftkv-bench",
-    "tests/lib/programs/failing-disk.so",
-    "tests/unit/test_lanes",
-]
+THREAD_TARGETS = ["src/daemon/raftkvd", "tests/lib/programs/failing-disk.so", "tests/unit/test_lanes"]
+THREAD_CLIENTS = ["src/client/raftkvctl", "bench/raftkv-bench"]  # those of build-test serve
 PYTEST_NOTHING_SELECTED = 5  # its exit status
 
 
@@ -43,6 +44,10 @@ class Counts:
     def fail(self, what: str) -> None:
         print(f"FAILED: {what}", flush=True)
         self.failed += 1
+
+    def skip(self, what: str, reason: str) -> None:
+        unrun.record_skip(what, reason)
+        self.skipped += 1
 
     def add_report(self, path: Path, what: str, status: int) -> None:
         """Adds the test cases of a JUnit file, which a program that ended with this status has written."""
@@ -72,6 +77,18 @@ def meson_tests(directory: Path, suite: str, without: str = "") -> list[str]:
     return [name for name in names if f"raftkv:{without}" not in suites[name]]
 
 
+def record_meson_outcomes(log: Path) -> None:
+    """A program that skips all of its tests, or some, prints "skipped: REASON"."""
+    for test in map(json.loads, log.read_text().splitlines() if log.exists() else []):
+        name = re.split(r"[ :]", test["name"])[-1]
+        if reason := re.search(r"^skipped: (.*)", test.get("stdout") or "", re.MULTILINE):
+            unrun.record_skip(name, reason[1])
+        elif test["result"] == "SKIP" or "[  SKIPPED ]" in f"{test.get('stdout')}{test.get('stderr')}":
+            unrun.record_skip(name, "it gives no reason")
+        else:
+            unrun.record("ran", name)
+
+
 def run_meson(
     run: Run,
     directory: Path,
@@ -83,12 +100,14 @@ def run_meson(
     """Runs the named tests of a meson suite, or all of them."""
     # The time limits in meson.build are those of a machine that has nothing else to do.
     command = [*wrapper, "meson", "test", "-C", str(directory), "--no-rebuild", "--print-errorlogs"]
-    command += ["--timeout-multiplier=8", f"--logbase={suite}", f"--suite={suite}", *names]
+    command += ["--timeout-multiplier=8", f"--num-processes={cores() + 1}"]
+    command += [f"--logbase={suite}", f"--suite={suite}", *names]
     report = directory / "meson-logs" / f"{suite}.junit.xml"
     report.unlink(missing_ok=True)
     status = subprocess.run(command, env={**os.environ, **environment}).returncode
     if not names:
         unrun.record("meson", suite)
+    record_meson_outcomes(report.with_name(f"{suite}.json"))
     run.counts.add_report(report, f"the meson suite {suite}", status)
 
 
@@ -110,7 +129,7 @@ def run_pytest(
 def own_network() -> list[str]:
     """The command prefix for tests that start other projects' servers. Empty if it is not permitted."""
     wrapper = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
-    return wrapper if subprocess.run([*wrapper, "true"], capture_output=True).returncode == 0 else []
+    return [] if refusal_of(*wrapper) else wrapper
 
 
 def run_daemon_tests(run: Run, directory: Path, folder: str, selected: Sequence[str] = ()) -> None:
@@ -118,6 +137,16 @@ def run_daemon_tests(run: Run, directory: Path, folder: str, selected: Sequence[
     run_pytest(
         run, folder, arguments, [] if folder == "cluster" else own_network(), RAFTKV_BUILD=str(directory)
     )
+
+
+def run_short_files(run: Run, folder: str) -> None:
+    """The programs are built. Asking ninja again would wait for the build of the unit tests."""
+    run_daemon_tests(run, BUILD_ROOT / "build-test", folder, [SHORT_LIMIT, *short.FILES[folder]])
+
+
+def run_folder(run: Run, folder: str) -> None:
+    done = short.FILES[folder] if short.has_run() else []
+    run_daemon_tests(run, build("build-test"), folder, [f"--ignore={path}" for path in done])
 
 
 def files_of(folder: str) -> list[str]:
@@ -134,7 +163,13 @@ def run_sanitized_daemon(run: Run) -> None:
 
 def run_thread_sanitizer(run: Run) -> None:
     """The sanitizer cannot start with as many random address bits as recent kernels use."""
-    directory = build("build-threads", *THREAD_TARGETS)
+    if refusal_of("setarch", "-R"):
+        run.counts.skip("sanitize-threads", "needs to turn address randomization off")
+        return
+    directory, ordinary = build("build-threads", *THREAD_TARGETS), build("build-test", *THREAD_CLIENTS)
+    for client in THREAD_CLIENTS:
+        (directory / client).unlink(missing_ok=True)
+        (directory / client).symlink_to(ordinary / client)
     run_meson(run, directory, "unit", ["lanes"], ["setarch", "-R"])
     run_pytest(run, "cluster", ["-n", "3", *THREAD_TESTS], ["setarch", "-R"], RAFTKV_BUILD=str(directory))
 
@@ -171,26 +206,39 @@ def run_system(run: Run, marks: str = "not long") -> None:
     if not reason:
         roots.pristine_root()  # here, because the tests have no network
     wrapper = [] if reason else ["/usr/bin/python3", "tests/system/isolation.py"]
-    run_pytest(run, "system", ["-m", marks], wrapper)
-    if reason:
-        print(f"system: skipped, because {reason}")
+    run_pytest(run, "system", ["-m", marks, *([LONG_LIMIT] if marks == "long" else [])], wrapper)
 
 
 def run_lint(run: Run) -> None:
     """Each tool counts as one test."""
     for tool, complaints in lint.lint(build("build-test")).items():
-        if complaints:
+        if complaints is None:
+            run.counts.skip(f"lint {tool}", f"needs {tool}")
+        elif complaints:
             print(complaints, end="")
             run.counts.fail(f"lint {tool}")
         else:
             run.counts.passed += 1
 
 
+def run_short_simulations(run: Run) -> None:
+    run_meson(run, build_for_tests("sim", short.SIMULATIONS), "sim", short.SIMULATIONS)
+
+
 def run_simulator(run: Run) -> None:
     directory = build("build-test")
     if b"libraft.so" not in subprocess.check_output(["ldd", directory / "tests/sim/raftkv-sim"]):
         run.counts.fail("the simulator has libraft built in, so it would run without its assertions")
-    run_meson(run, directory, "sim", LD_LIBRARY_PATH=str(build_libraft("libraft-asserts")))
+    libraft = build_libraft("libraft-asserts")
+    done = short.SIMULATIONS if short.has_run() else []
+    names = [name for name in meson_tests(directory, "sim") if name not in done]
+    run_meson(run, directory, "sim", names, LD_LIBRARY_PATH=str(libraft or ""))
+    unrun.record("meson", "sim")
+
+
+def run_fresh(run: Run) -> None:
+    """These tests keep the network, to install packages."""
+    run_pytest(run, "fresh", ["-s", LONG_LIMIT], [])
 
 
 def run_long(run: Run) -> None:
@@ -207,8 +255,10 @@ def run_long(run: Run) -> None:
     for folder in LONG_FOLDERS:
         if folder == "system":
             run_system(run, "long")
+        elif folder == "fresh":
+            run_fresh(run)
         else:
-            run_pytest(run, folder, ["-m", "long"], own_network(), RAFTKV_BUILD=str(directory))
+            run_pytest(run, folder, ["-m", "long", LONG_LIMIT], own_network(), RAFTKV_BUILD=str(directory))
     if run.counts == before:
         run.counts.fail("the arguments select no long test")
 
@@ -223,16 +273,20 @@ def build_releases(run: Run) -> None:
 
 SUITES: dict[str, Callable[[Run], object]] = {
     "build": lambda run: build("build-test"),
+    "short-build": lambda run: build("build-test", *short.PROGRAMS),
+    "short-cluster": lambda run: run_short_files(run, "cluster"),
+    "short-etcd": lambda run: run_short_files(run, "etcd"),
+    "short-sim": run_short_simulations,
     "build-sanitize": lambda run: build("build-sanitize"),
     "build-fuzz": lambda run: build("build-fuzz", "fuzz-targets"),
     "build-releases": build_releases,
     "lint": run_lint,
     "cost": lambda run: run_meson(run, build("build-test"), "cost"),
-    "unit": lambda run: run_meson(run, build("build-test"), "unit"),
+    "unit": lambda run: run_meson(run, build_for_tests("unit"), "unit"),
     "sim": run_simulator,
     "faults": lambda run: run_meson(run, build("build-test"), "failing"),
-    "cluster": lambda run: run_daemon_tests(run, build("build-test"), "cluster"),
-    "etcd": lambda run: run_daemon_tests(run, build("build-test"), "etcd"),
+    "cluster": lambda run: run_folder(run, "cluster"),
+    "etcd": lambda run: run_folder(run, "etcd"),
     "clients": run_clients,
     "sanitize": run_sanitized,
     "sanitize-daemon": run_sanitized_daemon,
@@ -240,5 +294,6 @@ SUITES: dict[str, Callable[[Run], object]] = {
     "sanitize-faults": run_sanitized_faults,
     "fuzz": lambda run: run_meson(run, build("build-sanitize"), "fuzz"),
     "system": run_system,
+    "fresh": run_fresh,
     "long": run_long,
 }

@@ -3,21 +3,31 @@
 import json
 import os
 import re
-import subprocess
 from pathlib import Path
 
 REPOSITORY = Path(__file__).resolve().parent.parent
 # A test may be skipped by every suite only for what the machine lacks, with a reason that starts so.
 MACHINE_LACKS = "needs "
+# CI installs all that it can, so it may lack only these features of a kernel.
+CI_MAY_LACK = ("needs btrfs", "needs IPv6", "needs a network namespace with IPv6")
+
+
+def is_strict() -> bool:
+    return bool(os.environ.get("RAFTKV_STRICT"))
 
 
 def ledger_path() -> Path:
     return Path(os.environ["RAFTKV_LEDGER"])
 
 
-def record(event: str, what: str) -> None:
+def record(event: str, what: str, reason: str = "") -> None:
     with ledger_path().open("a") as file:
-        file.write(json.dumps([event, what, ""]) + "\n")
+        file.write(json.dumps([event, what, reason]) + "\n")
+
+
+def record_skip(what: str, reason: str) -> None:
+    record("found", what)
+    record("skipped", what, reason)
 
 
 def read_ledger(path: Path, *events: str) -> dict[str, str]:
@@ -26,19 +36,30 @@ def read_ledger(path: Path, *events: str) -> dict[str, str]:
     return {test: reason for event, test, reason in lines if event in events}
 
 
-def unrun_pytest_tests(ledger: Path, long_folders: list[str]) -> list[str]:
+def skipped_everywhere(ledger: Path) -> dict[str, list[str]]:
+    """Reason -> the tests that no suite ran for that reason."""
+    ran = read_ledger(ledger, "ran")
+    found: dict[str, list[str]] = {}
+    for test, reason in read_ledger(ledger, "skipped").items():
+        if test not in ran:
+            found.setdefault(reason, []).append(test)
+    return found
+
+
+def unrun_recorded_tests(ledger: Path, long_folders: list[str]) -> list[str]:
+    accepted = CI_MAY_LACK if is_strict() else MACHINE_LACKS
     ran, skipped = read_ledger(ledger, "ran"), read_ledger(ledger, "skipped")
     found = [
         f"{test} ({skipped.get(test, 'never selected')})"
         for test in read_ledger(ledger, "found")
-        if test not in ran and not skipped.get(test, "").startswith(MACHINE_LACKS)
+        if test not in ran and not skipped.get(test, "").startswith(accepted)
     ]
     long = [test for test in read_ledger(ledger, "long") if Path(test).parts[1] not in long_folders]
     return found + [f"{test} (the suite long does not run its folder)" for test in long]
 
 
 def introspect(build: Path, what: str) -> list[dict]:
-    return json.loads(subprocess.check_output(["meson", "introspect", f"--{what}", build]))
+    return json.loads((build / f"meson-info/intro-{what}.json").read_text())
 
 
 def files_of_meson_tests(build: Path, suites: set[str]) -> tuple[set[Path], list[str]]:
@@ -72,8 +93,9 @@ def test_files() -> set[Path]:
 
 def unrun(ledger: Path, long_folders: list[str], build: Path) -> list[str]:
     """The build directory must declare all tests, the fuzz targets included."""
-    tests = unrun_pytest_tests(ledger, long_folders)
+    tests = unrun_recorded_tests(ledger, long_folders)
     collected = read_ledger(ledger, "found", "long")
     files = test_files() - {REPOSITORY / test.partition("::")[0] for test in collected}
+    files -= set((REPOSITORY / "tests/fresh").iterdir())  # only a long run collects them
     covered, others = files_of_meson_tests(build, set(read_ledger(ledger, "meson")))
     return sorted({*tests, *others, *(str(path.relative_to(REPOSITORY)) for path in files - covered)})

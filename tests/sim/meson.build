@@ -111,7 +111,7 @@ scenario_options = {
 }
 
 # Each seed takes about 0.4 s of CPU time.
-foreach first : range(1, 400, 10)
+foreach first : range(1, 420, 10)
   test(
     'seeds-@0@-@1@'.format(first, first + 9),
     raftkv_sim,

@@ -4,6 +4,10 @@
 set -eu
 simulator=$1
 previous=none
+if ! setarch -R true 2> /dev/null; then
+    echo "skipped: needs to turn address randomization off"
+    exit 77
+fi
 for seed in 1 2 3 4 5 6; do
     first=$("$simulator" --seed=$seed | tail -n 1)
     # What lies in memory otherwise must not matter.

@@ -28,8 +28,13 @@ def in_directory(directory):
 
 
 def quick_build(script, *words):
-    """Without optimization and debug information, which is much faster. The other suites test optimized code."""
-    variables = {**os.environ, "DEB_BUILD_OPTIONS": "noautodbgsym noopt", "DEB_CFLAGS_APPEND": "-g0"}
+    """With the flags for which ccache has all objects, if scripts/test names them. Otherwise without optimization and
+    debug information, which is much faster."""
+    variables = {**os.environ, "DEB_BUILD_OPTIONS": "noautodbgsym noopt"}
+    if flags := os.environ.get("RAFTKV_PACKAGE_CFLAGS"):
+        variables |= {"DEB_CFLAGS_SET": flags, "DEB_CPPFLAGS_SET": "", "DEB_LDFLAGS_APPEND": "-Wl,--strip-debug"}
+    else:
+        variables["DEB_CFLAGS_APPEND"] = "-g0"
     subprocess.run([REPOSITORY / script, *words], env=variables, check=True, stdout=subprocess.DEVNULL)
 
 

@@ -186,12 +186,12 @@ rare_defects = {
   'node-streams': ['cut-under-stream', 'node/transfer/snapshot_streams'],
 }
 
+unoptimized = ['-O0', '-U_FORTIFY_SOURCE'] # halves the time to compile them
 foreach row : unit_tests
   foreach name : row['names']
     program = 'test_' + name.underscorify()
     sources = [row['folder'] / program + '.c', row.get('sources', [])]
     options = {
-      'override_options': ['optimization=0'], # halves the time to compile them
       'dependencies': [test_dependencies, row.get('dependencies', [])],
       'link_args': row.get('link_args', []),
       'link_whole': row.get('whole', []),
@@ -199,7 +199,7 @@ foreach row : unit_tests
     }
     test(
       name,
-      executable(program, sources, objects: row.get('objects', []), c_args: row.get('c_args', []), kwargs: options),
+      executable(program, sources, objects: row.get('objects', []), c_args: [unoptimized, row.get('c_args', [])], kwargs: options),
       suite: row.get('suite', 'unit'),
       timeout: row.get('timeout', 120),
     )
@@ -211,7 +211,7 @@ foreach row : unit_tests
           program + '_with_defect',
           [sources, '../support/chosen_defect.c'],
           objects: lib_defects.extract_objects('../../src/@0@.c'.format(rare_defects[name][1])),
-          c_args: ['-DRAFTKV_DEFECTS', '-DCHOSEN_DEFECT=DEFECT_' + defect.underscorify().to_upper()],
+          c_args: [unoptimized, '-DRAFTKV_DEFECTS', '-DCHOSEN_DEFECT=DEFECT_' + defect.underscorify().to_upper()],
           kwargs: options,
         ),
         should_fail: true,
@@ -239,6 +239,7 @@ foreach name, row : {
   'kv-layers': ['kv', root / 'src/kv'],
   'library-symbols': ['library', [root, libraftkv]],
   'pages': ['project', [root, raftkvd, raftkvctl, raftkv_bench, raftkv_etcd]],
+  'scripts': ['project', root],
   'service-layers': ['service', root / 'src/service'],
   'units': ['project', [raftkv_units, raftkv_catalog, files('../../src/base/message_ids.h'), raftkvd]],
   'unrun': ['project', [root, meson.project_build_root()]],

@@ -5,6 +5,7 @@ Usage: test_unrun.py REPOSITORY BUILD
 """
 
 import json
+import os
 import runpy
 import sys
 import tempfile
@@ -30,7 +31,13 @@ def main():
     unrun = runpy.run_path(repository / "scripts/unrun.py")["unrun"]
     with tempfile.NamedTemporaryFile("w") as ledger:
         print(*map(json.dumps, EVENTS), sep="\n", file=ledger, flush=True)
-        found = [line.split()[0] for line in unrun(Path(ledger.name), ["cluster"], build)]
+
+        def find(strict):
+            os.environ["RAFTKV_STRICT"] = strict
+            return [line.split()[0] for line in unrun(Path(ledger.name), ["cluster"], build)]
+
+        found, in_ci = find(""), find("yes")
+    assert set(in_ci) ^ set(found) == {"tests/cluster/test_a.py::lacks_root"}, in_ci
     assert [test for test in found if "::" in test] == [
         "tests/cluster/test_a.py::always_skipped",
         "tests/cluster/test_a.py::deselected",

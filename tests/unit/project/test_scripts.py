@@ -1,0 +1,86 @@
+#!/usr/bin/python3
+"""scripts/deps on imitations of other systems, and the list of sources without Git.
+
+Usage: test_scripts.py REPOSITORY
+"""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+REPOSITORY = Path(sys.argv.pop())
+TOOLS = "awk bash comm dirname flock grep sed sort xargs".split()
+LIBRARIES = "case $2 in raft) echo 0.22.1 ;; *) echo 999 ;; esac"
+OLD_LIBRARIES = "case $2 in raft) echo 0.11.3 ;; libsystemd) echo 249 ;; libuv) exit 1 ;; *) echo 9 ;; esac"
+OLD_PACKAGES = r"""shift; for name; do
+    case $name in libsystemd-dev) version=249.11-0ubuntu3 ;; libuv1-dev) continue ;; *) version=1:9-1 ;; esac
+    printf '%s:\n  Installed: (none)\n  Candidate: %s\n' $name $version
+done"""
+
+
+class Scripts(unittest.TestCase):
+    def setUp(self):
+        self.place = Path(tempfile.mkdtemp())
+        self.addCleanup(shutil.rmtree, self.place)
+
+    def deps(self, programs, user=0, **variables):
+        """Runs it on a system that has only these shell scripts, and a few tools."""
+        for name in TOOLS:
+            (self.place / name).symlink_to(shutil.which(name))
+        for name, script in programs.items():
+            (self.place / name).write_text(f"#!/bin/sh\n{script}\n")
+            (self.place / name).chmod(0o755)
+        (self.place / "apt").mkdir()
+        (self.place / "os-release").write_text("VERSION_CODENAME=jammy\n")
+        script = (REPOSITORY / "scripts/deps").read_text().replace("$EUID", str(user))
+        script = re.sub("/etc|/usr/sbin", str(self.place), script)
+        command, variables = ["bash", "-c", script, "deps", "build"], {"PATH": str(self.place), **variables}
+        return subprocess.run(command, env=variables, capture_output=True, text=True)
+
+    def assert_names(self, result, packages):
+        self.assertEqual(result.returncode, 1, result.stderr)
+        self.assertCountEqual(re.findall(r"^  (\S+):", result.stderr, re.MULTILINE), packages.split())
+
+    def test_without_apt_it_goes_on_if_all_is_there(self):
+        programs = {"cc": "", "ninja": "", "protoc-c": "", "meson": "echo 1.10.0", "pkg-config": LIBRARIES}
+        result = self.deps(programs)
+        self.assertEqual((result.returncode, result.stderr), (0, ""))
+
+    def test_without_apt_it_names_all_that_is_missing_or_too_old(self):
+        result = self.deps({"cc": "", "protoc-c": "", "meson": "echo 0.61.2", "pkg-config": OLD_LIBRARIES})
+        self.assert_names(result, "libraft-dev libsystemd-dev libuv1-dev meson ninja-build")
+
+    def test_apt_installs_nothing_unless_it_offers_all(self):
+        result = self.deps({"apt-get": 'echo "called $*" >&2', "dpkg-query": "", "apt-cache": OLD_PACKAGES})
+        self.assert_names(result, "libraft-dev libsystemd-dev libuv1-dev")
+        self.assertEqual(re.findall("called .*", result.stderr), ["called -qq update"])
+
+    def test_it_says_why_it_calls_sudo_and_keeps_the_proxy(self):
+        programs = {"apt-get": "", "dpkg-query": "", "sudo": 'echo "sudo $*"'}
+        said, call = self.deps(programs, user=1000, http_proxy="http://me:secret@proxy").stdout.splitlines()
+        self.assertIn(" meson ", said)
+        self.assertRegex(call, r"^sudo --preserve-env=\S*,http_proxy deps build$")
+
+    def test_it_wants_the_versions_that_the_build_wants(self):
+        table = re.search(r"oldest=\((.*?)\)", (REPOSITORY / "scripts/deps").read_text(), re.DOTALL)[1]
+        wanted = re.findall(r"'>= ([\d.]+)'", (REPOSITORY / "meson.build").read_text())
+        self.assertCountEqual(re.findall(r"=([\d.]+)", table), wanted)
+
+    def test_a_download_is_copied_without_what_a_build_leaves(self):
+        download, copy = self.place / "a download", self.place / "a copy"
+        sources = [".gitignore", "scripts/copy-sources", "scripts/list-sources", "scripts/build-release"]
+        for name in [*sources, "build-test/build.ninja", "scripts/__pycache__/lint.pyc"]:
+            (download / name).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(REPOSITORY / name if name in sources else os.devnull, download / name)
+        subprocess.run([download / "scripts/copy-sources", copy], check=True)
+        files = [str(path.relative_to(copy)) for path in copy.rglob("*") if path.is_file()]
+        self.assertCountEqual(files, sources)
+
+
+if __name__ == "__main__":
+    unittest.main()
