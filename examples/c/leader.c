@@ -5,10 +5,12 @@
  *     RAFTKV_ENDPOINTS=10.0.0.1:4711,10.0.0.2:4711 ./leader backup $(hostname)
  *     raftkvctl elect backup --show
  */
+#include <errno.h>
 #include <poll.h>
 #include <raftkv.h>
 #include <signal.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/signalfd.h>
 
 enum { TTL_MS = 10000 };
@@ -55,8 +57,14 @@ int main(int argc, char **argv) {
     snprintf(name, sizeof name, "elections/%s", argv[1]);
     session = raftkv_session_new(client, TTL_MS, NULL, NULL);
     raftkv_lock_new(session, name, raftkv_text(argv[2]), on_lock, &service);
-    while (!service.failed && poll(entries, 2, -1) > 0 && !entries[0].revents)
-        raftkv_client_process(client);
+    while (!service.failed && !entries[0].revents) {
+        int r = poll(entries, 2, -1) < 0 ? -errno : raftkv_client_process(client);
+
+        if (r < 0) {
+            fprintf(stderr, "leader: %s\n", strerror(-r));
+            service.failed = 1;
+        }
+    }
 
     raftkv_client_free(client); /* ends the session, so that the next one leads at once */
     return service.failed;

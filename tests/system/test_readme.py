@@ -67,18 +67,6 @@ def test_init_adopts_a_waiting_node_whose_name_is_a_host_name(host, waiting_node
     assert "already set up" in host.run("raftkvctl", "init")
 
 
-def test_the_commands_of_the_front_page_work(host):
-    files = [command for block in of_page("one-machine.md", "## As units") for _, command, _ in block if ".conf" in command]
-    calls = [command for _, command, _ in commands(blocks(section("README.md", "## Use it"), "console")[0])]
-    try:
-        host.run("bash", "-ec", "\n".join(files + calls))
-        assert Node("nodeB", host).call("KV.Get", "s", "colour").startswith('st "blue"')
-    finally:
-        host.run("sh", "-c", "systemctl stop 'raftkv@*' && rm -rf /etc/raftkv/* /var/lib/raftkv/*")
-        # nodeB may have taken over from nodeA, and the tour searches the journal for that.
-        host.run("sh", "-c", "journalctl --sync && journalctl --rotate --vacuum-size=1")
-
-
 def test_the_tour_goes_as_shown(host):
     for _, command, shown in [command for block in REST for command in block]:
         if command.startswith("apt-get"):

@@ -288,15 +288,6 @@ def test_the_example_unit_works_unchanged_on_each_machine(machines):
     unit.check()
 
 
-def test_the_protobuf_client_of_the_front_page_reads_from_another_machine(machines):
-    host, remote, _ = machines
-    [program] = blocks(section("README.md", "## Use it"), "python")
-    host.run("raftkvctl", "put", "colour", "blue")
-    host.run("protoc", "-I/usr/share/raftkv-client", "--python_out=/tmp", "raftkv.proto")
-    python = ["env", "--chdir=/root/.config/raftkv", "PYTHONPATH=/tmp", "python3"]
-    assert host.run(*python, input=program.replace("192.0.2.11", remote.address)) == "b'blue'\n"
-
-
 class Faults:
     """Each fault strikes the active host. It yields while the unit moves, and is then undone."""
 

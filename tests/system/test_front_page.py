@@ -1,0 +1,70 @@
+"""Follows README.md from top to bottom on fresh hosts, and the link that it gives for a certificate.
+tests/fresh runs the two commands of "Try it", which need the network."""
+
+import re
+
+import pytest
+from documents import REPOSITORY, blocks, section
+
+from hosts import Host, wait_until
+from singletons import each
+
+CERTIFICATE = "docs/guide/install.md#add-an-application"
+
+
+class Reader:
+    def __init__(self, hosts):
+        self.hosts, self.token = hosts, ""
+        self.nodes = [host for name, host in hosts.items() if name != "web"]
+
+    def type(self, block):
+        """A prompt that names none of the machines is the first one's."""
+        for line in block.splitlines():
+            name, _, command = line.partition("# ")
+            named = [self.hosts.get(name, self.nodes[0])] if command else []
+            for host in self.nodes if "on each machine" in command else named:
+                said = host.run("bash", "-c", command.replace("TOKEN", self.token))
+                self.token = said.strip() if " invite " in command else self.token
+
+    def run_program(self, program, **options):
+        web = self.hosts["web"]
+        web.run("protoc", "-I/usr/share/raftkv-client", "--python_out=/tmp", "raftkv.proto")
+        program = program.replace("192.0.2.11", self.nodes[0].address)
+        script = "cd /etc/shop/raftkv && PYTHONPATH=/tmp python3 2>&1"
+        return web.run("sh", "-c", script, input=program, user="www-data", **options)
+
+
+@pytest.fixture
+def reader(work, root, bare_hosts, packages):
+    names = ["nodeA", "nodeB", "nodeC", "web"]
+    hosts = {name: Host(work, root, number) for number, name in enumerate(names, 81)}
+    for name, host in hosts.items():
+        host.boot()
+        host.run("hostname", name)
+        host.write("/etc/systemd/system/report.service", "[Service]\nExecStart=sleep infinity\n")
+        host.write(f"/etc/raftkv/{name}.conf.d/patient.conf", "[Raft]\nElectionTimeoutSec=3s\n")
+    each(packages.install, hosts.values())
+    yield Reader(hosts)
+    for host in hosts.values():
+        host.scrap()
+
+
+def test_the_front_page_works_from_top_to_bottom(reader):
+    page = (REPOSITORY / "README.md").read_text().partition("\n## Set up a cluster\n")[2]
+    set_up, use, program, singleton = re.findall(r"^```\w*\n(.*?)^```$", page, re.DOTALL | re.MULTILINE)
+    reader.type(set_up)
+    reader.type("\n".join(set_up.splitlines()[-2:]).replace("nodeB", "nodeC"))
+    reader.type(use)
+    assert reader.nodes[2].run("raftkvctl", "get", "app/colour") == "blue\n"
+
+    assert f"[a certificate]({CERTIFICATE})" in page
+    for block in blocks(section("docs/guide/install.md", "## Add an application"), "console"):
+        reader.type(block)
+    assert reader.run_program(program) == "b'blue'\n"
+    assert "shop" in reader.run_program(program.replace("app/", "other/"), ok=(1,))
+
+    reader.type(singleton)
+    wait_until(
+        "one machine runs the service",
+        lambda: [host.show("report", "ActiveState") for host in reader.nodes].count("active") == 1,
+    )
