@@ -70,16 +70,18 @@ def refuse_bad_upgrades(host):
     for cause, remedy, words in [
         ("touch /usr/sbin/raftkvd", "rm /usr/sbin/raftkvd", "remove that package"),
         (f"mount --bind -o ro {actions} {actions}", f"umount {actions}", "no file was replaced"),
+        ("mount --bind -o noexec raftkv-*/ raftkv-*/", "umount raftkv-*/", "mounted with noexec"),
         ("truncate -s -1 raftkv-*/files/usr/local/sbin/raftkvd", "rm -r raftkv-*/", "is damaged"),
     ]:
-        assert words in shell(host, f"{cause}; raftkv-*/install", ok=(1,))
+        assert words in shell(host, f"{cause}; sh raftkv-*/install", ok=(1,))
         assert shell(host, f"{remedy}; {installed}") == before
 
 
 def upgrade(host):
     before, obsolete = host.show(UNIT, "MainPID"), "/usr/local/bin/of-the-old-release"
     shell(host, f"touch {obsolete}; echo {obsolete} >> {OWN}/installed-files")
-    follow(host, "## Install or upgrade")
+    host.write("/etc/sudoers.d/path", "Defaults secure_path = /sbin:/bin:/usr/sbin:/usr/bin\n")
+    assert "sudo -i" in follow(host, "## Install or upgrade")
     assert host.show(UNIT, "MainPID") not in (before, "0")
     host.fails("test", "-e", obsolete)
     assert_has_the_key(host)
