@@ -24,8 +24,8 @@ static void assert_text(struct buffer *actual, const char *expected) {
     buffer_deinit(actual);
 }
 
-/* `expected` is the Compare encoded again, or the error. */
-static void assert_decodes(const char *given, const char *expected) {
+/* Returns the Compare encoded again, or the error. */
+static struct buffer decode(const char *given) {
     _cleanup_free_ char *json = with_quotes(given);
     struct bytes input = {(uint8_t *)json, strlen(json)}, text;
     struct buffer output = BUFFER_NULL;
@@ -38,12 +38,27 @@ static void assert_decodes(const char *given, const char *expected) {
         json_put_message(&output, message);
     else
         buffer_append_text(&output, failure.message);
+    return output;
+}
+
+static void assert_decodes(const char *given, const char *expected) {
+    struct buffer output = decode(given);
+
     assert_text(&output, expected);
+}
+
+/* Recent versions of json-c refuse it themselves, in their own words. */
+static void a_number_below_the_range_is_refused(void **state) {
+    _cleanup_(buffer_deinit) struct buffer output = decode("{`lease`:-9223372036854775809}");
+
+    (void)state;
+    buffer_append(&output, "", 1);
+    assert_true(strstr((char *)output.data, "within the range of its type") ||
+                strstr((char *)output.data, "Invalid JSON"));
 }
 
 static void numbers_are_exact_or_refused(void **state) {
     static const char *const invalid[] = {"9223372036854775808",
-                                          "-9223372036854775809",
                                           "`99999999999999999999`",
                                           "1.5",
                                           "1e17",
@@ -123,6 +138,7 @@ static void pieces_share_one_array(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_number_below_the_range_is_refused),
         cmocka_unit_test(numbers_are_exact_or_refused),
         cmocka_unit_test(bytes_are_base64_in_any_variant),
         cmocka_unit_test(enums_are_names_or_numbers),
