@@ -126,9 +126,10 @@ def build(name: str, *targets: str) -> Path:
 
 
 def build_for_tests(suite: str, names: Sequence[str] = ()) -> Path:
-    """Builds in build-test only what the named tests of a meson suite need, or all of its tests."""
+    """Builds in build-test the product, and what the named tests of a meson suite need, or all of them."""
     directory = build("build-test", "build.ninja")
     tests = [test for test in unrun.introspect(directory, "tests") if f"raftkv:{suite}" in test["suite"]]
     needed = {target for test in tests if not names or test["name"] in names for target in test["depends"]}
-    files = [each["filename"][0] for each in unrun.introspect(directory, "targets") if each["id"] in needed]
+    targets = unrun.introspect(directory, "targets")
+    files = [target["filename"][0] for target in targets if target["installed"] or target["id"] in needed]
     return build("build-test", *(os.path.relpath(file, directory) for file in files))
