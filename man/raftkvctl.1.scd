@@ -185,7 +185,7 @@ ones *--force* does not override. With *--force*, each overridden hazard is prin
 
 	*--force*
 		Delete the node even if it cannot leave its cluster, or has the last copy of the CA's key. If it is the only voter, all keys are
-		lost. Also delete the data that was set aside in _former_.
+		lost. Also delete the data that was set aside in _former_ and _diverged_.
 
 *recover*
 	Makes this machine's node the only member of a new cluster, after the permanent loss of a majority. As root, it asks all members, and

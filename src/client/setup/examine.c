@@ -3,7 +3,6 @@
 
 #include "base/address.h"
 #include "base/cleanup.h"
-#include "base/data_files.h"
 #include "base/file.h"
 #include "base/store_text.h"
 #include "client/setup/credentials.h"
@@ -130,8 +129,7 @@ static enum machine_ca find_authority(const char *directory) {
 }
 
 static void name_subjects(const struct new_node *node) {
-    static const enum hazard of_data[] = {HAZARD_NO_DATA, HAZARD_DATA, HAZARD_NO_ROOM,
-                                          HAZARD_FORMER_DATA};
+    static const enum hazard of_data[] = {HAZARD_NO_DATA, HAZARD_DATA, HAZARD_NO_ROOM};
 
     for (size_t i = 0; i < sizeof of_data / sizeof *of_data; i++)
         hazard_set_subject(node->task, of_data[i], "%s", node->options.data_directory);
@@ -139,7 +137,6 @@ static void name_subjects(const struct new_node *node) {
 }
 
 static int examine(struct new_node *node) {
-    _cleanup_free_ char *former = xasprintf("%s/" DATA_FILE_FORMER, node->options.data_directory);
     _cleanup_free_ char *configured = list_configured();
     struct survey *survey = &node->survey;
     int r = new_node_examine_data(node);
@@ -152,7 +149,6 @@ static int examine(struct new_node *node) {
     survey->authority = find_authority(authority_directory(node->task->arguments));
     survey->admits_strangers = node->options.admits_strangers;
     survey->has_other_node = configured && strcmp(configured, node->task->name) != 0;
-    survey->has_former_data = path_exists(former);
     name_subjects(node);
     return r;
 }

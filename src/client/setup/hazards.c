@@ -206,8 +206,7 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
         "No member could be asked whether it has the CA's key, so this may be the last copy.",
         WARNS(LEAVE)),
     ROW(FORMER_DATA, "former-data", ALREADY_EXISTS,
-        "--force also deletes {}/former, which may be the last copy of an earlier cluster's data.",
-        OF_FORCE(LEAVE)),
+        "--force also deletes {}, which may be the last copy of earlier data.", OF_FORCE(LEAVE)),
 };
 
 static hazard_set with_verdicts(enum setup_command command, enum verdict first, enum verdict last) {

@@ -294,7 +294,10 @@ static int decide(struct leaving *leaving) {
     struct new_node *node = &leaving->node;
     const char *authority = authority_directory(node->task->arguments);
     struct survey *survey = &node->survey;
+    _cleanup_free_ char *last_copies = list_last_copies(node->options.data_directory);
 
+    survey->has_former_data = last_copies;
+    hazard_set_subject(node->task, HAZARD_FORMER_DATA, "%s", last_copies ?: "");
     survey->owns_authority = is_only_for(node, authority);
     survey->owns_certificate = leaving->own_directory && is_only_for(node, leaving->own_directory);
     if (survey->origin != NODE_FROM_SETUP || survey->unfinished == SETUP_LEAVE)

@@ -54,7 +54,7 @@ struct survey {
     bool data_is_new; /* an unfinished run of this command has written it */
     enum machine_ca authority;
     enum own_certificate own;
-    bool admits_strangers, has_other_node, has_former_data;
+    bool admits_strangers, has_other_node;
 
     /* The cluster: survivors_find() */
     enum old_cluster cluster;
@@ -76,6 +76,7 @@ struct survey {
     bool is_voter;
     bool was_replacing; /* the unfinished run was allowed to replace the files */
     /* leave */
+    bool has_former_data;
     bool owns_authority, owns_certificate; /* no other node or cluster uses them */
     enum evidence key_copy;                /* that another member has the CA's key */
     /* recover */

@@ -121,10 +121,26 @@ static int remove_tree(struct task *task, const char *directory, const char *nam
     return 0;
 }
 
+static bool is_last_copy(const struct data_file *file) {
+    return strcmp(file->name, DATA_FILE_FORMER) == 0 || strcmp(file->name, "diverged") == 0;
+}
+
+char *list_last_copies(const char *directory) {
+    char *paths = NULL;
+
+    for (const struct data_file *file = data_files; file->name; file++) {
+        _cleanup_free_ char *path = xasprintf("%s/%s", directory, file->name);
+
+        if (is_last_copy(file) && access(path, F_OK) == 0)
+            word_list_add(&paths, " and ", path);
+    }
+    return paths;
+}
+
 static int remove_own_file(struct task *task, const char *directory, const struct data_file *file) {
     _cleanup_free_ char *path = xasprintf("%s/%s", directory, file->name);
 
-    if (strcmp(file->name, DATA_FILE_FORMER) == 0 && !(task->announced & HAZARD(FORMER_DATA))) {
+    if (is_last_copy(file) && !(task->announced & HAZARD(FORMER_DATA))) {
         if (access(path, F_OK) == 0)
             task_report(task,
                         "Kept %s, which may be the last copy of an earlier cluster's data. Delete "

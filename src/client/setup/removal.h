@@ -15,6 +15,8 @@ int remove_own_configuration(struct task *task, const char *directory, const cha
  * node runs, and with `waits` has not stopped within the time limit. The caller closes *lock even
  * then. */
 int lock_data(struct task *task, const char *directory, bool waits, int *lock);
-/* Deletes the data of the node. The directory stays if it is a mount point, or has other
- * files. */
+/* The paths (a malloc'd list, or NULL) in a data directory of which no member has a copy. */
+char *list_last_copies(const char *directory);
+/* Deletes the data of the node, and those paths only if HAZARD_FORMER_DATA was announced. The
+ * directory stays if it is a mount point, or has other files. */
 int remove_data(const struct new_node *node);
