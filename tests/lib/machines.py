@@ -16,7 +16,6 @@ from lib.terminal import Terminal
 from lib.waiting import LIMIT, PATIENT, wait_until
 
 NAMESPACES = ["--net", "--mount", "--uts"]
-QUICK_INIT = ["init", "--force"]  # on a new machine, this only skips the wait for calls from members
 
 
 def write(path, *lines, mode=0o644):
@@ -181,7 +180,7 @@ def form_cluster(network, count, **options):
     first, *others = machines = [network.add(**options) for _ in range(count)]
     for machine in machines:
         write(machine.etc / f"{machine.name}.conf.d/patient.conf", "[Raft]", "ElectionTimeoutSec=2s")
-    set_up(first, *QUICK_INIT)
+    set_up(first, "init")
     for machine in others:
         set_up(machine, "join", first.ok("invite", machine.name)["token"])
     first.ok("role", "set", "app", "read-write:app/")

@@ -120,6 +120,20 @@ def lose_the_cluster(first, second, third, load, packages):
     join(third, "db-3", first)
 
 
+def recover_on_two_survivors_at_once(first, *survivors):
+    def succeeds(host, command):
+        return host.run("sh", "-c", f"raftkvctl {command} >&2; echo $?").split()[-1] == "0"
+
+    first.run("raftkvctl", "demote-voter", "db-3")
+    survivors[1].run("raftkvctl", "list")
+    first.run("systemctl", "stop", "raftkv@db-1")
+    with ThreadPoolExecutor() as pool:
+        recovered = list(pool.map(lambda host: succeeds(host, "recover --yes"), survivors))
+    assert not all(recovered)
+    for host, name, has_recovered in zip(survivors, NAMES[1:], recovered):
+        assert succeeds(host, f"--bus=system --node={name} put key value") == has_recovered
+
+
 def test_each_emergency_takes_one_command(site, packages, tmp_path):
     *members, web = site.values()
     assert play(site, tmp_path, "--limit=db-1") > 0
@@ -137,3 +151,4 @@ def test_each_emergency_takes_one_command(site, packages, tmp_path):
         lose_the_cluster(*members, load, packages)
     await_health(members[0])
     assert web.run(*AS_SHOP, "get", "app/colour", user="www-data") == "blue\n"
+    recover_on_two_survivors_at_once(*members)

@@ -79,12 +79,16 @@ def test_a_restore_is_refused_on_a_member_of_a_running_cluster_but_not_elsewhere
     spare.stop("db-1")
     assert warned(spare, *rehearsal, "--force") == {"data", "original-running"}
 
-    assert {"data", "leader"} <= refused(third, *restore)
+    running = {"leader", "majority"}  # the latter during an election
+    assert refused(third, *restore) in [{"data", name} for name in running]
     stop(third)
-    assert "leader" in refused(third, *restore, "--force")
+    assert running & refused(third, *restore, "--force")
+    third.launch(third.name)
+    third.ok("list")
+    stop(third)
     purge(third)
-    assert "leader" in refused(third, *restore, "--force")
-    assert "leader" in refused(third, "init", f"--restore={directory}/alone", restore[-1], "--force")
+    assert running & refused(third, "init", f"--restore={directory}/alone", restore[-1], "--force")
+    assert running & refused(third, *restore, "--force")
 
     stop(first, second)
     set_up(first, *restore[:2], "--force")

@@ -8,7 +8,7 @@ import pytest
 from documents import blocks, section
 from lib.cluster import RAFTKVD, run
 from lib.documented import GUIDE, block_by_hand
-from lib.machines import QUICK_INIT, Network
+from lib.machines import Network
 from lib.small_disks import needs_mounts
 
 pytestmark = needs_mounts
@@ -59,7 +59,7 @@ def add_and_check(member, empty):
 
 def test_each_way_to_recover_fits_a_cluster_from_init(network):
     first, second, new = network.add(), network.add(), network.add()
-    set_up(first, *QUICK_INIT)
+    set_up(first, "init")
     set_up(second, "join", first.ok("invite", second.name)["token"])
     first.ok("put", "greeting", "hello")
     first.ok("backup", "/var/lib/raftkv.backup")

@@ -9,7 +9,7 @@ import signal
 import pytest
 
 from lib.cluster import make_directory, run
-from lib.machines import QUICK_INIT, Network, write
+from lib.machines import Network, write
 from lib.small_disks import needs_mounts
 from lib.waiting import LIMIT, wait_until
 
@@ -27,7 +27,7 @@ def network():
 
 @pytest.fixture(scope="module")
 def first(network):
-    return set_up(network.add(), *QUICK_INIT)
+    return set_up(network.add(), "init")
 
 
 def set_up(machine, *command):
@@ -88,7 +88,7 @@ def test_a_member_leaves_after_asking_and_can_join_again(network, first, with_bu
 
 
 def test_the_first_machine_leaves_as_leader_and_the_last_only_by_force(network):
-    old = set_up(network.add(), *QUICK_INIT)
+    old = set_up(network.add(), "init")
     new = join(old, network.add())
     old.ok("put", "key", "value")
     old.ok("leave", "--yes")
@@ -163,7 +163,7 @@ def test_only_what_init_or_join_has_created_for_this_cluster_is_deleted(network,
     machine = network.add()
     machine.ok("join", first.ok("invite", "--user=shop")["token"])
     user_files = remains(machine)
-    machine.ok(*QUICK_INIT, f"--directory={machine.home}/admin")
+    machine.ok("init", f"--directory={machine.home}/admin")
     write(machine.etc / "other.conf", "# mine")
     assert "Choose one with --name=" in refusal(machine)
     assert "not written by init or join" in refusal(machine, "--name=other")

@@ -11,7 +11,7 @@ import pytest
 from documents import REPOSITORY
 from lib.cluster import BUILD, RAFTKVCTL, environment, make_directory, run
 from lib.locks import Program
-from lib.machines import QUICK_INIT, Network, write
+from lib.machines import Network, write
 from lib.small_disks import needs_mounts
 from lib.waiting import wait_until
 
@@ -31,7 +31,7 @@ def network():
 def first(network):
     """A cluster that tests share. They remove the voters that they add."""
     machine = network.add()
-    set_up(machine, *QUICK_INIT, "--etcd-port=2379", "--metrics-port=4713")
+    set_up(machine, "init", "--etcd-port=2379", "--metrics-port=4713")
     return machine
 
 
@@ -85,7 +85,7 @@ def add_user(machine, member, name, prefix):
 
 def test_applications_follow_the_members(network):
     old, new, served, person = (network.add() for _ in range(4))
-    set_up(old, *QUICK_INIT)
+    set_up(old, "init")
     files = {user: add_user(user, old, user.name, "app/") / "client.conf" for user in (served, person)}
     own = write(person.directory / "own.conf", "[Client]", f"Endpoints={address(old)}:4711")
     by_other_name = files[person].read_text().replace(address(old), old.name)
@@ -184,7 +184,7 @@ def test_a_service_needs_no_home_variable(network):
     machine, service = network.add(with_bus=False), network.add(with_bus=False)
     write(machine.directory / "etc/passwd", f"root:x:0:0::{machine.home}:/bin/sh")
     machine.variables["HOME"] = service.variables["HOME"] = ""
-    set_up(machine, *QUICK_INIT)
+    set_up(machine, "init")
     assert machine.ok("whoami")["user"] == "admin"
 
     machine.ok("role", "set", "app", "read-write:app/")
@@ -203,7 +203,7 @@ def test_a_service_needs_no_home_variable(network):
 
 def test_a_members_loopback_address_does_not_become_an_endpoint(network):
     public, private, user = (network.add() for _ in range(3))
-    set_up(public, *QUICK_INIT)
+    set_up(public, "init")
     file = add_user(user, public, user.name, "app/") / "client.conf"
     join(private, public)
     private.stop(private.name)
@@ -229,7 +229,7 @@ def test_the_example_in_python_uses_the_users_certificate(first, machine):
 def test_a_node_is_reached_after_its_address_has_changed(network, machine, by_name):
     client, before, after = network.add(with_bus=False), address(machine), f"192.0.2.{200 + by_name}"
     options = ["--etcd-port=2379", *([f"--address={machine.name}"] if by_name else [])]
-    set_up(machine, *QUICK_INIT, *options)
+    set_up(machine, "init", *options)
     machine.stop(machine.name)
     machine.ip(f"address del {before}/24 dev eth0", f"address add {after}/24 dev eth0")
     if not by_name:
@@ -259,7 +259,7 @@ def test_init_accepts_the_file_that_an_earlier_release_wrote_for_a_name(machine)
 
 def test_certificate_show_reports_the_certificate_that_the_node_uses(machine):
     path = f"/etc/raftkv/{machine.name}/tls.crt"
-    machine.ok(*QUICK_INIT, "--lifetime=2s")
+    machine.ok("init", "--lifetime=2s")
     configuration(machine).write_text(configuration(machine).read_text().replace("Sec=2s", "Sec=30d"))
     wait_until("it has expired", lambda: "expired at" in machine.ctl("certificate", "show", path).stderr)
     machine.launch(machine.name)

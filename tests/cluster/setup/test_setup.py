@@ -8,7 +8,7 @@ import pytest
 
 from lib.certificates import openssl
 from lib.cluster import RAFTKVD, make_directory, run
-from lib.machines import QUICK_INIT, Network, killed_at, refusal, set_up, write
+from lib.machines import Network, killed_at, refusal, set_up, write
 from lib.small_disks import needs_mounts
 
 pytestmark = needs_mounts
@@ -90,7 +90,7 @@ def test_a_new_certificate_of_a_node_has_the_configured_lifetime(machine):
         path = machine.etc / machine.name / "tls.crt"
         return run("openssl", "x509", "-in", path, "-checkend", str(days * 24 * 3600)).returncode == 0
 
-    machine.ok(*QUICK_INIT, "--lifetime=30d")
+    machine.ok("init", "--lifetime=30d")
     for words in (["node", machine.name, "--force"], ["renew", machine.name]):
         machine.ok("certificate", *words, "--days=50")
         assert lasts(49)
@@ -100,7 +100,7 @@ def test_a_new_certificate_of_a_node_has_the_configured_lifetime(machine):
 
 def test_the_address_defaults_to_one_that_others_can_reach(machine):
     def peers(*options):
-        machine.ok(*QUICK_INIT, *options)
+        machine.ok("init", *options)
         chosen = settings(machine)
         wipe(machine)
         return chosen["ListenPeers"], chosen.get("AdvertisePeers")
@@ -278,12 +278,12 @@ def test_a_refused_token_leaves_nothing_behind(first, machine):
 
 
 def test_a_server_of_another_cluster_is_not_given_the_token(network, first, machine):
-    set_up(machine, *QUICK_INIT)
+    set_up(machine, "init")
     token = machine.ok("invite", "--user=alice")["token"]
     machine.stop(machine.name)
     wipe(machine)
     shutil.rmtree(machine.data / machine.name)
-    set_up(machine, *QUICK_INIT)
+    set_up(machine, "init")
     place = first.directory / "alice"
     assert "another cluster" in first.ctl("join", f"--directory={place}", token).stderr
     assert list(place.iterdir()) == []

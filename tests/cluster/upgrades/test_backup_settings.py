@@ -24,7 +24,7 @@ def network(directory):
 
 
 def test_each_release_restores_the_backups_of_the_other(network, directory):
-    released = build_release("8426d4df")
+    released = build_release("8426d4df") / "src"
     first = network.add()
     set_up(first, *INIT, "--lifetime=30d")
     first.ok("put", "key", "value")
