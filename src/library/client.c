@@ -121,6 +121,7 @@ int raftkv_client_new(struct raftkv_client **ret, const char *endpoints) {
     TAILQ_INIT(&client->delayed);
     TAILQ_INIT(&client->ended);
     TAILQ_INIT(&client->locks);
+    list_init(&client->due_locks);
     client->deadline = LOOP_NEVER;
     client->timeout_ms = TIMEOUT_DEFAULT_MS;
     client->follow_members = true;

@@ -24,6 +24,7 @@
 #include <sys/queue.h>
 
 #include "base/error.h"
+#include "base/list.h"
 #include "base/memory.h"
 #include "library/dial.h"
 #include "library/internal.h"
@@ -205,6 +206,12 @@ struct raftkv_client {
     LIST_HEAD(, raftkv_session) sessions;
     LIST_HEAD(, raftkv_mirror) mirrors;
     TAILQ_HEAD(, raftkv_lock) locks;
+
+    /* These keep the cost of a turn independent of the number of sessions and locks. */
+    uint64_t sessions_at;  /* no session needs attention earlier */
+    struct list due_locks; /* those that may have to start or report a change */
+    bool all_locks_due;
+    void *started_locks; /* a tsearch(3) tree of those that have a key */
 
     /* Runs after each callback of the program; NULL: nothing is that urgent. */
     void (*after_callback)(struct raftkv_client *client, uint64_t started);

@@ -1,9 +1,11 @@
 /* lock: a queue of keys NAME/LEASE, in which the oldest key holds the lock. Other clients follow
  * the same recipe (docs/guide/locks.md), so it must stay compatible. */
 #include <inttypes.h>
+#include <search.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/limits.h"
 #include "library/ordered.h"
 #include "library/client.h"
@@ -16,7 +18,9 @@ struct raftkv_lock {
     struct raftkv_client *client;
     struct raftkv_session *session;
     TAILQ_ENTRY(raftkv_lock) entry;
-    bool freed; /* by the program; destroyed once its key is deleted */
+    struct list due;    /* of client->due_locks */
+    bool has_successor; /* another lock waits to use the same key */
+    bool freed;         /* by the program; destroyed once its key is deleted */
     raftkv_lock_callback callback;
     void *data;
 
@@ -43,7 +47,25 @@ static void set_bytes(ProtobufCBinaryData *bytes, ProtobufCBinaryData from) {
     *bytes = bytes_field(from.len > 0 ? xmemdup(from.data, from.len) : NULL, from.len);
 }
 
+/* Locks with the same session and name are equal, because they have the same key. */
+static int compare(const void *left, const void *right) {
+    const struct raftkv_lock *a = left, *b = right;
+
+    if (a->session != b->session)
+        return (uintptr_t)a->session < (uintptr_t)b->session ? -1 : 1;
+    return strcmp(a->folder, b->folder);
+}
+
+static void make_due(struct raftkv_lock *lock) {
+    list_remove(&lock->due);
+    list_append(&lock->client->due_locks, &lock->due);
+}
+
 static void destroy(struct raftkv_lock *lock) {
+    list_remove(&lock->due);
+    if (lock->key)
+        tdelete(lock, &lock->client->started_locks, compare);
+    lock->client->all_locks_due |= lock->has_successor;
     if (lock->call)
         call_free(lock->call);
     raftkv_pending_cancel(lock->watch);
@@ -107,6 +129,7 @@ static void leave(struct raftkv_lock *lock) {
 static void lose(struct raftkv_lock *lock, const struct failure *failure) {
     lock->failure = *failure;
     lock->explained = failure_for_program(&lock->failure);
+    make_due(lock);
     leave(lock);
 }
 
@@ -202,6 +225,7 @@ static void take_page(void *data, Response **response, const struct failure *fai
         ask_for_page(lock);
     } else if (lock->listed) {
         lock->token = lock->before == 0 ? lock->created : 0;
+        make_due(lock);
         watch_keys(lock);
     } else {
         lose_key(lock);
@@ -257,23 +281,12 @@ static void put_key(struct raftkv_lock *lock) {
     session_take(lock->session, lock->call);
 }
 
-/* Finds another lock with the same session and name, and therefore the same key. */
-static const struct raftkv_lock *find_twin(const struct raftkv_lock *lock) {
-    const struct raftkv_lock *other;
-
-    TAILQ_FOREACH(other, &lock->client->locks, entry)
-    if (other != lock && other->key && other->session == lock->session &&
-        strcmp(other->folder, lock->folder) == 0)
-        return other;
-    return NULL;
-}
-
 static void check_session(struct raftkv_lock *lock) {
     const struct raftkv_failure *ended = raftkv_session_failure(lock->session);
-    const struct raftkv_lock *twin;
+    struct raftkv_lock **owner; /* of the key */
     struct failure failure = {0};
 
-    if (lock->freed || lock->failure.code)
+    if (lock->failure.code)
         return;
     if (ended) {
         failure_set(&failure, ERROR_SESSION_ENDED, "%s", ended->message);
@@ -283,10 +296,13 @@ static void check_session(struct raftkv_lock *lock) {
     }
     if (lock->key || raftkv_session_lease(lock->session) == 0)
         return;
-    twin = find_twin(lock);
-    if (!twin) {
+    owner = tsearch(lock, &lock->client->started_locks, compare);
+    check(owner);
+    if (*owner == lock) {
         put_key(lock);
-    } else if (!twin->freed) {
+    } else if ((*owner)->freed) {
+        (*owner)->has_successor = true;
+    } else {
         failure_set(&failure, ERROR_ALREADY_EXISTS, "The session already holds or waits for %s.",
                     lock->folder);
         lose(lock, &failure);
@@ -320,24 +336,27 @@ uint64_t raftkv_lock_token(const struct raftkv_lock *lock) {
     return lock->token;
 }
 
-/* Searches from the start each time, because a callback may free any lock. */
-static struct raftkv_lock *first_untold(const struct raftkv_client *client) {
+static struct raftkv_lock *next_due(struct raftkv_client *client) {
     struct raftkv_lock *lock;
 
-    TAILQ_FOREACH(lock, &client->locks, entry)
-    if (!lock->freed && lock->told != raftkv_lock_get_state(lock))
-        return lock;
-    return NULL;
+    if (client->all_locks_due) {
+        client->all_locks_due = false;
+        TAILQ_FOREACH(lock, &client->locks, entry) {
+            make_due(lock);
+        }
+    }
+    return list_pop_item(&client->due_locks, offsetof(struct raftkv_lock, due));
 }
 
 void locks_turn(struct raftkv_client *client) {
-    struct raftkv_lock *lock, *next;
+    struct raftkv_lock *lock;
 
-    for (lock = TAILQ_FIRST(&client->locks); lock; lock = next) {
-        next = TAILQ_NEXT(lock, entry);
+    while ((lock = next_due(client))) {
+        if (lock->freed)
+            continue;
         check_session(lock);
-    }
-    while ((lock = first_untold(client))) {
+        if (lock->told == raftkv_lock_get_state(lock))
+            continue;
         lock->told = raftkv_lock_get_state(lock);
         if (lock->callback)
             lock->callback(lock->data, lock, lock->told);
@@ -358,6 +377,7 @@ struct raftkv_lock *raftkv_lock_new(struct raftkv_session *session, const char *
     lock->callback = callback;
     lock->data = data;
     TAILQ_INSERT_TAIL(&lock->client->locks, lock, entry);
+    list_append(&lock->client->due_locks, &lock->due);
     loop_wake(&lock->client->loop, 0);
     return lock;
 }

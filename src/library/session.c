@@ -1,6 +1,7 @@
 /* session: a lease that is kept alive, and writes that take effect once. Each write has a number,
  * which stays the same when it is sent again. */
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/limits.h"
 #include "library/client.h"
@@ -121,6 +122,18 @@ void sessions_expire(struct raftkv_client *client, uint64_t now) {
 
 /* ---- the lease ---- */
 
+static void check_at(const struct raftkv_session *session, uint64_t when) {
+    session->client->sessions_at = MIN(session->client->sessions_at, when);
+}
+
+static void set_state(struct raftkv_session *session, enum raftkv_session_state state) {
+    if (session->state == state)
+        return;
+    session->state = state;
+    session->client->all_locks_due = true;
+    check_at(session, 0);
+}
+
 static void leave_spare(struct raftkv_session *session) {
     session->spare_call = raftkv_pending_cancel(session->spare_call);
     session->needs_spare = false;
@@ -131,7 +144,7 @@ static void end(struct raftkv_session *session, const struct failure *failure) {
 
     session->call = raftkv_pending_cancel(session->call);
     leave_spare(session);
-    session->state = RAFTKV_SESSION_ENDED;
+    set_state(session, RAFTKV_SESSION_ENDED);
     session->failure = *failure;
     session->explained = failure_for_program(&session->failure);
     while ((call = TAILQ_FIRST(&session->waiting)))
@@ -150,11 +163,14 @@ static uint64_t renewal_interval(const struct raftkv_session *session) {
 }
 
 static void note_renewed(struct raftkv_session *session, uint64_t sent_at) {
+    /* A lock may already have reported what the clock says. */
+    set_state(session, (enum raftkv_session_state)raftkv_session_get_state(session));
     if (sent_at > session->confirmed_at)
         session->confirmed_at = sent_at;
     session->renew_at = session->confirmed_at + renewal_interval(session);
-    session->state =
-        certain_until(session) > loop_now() ? RAFTKV_SESSION_ALIVE : RAFTKV_SESSION_UNSURE;
+    check_at(session, session->renew_at);
+    set_state(session,
+              certain_until(session) > loop_now() ? RAFTKV_SESSION_ALIVE : RAFTKV_SESSION_UNSURE);
 }
 
 static void take_renewal(struct raftkv_session *session, const Raftkv__V1__Response *response,
@@ -193,6 +209,7 @@ static void take_renewed(void *data, Raftkv__V1__Response **response,
     session->call = NULL;
     if (failure) {
         session->renew_at = loop_now() + RENEW_AGAIN_MS;
+        check_at(session, session->renew_at);
         if (session->eager && loop_now() < certain_until(session))
             reconnect_at_once(session, failure);
         return;
@@ -263,7 +280,7 @@ static struct raftkv_pending *renew(struct raftkv_session *session, struct raftk
     return call;
 }
 
-static void revoke(const struct raftkv_session *session) {
+static void revoke_lease(const struct raftkv_session *session) {
     Raftkv__V1__RevokeLeaseRequest body = RAFTKV__V1__REVOKE_LEASE_REQUEST__INIT;
     struct raftkv_pending *call;
 
@@ -278,20 +295,18 @@ static void revoke(const struct raftkv_session *session) {
 /* ---- time ---- */
 
 static void check_time(struct raftkv_session *session, uint64_t now) {
-    struct loop *loop = &session->client->loop;
-
     if (!session->lease || session->state == RAFTKV_SESSION_ENDED)
         return;
     if (now >= certain_until(session))
-        session->state = RAFTKV_SESSION_UNSURE;
+        set_state(session, RAFTKV_SESSION_UNSURE);
     else
-        loop_wake(loop, certain_until(session));
+        check_at(session, certain_until(session));
     if (session->call)
         return;
     if (now >= session->renew_at)
         session->call = renew(session, session->client, take_renewed);
     else
-        loop_wake(loop, session->renew_at);
+        check_at(session, session->renew_at);
 }
 
 /* Searches from the start each time, because a callback may free any session. */
@@ -304,9 +319,10 @@ static struct raftkv_session *first_untold(const struct raftkv_client *client) {
     return NULL;
 }
 
-void sessions_turn(struct raftkv_client *client, uint64_t now) {
+static void check_all(struct raftkv_client *client, uint64_t now) {
     struct raftkv_session *session;
 
+    client->sessions_at = LOOP_NEVER;
     LIST_FOREACH(session, &client->sessions, entry)
     check_time(session, now);
     while ((session = first_untold(client))) {
@@ -314,6 +330,12 @@ void sessions_turn(struct raftkv_client *client, uint64_t now) {
         if (session->callback)
             session->callback(session->data, session, (int)session->state);
     }
+}
+
+void sessions_turn(struct raftkv_client *client, uint64_t now) {
+    if (client->sessions_at <= now)
+        check_all(client, now);
+    loop_wake(&client->loop, client->sessions_at);
 }
 
 /* ---- overdue renewals ---- */
@@ -397,7 +419,7 @@ struct raftkv_session *raftkv_session_free(struct raftkv_session *session) {
 
     if (!session)
         return NULL;
-    revoke(session);
+    revoke_lease(session);
     failure_set(&freed, ERROR_SESSION_ENDED, "The program freed the session.");
     end(session, &freed);
     LIST_REMOVE(session, entry);
