@@ -1,11 +1,14 @@
 #include "library/secure.h"
 
 #include <errno.h>
+#include <openssl/evp.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 
 #include "base/address.h"
 #include "base/check.h"
 #include "base/limits.h"
+#include "tls/contents.h"
 #include "tls/user.h"
 
 enum {
@@ -22,13 +25,17 @@ static char *copy(const char *path) {
 void secure_files_set(struct secure_files *files, const char *authority, const char *certificate,
                       const char *key) {
     secure_files_deinit(files);
-    *files = (struct secure_files){true, copy(authority), copy(certificate), copy(key), NULL};
+    *files = (struct secure_files){.given = true,
+                                   .authority = copy(authority),
+                                   .certificate = copy(certificate),
+                                   .key = copy(key)};
 }
 
 void secure_files_deinit(struct secure_files *files) {
     free(files->authority);
     free(files->certificate);
     free(files->key);
+    tls_credentials_free(files->parsed);
 }
 
 static int load(struct tls_credentials **ret, const struct secure_files *files,
@@ -42,19 +49,63 @@ static int load(struct tls_credentials **ret, const struct secure_files *files,
     return files->authority ? tls_credentials_load(ret, &given, failure) : 0;
 }
 
-int secure_begin(struct tls **ret, const struct secure_files *files, const char *address,
+/* Appends the file's mode and contents. Returns false for one that cannot be read twice. */
+static bool describe_file(const char *path, struct buffer *text) {
+    struct stat status = {0};
+
+    if (path && stat(path, &status) < 0 && errno != ENOENT)
+        return false;
+    buffer_append(text, &status.st_mode, sizeof status.st_mode);
+    return status.st_mode == 0 ||
+           (S_ISREG(status.st_mode) && tls_read_file(path, false, text, NULL) == 0);
+}
+
+static bool describe_directory(const struct tls_choice *choice, struct buffer *text) {
+    static const char *const names[] = {"ca.crt", "ca.crl", "tls.crt", "tls.key"};
+    _cleanup_free_ char *directory = tls_directory_of_user(choice);
+
+    for (size_t i = 0; directory && i < sizeof names / sizeof *names; i++) {
+        _cleanup_free_ char *path = xasprintf("%s/%s", directory, names[i]);
+
+        if (!describe_file(path, text))
+            return false;
+    }
+    return directory != NULL;
+}
+
+/* Hashes all that load() reads. Returns false if that is not known, as with the system's CAs. */
+static bool digest_files(const struct secure_files *files, uint8_t *ret) {
+    _cleanup_(secret_buffer_deinit) struct buffer text = BUFFER_NULL;
+    bool is_known = files->given ? files->authority && describe_file(files->authority, &text) &&
+                                       describe_file(files->certificate, &text) &&
+                                       describe_file(files->key, &text)
+                                 : describe_directory(files->choice, &text);
+
+    return is_known && EVP_Digest(text.data, text.size, ret, NULL, EVP_sha256(), NULL) == 1;
+}
+
+static int load_if_changed(struct secure_files *files, struct failure *failure) {
+    uint8_t digest[sizeof files->digest] = {0};
+
+    if (digest_files(files, digest) && files->parsed &&
+        memcmp(digest, files->digest, sizeof digest) == 0)
+        return 0;
+    memcpy(files->digest, digest, sizeof digest);
+    tls_credentials_free(files->parsed);
+    return load(&files->parsed, files, failure);
+}
+
+int secure_begin(struct tls **ret, struct secure_files *files, const char *address,
                  struct failure *failure) {
-    struct tls_credentials *credentials;
     char host[ADDRESS_MAX + 1];
     unsigned port;
-    int r = load(&credentials, files, failure);
+    int r = load_if_changed(files, failure);
 
     *ret = NULL;
-    if (r != 0 || !credentials)
+    if (r != 0 || !files->parsed)
         return r;
     check(address_split(address, host, &port) == 0);
-    *ret = tls_new(credentials, &(struct tls_options){.role = TLS_DIALS_HOST, .host = host});
-    tls_credentials_free(credentials);
+    *ret = tls_new(files->parsed, &(struct tls_options){.role = TLS_DIALS_HOST, .host = host});
     return 0;
 }
 

@@ -15,6 +15,10 @@ struct secure_files {
     char *authority; /* NULL: no TLS */
     char *certificate, *key;
     const struct tls_choice *choice; /* replaces the environment's; borrowed, or NULL */
+
+    /* Parsing the files takes longer than a handshake, so the result is kept. */
+    struct tls_credentials *parsed;       /* may be NULL */
+    uint8_t digest[TLS_FINGERPRINT_SIZE]; /* of the files at that time */
 };
 
 void secure_files_set(struct secure_files *files, const char *authority, const char *certificate,
@@ -23,7 +27,7 @@ void secure_files_deinit(struct secure_files *files);
 
 /* Starts TLS with this address. The files are read each time, so that changes apply to the next
  * connection. *ret is NULL if TLS is not configured. Returns 0 or an error about the files. */
-int secure_begin(struct tls **ret, const struct secure_files *files, const char *address,
+int secure_begin(struct tls **ret, struct secure_files *files, const char *address,
                  struct failure *failure);
 
 /* Sends earlier output, then encrypts all pieces. The handshake must be complete. Returns the total
