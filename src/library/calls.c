@@ -7,7 +7,6 @@
 
 enum {
     ANSWER_MARGIN_MAX_MS = 500,
-    RETRY_DELAY_MIN_MS = 50,
     RETRY_DELAY_MAX_MS = 1000,
 };
 
@@ -30,7 +29,7 @@ void failure_of(struct failure *ret, const Raftkv__V1__Error *error) {
 static void leave_rest(struct raftkv_pending *call) {
     struct raftkv_pending *rest = xmemdup(call, sizeof *call);
 
-    call->frame = NULL;
+    rest->frame = xmemdup(call->frame, FRAME_HEAD_MAX + call->size); /* the call may be retried */
     rest->is_rest = true;
     rest->reason = NULL;
     rest->hooks = &no_hooks;
@@ -263,9 +262,7 @@ static bool try_again(struct raftkv_pending *call, const struct failure *failure
     uint64_t now = loop_now(), delay = 0;
 
     if (call->tries > 0)
-        delay = (uint64_t)RETRY_DELAY_MIN_MS << (call->tries < 5 ? call->tries - 1 : 5);
-    if (delay > RETRY_DELAY_MAX_MS)
-        delay = RETRY_DELAY_MAX_MS;
+        delay = backoff(call->tries - 1, RETRY_DELAY_MAX_MS);
     /* Within the margin, the response might not arrive in time. */
     if (call->deadline != LOOP_NEVER && call->deadline <= now + delay + call->margin)
         return false;
@@ -323,7 +320,7 @@ static bool is_final(struct raftkv_pending *call, const Raftkv__V1__Error *error
         call->refusals++;
     else
         call->refusals = 0;
-    return call->refusals >= endpoints_count(call->client);
+    return call->refusals >= candidates_count(call->client);
 }
 
 /* Returns true if it has ended the call and consumed the response, or false if the call is
@@ -413,7 +410,7 @@ static const struct connection *silent_trial(const struct raftkv_client *client)
     const struct connection *connection;
 
     TAILQ_FOREACH(connection, &client->connections, entry) {
-        if (connection->on_trial && !TAILQ_EMPTY(&connection->sent))
+        if (connection_is_attempt(connection) && !TAILQ_EMPTY(&connection->sent))
             return connection;
     }
     return NULL;

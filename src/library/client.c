@@ -45,6 +45,15 @@ static bool is_idle(const struct connection *connection) {
            TAILQ_EMPTY(&connection->watches);
 }
 
+static void close_if_unused(struct connection *connection, uint64_t now) {
+    if (connection == connection->client->current || connection->on_trial || !is_idle(connection))
+        return;
+    if (connection->kept_until > now)
+        loop_wake(&connection->client->loop, connection->kept_until);
+    else
+        client_close(connection);
+}
+
 static void free_closed(struct raftkv_client *client) {
     struct connection *connection;
 
@@ -69,10 +78,6 @@ static void on_turned(struct loop *loop) {
     struct connection *connection, *next;
     uint64_t now = loop_now();
 
-    for (connection = TAILQ_FIRST(&client->connections); connection; connection = next) {
-        next = TAILQ_NEXT(connection, entry);
-        connection_check_handshake(connection, now);
-    }
     do {
         calls_deliver(client);
         sessions_turn(client, now);
@@ -80,7 +85,7 @@ static void on_turned(struct loop *loop) {
     } while (!TAILQ_EMPTY(&client->ended));
     client->after_callback = LIST_EMPTY(&client->sessions) ? NULL : after_callback;
     spare_trim(client);
-    search_check_handshakes(client);
+    trials_turn(client, now);
     leader_check(client, now);
     dispatch(client);
     search_turn(client, now);
@@ -88,8 +93,7 @@ static void on_turned(struct loop *loop) {
         next = TAILQ_NEXT(connection, entry);
         connection_flush(connection);
         connection_check(connection, now);
-        if (connection != client->current && !connection->awaits_handshake && is_idle(connection))
-            client_close(connection);
+        close_if_unused(connection, now);
     }
     /* Calls that have ended may still point to their connection. */
     if (TAILQ_EMPTY(&client->ended))
@@ -166,7 +170,7 @@ static void end_sessions(struct raftkv_client *client) {
 static void drop(struct raftkv_client *client) {
     struct connection *connection;
 
-    search_stop(client);
+    trials_stop(client);
     mirrors_drop(client);
     locks_drop(client);
     end_sessions(client);

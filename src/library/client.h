@@ -28,6 +28,7 @@
 #include "base/memory.h"
 #include "library/dial.h"
 #include "library/internal.h"
+#include "library/jitter.h"
 #include "proto/versions.h"
 
 enum {
@@ -36,7 +37,8 @@ enum {
     FRAME_HEAD_MAX = 64,
     BUCKETS = 1024,
     CALLS_MAX = 100000,
-    ATTEMPTS_MAX = 8, /* at the same time, to an endpoint that may be a load balancer */
+    ATTEMPTS_MAX = 8,  /* at the same time, to one address */
+    OVERDUE_MS = 2000, /* an attempt or lookup is then reported as timed out, but continues */
 };
 
 #define CALL_WITHOUT_TIMEOUT UINT32_MAX
@@ -122,13 +124,41 @@ struct endpoint {
     struct raftkv_client *client;
     char *address; /* HOST:PORT */
     enum endpoint_origin origin;
+    unsigned port;
+    char *name;            /* HOST, if it has to be looked up; otherwise NULL */
+    struct lookup *lookup; /* in flight, or NULL */
+    struct source source;  /* of that */
+    uint64_t lookup_at;    /* when it started, or else when the last one ended; 0: never */
+};
+
+/* One address of an endpoint. A name without known addresses has one candidate that is all zero. */
+struct candidate {
+    struct list entry;
+    struct endpoint *endpoint;
+    union socket_address address;
     struct dial dials[ATTEMPTS_MAX];
-    uint64_t tried; /* the number of its last attempt; 0: none */
+    uint64_t tried; /* the lowest is next */
     uint64_t retry_at;
     unsigned failures; /* since the client last had a working node */
     bool is_exhausted; /* it has failed, and calls need not wait for another attempt */
     enum stage stage;  /* of the last failure */
     struct failure failure;
+};
+
+#define CANDIDATES_EACH(item, client) \
+    LIST_EACH (struct candidate, item, &(client)->candidates, entry)
+
+/* See trial.c. */
+struct trial {
+    uint64_t started;
+    struct raftkv_pending *members, *leader; /* its questions in flight */
+    uint64_t ask_at;                         /* when the question for the leader may be repeated */
+    uint64_t report_at;                      /* when to report that the node is silent */
+    bool is_wanted;                          /* it begins in this turn */
+    bool awaits_handshake;                   /* which is the whole trial */
+    bool is_accepted;                        /* the answer about the members was acceptable */
+    bool lacks_leader;                       /* the node has failed to confirm one */
+    bool is_overdue;
 };
 
 struct connection {
@@ -137,6 +167,7 @@ struct connection {
     TAILQ_ENTRY(connection) entry;
     struct raftkv_client *client;
     char *address;
+    union socket_address peer;
     struct call_list output; /* calls that are being sent */
     size_t written;          /* bytes of the first of them */
     bool blocked;            /* until the socket is writable */
@@ -157,10 +188,9 @@ struct connection {
     bool abandoned;         /* kept only for calls that cannot be sent elsewhere */
     enum stage stage;       /* to report if it fails */
 
-    bool on_trial;         /* see search.c */
-    bool awaits_handshake; /* which is its whole trial */
-    bool awaits_leader;    /* the trial's question for the leader is in flight */
-    bool is_accepted;      /* its answer about the members was acceptable */
+    bool on_trial;
+    struct trial trial;
+    uint64_t kept_until; /* see client_keep(); 0: it has not been left that way */
 
     uint64_t members_at;    /* when to ask for the members again */
     uint64_t members_heard; /* `heard` at the last answer to that */
@@ -168,6 +198,7 @@ struct connection {
 
     bool logs_in;           /* a login or its probe is in flight, ... */
     uint64_t login_started; /* ... since this time */
+    uint64_t login_id;      /* calls from this id on were sent as the user; 0: not logged in */
     bool accepts_passwords; /* it has TLS, or the probe succeeded */
 };
 
@@ -178,6 +209,8 @@ struct raftkv_client {
     bool inherits_endpoints; /* from $RAFTKV_ENDPOINTS */
     bool follow_members;
     TAILQ_HEAD(, endpoint) endpoints; /* the given ones come first */
+    struct list candidates;           /* in the order of the endpoints */
+    uint64_t names_at;                /* when to check for lookups that are due */
     char *members; /* their client addresses, separated by spaces; NULL: unknown */
     uint64_t cluster_id, configuration_index; /* of those members */
 
@@ -185,7 +218,11 @@ struct raftkv_client {
     struct endpoint *preferred; /* to be dialed at once, or NULL */
     bool seeks_leader;          /* the current or last node could not confirm one */
     uint64_t attempts;          /* so far */
-    uint64_t attempt_at;        /* when the next one may start; 0: none is holding it back */
+    uint64_t attempt_at;        /* none starts before this */
+    uint64_t lost_at;           /* when the last node closed its connection; 0: it did not */
+    uint64_t recovered_at;      /* when a silent node last turned out to be only busy; 0: never */
+    uint32_t jitter_percent;    /* of the delay before the next attempt */
+    unsigned failed_logins;     /* in a row */
     uint64_t refresh_at;        /* when to read the saved endpoints again */
     struct failure unreachable; /* the most telling error of the endpoints */
     uint64_t answered_at;       /* when a node last answered a call */
@@ -253,6 +290,49 @@ static inline bool needs_login(const struct failure *failure) {
            (failure->code == ERROR_UNAUTHENTICATED || failure->code == ERROR_PERMISSION_DENIED);
 }
 
+static inline bool connection_in_handshake(const struct connection *connection) {
+    return connection->tls && !tls_is_open(connection->tls);
+}
+
+/* A silent connection that the client has left is on trial too, but holds back no other attempt. */
+static inline bool connection_is_attempt(const struct connection *connection) {
+    return connection->on_trial && !connection->abandoned;
+}
+
+/* A watch waits for nodes once it has a revision from the cluster. */
+static inline bool call_is_running_watch(const struct raftkv_pending *call) {
+    return call->streams && !call->is_rest && call->give_up == GIVE_UP_AT_DEADLINE;
+}
+
+/* ---- candidates.c ---- */
+
+static inline bool candidate_is_resolved(const struct candidate *candidate) {
+    return candidate->address.any.sa_family != AF_UNSPEC;
+}
+
+/* These replace the candidates of an endpoint. Those that remain keep their state. */
+void candidates_set(struct endpoint *endpoint, const union socket_address *addresses, size_t count);
+void candidates_set_found(struct endpoint *endpoint, const struct host_addresses *found);
+void candidates_copy(struct endpoint *endpoint, const struct endpoint *other);
+size_t candidates_count(const struct raftkv_client *client);
+/* Whether a member advertises this address, or a name that has it. */
+bool candidates_have_member(const struct raftkv_client *client,
+                            const union socket_address *address);
+/* Ends the delays after failed attempts. */
+void candidates_forget_failures(struct raftkv_client *client);
+/* The value of `tried` that puts a candidate after all others. */
+uint64_t candidates_next_number(struct raftkv_client *client);
+void candidates_put_last(const struct connection *connection);
+/* Spreads the clients of a lost node over the others. Named endpoints keep their order. */
+void candidates_shuffle(const struct connection *lost);
+/* NULL: the address is no longer a candidate. */
+struct candidate *candidate_of(const struct connection *connection);
+/* NULL: the endpoint has addresses. */
+struct candidate *candidate_unresolved(const struct endpoint *endpoint);
+/* The oldest connection to its address that is an attempt, or NULL. */
+struct connection *candidate_attempt(const struct candidate *candidate);
+void candidate_stop_dials(struct candidate *candidate);
+
 /* ---- endpoints.c ---- */
 
 /* Parses the list; NULL: the default. Returns 0 or -EINVAL. */
@@ -263,38 +343,62 @@ void endpoints_copy(struct raftkv_client *client, const struct raftkv_client *ot
 void endpoints_refresh(struct raftkv_client *client);
 void endpoints_deinit(struct raftkv_client *client);
 struct endpoint *endpoints_find(const struct raftkv_client *client, const char *address);
-size_t endpoints_count(const struct raftkv_client *client);
-/* How many of its dials are running. */
-size_t endpoint_count_dials(const struct endpoint *endpoint);
-/* How many of its connections are on trial or current. */
-size_t endpoint_count_connections(const struct endpoint *endpoint);
-/* Ends the delays after failed attempts. */
-void endpoints_forget_failures(struct raftkv_client *client);
+void endpoint_stop_lookup(struct endpoint *endpoint);
 /* Has this address dialed. The current node stays until that succeeds. False: it is invalid. */
 bool endpoints_prefer(struct raftkv_client *client, const char *address);
 /* Leaves a node for the leader that it has reported. */
 void leader_follow(struct connection *connection, const char *address);
 /* Stops using the connection for new calls. */
 void client_release(struct connection *connection);
-/* The same, but only if there is another endpoint. */
+/* The same, but a member's connection stays open for a while, so that the next attempt at that
+ * member needs no handshake. */
+void client_keep(struct connection *connection);
+/* Like client_keep(), but only if there is another candidate. */
 void client_leave(struct connection *connection);
+
+/* ---- names.c ---- */
+
+/* Starts the lookups that are due. */
+void names_refresh(struct raftkv_client *client, bool is_searching, uint64_t now);
+void name_look_up(struct endpoint *endpoint);
+/* Until when its lookup is worth waiting for. */
+uint64_t name_awaited_until(const struct endpoint *endpoint);
+
+/* ---- pace.c ---- */
+
+enum pace { PACE_PATIENT, PACE_NORMAL, PACE_URGENT };
+
+/* The earliest time for any attempt, and for one at this candidate. It may be LOOP_NEVER. */
+uint64_t pace_next_attempt(const struct raftkv_client *client, enum pace pace);
+uint64_t pace_next_attempt_at(const struct candidate *candidate, enum pace pace);
+
+/* ---- trial.c ---- */
+
+void trial_begin(struct connection *connection);
+/* Call in each turn, before sending. */
+void trials_turn(struct raftkv_client *client, uint64_t now);
+/* Repeats the question to nodes that have not confirmed a leader. */
+void trials_ask_again(struct raftkv_client *client, uint64_t now);
+/* Cancels all attempts. Their connections are closed at the end of the turn. */
+void trials_stop(struct raftkv_client *client);
 
 /* ---- search.c ---- */
 
-/* Call in each turn, before sending: adopts a connection that has completed its handshake. */
-void search_check_handshakes(struct raftkv_client *client);
 /* Call in each turn: starts the next attempt if one is needed and due. */
 void search_turn(struct raftkv_client *client, uint64_t now);
 /* Call whenever the loop is woken. */
 void search_woken(struct raftkv_client *client);
-/* Cancels all attempts. */
-void search_stop(struct raftkv_client *client);
 
 /* ---- failover.c ---- */
 
-void client_dial_failed(const struct dial *dial, enum stage stage, const struct failure *failure);
+void client_dial_failed(struct candidate *candidate, enum stage stage,
+                        const struct failure *failure);
+/* Records a timeout for an attempt that continues. `is_hopeless`: calls need not wait for it. */
+void client_attempt_is_overdue(const struct connection *connection, bool is_hopeless);
 /* Like client_release(), but calls that are safe to repeat move at once. */
 void client_abandon(struct connection *connection, const struct failure *failure);
+/* The same for a silent node, which may only be busy. It competes with the new attempts. */
+void client_suspect(struct connection *connection, const struct failure *failure);
 /* A better node was found: stops waiting for those that could not confirm a leader. */
 void client_evacuate(struct raftkv_client *client);
 /* The client has moved to another cluster: fails the watches that count in the old revisions. */
@@ -311,7 +415,7 @@ void connection_check(struct connection *connection, uint64_t now);
 
 /* ---- login.c ---- */
 
-/* Starts the login on a new connection, if the client has a user. */
+/* Starts the login if the client has a user and the connection is not logged in. */
 void connection_log_in(struct connection *connection);
 /* The next waiting call that the state of the login allows to be sent, or NULL. */
 struct raftkv_pending *login_next_call(struct connection *connection);
@@ -326,7 +430,8 @@ void leader_check(struct raftkv_client *client, uint64_t now);
 /* Call before sending: asks for the members if that is due. */
 void members_check(struct connection *connection);
 /* Asks the node for the members that it knows. `take` gets the connection as its data. */
-void members_ask(struct connection *connection, uint32_t timeout_ms, call_taker take);
+struct raftkv_pending *members_ask(struct connection *connection, uint32_t timeout_ms,
+                                   call_taker take);
 /* Updates the endpoints from the answer, if the client follows the members. */
 void members_learn(struct connection *connection, const Raftkv__V1__MembersResponse *response);
 
@@ -343,16 +448,15 @@ int client_note_errno(struct raftkv_client *client, int r);
 struct connection *connection_new(struct raftkv_client *client, int fd, const char *address,
                                   struct failure *failure);
 void connection_free(struct connection *connection);
-/* Call in each turn: closes the connection if its TLS handshake has timed out. */
-void connection_check_handshake(struct connection *connection, uint64_t now);
-/* Closes a connection whose node has never answered. */
-void connection_time_out(struct connection *connection);
+/* Has the kernel end the connection within seconds if the other machine stops acknowledging. */
+void connection_probe_machine(const struct connection *connection, bool enabled);
 void connection_send_call(struct connection *connection, struct raftkv_pending *call);
 /* Sends a request that concerns this connection, and so is never repeated on another one. */
-void connection_ask(struct connection *connection, const Raftkv__V1__Request *request,
-                    uint32_t timeout_ms, struct receiver receiver);
+struct raftkv_pending *connection_ask(struct connection *connection,
+                                      const Raftkv__V1__Request *request, uint32_t timeout_ms,
+                                      struct receiver receiver);
 /* Asks the node to confirm its leader. `take` gets the connection as its data. */
-void connection_ask_for_leader(struct connection *connection, call_taker take);
+struct raftkv_pending *connection_ask_for_leader(struct connection *connection, call_taker take);
 /* Interprets the answer. Older nodes require a user for the question, but only a leader refuses it.
  */
 static inline bool leader_is_confirmed(const struct failure *failure) {
@@ -436,6 +540,7 @@ void sessions_drop(struct raftkv_client *client);
 /* Fails the writes whose deadline has passed while they waited for their session. */
 void sessions_expire(struct raftkv_client *client, uint64_t now);
 
+bool sessions_any_alive(const struct raftkv_client *client);
 /* Whether a renewal should have been answered by now. */
 bool sessions_any_overdue(const struct raftkv_client *client, uint64_t now);
 /* Repeats those renewals through client->spare. */

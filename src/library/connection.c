@@ -1,5 +1,6 @@
 /* One TCP connection to a node: sends the frames of calls, and receives responses. */
 #include <errno.h>
+#include <netinet/tcp.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
@@ -48,13 +49,9 @@ static ssize_t read_bytes(const struct connection *connection, struct buffer *re
     return n;
 }
 
-static bool in_handshake(const struct connection *connection) {
-    return connection->tls && !tls_is_open(connection->tls);
-}
-
 static bool has_output(const struct connection *connection) {
     return (connection->tls && tls_output(connection->tls)->size > 0) ||
-           (!in_handshake(connection) && !TAILQ_EMPTY(&connection->output));
+           (!connection_in_handshake(connection) && !TAILQ_EMPTY(&connection->output));
 }
 
 /* ---- sending ---- */
@@ -113,20 +110,22 @@ void connection_send_call(struct connection *connection, struct raftkv_pending *
     call_move(call, &connection->output);
 }
 
-void connection_ask(struct connection *connection, const Raftkv__V1__Request *request,
-                    uint32_t timeout_ms, struct receiver receiver) {
+struct raftkv_pending *connection_ask(struct connection *connection,
+                                      const Raftkv__V1__Request *request, uint32_t timeout_ms,
+                                      struct receiver receiver) {
     struct raftkv_pending *call =
         client_call_new(connection->client, request, timeout_ms, receiver);
 
     call->retry = RETRY_NEVER;
     connection_send_call(connection, call);
+    return call;
 }
 
-void connection_ask_for_leader(struct connection *connection, call_taker take) {
+struct raftkv_pending *connection_ask_for_leader(struct connection *connection, call_taker take) {
     Raftkv__V1__VerifyLeaderRequest body = RAFTKV__V1__VERIFY_LEADER_REQUEST__INIT;
 
-    connection_ask(connection, REQUEST_OF(VERIFY_LEADER, verify_leader, &body), LEADER_QUESTION_MS,
-                   (struct receiver){.take = take, .data = connection});
+    return connection_ask(connection, REQUEST_OF(VERIFY_LEADER, verify_leader, &body),
+                          LEADER_QUESTION_MS, (struct receiver){.take = take, .data = connection});
 }
 
 static size_t frame_size(const struct raftkv_pending *call) {
@@ -185,7 +184,7 @@ static size_t gather(const struct connection *connection,
     const struct raftkv_pending *call;
     size_t count = 0, skip = connection->written;
 
-    if (in_handshake(connection))
+    if (connection_in_handshake(connection))
         return 0;
     TAILQ_FOREACH(call, &connection->output, entry) {
         pieces[count++] = (struct iovec){call->frame + call->begin + skip, frame_size(call) - skip};
@@ -296,7 +295,7 @@ bool connection_receive(struct connection *connection) {
     } else if (n == -EPROTO && connection->tls) {
         connection->stage = STAGE_TLS;
         fail_tls(connection, tls_reason(connection->tls));
-    } else if (n != -EAGAIN && n != -EINTR && in_handshake(connection)) {
+    } else if (n != -EAGAIN && n != -EINTR && connection_in_handshake(connection)) {
         fail_tls(connection, "the connection was closed during the handshake");
     } else if (n != -EAGAIN && n != -EINTR) {
         fail(connection, "closed the connection before it answered", NULL);
@@ -333,26 +332,13 @@ static void on_ready(struct source *source, uint32_t events) {
 
 /* ---- lifetime ---- */
 
-void connection_time_out(struct connection *connection) {
-    struct failure failure = {0};
+void connection_probe_machine(const struct connection *connection, bool enabled) {
+    const int interval_s = 2, limit_ms = enabled ? 5000 : 0, fd = connection->source.fd;
 
-    if (in_handshake(connection)) {
-        fail_tls(connection, "the handshake timed out");
-        return;
-    }
-    failure_set(&failure, ERROR_TIMEOUT, "%s did not answer in time.", connection->address);
-    client_lost(connection, &failure, false);
-}
-
-void connection_check_handshake(struct connection *connection, uint64_t now) {
-    uint64_t end = connection->heard + HANDSHAKE_TIMEOUT_MS;
-
-    if (!in_handshake(connection))
-        return;
-    if (end <= now)
-        connection_time_out(connection);
-    else
-        loop_wake(&connection->client->loop, end);
+    setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &interval_s, sizeof(int));
+    setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof(int));
+    setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &limit_ms, sizeof(int));
+    setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &(int){enabled}, sizeof(int));
 }
 
 struct connection *connection_new(struct raftkv_client *client, int fd, const char *address,

@@ -1,109 +1,74 @@
 #include "library/dial.h"
 
 #include <errno.h>
-#include <string.h>
+#include <netinet/tcp.h>
+#include <poll.h>
 #include <sys/epoll.h>
-#include <sys/param.h>
 
-#include "base/address.h"
 #include "base/check.h"
 #include "base/memory.h"
 
-enum { DIAL_TIME_MS = 2000 }; /* for resolving, and again for connecting */
+/* An unanswered SYN holds no place in a queue, so a new dial is as good as a retransmission. */
+enum { DIAL_TIME_MS = 2000 };
 
 void dial_stop(struct dial *dial) {
     if (!dial->done)
         return;
-    loop_remove(dial->loop, &dial->source);
-    dial->connector = connector_free(dial->connector);
+    loop_close(dial->loop, &dial->source);
     dial->done = NULL;
 }
 
-static void finish(struct dial *dial, int fd, const char *reason) {
+static void finish(struct dial *dial, int result) {
     dial_cb done = dial->done;
 
+    if (result >= 0)
+        loop_remove(dial->loop, &dial->source);
     dial_stop(dial);
-    done(dial, fd, reason);
+    done(dial, result);
 }
 
-static int wait_for(struct dial *dial, int fd, void (*ready)(struct source *, uint32_t)) {
-    dial->source = (struct source){.fd = fd, .ready = ready};
-    dial->until = loop_now() + DIAL_TIME_MS;
-    return loop_add(dial->loop, &dial->source, EPOLLIN);
-}
-
-static void on_connector_ready(struct source *source, uint32_t events) {
-    (void)events;
-    dial_woken(container_of(source, struct dial, source));
-}
-
-/* Returns NULL, or the reason for a failure. */
-static const char *start_connecting(struct dial *dial, const struct host_addresses *found) {
-    int r;
-
-    if (found->error)
-        return gai_strerror(found->error);
-    r = connector_new(found, dial->port, &dial->connector);
-    if (r == 0)
-        r = wait_for(dial, dial->connector->fd, on_connector_ready);
-    return r < 0 ? strerror(-r) : NULL;
-}
-
-static void on_resolved(struct source *source, uint32_t events) {
-    struct dial *dial = container_of(source, struct dial, source);
+static void on_ready(struct source *source, uint32_t events) {
+    int error = 0;
 
     (void)events;
-    loop_remove(dial->loop, source);
-    dial->reason = start_connecting(dial, lookup_result(dial->lookup));
-    dial->lookup = lookup_free(dial->lookup);
-    dial_woken(dial);
+    if (getsockopt(source->fd, SOL_SOCKET, SO_ERROR, &error, &(socklen_t){sizeof error}) < 0)
+        error = errno;
+    finish(container_of(source, struct dial, source), error ? -error : source->fd);
 }
 
-/* Returns NULL, or the reason for a failure. */
-static const char *start_resolving(struct dial *dial, const char *host) {
-    int r = dial->lookup ? 0 : lookup_new(host, &dial->lookup, &dial->lookup_fd);
+static int start_connecting(struct dial *dial, const union socket_address *address) {
+    int fd = socket(address->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
-    if (r == 0)
-        r = wait_for(dial, dial->lookup_fd, on_resolved);
-    return r < 0 ? strerror(-r) : NULL;
+    dial->source = (struct source){.fd = fd, .ready = on_ready};
+    if (fd < 0)
+        return -errno;
+    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+    if (connect(fd, &address->any, sizeof *address) < 0 && errno != EINPROGRESS)
+        return -errno;
+    return loop_add(dial->loop, &dial->source, EPOLLOUT);
 }
 
-void dial_address(struct dial *dial, struct loop *loop, const char *address, dial_cb done) {
-    struct host_addresses found;
-    char host[ADDRESS_MAX + 1];
-
-    check(!dial->done && address_split(address, host, &dial->port) == 0);
+void dial_address(struct dial *dial, struct loop *loop, const union socket_address *address,
+                  dial_cb done) {
+    check(!dial->done);
     dial->loop = loop;
     dial->done = done;
-    dial->source.fd = -1;
-    dial->reason = resolve_literal(host, &found) ? start_connecting(dial, &found)
-                                                 : start_resolving(dial, host);
-    loop_wake(dial->loop, dial->reason || dial->connector ? 0 : dial->until);
+    dial->started = loop_now();
+    dial->error = start_connecting(dial, address);
+    loop_wake(loop, dial->error ? 0 : dial->started + DIAL_TIME_MS);
 }
 
 void dial_woken(struct dial *dial) {
-    struct connector *connector = dial->connector;
-    uint64_t now = loop_now();
-    int r;
+    struct pollfd entry = {.fd = dial->source.fd, .events = POLLOUT};
 
     if (!dial->done)
         return;
-    if (dial->reason) {
-        finish(dial, -1, dial->reason);
-        return;
-    }
-    r = connector ? connector_step(connector, now) : -EINPROGRESS;
-    if (r >= 0)
-        finish(dial, r, NULL);
-    else if (r != -EINPROGRESS)
-        finish(dial, -1, strerror(-r));
-    else if (dial->until <= now)
-        finish(dial, -1, connector ? "Connection timed out" : "Name resolution timed out");
+    if (dial->error)
+        finish(dial, dial->error);
+    else if (poll(&entry, 1, 0) > 0) /* the program may not have run for a while */
+        on_ready(&dial->source, 0);
+    else if (dial->started + DIAL_TIME_MS <= loop_now())
+        finish(dial, -ETIMEDOUT);
     else
-        loop_wake(dial->loop, connector ? MIN(connector->next_at, dial->until) : dial->until);
-}
-
-void dial_deinit(struct dial *dial) {
-    dial_stop(dial);
-    lookup_free(dial->lookup);
+        loop_wake(dial->loop, dial->started + DIAL_TIME_MS);
 }

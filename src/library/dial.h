@@ -1,35 +1,42 @@
-/* dial: resolves an address and connects to it (base/connector.h) on the client's event loop. */
+/* dial: makes a TCP connection to one socket address, on the client's event loop. */
 #pragma once
 
-#include "base/connector.h"
+#include <netinet/in.h>
+#include <string.h>
+
 #include "library/loop.h"
-#include "library/lookup.h"
+
+/* An IP address and a port. Unused bytes are zero. */
+union socket_address {
+    struct sockaddr_in6 ipv6;
+    struct sockaddr_in ipv4;
+    struct sockaddr any;
+};
+
+static inline bool socket_addresses_equal(const union socket_address *a,
+                                          const union socket_address *b) {
+    return memcmp((const char *)a, (const char *)b, sizeof *a) == 0;
+}
 
 struct dial;
 
-/* Reports the connected socket, or -1 and the reason. The dial has ended. */
-typedef void (*dial_cb)(struct dial *dial, int fd, const char *reason);
+/* Reports the connected socket or a negative errno. The dial has ended. */
+typedef void (*dial_cb)(struct dial *dial, int result);
 
 /* It is valid when zeroed, and can be started again after it has ended. */
 struct dial {
     dial_cb done; /* NULL: idle */
     void *data;   /* for its owner */
     struct loop *loop;
-    unsigned port;
-    struct source source;        /* the descriptor of the lookup, then of the connector */
-    struct connector *connector; /* NULL until the name is resolved */
-    uint64_t until;
-    const char *reason; /* a failure that is still to be reported, or NULL */
-
-    /* A lookup that outlasts one start is reused by the next, so a dial has at most one thread. */
-    struct lookup *lookup;
-    int lookup_fd;
+    struct source source;
+    uint64_t started;
+    int error; /* a negative errno that is still to be reported, or 0 */
 };
 
-/* The address must be valid, and the same each time. Returns before done() is called. */
-void dial_address(struct dial *dial, struct loop *loop, const char *address, dial_cb done);
+/* Returns before done() is called. */
+void dial_address(struct dial *dial, struct loop *loop, const union socket_address *address,
+                  dial_cb done);
 /* Must be called whenever the loop is woken. */
 void dial_woken(struct dial *dial);
 /* Cancels the dial without calling done(). */
 void dial_stop(struct dial *dial);
-void dial_deinit(struct dial *dial);

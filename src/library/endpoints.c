@@ -1,15 +1,18 @@
-/* The list of addresses at which a client may find a node. search.c chooses among them. */
+/* The list of hosts and ports at which a client may find a node. */
 #include <errno.h>
 #include <libgen.h>
 #include <string.h>
 
 #include "base/address.h"
+#include "base/check.h"
 #include "base/environment.h"
 #include "base/saved_endpoints.h"
 #include "library/client.h"
 #include "tls/user.h"
 
 #define DEFAULT_ENDPOINT "127.0.0.1:4711"
+
+enum { KEPT_MS = 5000 };
 
 struct endpoint *endpoints_find(const struct raftkv_client *client, const char *address) {
     struct endpoint *endpoint;
@@ -21,57 +24,61 @@ struct endpoint *endpoints_find(const struct raftkv_client *client, const char *
     return NULL;
 }
 
+static struct endpoint *endpoint_new(struct raftkv_client *client, const char *address,
+                                     enum endpoint_origin origin) {
+    struct endpoint *endpoint = xcalloc(1, sizeof *endpoint);
+    struct host_addresses found;
+    char host[ADDRESS_MAX + 1];
+
+    endpoint->client = client;
+    endpoint->address = xstrdup(address);
+    endpoint->origin = origin;
+    TAILQ_INSERT_TAIL(&client->endpoints, endpoint, entry);
+    check(address_split(address, host, &endpoint->port) == 0);
+    if (resolve_literal(host, &found)) {
+        candidates_set_found(endpoint, &found);
+    } else {
+        endpoint->name = xstrdup(host);
+        candidates_set(endpoint, &(union socket_address){0}, 1);
+        client->names_at = 0;
+    }
+    return endpoint;
+}
+
 /* An address with several origins is listed once, with the most trusted one. */
 static struct endpoint *add(struct raftkv_client *client, const char *address,
                             enum endpoint_origin origin) {
-    struct endpoint *endpoint = endpoints_find(client, address);
+    struct endpoint *endpoint =
+        endpoints_find(client, address) ?: endpoint_new(client, address, origin);
 
-    if (!endpoint) {
-        endpoint = xcalloc(1, sizeof *endpoint);
-        endpoint->client = client;
-        endpoint->address = xstrdup(address);
-        TAILQ_INSERT_TAIL(&client->endpoints, endpoint, entry);
-    }
     if (origin > endpoint->origin)
         endpoint->origin = origin;
     return endpoint;
 }
 
+void endpoint_stop_lookup(struct endpoint *endpoint) {
+    if (!endpoint->lookup)
+        return;
+    loop_remove(&endpoint->client->loop, &endpoint->source);
+    endpoint->lookup = lookup_free(endpoint->lookup);
+}
+
 static void drop(struct raftkv_client *client, struct endpoint *endpoint) {
     TAILQ_REMOVE(&client->endpoints, endpoint, entry);
-    for (size_t i = 0; i < ATTEMPTS_MAX; i++)
-        dial_deinit(&endpoint->dials[i]);
+    endpoint_stop_lookup(endpoint);
+    candidates_set(endpoint, NULL, 0);
+    free(endpoint->name);
     free(endpoint->address);
     free(endpoint);
 }
 
-size_t endpoints_count(const struct raftkv_client *client) {
-    const struct endpoint *endpoint;
-    size_t count = 0;
-
-    TAILQ_FOREACH(endpoint, &client->endpoints, entry) {
-        count += endpoint->origin != ORIGIN_NONE;
+static bool is_in_use(const struct endpoint *endpoint) {
+    CANDIDATES_EACH(candidate, endpoint->client) {
+        for (size_t i = 0; i < ATTEMPTS_MAX; i++)
+            if (candidate->endpoint == endpoint && candidate->dials[i].done)
+                return true;
     }
-    return count;
-}
-
-size_t endpoint_count_dials(const struct endpoint *endpoint) {
-    size_t count = 0;
-
-    for (size_t i = 0; i < ATTEMPTS_MAX; i++)
-        count += endpoint->dials[i].done != NULL;
-    return count;
-}
-
-size_t endpoint_count_connections(const struct endpoint *endpoint) {
-    const struct connection *connection;
-    size_t count = 0;
-
-    TAILQ_FOREACH(connection, &endpoint->client->connections, entry) {
-        count += (connection->on_trial || connection == endpoint->client->current) &&
-                 strcmp(connection->address, endpoint->address) == 0;
-    }
-    return count;
+    return endpoint->lookup || endpoint == endpoint->client->preferred;
 }
 
 int endpoints_init(struct raftkv_client *client, const char *text) {
@@ -80,6 +87,7 @@ int endpoints_init(struct raftkv_client *client, const char *text) {
     char *rest = copy, *address;
 
     TAILQ_INIT(&client->endpoints);
+    list_init(&client->candidates);
     while ((address = strsep(&rest, ", \t\n"))) {
         if (!*address)
             continue;
@@ -96,8 +104,9 @@ void endpoints_copy(struct raftkv_client *client, const struct raftkv_client *ot
     const struct endpoint *endpoint;
 
     TAILQ_FOREACH(endpoint, &other->endpoints, entry) {
-        add(client, endpoint->address, endpoint->origin);
+        candidates_copy(add(client, endpoint->address, endpoint->origin), endpoint);
     }
+    client->members = other->members ? xstrdup(other->members) : NULL;
     client->cluster_id = other->cluster_id;
     if (other->current)
         endpoints_prefer(client, other->current->address);
@@ -130,7 +139,8 @@ static void add_list(struct raftkv_client *client, const char *list, enum endpoi
     char address[ADDRESS_MAX + 1];
 
     while (list && address_list_next(&list, address))
-        add(client, address, origin);
+        if (address_valid(address))
+            add(client, address, origin);
 }
 
 /* The endpoint that the client uses may be in another cluster with the same CA as the saved ones.
@@ -160,8 +170,7 @@ void endpoints_refresh(struct raftkv_client *client) {
     }
     for (endpoint = TAILQ_FIRST(&client->endpoints); endpoint; endpoint = next) {
         next = TAILQ_NEXT(endpoint, entry);
-        if (endpoint->origin == ORIGIN_NONE && endpoint != client->preferred &&
-            endpoint_count_dials(endpoint) == 0)
+        if (endpoint->origin == ORIGIN_NONE && !is_in_use(endpoint))
             drop(client, endpoint);
     }
 }
@@ -175,16 +184,6 @@ bool endpoints_prefer(struct raftkv_client *client, const char *address) {
     return true;
 }
 
-void endpoints_forget_failures(struct raftkv_client *client) {
-    struct endpoint *endpoint;
-
-    TAILQ_FOREACH(endpoint, &client->endpoints, entry) {
-        endpoint->failures = 0;
-        endpoint->retry_at = 0;
-        endpoint->is_exhausted = false;
-    }
-}
-
 void client_release(struct connection *connection) {
     struct raftkv_client *client = connection->client;
 
@@ -192,15 +191,23 @@ void client_release(struct connection *connection) {
         return;
     client->current = NULL;
     if (connection->has_answered)
-        endpoints_forget_failures(client);
+        candidates_forget_failures(client);
+}
+
+void client_keep(struct connection *connection) {
+    const struct raftkv_client *client = connection->client;
+
+    if (client->current == connection && candidates_have_member(client, &connection->peer))
+        connection->kept_until = loop_now() + KEPT_MS;
+    client_release(connection);
 }
 
 void client_leave(struct connection *connection) {
     const struct raftkv_client *client = connection->client;
 
-    if (endpoints_count(client) > 1 ||
+    if (candidates_count(client) > 1 ||
         strcmp(connection->address, TAILQ_FIRST(&client->endpoints)->address) != 0)
-        client_release(connection);
+        client_keep(connection);
 }
 
 void leader_follow(struct connection *connection, const char *address) {

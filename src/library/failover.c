@@ -4,39 +4,38 @@
 #include "library/client.h"
 
 enum {
-    RETRY_DELAY_MIN_MS = 50, /* for an endpoint that has failed */
-    RETRY_DELAY_MAX_MS = 1000,
+    RETRY_DELAY_MAX_MS = 1000, /* for a candidate that has failed */
+    BUSY_DELAY_MAX_MS = 4000,  /* if its node has spent a handshake to turn the client away */
     LAST_CHANCE_MS = 750,
 };
 
-/* ---- endpoints that fail ---- */
+/* ---- candidates that fail ---- */
 
 /* A TLS error says more than a refused connection, and an address that the user has chosen says
  * more than a learned one. */
-static const struct failure *most_telling(const struct endpoint *best) {
-    const struct endpoint *endpoint;
+static const struct failure *most_telling(const struct candidate *best) {
+    const struct raftkv_client *client = best->endpoint->client;
 
-    TAILQ_FOREACH(endpoint, &best->client->endpoints, entry) {
-        if (endpoint->failures > 0 &&
-            (endpoint->stage != best->stage
-                 ? endpoint->stage > best->stage
-                 : endpoint->origin >= ORIGIN_SAVED && best->origin < ORIGIN_SAVED))
-            best = endpoint;
+    CANDIDATES_EACH(candidate, client) {
+        if (candidate->failures > 0 &&
+            (candidate->stage != best->stage ? candidate->stage > best->stage
+                                             : candidate->endpoint->origin >= ORIGIN_SAVED &&
+                                                   best->endpoint->origin < ORIGIN_SAVED))
+            best = candidate;
     }
     return &best->failure;
 }
 
-/* Once all endpoints have failed, fails the calls that are not meant to wait for a node. */
+/* Once all candidates have failed, fails the calls that are not meant to wait for a node. */
 static void give_up_if_exhausted(struct raftkv_client *client) {
     struct call_list *const lists[] = {&client->waiting, &client->delayed};
-    struct endpoint *endpoint;
 
-    TAILQ_FOREACH(endpoint, &client->endpoints, entry) {
-        if (endpoint->origin != ORIGIN_NONE && !endpoint->is_exhausted)
+    CANDIDATES_EACH(candidate, client) {
+        if (candidate->endpoint->origin != ORIGIN_NONE && !candidate->is_exhausted)
             return;
     }
-    TAILQ_FOREACH(endpoint, &client->endpoints, entry) {
-        endpoint->is_exhausted = false;
+    CANDIDATES_EACH(candidate, client) {
+        candidate->is_exhausted = false;
     }
     for (size_t i = 0; i < 2; i++) {
         struct raftkv_pending *call, *next;
@@ -51,13 +50,13 @@ static void give_up_if_exhausted(struct raftkv_client *client) {
 }
 
 /* Gives the waiting calls the reason why they have no node. */
-static void tell_waiting(const struct endpoint *endpoint) {
-    struct raftkv_client *client = endpoint->client;
+static void tell_waiting(const struct candidate *candidate) {
+    struct raftkv_client *client = candidate->endpoint->client;
     struct raftkv_pending *call, *next;
 
     for (call = TAILQ_FIRST(&client->waiting); call; call = next) {
         next = TAILQ_NEXT(call, entry);
-        if (endpoint->failures == 1 && call_missed(call))
+        if (candidate->failures == 1 && call_missed(call))
             continue;
         call->reached_node =
             client->unreachable.code != ERROR_UNAVAILABLE &&
@@ -68,49 +67,63 @@ static void tell_waiting(const struct endpoint *endpoint) {
 }
 
 /* `had_calls`: they have been told by call_lost(). */
-static void note_failure(struct endpoint *endpoint, enum stage stage, const struct failure *failure,
-                         bool had_calls) {
-    struct raftkv_client *client = endpoint->client;
-    uint64_t delay = (uint64_t)RETRY_DELAY_MIN_MS << MIN(endpoint->failures, 6);
+static void note_failure(struct candidate *candidate, enum stage stage,
+                         const struct failure *failure, bool had_calls) {
+    struct raftkv_client *client = candidate->endpoint->client;
+    uint32_t delay_max = failure->code == ERROR_BUSY ? BUSY_DELAY_MAX_MS : RETRY_DELAY_MAX_MS;
 
     if (!had_calls)
         client->attempt_at = 0;
-    if (endpoint->origin == ORIGIN_NONE)
+    if (candidate->endpoint->origin == ORIGIN_NONE)
         return;
-    endpoint->failures++;
-    endpoint->retry_at = loop_now() + MIN(delay, RETRY_DELAY_MAX_MS);
-    endpoint->stage = stage;
-    endpoint->failure = *failure;
+    candidate->retry_at = loop_now() + backoff(candidate->failures++, delay_max);
+    candidate->stage = stage;
+    candidate->failure = *failure;
     if (client->current)
         return;
-    client->unreachable = *most_telling(endpoint);
+    client->unreachable = *most_telling(candidate);
     if (!had_calls)
-        tell_waiting(endpoint);
+        tell_waiting(candidate);
     give_up_if_exhausted(client);
 }
 
-void client_dial_failed(const struct dial *dial, enum stage stage, const struct failure *failure) {
-    struct endpoint *endpoint = dial->data;
+void client_dial_failed(struct candidate *candidate, enum stage stage,
+                        const struct failure *failure) {
+    /* Its name may turn out to have other addresses, or another attempt may still pass. */
+    candidate->is_exhausted = !candidate->endpoint->lookup && !candidate_attempt(candidate);
+    note_failure(candidate, stage, failure, false);
+}
 
-    /* Its name may still be resolved, or another attempt may still pass. */
-    endpoint->is_exhausted = !dial->lookup && endpoint_count_connections(endpoint) == 0;
-    note_failure(endpoint, stage, failure, false);
+void client_attempt_is_overdue(const struct connection *connection, bool is_hopeless) {
+    struct candidate *candidate = candidate_of(connection);
+    struct failure failure = {0};
+
+    if (!candidate)
+        return;
+    if (connection_in_handshake(connection))
+        failure_set(&failure, ERROR_UNAVAILABLE, "%s: no TLS: the handshake timed out.",
+                    connection->address);
+    else
+        failure_set(&failure, ERROR_TIMEOUT, "%s did not answer in time.", connection->address);
+    candidate->is_exhausted = is_hopeless;
+    note_failure(candidate, STAGE_ANSWER, &failure, false);
 }
 
 /* The connection has ended before it answered a call. */
 static void note_unanswered(const struct connection *connection, const struct failure *failure) {
-    struct endpoint *endpoint = endpoints_find(connection->client, connection->address);
+    struct candidate *candidate = candidate_of(connection);
 
-    if (!endpoint)
+    if (!candidate)
         return;
     /* A node that has stopped may be back at once. One that is busy or slow is worth waiting for,
-     * and so is another cluster that search.c accepts as the last resort. */
-    endpoint->is_exhausted =
-        endpoint->failures > 0 && failure->code != ERROR_BUSY && failure->code != ERROR_TIMEOUT &&
-        !(connection->stage == STAGE_ANSWER && endpoint_count_connections(endpoint) > 0) &&
-        !(connection->stage == STAGE_CLUSTER && endpoint->origin >= ORIGIN_SAVED);
+     * and so is another cluster that trial.c accepts as the last resort. */
+    candidate->is_exhausted =
+        candidate->failures > 0 && failure->code != ERROR_BUSY && failure->code != ERROR_TIMEOUT &&
+        !candidate->endpoint->lookup &&
+        !(connection->stage == STAGE_ANSWER && candidate_attempt(candidate)) &&
+        !(connection->stage == STAGE_CLUSTER && candidate->endpoint->origin >= ORIGIN_SAVED);
     /* A port that requires TLS ends a plain connection with Unauthenticated. */
-    note_failure(endpoint, failure->code == ERROR_UNAUTHENTICATED ? STAGE_TLS : connection->stage,
+    note_failure(candidate, failure->code == ERROR_UNAUTHENTICATED ? STAGE_TLS : connection->stage,
                  failure, !connection->on_trial);
 }
 
@@ -134,6 +147,18 @@ void client_abandon(struct connection *connection, const struct failure *failure
                 call_lost(call, failure, untouched);
         }
     }
+}
+
+void client_suspect(struct connection *connection, const struct failure *failure) {
+    struct raftkv_pending *call;
+
+    if (connection->client->current == connection) {
+        connection->trial.is_wanted = true;
+        TAILQ_FOREACH(call, &connection->watches, entry) {
+            call->hooks->cancelled(call); /* or the node would serve it twice */
+        }
+    }
+    client_abandon(connection, failure);
 }
 
 /* A write without a session cannot move, and would block its program for the whole timeout. */
@@ -162,13 +187,12 @@ void client_evacuate(struct raftkv_client *client) {
     }
 }
 
-/* A watch waits for nodes once it has a revision from the cluster. */
 static void fail_watches(struct call_list *list, const struct failure *failure) {
     struct raftkv_pending *call, *next;
 
     for (call = TAILQ_FIRST(list); call; call = next) {
         next = TAILQ_NEXT(call, entry);
-        if (!call->streams || call->is_rest || call->give_up != GIVE_UP_AT_DEADLINE)
+        if (!call_is_running_watch(call))
             continue;
         call->hooks->cancelled(call);
         call->reached_node = true;
@@ -206,7 +230,11 @@ void client_lost(struct connection *connection, const struct failure *failure, b
     client_release(connection);
     if (was_current)
         client->unreachable = *failure;
-    if (connection->on_trial || (was_current && !connection->has_answered))
+    if (was_current && connection->has_answered) {
+        client->lost_at = loop_now();
+        candidates_shuffle(connection);
+    }
+    if (connection_is_attempt(connection) || (was_current && !connection->has_answered))
         note_unanswered(connection, failure);
     connection->on_trial = false;
 }

@@ -43,13 +43,13 @@ static void take_answer(void *data, Raftkv__V1__Response **response,
         return;
     if (leader_is_confirmed(failure) || (!*response && has_served)) {
         if (client->current == connection && client->seeks_leader)
-            search_stop(client);
+            trials_stop(client);
     } else if (was_silent || client->current != connection) {
-        client_abandon(connection, failure);
-    } else if (endpoints_count(client) > 1) {
+        client_suspect(connection, failure);
+    } else if (candidates_count(client) > 1) {
         /* It keeps its calls until another node turns out to be better. */
         client->seeks_leader = true;
-        endpoints_forget_failures(client);
+        candidates_forget_failures(client);
     }
 }
 

@@ -17,7 +17,7 @@
 #include "library/client.h"
 
 enum {
-    LOGIN_PAUSE_MS = 100, /* after a failed login; each costs a node about this long */
+    LOGIN_PAUSE_MAX_MS = 1000, /* after failed logins; each costs a node about 100 ms */
     LOGIN_SLOW_MS = 1000,
 };
 
@@ -31,8 +31,8 @@ static bool is_refusal(enum error_code code) {
 
 /* Fails the calls that depend on a refused login. After another error from the node they keep
  * waiting if there is time for another login, and report that error if they time out. */
-static void tell_waiting(struct raftkv_client *client, const struct failure *failure) {
-    uint64_t retry_at = loop_now() + LOGIN_PAUSE_MS;
+static void tell_waiting(struct raftkv_client *client, const struct failure *failure,
+                         uint64_t retry_at) {
     struct raftkv_pending *call, *next;
 
     for (call = TAILQ_FIRST(&client->waiting); call; call = next) {
@@ -54,13 +54,16 @@ static void tell_waiting(struct raftkv_client *client, const struct failure *fai
 static void login_failed(struct connection *connection, const struct failure *failure,
                          bool answered) {
     struct raftkv_client *client = connection->client;
+    uint64_t retry_at = loop_now() + backoff(++client->failed_logins, LOGIN_PAUSE_MAX_MS);
 
     if (answered || is_refusal(failure->code))
-        tell_waiting(client, failure);
+        tell_waiting(client, failure, retry_at);
     if (client->current == connection)
-        client->attempt_at = loop_now() + LOGIN_PAUSE_MS;
-    if (answered)
+        client->attempt_at = retry_at;
+    if (answered && is_refusal(failure->code))
         client_release(connection);
+    else if (answered)
+        client_keep(connection);
     else
         client_lost(connection, failure, false);
 }
@@ -105,8 +108,12 @@ static void take_login(void *data, Raftkv__V1__Response **response, const struct
     struct connection *connection = data;
 
     connection->logs_in = false;
-    if (failure)
+    if (failure) {
         login_failed(connection, failure, *response != NULL);
+        return;
+    }
+    connection->login_id = connection->next_id;
+    connection->client->failed_logins = 0;
 }
 
 /* Earlier releases of raftkvctl made the byte order mark of a file part of a new password. */
@@ -151,8 +158,8 @@ static void send_probe(struct connection *connection) {
 }
 
 void connection_log_in(struct connection *connection) {
-    connection->accepts_passwords = connection->tls != NULL;
-    if (!connection->client->user)
+    connection->accepts_passwords |= connection->tls != NULL;
+    if (!connection->client->user || connection->logs_in || connection->login_id)
         return;
     if (connection->accepts_passwords)
         send_login(connection);

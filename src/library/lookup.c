@@ -12,6 +12,7 @@
 struct lookup {
     atomic_uint owners; /* the client and the thread; the last one frees it */
     int event;
+    pid_t process;
     struct host_addresses found;
     atomic_bool ended; /* set after `found` is written */
 };
@@ -42,6 +43,7 @@ int lookup_new(const char *host, struct lookup **ret, int *ret_fd) {
     lookup = xcalloc(1, sizeof *lookup);
     lookup->owners = 2;
     lookup->event = event;
+    lookup->process = getpid();
     r = resolver_start(host, on_resolved, lookup);
     if (r < 0) {
         lookup->owners = 1;
@@ -51,6 +53,10 @@ int lookup_new(const char *host, struct lookup **ret, int *ret_fd) {
     *ret = lookup;
     *ret_fd = event;
     return 0;
+}
+
+bool lookup_is_inherited(const struct lookup *lookup) {
+    return lookup->process != getpid();
 }
 
 const struct host_addresses *lookup_result(const struct lookup *lookup) {

@@ -73,12 +73,13 @@ static void take_members(void *data, Raftkv__V1__Response **response,
         members_learn(connection, (*response)->members);
 }
 
-void members_ask(struct connection *connection, uint32_t timeout_ms, call_taker take) {
+struct raftkv_pending *members_ask(struct connection *connection, uint32_t timeout_ms,
+                                   call_taker take) {
     Raftkv__V1__MembersRequest body = RAFTKV__V1__MEMBERS_REQUEST__INIT;
 
     body.stale = true;
-    connection_ask(connection, REQUEST_OF(MEMBERS, members, &body), timeout_ms,
-                   (struct receiver){.take = take, .data = connection});
+    return connection_ask(connection, REQUEST_OF(MEMBERS, members, &body), timeout_ms,
+                          (struct receiver){.take = take, .data = connection});
 }
 
 void members_check(struct connection *connection) {

@@ -1,293 +1,208 @@
 /*
- * search: finds the node for new calls. Attempts overlap, so an endpoint that is silent or hung
- * delays the next one only briefly (RFC 8305, section 5).
+ * search: starts attempts while the client needs a node. They overlap, so a candidate that is
+ * silent or hung does not keep the client from the others (RFC 8305, section 5).
  *
- * 1. The endpoint that was tried least recently is dialed. The next one follows when an attempt
- *    fails, or after a short delay.
- * 2. A new connection is on trial: it asks for the members, and carries no password or call. The
- *    answer shows that the node runs, and to which cluster it belongs. Addresses are reused, and
- *    one such as 127.0.0.1 means another node on each machine.
- * 3. If the last node was silent or had no leader, the new one must also confirm a leader. Both
- *    questions share one round trip.
- * 4. The first connection to pass becomes the current one, and the other attempts are cancelled.
- *
- * Attempts to the same address overlap too, unless it is known to be a member's: a load balancer
- * may choose another node each time.
- *
- * With only one endpoint, the trial is just the TLS handshake, if any, until a node has been
- * silent.
+ * candidates.c has their order, pace.c the time between them, and trial.c picks the winner.
  */
-#include <string.h>
-#include <sys/param.h>
-
-#include "base/saved_endpoints.h"
 #include "library/client.h"
 
 enum {
-    /* How long an attempt runs before the next one starts. */
-    PREFERRED_DELAY_MS = 750,
-    FIRST_DELAY_MS = 250,
-    FURTHER_DELAY_MS = 100,
-    URGENT_DELAY_MS = 50, /* after a failed health check, which has taken half of the time */
-
-    /* The same for the next attempt to the same address. */
-    PROXY_DELAY_MS = 250,
-    UNKNOWN_DELAY_MS = 500, /* it is more likely a distant or busy node */
-
-    TRIAL_MS = 2000,             /* doubled after each of the first two failures */
-    LEADERLESS_ATTEMPTS_MAX = 3, /* replaces ATTEMPTS_MAX while the current node answers */
+    PREFERRED_DELAY_MS = 750, /* how long the preferred endpoint is the only one */
     REFRESH_MS = 1000,
 };
 
-static void stop_dials(struct endpoint *endpoint) {
-    for (size_t i = 0; i < ATTEMPTS_MAX; i++)
-        dial_stop(&endpoint->dials[i]);
+/* ---- who needs a node ---- */
+
+enum demand { DEMAND_NONE, DEMAND_WATCHES, DEMAND_CALLS };
+
+static void add_demand(enum demand *demand, const struct call_list *list) {
+    const struct raftkv_pending *call;
+
+    for (call = TAILQ_FIRST(list); call && *demand != DEMAND_CALLS; call = TAILQ_NEXT(call, entry))
+        if (call->retry != RETRY_NEVER && !call->is_rest)
+            *demand = call_is_running_watch(call) ? DEMAND_WATCHES : DEMAND_CALLS;
 }
 
-void search_stop(struct raftkv_client *client) {
-    struct connection *connection, *next;
-    struct endpoint *endpoint;
+static enum demand find_demand(const struct raftkv_client *client) {
+    const struct connection *connection;
+    enum demand demand = DEMAND_NONE;
 
-    client->seeks_leader = false;
-    client->preferred = NULL;
-    client->attempt_at = client->refresh_at = 0;
-    TAILQ_FOREACH(endpoint, &client->endpoints, entry) {
-        stop_dials(endpoint);
-    }
-    for (connection = TAILQ_FIRST(&client->connections); connection; connection = next) {
-        next = TAILQ_NEXT(connection, entry);
-        if (connection->on_trial)
-            client_close(connection);
-    }
-}
-
-static void adopt(struct connection *connection) {
-    struct raftkv_client *client = connection->client;
-    struct endpoint *endpoint = endpoints_find(client, connection->address);
-
-    if (endpoint)
-        endpoint->tried = ++client->attempts; /* when it fails, all others come first */
-    connection->on_trial = connection->awaits_handshake = false;
-    search_stop(client);
-    client->current = connection;
-    connection_log_in(connection);
-}
-
-/* ---- the trial ---- */
-
-static void take_leader(void *data, Raftkv__V1__Response **response,
-                        const struct failure *failure) {
-    struct connection *connection = data;
-
-    (void)response;
-    connection->awaits_leader = false;
-    if (!connection->on_trial || !connection->is_accepted)
-        return;
-    /* A node without a leader is better than none, but no better than the current one. */
-    if (!leader_is_confirmed(failure) && connection->client->current) {
-        client_lost(connection, failure, true);
-        return;
-    }
-    client_evacuate(connection->client);
-    adopt(connection);
-}
-
-static bool needs_leader(const struct raftkv_client *client) {
-    return client->seeks_leader && endpoints_count(client) > 1;
-}
-
-static void ask_for_leader(struct connection *connection) {
-    if (!connection->awaits_leader)
-        connection_ask_for_leader(connection, take_leader);
-    connection->awaits_leader = true;
-}
-
-static bool all_others_have_failed(const struct endpoint *endpoint) {
-    const struct endpoint *other;
-
-    TAILQ_FOREACH(other, &endpoint->client->endpoints, entry) {
-        if (other != endpoint && other->origin != ORIGIN_NONE && other->failures == 0)
-            return false;
-    }
-    return true;
-}
-
-/* A restore gives the cluster a new id. So another cluster is accepted at an address that the user
- * has chosen, but only when the known cluster cannot be reached. */
-static bool is_acceptable(const struct connection *connection, const Raftkv__V1__Response *response,
-                          const struct failure *failure) {
-    const struct raftkv_client *client = connection->client;
-    const struct endpoint *endpoint = endpoints_find(client, connection->address);
-
-    if (client->cluster_id == 0 ||
-        (!failure && response->members->cluster_id == client->cluster_id))
-        return true;
-    return endpoint && endpoint->origin >= ORIGIN_SAVED &&
-           (needs_login(failure) || (!client->current && all_others_have_failed(endpoint)));
-}
-
-static void take_members(void *data, Raftkv__V1__Response **response,
-                         const struct failure *failure) {
-    struct connection *connection = data;
-    struct failure foreign = {0};
-
-    if (!connection->on_trial)
-        return;
-    if (!*response) {
-        connection_time_out(connection);
-        return;
-    }
-    if (!is_acceptable(connection, *response, failure)) {
-        failure_set(&foreign, ERROR_UNAVAILABLE, "%s is not known to be in the same cluster.",
-                    connection->address);
-        connection->stage = STAGE_CLUSTER;
-        client_lost(connection, &foreign, true);
-        return;
-    }
-    if (!failure)
-        members_learn(connection, (*response)->members);
-    connection->is_accepted = true;
-    if (needs_leader(connection->client))
-        ask_for_leader(connection);
-    else
-        adopt(connection);
-}
-
-static void begin_trial(struct connection *connection, const struct endpoint *endpoint) {
-    const struct raftkv_client *client = connection->client;
-
-    connection->on_trial = true;
-    if (endpoint->origin != ORIGIN_GIVEN || endpoints_count(client) > 1 || client->seeks_leader) {
-        members_ask(connection, (uint32_t)TRIAL_MS << MIN(endpoint->failures, 2), take_members);
-        if (needs_leader(client))
-            ask_for_leader(connection);
-    } else if (connection->tls) {
-        connection->awaits_handshake = true;
-    } else {
-        adopt(connection);
-    }
-}
-
-void search_check_handshakes(struct raftkv_client *client) {
-    struct connection *connection;
-
+    if (client->current && !client->seeks_leader)
+        return DEMAND_NONE;
+    /* By the time of the next renewal, the nodes may have long queues. */
+    if (sessions_any_alive(client))
+        return DEMAND_CALLS;
+    add_demand(&demand, &client->waiting);
+    if (!client->seeks_leader)
+        return demand;
+    /* Calls that have to stay with a silent node count too; see client_evacuate(). */
+    add_demand(&demand, &client->delayed);
     TAILQ_FOREACH(connection, &client->connections, entry) {
-        if (connection->awaits_handshake && tls_is_open(connection->tls)) {
-            adopt(connection);
+        add_demand(&demand, &connection->output);
+        add_demand(&demand, &connection->sent);
+        add_demand(&demand, &connection->watches);
+    }
+    return demand;
+}
+
+static enum pace choose_pace(const struct raftkv_client *client, enum demand demand) {
+    if (client->seeks_leader)
+        return demand == DEMAND_CALLS ? PACE_URGENT : PACE_NORMAL;
+    return demand == DEMAND_CALLS ? PACE_NORMAL : PACE_PATIENT;
+}
+
+/* ---- attempts ---- */
+
+/* At the limit, the newest attempt gives way. The older ones keep their places in the queues. */
+static void make_room(const struct candidate *candidate) {
+    struct connection *connection;
+    size_t count = 0;
+
+    TAILQ_FOREACH(connection, &candidate->endpoint->client->connections, entry) {
+        if (connection_is_attempt(connection) &&
+            socket_addresses_equal(&connection->peer, &candidate->address) &&
+            ++count == ATTEMPTS_MAX) {
+            client_close(connection);
             return;
         }
     }
 }
 
-static void on_dialled(struct dial *dial, int fd, const char *reason) {
-    struct endpoint *endpoint = dial->data;
-    struct raftkv_client *client = endpoint->client;
+static void on_dialled(struct dial *dial, int result) {
+    struct candidate *candidate = dial->data;
+    const struct endpoint *endpoint = candidate->endpoint;
     struct connection *connection = NULL;
     struct failure failure = {0};
 
-    if (fd < 0)
-        failure_set(&failure, ERROR_UNAVAILABLE, "%s: %s.", endpoint->address, reason);
+    if (result < 0)
+        failure_set(&failure, ERROR_UNAVAILABLE, "%s: %s.", endpoint->address, strerror(-result));
     else
-        connection = connection_new(client, fd, endpoint->address, &failure);
+        connection = connection_new(endpoint->client, result, endpoint->address, &failure);
     if (!connection) {
-        stop_dials(endpoint); /* their timeouts would count against later calls */
-        client_dial_failed(dial, fd < 0 ? STAGE_DIAL : STAGE_TLS, &failure);
+        candidate_stop_dials(candidate); /* their timeouts would count against later calls */
+        client_dial_failed(candidate, result < 0 ? STAGE_DIAL : STAGE_TLS, &failure);
         return;
     }
-    TAILQ_INSERT_TAIL(&client->connections, connection, entry);
-    begin_trial(connection, endpoint);
+    make_room(candidate);
+    connection->peer = candidate->address;
+    TAILQ_INSERT_TAIL(&endpoint->client->connections, connection, entry);
+    trial_begin(connection);
 }
 
-/* ---- attempts ---- */
+/* See client_keep(). One with watches may have been left because it has room for no more. */
+static struct connection *find_kept(const struct candidate *candidate, uint64_t now) {
+    struct connection *connection;
 
-static size_t attempts_allowed(const struct endpoint *endpoint) {
-    const struct raftkv_client *client = endpoint->client;
-
-    if (!client->members)
-        return client->current || endpoint->origin == ORIGIN_NONE ? 1 : ATTEMPTS_MAX;
-    if (endpoint_list_has(client->members, endpoint->address))
-        return 1;
-    return client->current ? LEADERLESS_ATTEMPTS_MAX : ATTEMPTS_MAX;
-}
-
-/* Returns the dial for another attempt, or NULL if there is no room for one. */
-static struct dial *find_dial(struct endpoint *endpoint) {
-    struct dial *idle = NULL;
-
-    if (endpoint_count_dials(endpoint) + endpoint_count_connections(endpoint) >=
-        attempts_allowed(endpoint))
-        return NULL;
-    for (struct dial *dial = endpoint->dials; dial < endpoint->dials + ATTEMPTS_MAX; dial++) {
-        if (dial->lookup) /* one thread is enough for a slow resolver */
-            return dial->done ? NULL : dial;
-        if (!dial->done)
-            idle = dial;
+    TAILQ_FOREACH(connection, &candidate->endpoint->client->connections, entry) {
+        if (connection->kept_until > now && !connection->on_trial && !connection->abandoned &&
+            TAILQ_EMPTY(&connection->watches) &&
+            socket_addresses_equal(&connection->peer, &candidate->address))
+            return connection;
     }
-    return idle;
+    return NULL;
 }
 
-static struct endpoint *choose(struct raftkv_client *client, uint64_t now) {
-    struct endpoint *endpoint, *chosen = NULL;
-
-    TAILQ_FOREACH(endpoint, &client->endpoints, entry) {
-        /* While there is a current node, each failed health check permits one round. */
-        if (endpoint->origin == ORIGIN_NONE || !find_dial(endpoint) ||
-            (client->current && endpoint->failures > 0))
+static void start_dial(struct candidate *candidate) {
+    for (struct dial *dial = candidate->dials; dial < candidate->dials + ATTEMPTS_MAX; dial++) {
+        if (dial->done)
             continue;
-        if (endpoint->retry_at > now)
-            loop_wake(&client->loop, endpoint->retry_at);
-        else if (!chosen || endpoint->tried < chosen->tried)
-            chosen = endpoint;
+        dial->data = candidate;
+        dial_address(dial, &candidate->endpoint->client->loop, &candidate->address, on_dialled);
+        return;
+    }
+}
+
+static void attempt(struct candidate *candidate, uint64_t now) {
+    struct raftkv_client *client = candidate->endpoint->client;
+    struct connection *kept = find_kept(candidate, now);
+
+    candidate->tried = candidates_next_number(client);
+    client->jitter_percent = jitter(100);
+    if (kept)
+        trial_begin(kept);
+    else if (candidate_is_resolved(candidate))
+        start_dial(candidate);
+    else
+        name_look_up(candidate->endpoint);
+    loop_wake(&client->loop, 0); /* to schedule the next one */
+}
+
+static bool is_due(struct raftkv_client *client, uint64_t when, uint64_t now) {
+    if (when > now)
+        loop_wake(&client->loop, when);
+    return when <= now;
+}
+
+static bool is_available(const struct candidate *candidate, enum pace pace, uint64_t now) {
+    const struct endpoint *endpoint = candidate->endpoint;
+    struct raftkv_client *client = endpoint->client;
+
+    /* While there is a current node, each failed health check permits one round. */
+    if (endpoint->origin == ORIGIN_NONE || (client->current && candidate->failures > 0))
+        return false;
+    if (!candidate_is_resolved(candidate) && endpoint->lookup)
+        return candidate->failures == 0 && name_awaited_until(endpoint) > now;
+    return is_due(client, candidate->retry_at, now) &&
+           is_due(client, pace_next_attempt_at(candidate, pace), now);
+}
+
+static struct candidate *choose(const struct raftkv_client *client, enum pace pace, uint64_t now) {
+    struct candidate *chosen = NULL;
+
+    CANDIDATES_EACH(candidate, client) {
+        if (is_available(candidate, pace, now) && (!chosen || candidate->tried < chosen->tried))
+            chosen = candidate;
     }
     return chosen;
 }
 
-static void attempt(struct endpoint *endpoint, uint64_t now, uint64_t delay) {
-    struct raftkv_client *client = endpoint->client;
-    struct dial *dial = find_dial(endpoint);
+/* Dials all addresses of the preferred endpoint. Returns false while its lookup is awaited. */
+static bool attempt_preferred(struct raftkv_client *client, uint64_t now) {
+    struct endpoint *endpoint = client->preferred;
 
-    endpoint->tried = ++client->attempts;
-    endpoint->retry_at = now + (client->members ? PROXY_DELAY_MS : UNKNOWN_DELAY_MS);
-    client->attempt_at = now + delay;
-    loop_wake(&client->loop, client->attempt_at);
-    dial->data = endpoint;
-    dial_address(dial, &client->loop, endpoint->address, on_dialled);
-}
-
-/* Calls that have to stay with a silent node count too; see client_evacuate(). */
-static bool is_needed(const struct raftkv_client *client) {
-    if (client->seeks_leader)
-        return client->calls > 0;
-    return !client->current && !TAILQ_EMPTY(&client->waiting);
+    if (endpoint->name && endpoint->lookup_at == 0)
+        name_look_up(endpoint);
+    if (endpoint->lookup && candidate_unresolved(endpoint))
+        return is_due(client, name_awaited_until(endpoint), now);
+    client->preferred = NULL;
+    CANDIDATES_EACH(candidate, client) {
+        if (candidate->endpoint != endpoint || !candidate_is_resolved(candidate) ||
+            pace_next_attempt_at(candidate, PACE_NORMAL) > now)
+            continue;
+        attempt(candidate, now);
+        client->attempt_at = now + PREFERRED_DELAY_MS;
+    }
+    return true;
 }
 
 void search_turn(struct raftkv_client *client, uint64_t now) {
-    struct endpoint *endpoint = TAKE(client->preferred);
+    enum demand demand = find_demand(client);
+    enum pace pace = choose_pace(client, demand);
+    struct candidate *candidate;
 
-    if (endpoint && find_dial(endpoint))
-        attempt(endpoint, now, PREFERRED_DELAY_MS);
-    if (!is_needed(client))
+    if (client->current)
+        names_refresh(client, false, now);
+    if ((client->preferred && !attempt_preferred(client, now)) || demand == DEMAND_NONE)
         return;
-    if (client->attempt_at > now) {
-        loop_wake(&client->loop, client->attempt_at);
+    trials_ask_again(client, now);
+    if (!is_due(client, client->attempt_at, now))
         return;
-    }
     if (client->refresh_at <= now) {
         client->refresh_at = now + REFRESH_MS;
         endpoints_refresh(client);
+        names_refresh(client, true, now);
     }
-    endpoint = choose(client, now);
-    if (endpoint && client->seeks_leader)
-        attempt(endpoint, now, URGENT_DELAY_MS);
-    else if (endpoint)
-        attempt(endpoint, now, client->attempt_at == 0 ? FIRST_DELAY_MS : FURTHER_DELAY_MS);
+    loop_wake(&client->loop, client->refresh_at);
+    if (!is_due(client, pace_next_attempt(client, pace), now))
+        return;
+    candidate = choose(client, pace, now);
+    if (candidate && is_due(client, name_awaited_until(candidate->endpoint), now))
+        attempt(candidate, now);
 }
 
 void search_woken(struct raftkv_client *client) {
-    struct endpoint *endpoint;
-
-    TAILQ_FOREACH(endpoint, &client->endpoints, entry) {
+    CANDIDATES_EACH(candidate, client) {
         for (size_t i = 0; i < ATTEMPTS_MAX; i++)
-            dial_woken(&endpoint->dials[i]);
+            dial_woken(&candidate->dials[i]);
     }
 }

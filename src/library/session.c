@@ -197,8 +197,12 @@ static void reconnect_at_once(const struct raftkv_session *session, const struct
     bool was_asked = client->current && client->current->login_started <= client->sent_at;
 
     if (!client->reached_node)
-        endpoints_forget_failures(client);
-    else if (was_asked && loop_now() - client->sent_at >= renewal_timeout(session) / 2)
+        candidates_forget_failures(client);
+    else if (!was_asked || loop_now() - client->sent_at < renewal_timeout(session) / 2)
+        return;
+    else if (client->current->heard <= client->sent_at)
+        client_suspect(client->current, failure);
+    else
         client_abandon(client->current, failure);
 }
 
@@ -336,6 +340,16 @@ void sessions_turn(struct raftkv_client *client, uint64_t now) {
     if (client->sessions_at <= now)
         check_all(client, now);
     loop_wake(&client->loop, client->sessions_at);
+}
+
+bool sessions_any_alive(const struct raftkv_client *client) {
+    const struct raftkv_session *session;
+
+    LIST_FOREACH(session, &client->sessions, entry) {
+        if (session->state == RAFTKV_SESSION_ALIVE)
+            return true;
+    }
+    return false;
 }
 
 /* ---- overdue renewals ---- */

@@ -106,7 +106,7 @@ static void take_events(struct raftkv_pending *call, Raftkv__V1__Response *respo
 
     watch->no_leader = changes->no_leader;
     /* The health check looks for a node that has one. */
-    if (watch->no_leader && endpoints_count(call->client) > 1)
+    if (watch->no_leader && candidates_count(call->client) > 1)
         call->connection->check_due = true;
     call->tries = 0;
     call->give_up = GIVE_UP_AT_DEADLINE;
@@ -209,7 +209,7 @@ static bool watch_missed(struct raftkv_pending *call) {
 
     if (watch->limit_ms > 0 && call->deadline == LOOP_NEVER)
         call_set_deadline(call, loop_now() + watch->limit_ms);
-    if (++watch->missed < endpoints_count(call->client) || !watch->compacted.code)
+    if (++watch->missed < candidates_count(call->client) || !watch->compacted.code)
         return false;
     call->reached_node = true;
     client_call_fail(call, &watch->compacted);

@@ -241,7 +241,9 @@ def test_a_node_that_hangs_is_left(scripted):
     hangs, other = scripted([changes(5), HANG], [COMPACTED]), scripted([changes(6, b"a"), COMPACTED])
     result = watch(hangs, other)
     assert result.stdout == "6\tput\ta\n" and result.returncode == 21
-    assert [request.WhichOneof("body") for request in hangs.requests] == ["watch", "verify_leader", "watch"]
+    kinds = [request.WhichOneof("body") for request in hangs.requests]
+    # The silent connection is kept ready, in case its node was only busy.
+    assert kinds == ["watch", "verify_leader", "unwatch", "verify_leader", "watch"]
 
 
 def test_a_node_that_reports_no_leader_is_left(scripted):

@@ -1,0 +1,106 @@
+/*
+ * pace: when a further attempt may start beside those that are unanswered.
+ *
+ * The kernel accepts connections for a hung node as it does for one with a long queue of
+ * handshakes. Further attempts get past the first, but add to the load of the second. So the delay
+ * grows with the number of unanswered attempts, and two facts each shorten it: the last node has
+ * gone silent or lost its leader, and more than running watches are waiting.
+ */
+#include <sys/param.h>
+
+#include "library/client.h"
+
+/* Milliseconds after one unanswered attempt, multiplied by `factor` for each further one. */
+struct delay {
+    uint32_t first, factor, max;
+};
+
+static const struct {
+    uint32_t after_loss; /* lets the clients with calls and leases into the nodes' queues first */
+    struct delay other_address;
+    struct delay same_address; /* a load balancer may choose another node each time */
+} paces[] = {
+    [PACE_PATIENT] = {100, {1000, 4, 8000}, {1500, 5, 30000}},
+    [PACE_NORMAL] = {0, {250, 2, 500}, {400, 2, 4000}},
+    [PACE_URGENT] = {0, {50, 1, 50}, {250, 1, 250}},
+};
+
+/* This joins the same queue, and helps only if something in between has lost the connection. */
+static const struct delay same_member = {30000, 2, 120000};
+
+/* A dial that is not accepted costs no node anything. */
+enum { FIRST_DIAL_MS = 250, FURTHER_DIAL_MS = 100 };
+
+/* A node that was only busy will probably fall silent again, and so will the others. */
+enum { AFTER_RECOVERY_MS = 8000 };
+
+struct unanswered {
+    size_t count;
+    uint64_t since; /* of the newest */
+};
+
+static void add(struct unanswered *all, uint64_t since) {
+    all->count++;
+    all->since = MAX(all->since, since);
+}
+
+static void add_dials(struct unanswered *all, const struct candidate *candidate) {
+    for (size_t i = 0; i < ATTEMPTS_MAX; i++)
+        if (candidate->dials[i].done)
+            add(all, candidate->dials[i].started);
+}
+
+static uint64_t after(const struct raftkv_client *client, uint64_t since, uint32_t delay) {
+    return since ? since + delay * client->jitter_percent / 100 : 0;
+}
+
+static uint32_t grow(struct delay delay, size_t count) {
+    uint32_t result = delay.first;
+
+    for (size_t i = 1; i < count; i++)
+        result = MIN(result * delay.factor, delay.max);
+    return result;
+}
+
+uint64_t pace_next_attempt(const struct raftkv_client *client, enum pace pace) {
+    const struct delay delay = paces[pace].other_address;
+    struct unanswered dials = {0}, accepted = {0};
+    const struct connection *connection;
+    uint64_t due = after(client, client->lost_at, paces[pace].after_loss);
+
+    if (client->seeks_leader && pace != PACE_URGENT)
+        due = MAX(due, after(client, client->recovered_at, AFTER_RECOVERY_MS));
+    CANDIDATES_EACH(candidate, client) {
+        add_dials(&dials, candidate);
+    }
+    TAILQ_FOREACH(connection, &client->connections, entry) {
+        if (connection_is_attempt(connection) && !connection->trial.lacks_leader)
+            add(&accepted, MAX(connection->heard, connection->trial.started));
+    }
+    due = MAX(due, after(client, dials.since,
+                         MIN(delay.first, dials.count > 1 ? FURTHER_DIAL_MS : FIRST_DIAL_MS)));
+    return MAX(due, after(client, accepted.since, grow(delay, accepted.count)));
+}
+
+uint64_t pace_next_attempt_at(const struct candidate *candidate, enum pace pace) {
+    const struct raftkv_client *client = candidate->endpoint->client;
+    bool is_one_node = client->members ? candidates_have_member(client, &candidate->address)
+                                       : client->current != NULL;
+    const struct connection *connection;
+    struct unanswered all = {0};
+    uint32_t delay;
+
+    add_dials(&all, candidate);
+    if (all.count == ATTEMPTS_MAX)
+        return LOOP_NEVER;
+    TAILQ_FOREACH(connection, &client->connections, entry) {
+        if (!socket_addresses_equal(&connection->peer, &candidate->address))
+            continue;
+        if (is_one_node && connection == client->current)
+            return LOOP_NEVER;
+        if (connection_is_attempt(connection))
+            add(&all, MAX(connection->trial.started, is_one_node ? connection->heard : 0));
+    }
+    delay = grow(is_one_node ? same_member : paces[pace].same_address, all.count);
+    return after(client, all.since, all.count < ATTEMPTS_MAX ? delay : MAX(delay, OVERDUE_MS));
+}

@@ -1,0 +1,204 @@
+/*
+ * trial: decides which connection becomes the current one.
+ *
+ * 1. A connection on trial asks for the members, and gets no password or call. The answer shows
+ * that the node runs, and to which cluster it belongs. Addresses are reused, and one such as
+ * 127.0.0.1 means another node on each machine.
+ * 2. If the last node was silent or had no leader, the new one must also confirm a leader. Both
+ *    questions share one round trip, and the second is repeated until it does.
+ * 3. The first connection to pass becomes the current one, and the other attempts are cancelled.
+ *
+ * A trial has no timeout, because a new connection would start at the end of a busy node's queue.
+ * With only one candidate, it is just the TLS handshake, if any, until a node has been silent.
+ */
+#include "library/client.h"
+
+enum {
+    QUESTION_INTERVAL_MS = 500,
+    HOPELESS_MS = 60 * 1000, /* of a handshake; calls that do not wait for nodes then fail */
+};
+
+static void end(struct connection *connection) {
+    raftkv_pending_cancel(connection->trial.members);
+    raftkv_pending_cancel(connection->trial.leader);
+    if (connection->trial.is_overdue)
+        connection_probe_machine(connection, false);
+    connection->trial = (struct trial){0};
+    connection->on_trial = false;
+}
+
+void trials_stop(struct raftkv_client *client) {
+    struct connection *connection;
+
+    client->seeks_leader = false;
+    client->preferred = NULL;
+    client->attempt_at = client->refresh_at = client->lost_at = 0;
+    CANDIDATES_EACH(candidate, client) {
+        candidate_stop_dials(candidate);
+    }
+    TAILQ_FOREACH(connection, &client->connections, entry) {
+        end(connection);
+    }
+}
+
+/* The other attempts continue if this node is only better than none. */
+static void adopt(struct connection *connection, bool is_good) {
+    struct raftkv_client *client = connection->client;
+
+    end(connection);
+    if (is_good)
+        trials_stop(client);
+    candidates_put_last(connection);
+    client->current = connection;
+    connection->abandoned = false;
+    connection->kept_until = 0;
+    connection->checked_at = loop_now();
+    connection_log_in(connection);
+}
+
+static void take_leader(void *data, Raftkv__V1__Response **response,
+                        const struct failure *failure) {
+    struct connection *connection = data;
+
+    (void)response;
+    connection->trial.leader = NULL;
+    if (!connection->on_trial || !connection->trial.is_accepted)
+        return;
+    connection->trial.lacks_leader = !leader_is_confirmed(failure);
+    if (connection->trial.lacks_leader && connection->client->current)
+        return;
+    connection->abandoned = false;
+    client_evacuate(connection->client);
+    adopt(connection, leader_is_confirmed(failure));
+}
+
+static bool needs_leader(const struct raftkv_client *client) {
+    return client->seeks_leader && candidates_count(client) > 1;
+}
+
+static void ask_for_leader(struct connection *connection) {
+    if (connection->trial.leader)
+        return;
+    connection->trial.leader = connection_ask_for_leader(connection, take_leader);
+    connection->trial.ask_at = loop_now() + QUESTION_INTERVAL_MS;
+}
+
+static bool all_others_have_failed(const struct connection *connection) {
+    CANDIDATES_EACH(other, connection->client) {
+        const struct connection *attempt = candidate_attempt(other);
+
+        if (other->endpoint->origin != ORIGIN_NONE && other->failures == 0 &&
+            !socket_addresses_equal(&other->address, &connection->peer) &&
+            !(attempt && attempt->trial.is_overdue))
+            return false;
+    }
+    return true;
+}
+
+/* A restore gives the cluster a new id. So another cluster is accepted at an address that the user
+ * has chosen, but only when the known cluster cannot be reached. While a name is being looked up,
+ * its old addresses may belong to somebody else. */
+static bool is_acceptable(const struct connection *connection, const Raftkv__V1__Response *response,
+                          const struct failure *failure) {
+    const struct raftkv_client *client = connection->client;
+    const struct candidate *candidate = candidate_of(connection);
+
+    if (client->cluster_id == 0 ||
+        (!failure && response->members->cluster_id == client->cluster_id))
+        return true;
+    return candidate && candidate->endpoint->origin >= ORIGIN_SAVED &&
+           (needs_login(failure) || (!client->current && !candidate->endpoint->lookup &&
+                                     all_others_have_failed(connection)));
+}
+
+static void take_members(void *data, Raftkv__V1__Response **response,
+                         const struct failure *failure) {
+    struct connection *connection = data;
+    struct failure foreign = {0};
+
+    connection->trial.members = NULL;
+    if (!connection->on_trial)
+        return;
+    if (!*response) {
+        client_lost(connection, failure, false);
+        return;
+    }
+    if (!is_acceptable(connection, *response, failure)) {
+        failure_set(&foreign, ERROR_UNAVAILABLE, "%s is not known to be in the same cluster.",
+                    connection->address);
+        connection->stage = STAGE_CLUSTER;
+        client_lost(connection, &foreign, false);
+        return;
+    }
+    if (!failure)
+        members_learn(connection, (*response)->members);
+    if (connection->abandoned)
+        connection->client->recovered_at = loop_now();
+    connection->trial.is_accepted = true;
+    if (needs_leader(connection->client))
+        ask_for_leader(connection);
+    else
+        adopt(connection, connection->kept_until == 0);
+}
+
+static bool has_no_alternative(const struct connection *connection) {
+    const struct raftkv_client *client = connection->client;
+    const struct endpoint *endpoint = endpoints_find(client, connection->address);
+
+    return endpoint && endpoint->origin == ORIGIN_GIVEN && !endpoint->lookup &&
+           candidates_count(client) == 1 && !client->seeks_leader;
+}
+
+void trial_begin(struct connection *connection) {
+    uint64_t now = loop_now();
+
+    connection->on_trial = true;
+    connection->trial = (struct trial){.started = now, .report_at = now + OVERDUE_MS};
+    if (has_no_alternative(connection)) {
+        connection->trial.awaits_handshake = true;
+        return;
+    }
+    connection->trial.members = members_ask(connection, CALL_WITHOUT_TIMEOUT, take_members);
+    if (needs_leader(connection->client))
+        ask_for_leader(connection);
+}
+
+/* Gives the waiting calls an error to report. The attempt continues. */
+static void report_silence(struct connection *connection, uint64_t now) {
+    struct trial *trial = &connection->trial;
+
+    if (trial->report_at <= now) {
+        client_attempt_is_overdue(connection,
+                                  trial->is_overdue && connection_in_handshake(connection));
+        connection_probe_machine(connection, true);
+        trial->is_overdue = true;
+        trial->report_at = now + HOPELESS_MS;
+    }
+    loop_wake(&connection->client->loop, trial->report_at);
+}
+
+void trials_turn(struct raftkv_client *client, uint64_t now) {
+    struct connection *connection;
+
+    TAILQ_FOREACH(connection, &client->connections, entry) {
+        if (connection->trial.is_wanted)
+            trial_begin(connection);
+        if (connection->trial.awaits_handshake && !connection_in_handshake(connection))
+            adopt(connection, true);
+        else if (connection_is_attempt(connection) && !connection->trial.is_accepted)
+            report_silence(connection, now);
+    }
+}
+
+void trials_ask_again(struct raftkv_client *client, uint64_t now) {
+    struct connection *connection;
+
+    TAILQ_FOREACH(connection, &client->connections, entry) {
+        if (!connection->trial.is_accepted)
+            continue;
+        if (connection->trial.ask_at <= now)
+            ask_for_leader(connection);
+        else
+            loop_wake(&client->loop, connection->trial.ask_at);
+    }
+}
