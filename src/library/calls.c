@@ -8,6 +8,7 @@
 enum {
     ANSWER_MARGIN_MAX_MS = 500,
     RETRY_DELAY_MAX_MS = 1000,
+    LOGINS_MAX = 5, /* for one call */
 };
 
 static const struct call_hooks no_hooks;
@@ -323,6 +324,19 @@ static bool is_final(struct raftkv_pending *call, const Raftkv__V1__Error *error
     return call->refusals >= candidates_count(call->client);
 }
 
+/* Setting a password ends the user's logins, even if it is the same as before. Returns true if the
+ * call is retried after a new one. If that is refused, login.c fails the call. */
+static bool retry_after_login(struct raftkv_pending *call, const struct failure *failure) {
+    struct connection *connection = call->connection;
+
+    if (failure->code != ERROR_UNAUTHENTICATED || failure->outcome_unknown || !call->client->user ||
+        call->kind == RAFTKV__V1__REQUEST__BODY_AUTHENTICATE)
+        return false;
+    if (connection->login_id && call->id >= connection->login_id)
+        connection->login_is_outdated = true;
+    return call->retry != RETRY_NEVER && call->logins++ < LOGINS_MAX && try_again(call, failure);
+}
+
 /* Returns true if it has ended the call and consumed the response, or false if the call is
  * retried. */
 static bool take_failure(struct raftkv_pending *call, Raftkv__V1__Response *response) {
@@ -336,6 +350,8 @@ static bool take_failure(struct raftkv_pending *call, Raftkv__V1__Response *resp
     call->reached_node = true;
     if (call->retry == RETRY_ALWAYS)
         call->outcome_unknown |= failure.outcome_unknown;
+    if (retry_after_login(call, &failure))
+        return false;
     says_nothing = nothing_happened(&failure) ||
                    (call->retry == RETRY_ALWAYS && failure.outcome_unknown) ||
                    (failure.code == ERROR_TIMEOUT && call->deadline == LOOP_NEVER);

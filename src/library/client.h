@@ -101,6 +101,7 @@ struct raftkv_pending {
     uint64_t margin; /* milliseconds reserved for the response to arrive */
     size_t refusals; /* consecutive responses from nodes not worth retrying */
     unsigned tries;
+    unsigned logins;        /* consecutive tries that were refused for an outdated login */
     bool reached_node;      /* the last try did, even if the node refused it */
     bool outcome_unknown;   /* an earlier try may have taken effect */
     struct failure *reason; /* why the last try failed; NULL during the first */
@@ -199,6 +200,7 @@ struct connection {
     bool logs_in;           /* a login or its probe is in flight, ... */
     uint64_t login_started; /* ... since this time */
     uint64_t login_id;      /* calls from this id on were sent as the user; 0: not logged in */
+    bool login_is_outdated; /* it is repeated before the next call */
     bool accepts_passwords; /* it has TLS, or the probe succeeded */
 };
 

@@ -6,6 +6,7 @@
  *    not. Nodes that do not recognize a probe answer in the same way.
  * 2. The real login follows. Calls wait for it, except that public ones overtake a slow login: it
  *    needs a leader, and `status` is most useful when there is none.
+ * 3. If the node stops accepting the login, it is repeated on the same connection.
  *
  * A client without a user probes before the first call that contains a password.
  */
@@ -190,6 +191,11 @@ static struct raftkv_pending *next_public_call(struct connection *connection) {
 struct raftkv_pending *login_next_call(struct connection *connection) {
     struct raftkv_pending *call = TAILQ_FIRST(&connection->client->waiting);
 
+    if (call && connection->login_is_outdated) {
+        connection->login_is_outdated = false;
+        connection->login_id = connection->members_at = 0;
+        connection_log_in(connection);
+    }
     if (call && call->has_password && !connection->accepts_passwords && !connection->logs_in)
         send_probe(connection);
     return connection->logs_in ? next_public_call(connection) : call;

@@ -108,7 +108,7 @@ static void take_events(struct raftkv_pending *call, Raftkv__V1__Response *respo
     /* The health check looks for a node that has one. */
     if (watch->no_leader && candidates_count(call->client) > 1)
         call->connection->check_due = true;
-    call->tries = 0;
+    call->tries = call->logins = 0;
     call->give_up = GIVE_UP_AT_DEADLINE;
     call->deadline = LOOP_NEVER; /* it applied only to the first response */
     watch->missed = 0;
