@@ -80,6 +80,7 @@ static void on_turned(struct loop *loop) {
 
     do {
         calls_deliver(client);
+        watches_turn(client, now);
         sessions_turn(client, now);
         locks_turn(client);
     } while (!TAILQ_EMPTY(&client->ended));
@@ -126,6 +127,7 @@ int raftkv_client_new(struct raftkv_client **ret, const char *endpoints) {
     TAILQ_INIT(&client->ended);
     TAILQ_INIT(&client->locks);
     list_init(&client->due_locks);
+    list_init(&client->unserved_watches);
     client->deadline = LOOP_NEVER;
     client->timeout_ms = TIMEOUT_DEFAULT_MS;
     client->follow_members = true;

@@ -238,10 +238,11 @@ struct raftkv_client {
     struct call_list ended;   /* their callbacks are called at the end of the turn */
     size_t calls;
     size_t calls_bytes;
-    uint64_t deadline; /* no call has an earlier one */
-    uint64_t sent_at;  /* of the call whose receiver is running */
-    bool reached_node; /* of the same call */
-    uint64_t revision; /* of the same call, if it is a watch */
+    uint64_t deadline;            /* no call has an earlier one */
+    uint64_t sent_at;             /* of the call whose receiver is running */
+    bool reached_node;            /* of the same call */
+    uint64_t revision;            /* of the same call, if it is a watch */
+    struct list unserved_watches; /* see watches_turn(); the oldest is first */
     LIST_HEAD(, raftkv_session) sessions;
     LIST_HEAD(, raftkv_mirror) mirrors;
     TAILQ_HEAD(, raftkv_lock) locks;
@@ -525,7 +526,9 @@ bool probe_permits(struct connection *connection, const struct raftkv_pending *c
 
 /* ---- watch.c ---- */
 
-/* Whether its node has reported that it has no leader. */
+/* Call in each turn: reports the watches that no node has served for some time. */
+void watches_turn(struct raftkv_client *client, uint64_t now);
+/* Whether it has no node, or one without a leader. */
 bool watch_no_leader(const struct raftkv_pending *call);
 
 /* ---- session.c ---- */

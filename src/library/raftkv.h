@@ -380,8 +380,8 @@ uint64_t raftkv_answer_time(const struct raftkv_answer *answer, size_t number);
 /* For a watch: more events of the last event's revision may follow. For a range delete: it had more
  * keys than could be counted in time. For an encoded request: another answer follows. */
 int raftkv_answer_has_more(const struct raftkv_answer *answer);
-/* For a watch: its node has no leader, so changes may be delayed. The watch stays open, and gets an
- * answer whenever this flag changes. */
+/* For a watch: its node has no leader, or it has had no node for 5 s, so changes may be delayed.
+ * The watch stays open, and gets an answer whenever this flag changes. */
 int raftkv_answer_no_leader(const struct raftkv_answer *answer);
 /* Each returns the element with this index, starting at 0, or NULL after the last one. Items are
  * what was read or, for a put or delete with RAFTKV_PREVIOUS, what it replaced. */
@@ -516,8 +516,8 @@ const struct raftkv_item *raftkv_mirror_next(const struct raftkv_mirror *mirror,
 const struct raftkv_item *raftkv_mirror_oldest(const struct raftkv_mirror *mirror);
 /* Why the mirror has failed; NULL if it has not. */
 const struct raftkv_failure *raftkv_mirror_failure(const struct raftkv_mirror *mirror);
-/* Whether its node has no leader, so that the copy may be out of date. No callback announces this.
- */
+/* Whether its node has no leader, or it has had no node for 5 s, so that the copy may be out of
+ * date. No callback announces this. */
 int raftkv_mirror_no_leader(const struct raftkv_mirror *mirror);
 
 #ifdef __cplusplus

@@ -8,8 +8,13 @@
 
 /* A leader refuses a future revision at once; any other node waits for it first. */
 enum { REFUSED_AT_ONCE_MS = 1000 };
+/* Longer than a change of nodes, which the program need not know about. */
+enum { UNSERVED_MS = 5000 };
 
 struct watch {
+    struct raftkv_pending *call;
+    struct list unserved; /* of client->unserved_watches */
+    uint64_t report_at;   /* while it is in that list */
     struct position position;
     size_t missed;            /* consecutive endpoints that failed */
     struct failure compacted; /* the Compacted error of one of them, if any */
@@ -21,7 +26,20 @@ struct watch {
 };
 
 static void watch_free(struct raftkv_pending *call) {
-    free(call->owner);
+    struct watch *watch = call->owner;
+
+    list_remove(&watch->unserved);
+    free(watch);
+}
+
+static void note_unserved(struct watch *watch) {
+    struct raftkv_client *client = watch->call->client;
+
+    if (!list_empty(&watch->unserved))
+        return;
+    watch->report_at = loop_now() + UNSERVED_MS;
+    list_append(&client->unserved_watches, &watch->unserved);
+    loop_wake(&client->loop, watch->report_at);
 }
 
 void watch_set_limit(struct raftkv_pending *call, uint32_t milliseconds) {
@@ -104,6 +122,7 @@ static void take_events(struct raftkv_pending *call, Raftkv__V1__Response *respo
     bool leader_changed = watch->no_leader != !!changes->no_leader;
     bool requested = take_progress(call, changes);
 
+    list_remove(&watch->unserved);
     watch->no_leader = changes->no_leader;
     /* The health check looks for a node that has one. */
     if (watch->no_leader && candidates_count(call->client) > 1)
@@ -121,7 +140,7 @@ static void take_events(struct raftkv_pending *call, Raftkv__V1__Response *respo
     response_release(response);
 }
 
-/* Reports what the node would have reported if the watch had started there. May end the watch. */
+/* Reports what a node without a leader would report. May end the watch. */
 static void report_no_leader(struct raftkv_pending *call) {
     Raftkv__V1__WatchResponse body = RAFTKV__V1__WATCH_RESPONSE__INIT;
     Raftkv__V1__Response *response;
@@ -131,15 +150,30 @@ static void report_no_leader(struct raftkv_pending *call) {
     const char *reason;
     size_t size;
 
-    if (watch->no_leader || watch->position.next == 0)
+    if (watch->no_leader)
         return;
     body.no_leader = watch->no_leader = true;
+    if (watch->position.next == 0)
+        return; /* programs take the first answer as the start of the watch */
     body.revision = watch_revision(call);
     body.more = watch->position.partly == watch->position.next;
     packed = pack(&RESPONSE_OF(WATCH, watch, &body)->base, 0, &size);
     response = response_unpack(packed, size, &reason);
     receiver_give(&receiver, &response, NULL);
     response_release(response);
+}
+
+void watches_turn(struct raftkv_client *client, uint64_t now) {
+    while (!list_empty(&client->unserved_watches)) {
+        struct watch *watch = container_of(client->unserved_watches.next, struct watch, unserved);
+
+        if (watch->report_at > now) {
+            loop_wake(&client->loop, watch->report_at);
+            return;
+        }
+        list_remove(&watch->unserved);
+        report_no_leader(watch->call);
+    }
 }
 
 /* A watch that waits for nodes has its revision from the cluster, so only the leader may call that
@@ -174,6 +208,7 @@ static bool watch_answered(struct raftkv_pending *call, Raftkv__V1__Response *re
         take_events(call, response);
         return true;
     }
+    note_unserved(watch);
     failure_of(&failure, response->error);
     position_skip(&watch->position, response->error->resume_revision);
     if (is_node_behind(call, response->error)) {
@@ -207,6 +242,7 @@ static bool watch_answered(struct raftkv_pending *call, Raftkv__V1__Response *re
 static bool watch_missed(struct raftkv_pending *call) {
     struct watch *watch = call->owner;
 
+    note_unserved(watch);
     if (watch->limit_ms > 0 && call->deadline == LOOP_NEVER)
         call_set_deadline(call, loop_now() + watch->limit_ms);
     if (++watch->missed < candidates_count(call->client) || !watch->compacted.code)
@@ -252,8 +288,12 @@ void watch_begin(struct raftkv_pending *call) {
         .cancelled = watch_end,
         .freed = watch_free,
     };
+    struct watch *watch = xcalloc(1, sizeof *watch);
 
+    watch->call = call;
+    list_init(&watch->unserved);
+    note_unserved(watch);
     call->hooks = &hooks;
-    call->owner = xcalloc(1, sizeof(struct watch));
+    call->owner = watch;
     call->streams = true;
 }

@@ -78,7 +78,8 @@ void follow_report_leader(bool *reported, bool no_leader) {
     if (*reported == no_leader)
         return;
     *reported = no_leader;
-    fputs(no_leader ? "raftkvctl: warning: the node has no leader; changes may be delayed.\n"
+    fputs(no_leader ? "raftkvctl: warning: the node has no leader or cannot be reached; changes "
+                      "may be delayed.\n"
                     : "raftkvctl: a leader is available again.\n",
           stderr);
 }
