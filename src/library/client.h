@@ -180,6 +180,7 @@ struct connection {
     bool probing;      /* for its exact version */
     struct buffer input;
     uint64_t heard;         /* when data last arrived, or a full socket drained */
+    uint64_t receipt_at;    /* of the last receipt; 0: a large request was answered since */
     uint64_t served_at;     /* when a call that needs a leader last succeeded */
     uint64_t checked_at;    /* when the last leader check ended */
     uint64_t check_started; /* when the check in flight started; 0: none */
@@ -402,6 +403,8 @@ void client_attempt_is_overdue(const struct connection *connection, bool is_hope
 void client_abandon(struct connection *connection, const struct failure *failure);
 /* The same for a silent node, which may only be busy. It competes with the new attempts. */
 void client_suspect(struct connection *connection, const struct failure *failure);
+/* Moves renewals that wait behind a slow upload to a new connection. */
+void client_divert_renewals(struct connection *connection, const struct failure *failure);
 /* A better node was found: stops waiting for those that could not confirm a leader. */
 void client_evacuate(struct raftkv_client *client);
 /* The client has moved to another cluster: fails the watches that count in the old revisions. */

@@ -10,6 +10,7 @@
 #include "base/limits.h"
 #include "base/varint.h"
 #include "library/client.h"
+#include "proto/receipts.h"
 
 enum {
     PAUSE_MS = 100,
@@ -93,6 +94,8 @@ static void write_head(struct raftkv_pending *call) {
     }
     at = put_field(at, 2, timeout_for_node(call->deadline));
     at = put_field(at, 1, call->id);
+    if (call->size >= RECEIPT_REQUEST_MIN)
+        at = memcpy(at - RECEIPT_MARK_SIZE, RECEIPT_MARK, RECEIPT_MARK_SIZE);
     size = (size_t)(body - at) + call->size;
     at -= 4;
     for (int i = 0; i < 4; i++)
@@ -250,12 +253,16 @@ static void take_response(struct connection *connection, const uint8_t *data, si
         return;
     }
     call = find(connection, response->id);
+    if (call && call->size >= RECEIPT_REQUEST_MIN)
+        connection->receipt_at = 0;
     if (call && call_answered(call, response))
         return;
     if (call)
         refuse_answer(connection, "It does not match the request.");
     else if (response->id == 0)
         take_last_word(connection, response);
+    else if (response->id == RECEIPT_ID)
+        connection->receipt_at = connection->heard;
     /* Otherwise its call has already ended. */
     response_release(response);
 }

@@ -161,6 +161,22 @@ void client_suspect(struct connection *connection, const struct failure *failure
     client_abandon(connection, failure);
 }
 
+void client_divert_renewals(struct connection *connection, const struct failure *failure) {
+    struct call_list *const lists[] = {&connection->sent, &connection->output};
+
+    for (size_t i = 0; i < 2; i++) {
+        struct raftkv_pending *call, *next;
+
+        for (call = TAILQ_FIRST(lists[i]); call; call = next) {
+            next = TAILQ_NEXT(call, entry);
+            if (call->is_rest || call->kind != RAFTKV__V1__REQUEST__BODY_RENEW_LEASES)
+                continue;
+            client_release(connection);
+            call_lost(call, failure, true);
+        }
+    }
+}
+
 /* A write without a session cannot move, and would block its program for the whole timeout. */
 static void limit_writes(struct call_list *list) {
     struct raftkv_pending *call;

@@ -13,6 +13,7 @@
 enum {
     ANSWER_MS = 500,   /* an unanswered request triggers a check after this */
     SILENCE_MS = 1500, /* the same for a connection with only watches */
+    RECEIPT_MS = 2000, /* an upload counts as moving for this long after a receipt */
 };
 
 /* The bytes in the socket that are unread (SIOCINQ) or unacknowledged (SIOCOUTQ). */
@@ -39,7 +40,13 @@ static void take_answer(void *data, Raftkv__V1__Response **response,
 
     connection->check_started = 0;
     connection->checked_at = loop_now();
-    if (connection->source.fd < 0 || (!*response && is_transferring(connection, was_silent)))
+    if (connection->source.fd < 0)
+        return;
+    if (!*response && connection->receipt_at + RECEIPT_MS > connection->checked_at) {
+        client_divert_renewals(connection, failure);
+        return;
+    }
+    if (!*response && is_transferring(connection, was_silent))
         return;
     if (leader_is_confirmed(failure) || (!*response && has_served)) {
         if (client->current == connection && client->seeks_leader)

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "base/without_const.h"
 #include "net/caller.h"
+#include "proto/receipts.h"
 #include "proto/requests.h"
 #include "service/auth/callers.h"
 #include "service/watch/watcher.h"
@@ -357,11 +358,27 @@ static void on_frame(struct connection *connection, const uint8_t *data, size_t 
         connection_pause(connection);
 }
 
+static void send_receipt(struct client_session *session) {
+    struct connection *connection = &session->connection;
+    const struct buffer *frame = &connection->reader.held;
+    Raftkv__V1__Response receipt = RAFTKV__V1__RESPONSE__INIT;
+    uint64_t now = uv_now(connection->network->loop);
+
+    if (now < session->receipt_at || connection->paused || connection_pending(connection) > 0 ||
+        frame->size < FRAME_HEADER_SIZE + RECEIPT_MARK_SIZE ||
+        memcmp(frame->data + FRAME_HEADER_SIZE, RECEIPT_MARK, RECEIPT_MARK_SIZE) != 0)
+        return;
+    session->receipt_at = now + RECEIPT_INTERVAL_MS;
+    receipt.id = RECEIPT_ID;
+    connection_send(connection, &receipt.base);
+}
+
 static void on_holds_input(struct connection *connection) {
     struct client_session *session = container_of(connection, struct client_session, connection);
     struct account *account;
     const char *name;
 
+    send_receipt(session);
     if (!session->identified)
         identify(session);
     name = callers_account(session->sessions->service, &session->asker);

@@ -42,6 +42,7 @@ struct client_session {
     bool identified;         /* the asker is known, as far as he is */
     struct watcher *watcher; /* NULL: it has had no watches yet */
     size_t watch_keys;       /* in the watch requests of this turn of the loop */
+    uint64_t receipt_at;     /* when the next receipt may be sent */
     struct deadline grace;   /* active while a distrusted client waits for its last responses */
     bool ended;              /* the connection is being finished or closed */
     enum port_admission admission;
