@@ -41,7 +41,7 @@ TESTS_OF = {
     "src/daemon/tools": ["cluster/recovery/test_disaster", "cluster/recovery/test_salvage"],
     "src/etcd_command": ["cluster/daemon/test_etcd", "etcd/test_etcd_", "etcd/test_snapshot_command"],
     "src/kv": ["cluster/keys/", "sim/"],
-    "src/library": ["cluster/interfaces/test_library"],
+    "src/library": ["cluster/interfaces/test_library", "cluster/interfaces/test_client_networks"],
     "src/metrics": ["cluster/daemon/test_metrics"],
     "src/net": ["cluster/load/test_backpressure", "cluster/daemon/test_listening"],
     "src/net/http": ["cluster/interfaces/test_http", "cluster/interfaces/test_rpc"],

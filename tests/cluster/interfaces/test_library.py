@@ -358,6 +358,10 @@ def test_only_the_process_that_runs_the_client_releases_its_locks(cluster: Clust
     hold(cluster, scenario)
 
 
+def test_locks_do_not_slow_down_the_loop(cluster: Cluster) -> None:
+    hold(cluster, "many-locks")
+
+
 def test_callbacks_may_free_anything(cluster: Cluster) -> None:
     hold(cluster, "callbacks-free")
 

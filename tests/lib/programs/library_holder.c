@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 #define EXPECT(condition) expect(condition, #condition, __LINE__)
@@ -217,6 +218,49 @@ static void lost_in_backlog(void) {
     EXPECT(callbacks < BACKLOG);
 }
 
+/* ---- many locks ---- */
+
+/* The least CPU time of several rounds, which leaves out the turns that have work. */
+static clock_t cost_of_turns(void) {
+    clock_t least = 0;
+
+    for (int round = 0; round < 10; round++) {
+        clock_t began = clock(), cost;
+
+        for (int i = 0; i < 500; i++)
+            EXPECT(raftkv_client_process(client) == 0);
+        cost = clock() - began;
+        if (round == 0 || cost < least)
+            least = cost;
+    }
+    return least;
+}
+
+static void count_held(void *data, struct raftkv_lock *lock, int state) {
+    (void)data;
+    (void)lock;
+    EXPECT(state == RAFTKV_LOCK_HELD);
+    callbacks++;
+}
+
+static void many_locks(void) {
+    enum { LOCKS = 1000 };
+    struct raftkv_session *session = long_session();
+    clock_t with_one;
+    char name[32];
+
+    acquire(session);
+    with_one = cost_of_turns();
+    for (int i = 0; i < LOCKS; i++) {
+        snprintf(name, sizeof name, "many/%d", i);
+        raftkv_lock_new(session, name, raftkv_text(""), count_held, NULL);
+    }
+    while (callbacks < LOCKS)
+        EXPECT(raftkv_client_wait(client, -1) == 0);
+    EXPECT(cost_of_turns() < 10 * with_one);
+    put(client, "many"); /* the node has read all watches, so it also reads the revocation */
+}
+
 int main(int argc, char **argv) {
     static const struct {
         const char *name;
@@ -225,6 +269,7 @@ int main(int argc, char **argv) {
         {"child-frees", child_frees},       {"child-takes-over", child_takes_over},
         {"callbacks-free", callbacks_free}, {"slow-watches", slow_watches},
         {"slow-mirror", slow_mirror},       {"lost-in-backlog", lost_in_backlog},
+        {"many-locks", many_locks},
     };
     size_t i = 0;
 

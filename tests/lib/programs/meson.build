@@ -15,6 +15,14 @@ executable(
   include_directories: include_directories('../../../src/library'),
 )
 
+# For test_client_networks.py.
+executable(
+  'library-resident',
+  'library_resident.c',
+  link_with: libraftkv,
+  include_directories: include_directories('../../../src/library'),
+)
+
 # For test_wrong_clocks.py.
 shared_module('wrong-clock', 'wrong_clock.c', name_prefix: '')
 
