@@ -10,20 +10,19 @@ from pathlib import Path
 from sides import Result, Side
 
 GOPATH = Path("/usr/share/gocode")
-SOURCE = Path(__file__).with_name("go-bench.go")
 
 
 @cache
-def program(build: Path) -> Path:
-    built = build / "bench/go-bench"
-    if built.exists() and built.stat().st_mtime > SOURCE.stat().st_mtime:
+def program(build: Path, name: str = "go-bench") -> Path:
+    file, built = Path(__file__).with_name(f"{name}.go"), build / "bench" / name
+    if built.exists() and built.stat().st_mtime > file.stat().st_mtime:
         return built
-    source = SOURCE.read_text()
+    source = file.read_text()
     if not (GOPATH / "src/go.etcd.io/etcd/client/v3").exists():  # etcd 3.4, in Debian 12
         source = source.replace("etcd/client/v3", "etcd/clientv3")
     built.with_suffix(".go").write_text(source)
     variables = {**os.environ, "GO111MODULE": "off", "GOPATH": str(GOPATH)}
-    command = ["go", "build", "-ldflags=-s -w", SOURCE.name]
+    command = ["go", "build", "-ldflags=-s -w", file.name]
     subprocess.run(command, cwd=built.parent, env=variables, check=True)
     return built
 

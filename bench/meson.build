@@ -20,6 +20,17 @@ executable('floor', 'floor.c')
 # For the scenario slow-disk of compare; not installed.
 shared_module('slow-disk', 'slow_disk.c', name_prefix: '')
 
+# For fleet; not installed.
+if not portable
+  executable(
+    'fleet-clients',
+    'fleet-clients.c',
+    link_with: libraftkv,
+    include_directories: include_directories('../src/library'),
+  )
+  shared_module('slow-handshake', 'slow_handshake.c', name_prefix: '')
+endif
+
 # For copies; not installed.
 count_copies = shared_module('count-copies', 'count_copies.c', name_prefix: '', c_args: '-fno-builtin')
 

@@ -1,14 +1,17 @@
-"""Many agents, watches and roles on one node."""
+"""Many agents, watches and roles on one node, and many clients that reconnect at once."""
 
+import json
 import resource
 import socket
+import subprocess
 from contextlib import ExitStack
+from pathlib import Path
 
 import pytest
 
 from lib.client import Refused
-from lib.cluster import RAFTKVCTL, free_port, run
-from lib.waiting import LIMIT, PATIENT, SANITIZED
+from lib.cluster import BUILD, RAFTKVCTL, environment, free_port, run
+from lib.waiting import LIMIT, PATIENT, SANITIZED, wait_until
 
 TOKEN = "raftkv-token-" + "5e" * 32
 
@@ -26,6 +29,45 @@ def node(make_cluster):
         client.call("set_user", user=dict(name="agent", roles=["all"]), password=TOKEN)
         client.call("set_role", role=dict(name="all", administer=True))
     return node
+
+
+def test_a_fleet_comes_back_after_restarts(directory):
+    """The benchmark's other goals depend on the load of the machine."""
+    record = directory / "rows"
+    record.touch()
+    result = run(
+        Path(__file__).parents[3] / "bench/fleet", f"--build={BUILD}", f"--directory={directory}",
+        "--clients=50", "--locks=5", "--ttl=60", "--slow-handshakes=100", "--same-order", "--pause=0",
+        f"--limit={LIMIT}", f"--record={record}",
+        timeout=10 * LIMIT, variables={"PYTHONDONTWRITEBYTECODE": "1"},
+    )  # fmt: skip
+    print(result.stdout, result.stderr)
+    rows = [json.loads(line)["figures"] for line in record.read_text().splitlines()]
+    assert len(rows) == 4
+    total = {name: sum(row[name] for row in rows) for name in rows[0]}
+    assert total["not back"] == total["events lost"] == total["locks lost"] == 0
+    assert 50 <= total["handshakes"] <= 3 * 50 * len(rows)
+
+
+def test_the_clients_of_a_stopped_node_spread_over_the_members(make_cluster):
+    cluster = make_cluster(3, PATIENT)
+    *others, given = cluster.nodes
+    command = [BUILD / "bench/fleet-clients", "80", "0", "0", given.client_address]
+
+    def all_have(counter):
+        print(file=fleet.stdin, flush=True)
+        return set(fleet.stdout.readline().split()[::4]) == {counter}
+
+    def connections(node):
+        return Path("/proc/net/tcp").read_text().count(f":{node.client_port:04X} 01 ")
+
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
+    with subprocess.Popen(command, env=environment(), **pipes) as fleet:
+        wait_until("all watches have started", lambda: all_have("0"))
+        given.stop()
+        cluster.put(others[0], b"counter", b"x")
+        wait_until("all watches have resumed", lambda: all_have("1"))
+        assert min(map(connections, others)) >= 5
 
 
 @pytest.mark.long
