@@ -70,19 +70,26 @@ If memory runs out, the library calls *abort*(3).
 # ENDPOINTS
 
 While a majority of the cluster serves and the client can reach it, the client keeps its sessions, locks and watches, and its requests
-work again within 3 s of a failure. That assumes the default election timeout, and a TTL of at least 10 s.
+work again within 3 s of a failure. That assumes the default election timeout, and a TTL of at least 10 s. It takes
+longer if the nodes are busy, as when thousands of clients connect at once.
 
 A client has one list of endpoints: those that it was given, and the members of their cluster, which it learns while it is in use.
-*raftkv_client_set_follow_members*() turns the learning off. It dials them in order, starting the next attempt when one fails or after
-at most 0.25 s, and uses the node that answers first. A node of another cluster is used only if its address was given and all others
-have failed, as after a restore. If all attempts fail, the most specific error is reported, such as a TLS error rather than a refused
-connection.
+*raftkv_client_set_follow_members*() turns the learning off. It dials the given ones in order and the others in random order, and uses
+the node that answers first. A node of another cluster is used only if its address was given and all others have failed, as after a
+restore. If all attempts fail, the most specific error is reported, such as a TLS error rather than a refused connection.
 
-An address that is not known to be a member's may be a load balancer, so it is dialed again while earlier attempts are unanswered.
+The next attempt starts when one fails, or after about 0.25 s. Earlier ones continue, and the delay grows with their number. It is
+longer for a client that has only watches. An address that is not known to be a member's may be a load balancer, so it is dialed again
+while earlier attempts are unanswered.
+
+Every address of a host name is tried. Names are looked up in advance, and again when the client needs another node. While a lookup
+hangs or fails, the client uses the addresses that it had.
+
 When a client that follows the members moves to another cluster, its watches fail with Compacted, and its mirrors reload.
 
 If a request is unanswered for 0.5 s, or a watch is silent for 1.5 s, the node has 1 s to confirm its leader. Otherwise the client
 moves to a node that can. A write without a session cannot move with it, and fails soon afterwards with Timeout and _outcome_unknown_.
+A large request on a slow link stays for as long as it keeps arriving; through a proxy, that needs a node of version 0.6.0 or later.
 
 For a program that must also start after the original machines are gone, pass NULL as the endpoints. The list then has 127.0.0.1:4711,
 followed by the addresses that *raftkvctl*(1) keeps current in _client.conf_ or _members_, next to the client's _ca.crt_; see
@@ -101,7 +108,8 @@ The files are read for each new connection, so a renewed certificate needs no re
 
 If the cluster has roles, the certificate identifies the user. With *raftkv_client_set_user*(), the client instead logs in on each
 connection with a password or token. Without TLS, the library first checks that the node accepts passwords on that connection.
-If it does not, requests fail and the password is not sent.
+If it does not, requests fail and the password is not sent. When the password is set again, the client logs in again, and requests
+fail with Unauthenticated only if it has changed.
 
 # EVENT LOOPS
 
@@ -140,7 +148,8 @@ if (raftkv_mirror_wait(rooms, -1) == 0)
 		printf("%.*s\\n", (int)item->key.size, (const char *)item->key.data);
 ```
 
-While the node has no leader, changes may be delayed. *raftkv_answer_no_leader*() and *raftkv_mirror_no_leader*() report this.
+While the node has no leader, changes may be delayed. *raftkv_answer_no_leader*() and *raftkv_mirror_no_leader*() report this, and
+also that a watch or mirror that has started has had no node for 5 s.
 
 *raftkv_pending_request_progress*() makes a watch report at once up to which revision it is complete.
 
