@@ -84,9 +84,8 @@ def test_one_silent_endpoint_costs_no_lock(cluster: Cluster, proxies: list[Proxy
     subprocess.run(["mkfifo", directory / "fifo"], check=True)
     with Program(directory, "holder", RAFTKVCTL, *words) as holder:
         waits_for(cluster, "locks/silent/", 1)
-        proxies[0].passes.clear()
-        before = proxies[1].connections
-        wait_until("it is renewed elsewhere", lambda: proxies[1].connections > before)
+        wait_until("it has closed its other attempts", lambda: not all(one.sockets for one in proxies[:2]))
+        max(proxies, key=lambda proxy: len(proxy.sockets)).passes.clear()
         end = time.monotonic() + 9  # the lease's TTL
         wait_until("its time is over", lambda: time.monotonic() > end)
         (directory / "fifo").write_text("done\n")
