@@ -291,6 +291,7 @@ To change a member's addresses, see *Members* in *raftkv*(7).
 	The maximum total size of the current keys and values, without their history; 0 sets no limit. A write that would grow the
 	data beyond it fails with NoSpace. The alarm _quota-near_ is raised at 80%. With _EtcdLifecycle_=yes, the quota is not
 	enforced while the data is already larger. The leader's setting decides about writes, so use the same value on all nodes.
+	Locks and elections have a reserve of 1/32 of the quota, from 16K to 16M. It comes on top, except with _EtcdLifecycle_=yes.
 	Takes a size from 0 to 1T. Default: _0_.
 	Changes take effect on reload.
 

@@ -217,8 +217,9 @@ void service_set_doors(struct service *service, service_doors doors, void *data)
 /* Raises an alarm with a short message, such as "low disk space", or clears it (NULL). The message
  * is copied, and public: it must not contain keys or user names. Logging is left to the caller. */
 void service_set_alarm(struct service *service, enum alarm alarm, const char *message);
-/* Sets Command.quota for the writes that this node proposes once all members understand it. */
-void service_set_data_quota(struct service *service, uint64_t bytes);
+/* Sets Command.quota for the writes that this node proposes once all members understand it. The
+ * reserve for locks comes on top of `bytes`, unless they include it. */
+void service_set_data_quota(struct service *service, uint64_t bytes, bool includes_reserve);
 struct signer;
 /* Lets the node issue certificates. The signer may be NULL, and must live until it is replaced. */
 void service_set_signer(struct service *service, const struct signer *signer);

@@ -66,7 +66,7 @@ foreach name : [
   'raft/promotion', 'raft/repairing', 'raft/space', 'raft/withdrawal', 'raft/write',
   'node/peers/repair_replies', 'node/repair/start', 'node/repair/steps', 'node/storage/scrubbing', 'store/repair/set_aside',
   'service/core/read_queue', 'service/core/flow_control', 'service/core/forward', 'service/core/known_roles', 'service/core/pinning',
-  'service/condition', 'service/core/read_batch', 'service/core/reader_lanes',
+  'service/condition', 'service/core/data_limit', 'service/core/read_batch', 'service/core/reader_lanes',
   'service/core/read_index', 'service/core/stream', 'service/core/write_queue', 'service/inspect/hash',
   'service/history/clock', 'service/history/execute_changes',
   'service/lease/permission', 'service/lease/checkpoints', 'service/lease/execute_leases', 'service/lease/lease', 'service/monitor/collect',
@@ -459,10 +459,14 @@ test('finds-clock-gain-ignored', test_clocks, args: ['1', '30', 'clock-gain-igno
 test_quotas = executable(
   'test_quotas',
   'quotas.c',
-  objects: lib_defects.extract_objects('../../src/kv/apply.c'),
+  objects: lib_defects.extract_objects('../../src/kv/apply.c', '../../src/service/core/data_limit.c'),
   kwargs: scenario_options,
 )
 test('quotas', test_quotas, args: ['1', '10'], suite: 'sim', timeout: 300)
+# Locks get no reserve. Symptom: a lock is refused at the quota.
+test('finds-quota-refuses-locks', test_quotas, args: ['1', '3', 'quota-refuses-locks'], suite: ['sim', 'without-sanitizers'], timeout: 300)
+# The reserve is counted from the present size. Symptom: the data exceeds every limit.
+test('finds-lock-reserve-grows', test_quotas, args: ['1', '10', 'lock-reserve-grows'], suite: ['sim', 'without-sanitizers'], timeout: 300)
 # Above the quota, a put of a shorter value is refused too. Symptom: the state differs from the model.
 test('finds-quota-refuses-shrinking', test_quotas, args: ['1', '30', 'quota-refuses-shrinking'], suite: ['sim', 'without-sanitizers'], timeout: 300)
 

@@ -407,17 +407,19 @@ static void continue_delete(uint64_t index, const Raftkv__V1__ContinueDeleteComm
         command->revision, (struct removal_limits){command->keys, command->bytes});
 }
 
-/* The scenario with a quota uses only single puts. */
+/* The scenario with a quota uses only single puts, some with a condition. */
 static bool exceeds_quota(uint64_t index, const Raftkv__V1__Command *command) {
-    const Raftkv__V1__PutCommand *put = command->put;
-    uint64_t before = 0, after = put->key.len + put->value.len;
+    bool is_plain = command->body_case == RAFTKV__V1__COMMAND__BODY_PUT;
+    const Raftkv__V1__PutRequest *put = is_plain ? NULL : command->transaction->operations[0]->put;
+    ProtobufCBinaryData name = is_plain ? command->put->key : put->key;
+    uint64_t before = 0, after = name.len + (is_plain ? command->put->value : put->value).len;
 
     for (unsigned key = 0; key < MODEL_KEYS_MAX; key++) {
         const struct version *version = model_at(key, index - 1);
-        uint64_t bytes = version->exists ? put->key.len + version->value.len : 0;
+        uint64_t bytes = version->exists ? name.len + version->value.len : 0;
 
         before += bytes;
-        after += key == model_key_of(&put->key) ? 0 : bytes;
+        after += key == model_key_of(&name) ? 0 : bytes;
     }
     return after > before && after > command->quota;
 }
@@ -449,7 +451,8 @@ static void run_command(uint64_t index, const Raftkv__V1__Command *command) {
         delete_range(index, command->delete_range, command->whole_ranges);
         break;
     default:
-        if (exceeds_response_limit(index, command))
+        if (exceeds_response_limit(index, command) ||
+            (command->quota > 0 && exceeds_quota(index, command)))
             return;
         run_transaction(index, command);
         break;

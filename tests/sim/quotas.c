@@ -1,7 +1,8 @@
 /*
  * QuotaBytes=, with crashes, pauses, partitions and snapshots. Each member has another quota, so a
  * new leader may find the data above its own. All must apply what the model does, and the data must
- * never exceed the largest quota, however many puts are in flight.
+ * never exceed the largest quota, however many puts are in flight. Later, locks must succeed at
+ * the quota, and must not grow the data beyond their reserve.
  */
 #include "node/storage/storage.h"
 #include "oracle.h"
@@ -9,13 +10,15 @@
 #include "scenario.h"
 
 enum { VOTERS = 3, KEYS = 16, QUOTA_MAX = 6000, ROUNDS = 4 };
+/* The key of a lock follows the others, and has the number of its lease. */
+enum { LOCKS = 24, LOCK_SIZE = 4000, TTL_MS = 3600 * 1000 };
 
-static uint64_t sent, refused;
+static uint64_t sent, refused, size_max = QUOTA_MAX;
 
 void scenario_check(void) {
     for (const struct machine *machine = machines + 1; machine <= machines + VOTERS; machine++)
-        must(!machine->node || state_get_room(machine->node->state).live_bytes <= QUOTA_MAX,
-             "the data of %s exceeds every quota", machine->name);
+        must(!machine->node || state_get_room(machine->node->state).live_bytes <= size_max,
+             "the data of %s exceeds every limit", machine->name);
 }
 
 static void count_refusal(void *data, const Raftkv__V1__Response *response) {
@@ -33,6 +36,28 @@ static void put_some(void) {
     }
 }
 
+static Raftkv__V1__Request *new_lock(unsigned key, uint64_t lease) {
+    Raftkv__V1__Request *request = requests_put(++sent, key, LOCK_SIZE);
+
+    request->put->lease = lease;
+    request->put->only_if = xmalloc(sizeof *request->put->only_if);
+    raftkv__v1__compare__init(request->put->only_if);
+    request->put->only_if->target_case = RAFTKV__V1__COMPARE__TARGET_EXISTS;
+    return request;
+}
+
+static void put_and_lock(void) {
+    unsigned key = KEYS + (unsigned)chance_below(LOCKS);
+    uint64_t lease = chance_one_in(4) ? KEYS : key;
+    Raftkv__V1__Request *request =
+        chance_one_in(4) ? requests_delete(++sent, key) : new_lock(key, lease);
+
+    put_some();
+    if (oracle_leader())
+        scenario_ask(oracle_leader(), request, count_refusal);
+    requests_free(request);
+}
+
 static bool has_refused(void) {
     put_some();
     return refused > 0;
@@ -44,20 +69,47 @@ static void configure(struct machine *machine) {
     machine->quota_bytes = QUOTA_MAX / machine->number;
 }
 
+static void run_round(void (*send)(void)) {
+    for (uint64_t steps = chance_between(10, 60); steps > 0; steps--) {
+        scenario_start_those_due();
+        if (chance_one_in(20))
+            scenario_inject_fault();
+        send();
+        scenario_pass(chance_latency(MS, 200 * MS));
+    }
+    if (oracle_leader())
+        machine_crash(oracle_leader(), "the power fails");
+    scenario_heal();
+    scenario_wait_for(oracle_agree, 120, "the members do not agree");
+}
+
+static void expect_space(void *data, const Raftkv__V1__Response *response) {
+    (void)data;
+    must(!response->error || (int)response->error->code != ERROR_NO_SPACE,
+         "a lock is refused although the reserve has space");
+}
+
+static bool locks_exceed_the_quota(void) {
+    for (unsigned key = KEYS; key < KEYS + 2; key++) {
+        Raftkv__V1__Request *request = new_lock(key, key);
+
+        if (oracle_leader())
+            scenario_ask(oracle_leader(), request, expect_space);
+        requests_free(request);
+    }
+    return oracle_leader() && state_get_room(oracle_leader()->node->state).live_bytes > QUOTA_MAX;
+}
+
 void scenario_run(void) {
     scenario_form_cluster(VOTERS, configure);
+    for (unsigned key = KEYS; key < KEYS + LOCKS; key++)
+        scenario_complete(requests_grant_lease(TTL_MS, key));
     scenario_wait_for(has_refused, 60, "no put is refused");
-    for (unsigned round = 0; round < ROUNDS; round++) {
-        for (uint64_t steps = chance_between(10, 60); steps > 0; steps--) {
-            scenario_start_those_due();
-            if (chance_one_in(20))
-                scenario_inject_fault();
-            put_some();
-            scenario_pass(chance_latency(MS, 200 * MS));
-        }
-        if (oracle_leader())
-            machine_crash(oracle_leader(), "the power fails");
-        scenario_heal();
-        scenario_wait_for(oracle_agree, 120, "the members do not agree");
-    }
+    for (unsigned round = 0; round < ROUNDS; round++)
+        run_round(put_some);
+    /* A leader with a smaller quota may find the data beyond its own reserve. */
+    size_max = 2 * LOCK_RESERVE_MIN;
+    scenario_wait_for(locks_exceed_the_quota, 60, "no lock is granted");
+    for (unsigned round = 0; round < ROUNDS / 2; round++)
+        run_round(put_and_lock);
 }

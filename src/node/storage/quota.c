@@ -50,7 +50,8 @@ void data_quota_applied(struct node *node, const struct service_batch *batch) {
         }
 }
 
-/* No write crosses a quota that is in force, so larger data is older than the quota. */
+/* A quota that spares larger data includes the reserve for locks. No write crosses it while it is
+ * in force, so larger data is older than the quota. */
 static enum quota_level find_level(const struct data_quota *quota, uint64_t size) {
     uint64_t percent = quota->level == QUOTA_AMPLE ? NEAR_PERCENT : NEAR_END_PERCENT;
 
@@ -83,7 +84,8 @@ void data_quota_update(struct node *node) {
     level = find_level(quota, size);
     if (level == QUOTA_REACHED && !service_members_speak(node->service, PROTOCOL_V8))
         level = QUOTA_UNSUPPORTED;
-    service_set_data_quota(node->service, level == QUOTA_SUSPENDED ? 0 : quota->bytes);
+    service_set_data_quota(node->service, level == QUOTA_SUSPENDED ? 0 : quota->bytes,
+                           quota->spares_larger);
     if (level != QUOTA_REACHED)
         quota->refused_bytes = 0;
     if (level != quota->level)

@@ -34,6 +34,7 @@ struct service {
     struct tenants tenants;
     struct quotas quotas;
     uint64_t data_quota; /* see service_set_data_quota() */
+    bool data_quota_includes_reserve;
     const struct identity *identity;
     const struct service_node *node;
     const struct signer *signer; /* NULL: this node cannot sign; a reload replaces it */

@@ -22,6 +22,13 @@ enum request_needs {
     NEEDS_ADMINISTRATOR, /* a user with a role that may administer */
 };
 
+/* Whether a write takes a lock or enters an election, and so may use the reserve of the quota. */
+enum lock_write {
+    LOCK_WRITE_NO,
+    LOCK_WRITE_MAYBE, /* it gets half of the reserve */
+    LOCK_WRITE_YES,
+};
+
 /*
  * How a node handles one kind of request (proto/requests.h). Only body, needs and execute are
  * required. A hook that takes a call must answer it or move it to another phase.
@@ -71,6 +78,7 @@ struct request_handler {
 
     /* ---- execution ---- */
 
+    enum lock_write (*lock_write)(const Raftkv__V1__Request *request);
     /* Runs on the serving leader, or on the receiving node if no leader is needed. */
     void (*execute)(struct call *call);
     /* After read_index_wait(): confirmed() is called if it is set; otherwise `reader` runs. */

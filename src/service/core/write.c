@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "proto/versions.h"
 #include "service/core/core.h"
+#include "service/core/data_limit.h"
 #include "service/core/protocol.h"
 #include "service/core/route.h"
 
@@ -108,10 +109,6 @@ static const struct phase phase_proposed = {
     .activity = proposal_activity,
 };
 
-void service_set_data_quota(struct service *service, uint64_t bytes) {
-    service->data_quota = bytes;
-}
-
 void write_propose(struct call *call, uint8_t *data, size_t size) {
     const struct kv_session_write write = {
         .session = call->request->session,
@@ -134,7 +131,7 @@ void write_propose(struct call *call, uint8_t *data, size_t size) {
         encode_asker(call, access, &data, &size);
     if (call->grows && call->service->data_quota > 0 &&
         service_members_speak(call->service, PROTOCOL_V8))
-        kv_encode_quota(call->service->data_quota, &data, &size);
+        kv_encode_quota(data_limit_of(call), &data, &size);
     if (size > ENTRY_SIZE_MAX) {
         free(data);
         call_fail_with(call, ERROR_TOO_LARGE,

@@ -1,16 +1,21 @@
 """QuotaBytes= and --quota-backend-bytes."""
 
+import json
+from contextlib import closing
+from http.client import HTTPConnection
 from signal import SIGHUP
 
 import pytest
 
 from lib.client import Refused
-from lib.cluster import RAFTKVCTL, run
+from lib.cluster import RAFTKVCTL, free_port, run
 from lib.etcd_command import Member
 from lib.releases import build_release
-from lib.waiting import PATIENT, wait_until
+from lib.waiting import LIMIT, PATIENT, wait_until
 
 WITHOUT_QUOTA = "d694d49f"
+WITHOUT_RESERVE = "8426d4df"
+RESERVE = 16384
 VALUE = bytes(9998)  # 10,000 bytes with its key
 
 
@@ -22,6 +27,16 @@ def fill(client, first, end):
 def assert_is_full(client):
     with pytest.raises(Refused, match="NO_SPACE.*quota"):
         client.put(b"one more", b"")
+
+
+def take_all(client, pattern):
+    """Takes locks whose keys have a number and the lease, until one is refused. Returns their size."""
+    lease = client.call("grant_lease", ttl_ms=3600000).lease
+    with pytest.raises(Refused, match="NO_SPACE"):
+        for number in range(100):
+            key = pattern % (number, lease)
+            client.put(key, bytes(1024 - len(key)), lease=lease, only_if=dict(exists=False))
+    return number * 1024
 
 
 def wait_for_alarm(cluster, name):
@@ -122,6 +137,7 @@ def test_a_reload_stops_a_client_and_lets_it_go_on(make_cluster):
         fill(client, 0, 5)
         reload(1000, "quota-reached")
         assert_is_full(client)
+        assert 0 < take_all(client, b"lock/%d/%d") < RESERVE
         client.put(b"00", b"shorter")
         reload(0, "")
         fill(client, 5, 6)
@@ -145,3 +161,63 @@ def test_the_flag_of_etcd_spares_data_that_is_already_larger(make_cluster):
         assert_is_full(client)
     wait_for_alarm(cluster, "quota-reached")
     assert "NOSPACE" in run("etcdctl", f"--endpoints={node.client_address}", "alarm", "list").stdout
+    with node.client() as client:
+        client.delete(b"02")
+        assert take_all(client, b"lock/%d/%d") == 9 * 1024
+    node.stop()
+    node.start()
+    with node.client() as client:
+        assert_is_full(client)  # the locks have not suspended the quota
+
+
+def test_locks_have_a_bounded_reserve_that_other_writes_cannot_exhaust(make_cluster):
+    etcd = f"127.0.0.1:{free_port()}"
+    node = make_cluster(1, [f"ListenEtcd={etcd}", "[Raft]", "QuotaBytes=30000"]).leader()
+    with node.client() as client:
+        fill(client, 0, 3)
+        lease = client.call("grant_lease", ttl_ms=3600000).lease
+        lock = dict(key=b"lock/%d" % lease, lease=lease, only_if=dict(exists=False))
+        for difference in dict(lease=0), dict(only_if=None), dict(value=bytes(4096)):
+            with pytest.raises(Refused, match="NO_SPACE"):
+                client.call("put", **lock | difference)
+        with pytest.raises(Refused, match="NO_SPACE"):
+            puts = [dict(put=dict(key=lock["key"], lease=lease)), dict(put=dict(key=b"data"))]
+            client.call("transaction", compares=[dict(key=b"data", exists=False)], operations=puts)
+        assert take_all(client, b"event/%d/%d/other") == RESERVE // 2
+        run(RAFTKVCTL, f"--endpoints={node.client_address}", "lock", "job", "--", "true", check=True)
+        run("etcdctl", f"--endpoints={etcd}", "lock", "job", "true", check=True)
+        campaign = json.dumps(dict(name="am9i", lease=lease, value="bWU=")).encode()
+        with closing(HTTPConnection(etcd, timeout=LIMIT)) as connection:
+            connection.request("POST", "/v3/election/campaign", campaign)
+            assert "leader" in json.load(connection.getresponse())
+        assert take_all(client, b"lock/%d/%x") == RESERVE // 2 - 1024
+        assert_is_full(client)
+
+
+def test_a_member_without_the_reserve_applies_locks_alike(make_cluster):
+    cluster = make_cluster(1, ["[Raft]", "QuotaBytes=30000", *PATIENT])
+    old = cluster.make_node()
+    old.program = build_release(WITHOUT_RESERVE) / "src/daemon/raftkvd"
+    old.start()
+    cluster.add(old)
+    with old.client() as client:
+        fill(client, 0, 3)
+        assert take_all(client, b"lock/%d/%d") == RESERVE
+    cluster.wait_until_all_are_equal()
+    with cluster.leader().client() as client:
+        assert not client.status(cluster=True).health.warnings
+        assert client.call("clients").missing_members == [old.name]
+
+
+def test_the_health_names_a_member_with_another_quota(make_cluster):
+    cluster = make_cluster(1, ["[Raft]", "QuotaBytes=30000", *PATIENT])
+    cluster.settings = PATIENT
+    new = cluster.make_node()
+    new.start()
+    cluster.add(new)
+
+    def is_reported():
+        result = run(RAFTKVCTL, f"--endpoints={new.client_address}", "health")
+        return result.returncode == 0 and "different quotas (nodeA: 30000, nodeB: 0)" in result.stderr
+
+    wait_until("the health reports it", is_reported)
