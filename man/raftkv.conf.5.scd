@@ -138,7 +138,8 @@ Changes require a restart, unless the description of the key mentions a reload (
 
 *MaxConnections*=
 	The maximum number of concurrent client connections. The etcd port may have as many again. If the limit of open files
-	is too low for that, the two ports share it, and each may take seven eighths.
+	is too low for that, the two ports share it, and each may take seven eighths. One user can take 95% of the connections,
+	or 90% of a small number; the rest is reserved for other users and administrators.
 	Takes a whole number from 1 to 100000. Default: _15000_.
 	Changes take effect on reload.
 

@@ -15,6 +15,7 @@ struct account {
     struct list link;    /* in accounts->all */
     struct list holders; /* each has a reference */
     size_t held, references;
+    size_t reserved_slots; /* see port_claim() */
 
     /* For the port's owner: bytes of requests that it executes, and requests that wait for them. */
     size_t executing;

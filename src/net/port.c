@@ -1,5 +1,8 @@
 #include "net/port.h"
 
+#include <sys/param.h>
+
+#include "base/check.h"
 #include "base/journal.h"
 #include "base/limits.h"
 #include "base/message_ids.h"
@@ -8,8 +11,12 @@
 enum {
     /* More than the kernel queues for a listener; reached only if listener_shut() had no effect. */
     LAST_ACCEPTED_MAX = 2 * LISTEN_BACKLOG,
-    SILENCE_MS = 60 * 1000, /* between two messages of a kind in the journal */
-    TURNED_AWAY_MAX = 256,  /* connections above the limit that get time to read the reason */
+    SILENCE_MS = 60 * 1000,     /* between two messages of a kind in the journal */
+    TURNED_AWAY_MAX = 256,      /* connections above the limit that get time to read the reason */
+    CANDIDATE_MS = 10 * 1000,   /* to show a user */
+    RESERVE_DIVISOR = 10,       /* of the limit, ... */
+    SMALL_RESERVE = 32,         /* ... but so many slots if they are at most twice that */
+    ADMINISTRATOR_DIVISOR = 16, /* of the reserve */
 };
 
 static bool may_log(const struct port *port, uint64_t *logged) {
@@ -42,33 +49,146 @@ void port_count_input(struct port *port, struct connection *connection,
     holder_assign(&connection->holder, &port->network.accounts.unidentified);
 }
 
-static void log_turned_away(struct port *port) {
+/* ---- the limit on connections ---- */
+
+static size_t remaining(size_t limit, size_t used) {
+    return limit > used ? limit - used : 0;
+}
+
+static size_t free_slots(const struct port *port) {
+    size_t own = remaining(port->max_connections, port->connections);
+
+    return port->budget ? MIN(own, remaining(port->budget->max, port->budget->used)) : own;
+}
+
+static size_t reserve_size(const struct port *port) {
+    size_t part = port->keeps_reserve ? port->max_connections / RESERVE_DIVISOR : 0;
+
+    return MAX(part, MIN(2 * part, SMALL_RESERVE));
+}
+
+static bool has_unreserved_slot(const struct port *port) {
+    return free_slots(port) > remaining(reserve_size(port), port->reserved);
+}
+
+static const char *cause_of_refusal(const struct port *port) {
+    if (free_slots(port) < remaining(port->max_connections, port->connections))
+        return " The limit of open files is reached.";
+    return free_slots(port) > 0 ? " The rest is reserved for other users." : "";
+}
+
+static void count_refusal(struct port *port, const char *name) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_CLIENTS_TURNED_AWAY);
 
+    port->turned_away_ever++;
     if (!may_log(port, &port->turned_away_logged))
         return;
     journal_field(&event, "RAFTKV_CONNECTIONS=%zu", port->connections);
     journal_field(&event, "RAFTKV_PORT=%u", port->listener.port);
     journal_with(LOG_WARNING, event.fields,
-                 "Refusing new clients: %zu connections are open, and MaxConnections= is %u.%s",
-                 port->connections, port->max_connections,
-                 port->connections < port->max_connections ? " The limit of open files is reached."
-                                                           : "");
+                 "Refusing new clients%s%s: %zu connections are open, and MaxConnections= is %u.%s",
+                 name ? " of " : "", name ?: "", port->connections, port->max_connections,
+                 cause_of_refusal(port));
 }
 
-enum port_admission port_admit(struct port *port) {
-    if (port->connections < port->max_connections &&
-        (!port->budget || port->budget->used < port->budget->max)) {
-        port->connections++;
-        if (port->budget)
-            port->budget->used++;
-        port->accepted_ever++;
-        return PORT_ADMITTED;
-    }
-    log_turned_away(port);
-    port->turned_away_ever++;
-    return ++port->turned_away > TURNED_AWAY_MAX ? PORT_OVERRUN : PORT_FULL;
+/* For a slot that is counted in port->turned_away. */
+static void grant(struct port *port, struct port_slot *slot) {
+    list_remove(&slot->link);
+    slot->admission = PORT_ADMITTED;
+    port->turned_away--;
+    port->connections++;
+    if (port->budget)
+        port->budget->used++;
+    port->accepted_ever++;
 }
+
+static void refuse(struct port *port, struct port_slot *slot, enum port_admission admission,
+                   const char *name) {
+    if (slot->admission == PORT_CANDIDATE)
+        count_refusal(port, name);
+    slot->admission = admission;
+    list_remove(&slot->link);
+    if (admission == PORT_FULL)
+        list_append(&port->refused, &slot->link);
+}
+
+static void expire_candidates(struct deadline *deadline) {
+    struct port *port = container_of(deadline, struct port, candidate_deadline);
+    uint64_t now = uv_now(port->network.loop);
+
+    while (!list_empty(&port->candidates)) {
+        struct port_slot *slot = container_of(port->candidates.next, struct port_slot, link);
+
+        if (now < slot->since + CANDIDATE_MS) {
+            deadline_start(&port->network, deadline, slot->since + CANDIDATE_MS - now);
+            return;
+        }
+        if (has_unreserved_slot(port)) {
+            grant(port, slot);
+        } else {
+            refuse(port, slot, PORT_FULL, NULL);
+            port->events->turn_away(slot);
+        }
+    }
+}
+
+/* If the newest were refused instead, leaked connections that stay silent would keep all out. */
+static void close_oldest_without_slot(struct port *port) {
+    struct list *link = list_pop(&port->refused) ?: list_pop(&port->candidates);
+    struct port_slot *slot;
+
+    if (!link)
+        return;
+    slot = container_of(link, struct port_slot, link);
+    refuse(port, slot, PORT_OVERRUN, NULL);
+    port->events->turn_away(slot);
+}
+
+void port_admit(struct port *port, struct port_slot *slot) {
+    bool is_overrun = ++port->turned_away > TURNED_AWAY_MAX;
+
+    *slot = (struct port_slot){.admission = PORT_CANDIDATE, .since = uv_now(port->network.loop)};
+    list_init(&slot->link);
+    if (has_unreserved_slot(port)) {
+        grant(port, slot);
+        return;
+    }
+    if (free_slots(port) == 0) {
+        refuse(port, slot, is_overrun ? PORT_OVERRUN : PORT_FULL, NULL);
+        return;
+    }
+    if (is_overrun)
+        close_oldest_without_slot(port);
+    list_append(&port->candidates, &slot->link);
+    if (!port->candidate_deadline.active)
+        deadline_start(&port->network, &port->candidate_deadline, CANDIDATE_MS);
+}
+
+bool port_claim(struct port *port, struct port_slot *slot, struct port_claimant claimant) {
+    size_t kept = claimant.administers ? 0 : howmany(reserve_size(port), ADMINISTRATOR_DIVISOR);
+    struct account *account;
+
+    check(slot->admission == PORT_CANDIDATE);
+    if (has_unreserved_slot(port)) {
+        grant(port, slot);
+        return true;
+    }
+    if (!claimant.name)
+        return true;
+    account = account_get(&port->network.accounts, claimant.name);
+    if (free_slots(port) <= MAX(account->reserved_slots, kept)) {
+        account_unref(account);
+        refuse(port, slot, PORT_FULL, claimant.name);
+        return false;
+    }
+    slot->account = account;
+    account->reserved_slots++;
+    port->reserved++;
+    grant(port, slot);
+    return true;
+}
+
+/* ---- opening ---- */
 
 static void on_incoming(struct listener *listener) {
     struct port *port = container_of(listener, struct port, listener);
@@ -76,7 +196,7 @@ static void on_incoming(struct listener *listener) {
     if (port->last_accepted < LAST_ACCEPTED_MAX)
         port->last_looks = 0;
     port->last_accepted += port->closing;
-    port->events->incoming(port, port_admit(port));
+    port->events->incoming(port);
 }
 
 int port_open(struct port *port, uv_loop_t *loop, const char *address,
@@ -88,6 +208,9 @@ int port_open(struct port *port, uv_loop_t *loop, const char *address,
         return r;
     sockets.held = port->starts_held;
     port->events = events;
+    list_init(&port->candidates);
+    list_init(&port->refused);
+    port->candidate_deadline.passed = expire_candidates;
     network_init(&port->network, loop);
     backpressure_init(&port->backpressure, &port->network, CLIENT_OUTPUT_TOTAL_MAX);
     secure_network_init(&port->network, CLIENT_HANDSHAKES_MAX);
@@ -115,10 +238,16 @@ static void close_when_empty(struct port *port) {
         network_close(&port->network, on_network_closed, port);
 }
 
-void port_release(struct port *port, enum port_admission admission) {
-    if (admission == PORT_ADMITTED && port->budget)
+void port_release(struct port *port, struct port_slot *slot) {
+    list_remove(&slot->link);
+    if (slot->account) {
+        slot->account->reserved_slots--;
+        port->reserved--;
+        slot->account = account_unref(slot->account);
+    }
+    if (slot->admission == PORT_ADMITTED && port->budget)
         port->budget->used--;
-    if (admission == PORT_ADMITTED)
+    if (slot->admission == PORT_ADMITTED)
         port->connections--;
     else
         port->turned_away--;

@@ -1,6 +1,14 @@
 /*
  * port: what all ports for clients have in common, whatever their protocol: a listener, the limits
  * on connections and memory, and a way to close without resetting a connection.
+ *
+ * A port can keep its last slots as a reserve, so that one user's leak does not lock out the
+ * others. The user of a new connection is not known yet, so with only the reserve left:
+ *
+ * 1. port_admit() makes the connection a candidate, which is served but takes no slot.
+ * 2. The owner calls port_claim() when it learns the user. No user gets more than half of what the
+ *    others have left of the reserve, and its end is for administrators.
+ * 3. A candidate without a user is turned away after a while, or when there are too many.
  */
 #pragma once
 
@@ -9,15 +17,36 @@
 
 enum port_admission {
     PORT_ADMITTED,
-    PORT_FULL,    /* notify the client, and finish the connection */
-    PORT_OVERRUN, /* too many are being notified already: close it at once */
+    PORT_CANDIDATE, /* serve it, and call port_claim() */
+    PORT_FULL,      /* notify the client, and finish the connection */
+    PORT_OVERRUN,   /* too many are being notified already: close it at once */
 };
 
 struct port;
 
+/* How one connection counts toward the limit. Embed it. */
+struct port_slot {
+    enum port_admission admission;
+    struct list link;        /* in port->candidates or port->refused, or in no list */
+    uint64_t since;          /* on the loop's clock */
+    struct account *account; /* that has it from the reserve; otherwise NULL */
+};
+
+static inline bool port_slot_is_refused(const struct port_slot *slot) {
+    return slot->admission == PORT_FULL || slot->admission == PORT_OVERRUN;
+}
+
+struct port_claimant {
+    const char *name; /* NULL: not known yet */
+    bool administers;
+};
+
 struct port_events {
-    /* Must accept the connection from port->listener, and call port_release() when it closes. */
-    void (*incoming)(struct port *port, enum port_admission admission);
+    /* Must accept the connection from port->listener, and call port_admit(). */
+    void (*incoming)(struct port *port);
+    /* The port has changed the admission to PORT_FULL or PORT_OVERRUN by itself. The connection
+     * may be closing already. */
+    void (*turn_away)(struct port_slot *slot);
     /* After port_close(): the port may be freed. */
     void (*closed)(struct port *port);
 };
@@ -32,15 +61,19 @@ struct port {
     struct listener listener;
     struct backpressure backpressure;
     bool starts_held;           /* may be set before port_open(); see listen_sockets.held */
+    bool keeps_reserve;         /* may be set if the owner calls port_claim() */
     unsigned max_connections;   /* may be changed; open connections stay */
     struct port_budget *budget; /* may be set before the first connection; it outlives the port */
     size_t connections;         /* that were admitted, until they have closed */
-    size_t turned_away;         /* the others */
+    size_t turned_away;         /* the others, including candidates */
     uint64_t accepted_ever, turned_away_ever;
 
     /* Private. */
     const struct port_events *events;
     uint64_t turned_away_logged, eviction_logged; /* on the loop's clock; 0: never */
+    size_t reserved;                 /* connections that have their slot from the reserve */
+    struct list candidates, refused; /* the oldest first */
+    struct deadline candidate_deadline;
     bool closing;
     struct turn_task last_look; /* for connections that the kernel has queued */
     unsigned last_looks;        /* since one came in */
@@ -51,13 +84,15 @@ struct port {
  * a NULL address it does not listen, and gets its connections from another port. */
 int port_open(struct port *port, uv_loop_t *loop, const char *address,
               const struct port_events *events, struct failure *failure);
-/* Counts a connection that does not come from the listener, as for events->incoming(). */
-enum port_admission port_admit(struct port *port);
+/* Counts a new connection, and sets its admission. Call port_release() when it has closed. */
+void port_admit(struct port *port, struct port_slot *slot);
+/* For a candidate. Returns false if its admission has become PORT_FULL. */
+bool port_claim(struct port *port, struct port_slot *slot, struct port_claimant claimant);
 /* Counts the input of a new connection. For `evict`, see struct holder. */
 void port_count_input(struct port *port, struct connection *connection,
                       bool (*evict)(struct holder *holder));
 /* Also applies to open connections. Call it before the old credentials are freed. */
 void port_set_rules(struct port *port, const struct secure_rules *rules);
-void port_release(struct port *port, enum port_admission admission);
+void port_release(struct port *port, struct port_slot *slot);
 /* Connections that the kernel has queued still come in. The owner has to end all of them. */
 void port_close(struct port *port);

@@ -1,43 +1,28 @@
 #include "api/native/client_door.h"
 
-#include <stdio.h>
-
 #include "base/memory.h"
 #include "metrics/statistics.h"
 #include "api/native/client_door_private.h"
 
 /* ---- connections ---- */
 
-static void turn_away(struct client_door *door, struct client_session *session) {
-    char text[160];
-
-    snprintf(text, sizeof text,
-             "This node has reached its limit of %u client connections. Nothing happened.",
-             door->sessions.port.max_connections);
-    if (session->admission == PORT_OVERRUN)
-        client_session_reject_at_once(session, ERROR_BUSY, text);
-    else
-        client_session_reject(session, ERROR_BUSY, text);
-}
-
 static void admit_session(struct client_door *door, struct client_session *session) {
     if (session->ended)
         return;
     if (door->sessions.draining)
         client_session_drain(session);
-    else if (session->admission != PORT_ADMITTED)
-        turn_away(door, session);
+    else if (port_slot_is_refused(&session->slot))
+        client_session_turn_away(&session->slot);
 }
 
-static void on_incoming(struct port *port, enum port_admission admission) {
+static void on_incoming(struct port *port) {
     struct client_door *door = container_of(port, struct client_door, sessions.port);
 
-    admit_session(door, client_session_accept(&door->sessions, admission));
+    admit_session(door, client_session_accept(&door->sessions));
 }
 
 void client_door_adopt(struct client_door *door, struct connection *from, struct bytes input) {
-    struct client_session *session =
-        client_session_adopt(&door->sessions, port_admit(&door->sessions.port), from);
+    struct client_session *session = client_session_adopt(&door->sessions, from);
 
     admit_session(door, session);
     connection_deliver(&session->connection, input);
@@ -63,13 +48,15 @@ void client_door_set_limits(struct client_door *door, unsigned max_connections,
 
 int client_door_open(struct client_door **ret, const struct client_door_options *options,
                      struct failure *failure) {
-    static const struct port_events events = {.incoming = on_incoming, .closed = on_closed};
+    static const struct port_events events = {
+        .incoming = on_incoming, .turn_away = client_session_turn_away, .closed = on_closed};
     _cleanup_free_ struct client_door *door = xcalloc(1, sizeof *door);
     int r = port_open(&door->sessions.port, options->loop, options->listen, &events, failure);
 
     if (r != 0)
         return r;
     door->sessions.port.budget = options->budget;
+    door->sessions.port.keeps_reserve = true;
     client_door_set_limits(door, options->max_connections, options->max_in_flight);
     door->sessions.plain_passwords = options->plain_passwords;
     door->sessions.status_rule = options->status_rule;

@@ -84,14 +84,15 @@ void client_session_reject(struct client_session *session, enum error_code code,
     connection_finish(&session->connection);
 }
 
-void client_session_reject_at_once(struct client_session *session, enum error_code code,
-                                   const char *message) {
+/* Does not wait until the client has read the error, which may get lost. */
+static void reject_at_once(struct client_session *session, enum error_code code,
+                           const char *message) {
     Raftkv__V1__Error error = rejection(session, code, message);
     _cleanup_free_ uint8_t *frame = NULL;
     uv_buf_t buffer;
     size_t size;
 
-    if (connection_wants_tls(&session->connection)) {
+    if (connection_wants_tls(&session->connection) || session->identified) {
         client_session_close(session);
         return;
     }
@@ -100,6 +101,26 @@ void client_session_reject_at_once(struct client_session *session, enum error_co
     buffer = uv_buf_init((char *)frame, (unsigned)(FRAME_HEADER_SIZE + size));
     uv_try_write((uv_stream_t *)&session->connection.tcp, &buffer, 1);
     client_session_close(session);
+}
+
+void client_session_turn_away(struct port_slot *slot) {
+    struct client_session *session = container_of(slot, struct client_session, slot);
+    const struct port *port = &session->sessions->port;
+    char text[160];
+
+    if (session->ended) {
+        if (slot->admission == PORT_OVERRUN)
+            client_session_close(session);
+        return;
+    }
+    snprintf(text, sizeof text, "This node has reached its limit of %u client connections%s.%s",
+             port->max_connections,
+             port->connections < port->max_connections ? ", except for those reserved for others" : "",
+             session->in_flight == 0 ? " Nothing happened." : "");
+    if (slot->admission == PORT_OVERRUN)
+        reject_at_once(session, ERROR_BUSY, text);
+    else
+        client_session_reject(session, ERROR_BUSY, text);
 }
 
 void client_session_drain(struct client_session *session) {
@@ -237,6 +258,19 @@ static void take_user(struct client_session *session,
         watcher_set_asker(session->watcher, &session->asker);
 }
 
+/* Returns false if the session has been turned away. */
+static bool claim_slot(struct client_session *session) {
+    const struct service *service = session->sessions->service;
+
+    if (session->slot.admission != PORT_CANDIDATE || session->guest ||
+        port_claim(&session->sessions->port, &session->slot,
+                   (struct port_claimant){callers_claimant(service, &session->asker),
+                                          callers_administer(service, &session->asker)}))
+        return true;
+    client_session_turn_away(&session->slot);
+    return false;
+}
+
 static void on_reply(void *data, const Raftkv__V1__Response *response) {
     struct client_request *request = data;
     struct client_session *session = request->session;
@@ -246,8 +280,10 @@ static void on_reply(void *data, const Raftkv__V1__Response *response) {
 
         LIST_REMOVE(request, entry);
         session->in_flight--;
-        if (response->body_case == RAFTKV__V1__RESPONSE__BODY_AUTHENTICATE)
+        if (response->body_case == RAFTKV__V1__RESPONSE__BODY_AUTHENTICATE) {
             take_user(session, response->authenticate);
+            claim_slot(session); /* after a refusal, nothing more is sent */
+        }
         connection_send(&session->connection, &response->base);
         backpressure_enforce(&all->port.backpressure);
         if (session->guest && !session->ended)
@@ -352,6 +388,10 @@ static void on_frame(struct connection *connection, const uint8_t *data, size_t 
     }
     if (!session->identified)
         identify(session);
+    if (!claim_slot(session)) {
+        protobuf_c_message_free_unpacked(message, NULL);
+        return;
+    }
     (is_about_watches((Raftkv__V1__Request *)message) ? handle_watch : handle)(
         session, (Raftkv__V1__Request *)message);
     if (!session->ended && has_too_much(session))
@@ -477,7 +517,7 @@ static void on_closed(struct connection *connection) {
 
     forget_guest(session);
     service_client_close(session->sessions->service, &session->client);
-    port_release(&session->sessions->port, session->admission);
+    port_release(&session->sessions->port, &session->slot);
     free(session);
 }
 
@@ -493,12 +533,11 @@ static const struct connection_events events = {
     .closed = on_closed,
 };
 
-static struct client_session *new_session(struct client_sessions *sessions,
-                                          enum port_admission admission) {
+static struct client_session *new_session(struct client_sessions *sessions) {
     struct client_session *session = xcalloc(1, sizeof *session);
 
     session->sessions = sessions;
-    session->admission = admission;
+    port_admit(&sessions->port, &session->slot);
     flow_init(&session->flow, takes_responses);
     session->flow.resumed = on_flow_resumed;
     service_client_open(sessions->service, &session->client, describe, NULL);
@@ -511,18 +550,16 @@ static struct client_session *new_session(struct client_sessions *sessions,
 }
 
 struct client_session *client_session_adopt(struct client_sessions *sessions,
-                                            enum port_admission admission,
                                             struct connection *from) {
-    struct client_session *session = new_session(sessions, admission);
+    struct client_session *session = new_session(sessions);
 
     if (connection_take_over(&session->connection, from, DEAD_AFTER_S) < 0)
         client_session_close(session);
     return session;
 }
 
-struct client_session *client_session_accept(struct client_sessions *sessions,
-                                             enum port_admission admission) {
-    struct client_session *session = new_session(sessions, admission);
+struct client_session *client_session_accept(struct client_sessions *sessions) {
+    struct client_session *session = new_session(sessions);
 
     session->connection.secure.admits_guests = service_admits_guests(sessions->service);
     if (listener_accept(&sessions->port.listener, &session->connection.tcp) < 0 ||

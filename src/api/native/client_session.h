@@ -45,22 +45,19 @@ struct client_session {
     uint64_t receipt_at;     /* when the next receipt may be sent */
     struct deadline grace;   /* active while a distrusted client waits for its last responses */
     bool ended;              /* the connection is being finished or closed */
-    enum port_admission admission;
+    struct port_slot slot;
     struct guest *guest; /* its place in sessions->guests; may be NULL */
 };
 
 /* Accepts what waits at the listener. The session has ended already if that fails. */
-struct client_session *client_session_accept(struct client_sessions *sessions,
-                                             enum port_admission admission);
+struct client_session *client_session_accept(struct client_sessions *sessions);
 /* The same for a connection of another port. */
-struct client_session *client_session_adopt(struct client_sessions *sessions,
-                                            enum port_admission admission, struct connection *from);
+struct client_session *client_session_adopt(struct client_sessions *sessions, struct connection *from);
 /* Sends an error with id 0, then closes; requests under way are cancelled. */
 void client_session_reject(struct client_session *session, enum error_code code,
                            const char *message);
-/* The same without waiting until the client has read the error, which may get lost. */
-void client_session_reject_at_once(struct client_session *session, enum error_code code,
-                                   const char *message);
+/* Rejects the session whose slot the port has refused. */
+void client_session_turn_away(struct port_slot *slot);
 /* For the end of the node: if no requests are under way, tells the client that whatever else it has
  * sent did not happen, and closes. */
 void client_session_drain(struct client_session *session);

@@ -239,6 +239,14 @@ void rpc_call_start(struct rpc_call *call, const struct rpc_gate *gate) {
 
     call->gate = gate;
     call->account = http_set_account(call->stream, gate ? gate->identify(call) : "");
+    if (gate && http_needs_slot(call->stream)) {
+        const struct port_claimant claimant = gate->claimant(call);
+
+        if (!http_claim_slot(call->stream, &claimant)) {
+            rpc_call_end(call, RPC_UNAVAILABLE);
+            return;
+        }
+    }
     if (timeout) {
         call->timeout_ms = grpc_parse_timeout(timeout);
         if (call->timeout_ms == 0) {

@@ -75,6 +75,8 @@ struct rpc_method {
 struct rpc_gate {
     /* Runs before any callback of the method. Returns a name for http_set_account(). */
     const char *(*identify)(struct rpc_call *call);
+    /* After that, on a port with a reserve: who asks for a slot of it. */
+    struct port_claimant (*claimant)(struct rpc_call *call);
     /* Sets the error if the caller may send no request above RPC_SMALL_SIZE_MAX. */
     void (*check_upload)(struct rpc_call *call, struct rpc_error *error);
 };

@@ -65,6 +65,7 @@ int etcd_port_open(struct etcd_port *port, const struct etcd_port_options *how,
     r = http_server_open(&port->http, &http_options, failure);
     if (r != 0)
         return r;
+    http_server_port(port->http)->keeps_reserve = true;
     if (how->options->clients_on_etcd_port)
         http_server_set_successor(port->http, pass_to_clients, how->clients);
     port->mode = http_options.starts_held ? PORT_MODE_SILENT : PORT_MODE_SERVING;

@@ -60,6 +60,35 @@ bool http_client_is_responding(const struct http_client *client) {
     return false;
 }
 
+/* ---- the limit on connections ---- */
+
+#define PORT_IS_FULL "This port has reached its limit of connections; the request had no effect."
+
+void http_client_turn_away(struct port_slot *slot) {
+    struct http_client *client = container_of(slot, struct http_client, slot);
+
+    if (slot->admission == PORT_OVERRUN)
+        http_close_now(client);
+    else
+        http_client_drain(client, PORT_IS_FULL);
+}
+
+bool http_needs_slot(const struct http_stream *stream) {
+    return stream->client->slot.admission == PORT_CANDIDATE;
+}
+
+bool http_claim_slot(struct http_stream *stream, const struct port_claimant *claimant) {
+    if (port_claim(&stream->client->server->port, &stream->client->slot, *claimant))
+        return true;
+    stream->unprocessed = true;
+    if (http_is_version_2(stream))
+        http_abort(stream);
+    else
+        http_stream_fail(stream, 503, PORT_IS_FULL);
+    http_client_drain(stream->client, PORT_IS_FULL);
+    return false;
+}
+
 /* ---- slow and idle clients ---- */
 
 /* TCP notices a client that does not read its socket, but not one that keeps a window closed. */
@@ -254,7 +283,7 @@ static void on_ended(struct connection *connection, int status) {
 static void on_closed(struct connection *connection) {
     struct http_client *client = client_of(connection);
 
-    port_release(&client->server->port, client->admission);
+    port_release(&client->server->port, &client->slot);
     free(client);
 }
 
@@ -265,7 +294,7 @@ static bool has_stopped_explaining(const struct http_server *server) {
            (server->refusal && http_now(server) - server->draining_since >= EXPLAIN_STOP_MS);
 }
 
-void http_client_accept(struct http_server *server, enum port_admission admission) {
+void http_client_accept(struct http_server *server) {
     static const struct connection_events events = {
         .frame = on_input,
         .refused = on_refused,
@@ -277,12 +306,11 @@ void http_client_accept(struct http_server *server, enum port_admission admissio
     struct http_client *client = xcalloc(1, sizeof *client);
 
     client->server = server;
-    client->admission = admission;
+    port_admit(&server->port, &client->slot);
     client->idle_since = http_now(server);
     client->refusal = server->refusal;
-    if (admission != PORT_ADMITTED)
-        client->refusal =
-            "This port has reached its limit of connections; the request had no effect.";
+    if (port_slot_is_refused(&client->slot))
+        client->refusal = PORT_IS_FULL;
     list_init(&client->streams);
     list_init(&client->waiting);
     list_append(&server->clients, &client->link);
@@ -292,7 +320,7 @@ void http_client_accept(struct http_server *server, enum port_admission admissio
     connection_init(&client->connection, &server->port.network, &events, FRAME_NONE, 0);
     port_count_input(&server->port, &client->connection, http_client_evict);
     if (listener_accept(&server->port.listener, &client->connection.tcp) < 0 ||
-        admission == PORT_OVERRUN || has_stopped_explaining(server) ||
+        client->slot.admission == PORT_OVERRUN || has_stopped_explaining(server) ||
         connection_start(&client->connection, CONNECTION_ACCEPTED, HTTP_STALL_TIMEOUT_MS / 1000) <
             0)
         http_close_now(client);

@@ -175,7 +175,9 @@ static void end(struct http_stream *stream, const struct http_field *trailers) {
 static void reset(struct http_stream *stream) {
     stream->reset = true;
     dequeue(stream, http_queued(stream));
-    nghttp2_submit_rst_stream(session_of(stream->client), 0, stream->id, NGHTTP2_INTERNAL_ERROR);
+    nghttp2_submit_rst_stream(session_of(stream->client), 0, stream->id,
+                              stream->unprocessed ? NGHTTP2_REFUSED_STREAM
+                                                  : NGHTTP2_INTERNAL_ERROR);
 }
 
 static bool has_small_body(const struct http_stream *stream) {

@@ -41,7 +41,7 @@ struct http_client {
     struct connection connection;
     struct http_server *server;
     struct list link; /* in server->clients */
-    enum port_admission admission;
+    struct port_slot slot;
     const struct http_protocol *protocol; /* NULL until the first bytes tell, and after the end */
     void *state;                          /* of the protocol */
     size_t preface_matched;
@@ -82,6 +82,7 @@ struct http_stream {
     /* HTTP/2 only. */
     int32_t id;
     bool reset;
+    bool unprocessed;      /* its reset tells the client that it may retry */
     uint64_t received;     /* bytes of the body */
     size_t unacknowledged; /* bytes received while paused */
     struct buffer output;  /* waits for the client's window */
@@ -129,7 +130,9 @@ static inline size_t http_queued(const struct http_stream *stream) {
 
 /* ---- client.c ---- */
 
-void http_client_accept(struct http_server *server, enum port_admission admission);
+void http_client_accept(struct http_server *server);
+/* For struct port_events. */
+void http_client_turn_away(struct port_slot *slot);
 /* Serves no further requests on the connection. The reason is static. */
 void http_client_drain(struct http_client *client, const char *reason);
 bool http_client_is_responding(const struct http_client *client);

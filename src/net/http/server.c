@@ -2,8 +2,8 @@
 
 #include "net/http/private.h"
 
-static void on_incoming(struct port *port, enum port_admission admission) {
-    http_client_accept(container_of(port, struct http_server, port), admission);
+static void on_incoming(struct port *port) {
+    http_client_accept(container_of(port, struct http_server, port));
 }
 
 static void on_closed(struct port *port) {
@@ -19,7 +19,8 @@ static void on_closed(struct port *port) {
 
 int http_server_open(struct http_server **ret, const struct http_server_options *options,
                      struct failure *failure) {
-    static const struct port_events events = {.incoming = on_incoming, .closed = on_closed};
+    static const struct port_events events = {
+        .incoming = on_incoming, .turn_away = http_client_turn_away, .closed = on_closed};
     _cleanup_free_ struct http_server *server = xcalloc(1, sizeof *server);
     int r;
 

@@ -15,6 +15,7 @@ struct account;
 struct connection;
 struct http_client; /* a connection */
 struct http_stream;
+struct port_claimant;
 
 /* Lists of fields end with a NULL name. Names are static and in lower case; values are copied. */
 struct http_field {
@@ -105,6 +106,10 @@ void http_abort(struct http_stream *stream);
 
 struct http_client *http_stream_client(const struct http_stream *stream);
 struct connection *http_client_connection(struct http_client *client);
+/* Whether the connection is a candidate (net/port.h). */
+bool http_needs_slot(const struct http_stream *stream);
+/* For a candidate, before http_stream_attach(). Returns false if that has refused the request. */
+bool http_claim_slot(struct http_stream *stream, const struct port_claimant *claimant);
 /* Whether the client reads its complete responses. Open-ended ones do not count. */
 bool http_client_has_capacity(struct http_client *client);
 /* `release` is called when the connection ends, after all its streams. */

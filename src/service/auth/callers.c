@@ -13,6 +13,12 @@ const char *callers_account(const struct service *service, const struct asker *a
     return user ? user->stored->user->name : NULL;
 }
 
+const char *callers_claimant(const struct service *service, const struct asker *asker) {
+    if (kv_access_is_open(service->access) && asker->user[0] && asker->password_revision == 0)
+        return asker->user;
+    return callers_account(service, asker);
+}
+
 bool callers_administer(const struct service *service, const struct asker *asker) {
     return rights_administers(service->access, asker);
 }

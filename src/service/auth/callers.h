@@ -6,6 +6,9 @@
 /* The name under which a port counts the caller's input: the user's, or the caller's address while
  * access control is off. NULL if the caller is not a user. Valid until the service runs again. */
 const char *callers_account(const struct service *service, const struct asker *asker);
+/* The name under which a port counts the caller's connections. The same, except that a certificate
+ * tells programs on one machine apart even while access control is off. */
+const char *callers_claimant(const struct service *service, const struct asker *asker);
 /* Whether the caller may do everything, by the roles that this node knows. */
 bool callers_administer(const struct service *service, const struct asker *asker);
 /*

@@ -107,6 +107,16 @@ const char *callers_account(const struct service *service, const struct asker *a
     return asker->user;
 }
 
+const char *callers_claimant(const struct service *service, const struct asker *asker) {
+    return callers_account(service, asker);
+}
+
+bool callers_administer(const struct service *service, const struct asker *asker) {
+    (void)service;
+    (void)asker;
+    return true;
+}
+
 bool service_admits_guests(const struct service *service) {
     (void)service;
     return false;

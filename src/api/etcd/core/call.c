@@ -155,6 +155,13 @@ static const char *identify(struct rpc_call *rpc) {
     return callers_account(call->etcd->service, &call->asker);
 }
 
+static struct port_claimant claimant(struct rpc_call *rpc) {
+    const struct etcd_call *call = rpc_data(rpc);
+
+    return (struct port_claimant){callers_claimant(call->etcd->service, &call->asker),
+                                  callers_administer(call->etcd->service, &call->asker)};
+}
+
 static void check_upload(struct rpc_call *rpc, struct rpc_error *error) {
     const struct etcd_call *call = rpc_data(rpc);
     struct etcd_status status;
@@ -166,7 +173,8 @@ static void check_upload(struct rpc_call *rpc, struct rpc_error *error) {
     snprintf(error->text, sizeof error->text, "%s", status.text);
 }
 
-const struct rpc_gate etcd_gate = {.identify = identify, .check_upload = check_upload};
+const struct rpc_gate etcd_gate = {
+    .identify = identify, .claimant = claimant, .check_upload = check_upload};
 
 struct etcd_call *etcd_call_open(struct rpc_call *rpc) {
     const char *has_leader = rpc_metadata(rpc, "hasleader");

@@ -1,0 +1,115 @@
+"""One application neither locks out the others, nor hides behind them."""
+
+import json
+import socket
+from contextlib import ExitStack, closing
+from http.client import HTTPConnection
+
+import pytest
+from h2.errors import ErrorCodes
+from h2.events import ConnectionTerminated, StreamReset
+
+from lib.certificates import client_context
+from lib.client import Client, Refused
+from lib.cluster import free_port
+from lib.http_clients import Http2
+from lib.waiting import LIMIT, wait_until
+
+TOKEN = "raftkv-token-" + "7" * 64
+USERS = ["culprit", "victim", "third", "fourth", "fifth"]
+CONNECTIONS, RESERVE = 100, 20
+
+
+@pytest.fixture
+def stack():
+    with ExitStack() as stack:
+        yield stack
+
+
+def log_in(stack, node, user):
+    client = stack.enter_context(node.client())
+    client.call("authenticate", user=user, password=TOKEN)
+    return client
+
+
+def create_users(stack, node, users):
+    """Returns the administrator's connection."""
+    client = stack.enter_context(node.client())
+    for user in users:
+        client.call("set_user", user=dict(name=user, roles=["app"]), password=TOKEN)
+    client.call("set_user", user=dict(name="admin", roles=["admin"]), password=TOKEN)
+    client.call("set_role", role=dict(name="admin", administer=True))
+    client.call("authenticate", user="admin", password=TOKEN)
+    client.call("set_role", role=dict(name="app", permissions=[dict(range={}, read=True, write=True)]))
+    return client
+
+
+def leak(connect):
+    """Returns the connections that were opened before the first refusal."""
+    opened = []
+    with pytest.raises(Refused, match="BUSY.*Nothing happened"):
+        for _ in range(CONNECTIONS + 1):
+            opened.append(connect())
+    return opened
+
+
+def test_leaked_connections_leave_room_for_other_users_and_the_administrator(make_cluster, stack):
+    node = make_cluster(1, [f"MaxConnections={CONNECTIONS}"]).leader()
+    admin = create_users(stack, node, USERS)
+    wait_until("no other connection is left", lambda: admin.call("clients").total == 1)
+    held = [leak(lambda: log_in(stack, node, user)) for user in [*USERS, "admin"]]
+    assert [len(clients) for clients in held] == [CONNECTIONS - 1 - RESERVE // 2, 5, 3, 0, 0, 1]
+    assert "Refusing new clients of culprit" in node.said()
+    for client in sum(held, []):
+        client.list()
+    for client in held[1]:
+        client.close()
+    wait_until("their slots are free again", lambda: log_in(stack, node, "fourth"))
+
+
+def test_silent_connections_do_not_take_the_reserve(make_cluster, stack):
+    node = make_cluster(1, [f"MaxConnections={CONNECTIONS}"]).leader()
+    create_users(stack, node, ["victim"])
+    silent = [stack.enter_context(node.client()) for _ in range(CONNECTIONS + 300)]
+    victim = log_in(stack, node, "victim")
+    last = stack.enter_context(node.client())
+    assert silent[CONNECTIONS].is_closed_by_the_node()
+    assert last.receive().error.nothing_happened
+    victim.list()
+
+
+def test_certificates_tell_programs_apart_without_access_control(secured, authority, directory, stack):
+    secured.cluster.settings = ["MaxConnections=10"]
+    secured.start(1)
+    node = secured.cluster.leader()
+
+    def connect(context):
+        return stack.enter_context(Client(node.client_port, tls=context)).list()
+
+    leak(lambda: connect(node.tls))
+    connect(client_context(authority.sign(directory / "bob", "bob", "clientAuth")))
+
+
+def test_the_etcd_port_has_a_reserve_too(make_cluster, stack):
+    port = free_port()
+    node = make_cluster(1, [f"MaxConnections={CONNECTIONS}", f"ListenEtcd=127.0.0.1:{port}"]).leader()
+    create_users(stack, node, ["culprit", "victim"])
+
+    def post(path, body, **headers):
+        connection = stack.enter_context(closing(HTTPConnection("127.0.0.1", port, timeout=LIMIT)))
+        connection.request("POST", path, json.dumps(body), headers)
+        return json.load(connection.getresponse())
+
+    def token_of(user):
+        return post("/v3/auth/authenticate", dict(name=user, password=TOKEN))["token"]
+
+    def is_served(token):
+        return "header" in post("/v3/kv/range", dict(key="YQ=="), Authorization=token)
+
+    token = token_of("culprit")
+    assert sum(is_served(token) for _ in range(CONNECTIONS)) == CONNECTIONS - 1 - RESERVE // 2
+    grpc = Http2(stack.enter_context(socket.create_connection(("127.0.0.1", port), LIMIT)))
+    grpc.start("/etcdserverpb.KV/Put", headers=[("token", token)])
+    assert grpc.wait(StreamReset).error_code == ErrorCodes.REFUSED_STREAM
+    assert b"limit of connections" in grpc.wait(ConnectionTerminated).additional_data
+    assert is_served(token_of("victim")) and is_served(token_of("admin"))
