@@ -225,7 +225,9 @@
         users.USER.requests: the user's requests in flight;
         users.USER.bytes (bytes): size of these requests;
         users.USER.watches: open watches of this user;
-        users.USER.refused: requests and watches refused because of the user's quota;
+        users.USER.refused: requests and watches refused because of the user's share;
+        users.USER.cost (microseconds): estimated work for this user in the last minute;
+        users.USER.refused_writes: the user's writes that were refused in the last minute;
         clients.connections: open connections to the client port;
         clients.accepted: connections accepted on the client port;
         clients.turned_away: connections refused because there were too many;
@@ -277,9 +279,12 @@
         ListClients:
         @options: limit (u): the maximum number of connections, up to 5000; the default is 1000
         @results: total (t): the number of connections; clients (aa{sv}): each with interface (s), address (s), user (s),
-            connected_ms (t), requests (t), requests_per_minute (t), received_bytes (t), sent_bytes (t), watches (t), leases (t)
+            connected_ms (t), requests (t), requests_per_minute (t), received_bytes (t), sent_bytes (t), watches (t), leases (t);
+            users (aa{sv}): each with user (s), cost_microseconds (t), requests (t), received_bytes (t), read_bytes (t),
+            refused_writes (t), connections (t); missing_members (as): those whose load is not included; counts_users (b): true
 
-        Lists this node's client connections, highest request rate first.
+        Lists this node's client connections, and the load of each user on the whole cluster in the last minute. The user with
+        the highest cost comes first in both.
 
         Callers other than root and the daemon's user need the polkit action org.raftkv1.manage-cluster.
 

@@ -933,13 +933,18 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 	output has the same _text_; use *stats* for numbers in JSON.
 
 *clients*
-	Lists the node's TCP, etcd and D-Bus connections, highest request rate first. Only administrators may do this. The rate
+	Lists the node's TCP, etcd and D-Bus connections, and then the load of each user on the whole cluster. The user with the
+	highest cost comes first in both. Only administrators may do this. The rate of a connection
 	covers the last 5 to 10 seconds. A lease counts for the connection that last created or renewed it. The JSON output has
 	_total_ and _clients_, each with _interface_, _address_, _user_, _connected_ms_, _requests_, _requests_per_minute_,
 	_received_bytes_, _sent_bytes_, _watches_ and _leases_.
 
+	The load covers the last minute, including closed connections. In a pipe, it goes to standard error. The JSON output has
+	_users_, each with _user_, _cost_microseconds_ (an estimate of the nodes' work), _requests_, _received_bytes_, _read_bytes_,
+	_refused_writes_ and _connections_, and the _missing_members_ that did not report their load within 2 s.
+
 	*--limit*=_NUMBER_
-		Show at most this many connections, up to 5000. The default is 1000.
+		Show at most this many connections, up to 5000, and as many users, up to 1024. The default is 1000.
 
 *snapshot*
 	Compacts the node's log: flushes the state to disk and discards old entries, keeping the last _TrailingEntries_=.

@@ -79,6 +79,7 @@ struct service *service_free(struct service *service) {
     deadlines_deinit(&service->deadlines);
     operations_deinit(service);
     stats_deinit(service);
+    loads_deinit(&service->loads);
     write_queue_deinit(&service->write_queue);
     tenants_deinit(&service->tenants);
     kv_access_unref(service->access);

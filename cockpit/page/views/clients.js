@@ -1,4 +1,4 @@
-// The node's busiest connections.
+// The users who load the cluster, and the node's busiest connections.
 
 import { h } from "../ui/dom.js";
 import { NONE, count, size } from "../ui/format.js";
@@ -10,7 +10,20 @@ export function load({ node }) {
     return node.request("Node.ListClients", { limit: 50 });
 }
 
-export function render({ node }, { clients, total }) {
+function usersCard({ users = [], missing_members: missing = [] }) {
+    return card("Load on the cluster", h("span.muted", `in the last minute${missing.length ? `, without ${missing.join(", ")}` : ""}`),
+        table(users, row => row.user, {
+            User: row => row.user,
+            "Cost (ms)": row => count(Math.round(Number(row.cost_microseconds) / 1000)),
+            Requests: row => count(row.requests),
+            Received: row => size(row.received_bytes),
+            Read: row => size(row.read_bytes),
+            "Refused writes": row => count(row.refused_writes),
+            Connections: row => count(row.connections),
+        }, "No load was reported."));
+}
+
+function connectionsCard(node, { clients, total }) {
     return card(`Clients of ${node.name}`, h("span.muted", `${clients.length} of ${count(total)}, busiest first`),
         table(clients, client => client.address, {
             Address: client => client.address,
@@ -22,4 +35,8 @@ export function render({ node }, { clients, total }) {
             Watches: client => count(client.watches),
             Leases: client => count(client.leases),
         }, "No client is connected."));
+}
+
+export function render({ node }, data) {
+    return [usersCard(data), connectionsCard(node, data)];
 }

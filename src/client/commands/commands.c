@@ -510,9 +510,11 @@ const struct command commands[] = {
      "ListenMetrics= and without a leader.",
      NULL, 0, 0, run_metrics, GROUP_MONITORING,
      .examples = "raftkvctl metrics | grep raftkv_alarm"},
-    {"clients", "", "List the client connections of a node",
+    {"clients", "", "Show who is loading the cluster",
      "Lists the node's TCP, etcd and D-Bus connections with their user, request rate, bytes, "
-     "watches and leases, busiest first. For administrators. The default limit is 1000.",
+     "watches and leases, busiest first. Then shows what each user has cost the whole cluster in "
+     "the last minute, including closed connections; in a pipe, on standard error. For "
+     "administrators. The default limit is 1000.",
      OPTIONS(OPTION_LIMIT), 0, 0, run_clients, GROUP_MONITORING,
      .examples = "raftkvctl clients --limit=10"},
     {"usage", "[PREFIX]", "Show which prefixes take the most space",

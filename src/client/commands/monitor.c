@@ -34,6 +34,17 @@ static struct json_object *json_client(const Raftkv__V1__ClientConnection *clien
                             "leases");
 }
 
+static struct json_object *json_users(const Raftkv__V1__ClientsResponse *response) {
+    struct json_object *users = json_object_new_array();
+
+    for (size_t i = 0; i < response->n_users; i++)
+        json_object_array_add(users,
+                              json_from_fields(response->users[i], "user", "cost_microseconds",
+                                               "requests", "received_bytes", "read_bytes",
+                                               "refused_writes", "connections"));
+    return users;
+}
+
 static void print_json(const struct output *output, const Raftkv__V1__ClientsResponse *response) {
     struct json_object *object = json_object_new_object(), *clients = json_object_new_array();
 
@@ -41,6 +52,10 @@ static void print_json(const struct output *output, const Raftkv__V1__ClientsRes
         json_object_array_add(clients, json_client(response->clients[i]));
     json_object_object_add(object, "clients", clients);
     json_add_number(object, "total", response->total);
+    if (response->counts_users) {
+        json_object_object_add(object, "users", json_users(response));
+        json_add_fields(object, response, "missing_members");
+    }
     json_print(output, object);
 }
 
@@ -68,6 +83,36 @@ static void print_table(const struct output *output, const Raftkv__V1__ClientsRe
     table_free(table);
 }
 
+/* Scripts take every line of standard output for a connection. */
+static void print_users(const struct output *output, const Raftkv__V1__ClientsResponse *response) {
+    static const char *const headers[] = {"USER", "COST",    "REQUESTS",    "RECEIVED",
+                                          "READ", "REFUSED", "CONNECTIONS", NULL};
+    FILE *file = output->terminal ? output->file : stderr;
+    struct table *table = table_new(headers);
+
+    for (size_t i = 0; i < response->n_users; i++) {
+        const Raftkv__V1__UserLoad *load = response->users[i];
+
+        table_add(table, text_cell(load->user));
+        table_add_format(table, "%.3fs", (double)load->cost_microseconds / 1e6);
+        table_add_format(table, "%" PRIu64, load->requests);
+        table_add_format(table, "%" PRIu64, load->received_bytes);
+        table_add_format(table, "%" PRIu64, load->read_bytes);
+        table_add_format(table, "%" PRIu64, load->refused_writes);
+        table_add_format(table, "%" PRIu64, load->connections);
+    }
+    fflush(output->file);
+    fputs("\nLoad on the cluster in the last minute:\n", file);
+    table_print(table, file, output->color);
+    table_free(table);
+    for (size_t i = 0; i < response->n_missing_members; i++) {
+        _cleanup_free_ char *name = text_cell(response->missing_members[i]);
+
+        notice("The load on %s is not included: it did not answer, or runs an older release.",
+               name);
+    }
+}
+
 int run_clients(struct invocation *invocation, const struct arguments *arguments) {
     Raftkv__V1__ClientsRequest body = RAFTKV__V1__CLIENTS_REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
@@ -81,5 +126,7 @@ int run_clients(struct invocation *invocation, const struct arguments *arguments
     if (arguments->limit == 0 && response->clients->total > response->clients->n_clients)
         notice("These are the %zu busiest of %" PRIu64 " connections; see --limit.",
                response->clients->n_clients, response->clients->total);
+    if (!arguments->json && response->clients->counts_users)
+        print_users(&invocation->output, response->clients);
     return 0;
 }

@@ -68,7 +68,8 @@
  *             false, "error" (its name; null: no node could be reached), "message"}; and the
  *             fields of "health" in status, if a majority follows a leader
  *   metrics                                  {"text"}
- *   clients  {"clients": [the fields of ClientConnection in raftkv.proto], "total"}
+ *   clients  {"clients": [the fields of ClientConnection in raftkv.proto], "total",
+ *            "users": [those of UserLoad], "missing_members"}
  *   stats    {NAME: number, or {"count", "mean", "maximum", "p50", "p90", "p99", "p999"}}
  *   snapshot                                 {"index", "milliseconds"}
  *   await                                    as the command that began it; of a backup {"last"}

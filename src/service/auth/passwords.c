@@ -155,6 +155,7 @@ static void submit_next(struct service *service) {
     while ((work = take_next(queue))) {
         if (!work->checked ||
             !verified_find(&queue->verified, stored_hash(work), work->password, &work->secret)) {
+            work->call->cost.work += LOAD_PASSWORD_WORK;
             queue->running = &work->job;
             service->host->submit(service->host, LANE_PASSWORDS, queue->running);
             break;

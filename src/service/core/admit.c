@@ -191,6 +191,8 @@ void service_cancel(struct service *service, struct call *call) {
     bool has_client = call->caller.client;
 
     check(call->service == service);
+    if (has_client && !call->ended)
+        load_count_call(call, NULL, service->host->now(service->host));
     call->caller.client = NULL;
     if (call->ended)
         return;

@@ -76,6 +76,11 @@ struct call_turn {
     bool has_come; /* the queue is routing the write */
 };
 
+/* load.c: what it has cost this node so far, beyond what every request does. */
+struct call_cost {
+    uint64_t work, read_bytes;
+};
+
 struct call {
     struct service *service; /* NULL once the service is gone */
     Raftkv__V1__Request *request;
@@ -111,6 +116,7 @@ struct call {
     struct call_read read;
     struct call_read_index read_index;
     struct call_turn turn;
+    struct call_cost cost;
     struct proposal proposal;
     uint64_t written_time;        /* of its applied command (kv/mvcc/times.h); 0: not known */
     struct call_stream *stream;   /* NULL: it has one response */

@@ -22,32 +22,33 @@ void service_client_open(struct service *service, struct service_client *client,
 void service_client_close(struct service *service, struct service_client *client) {
     FEATURES_CALL(service, client_closed, client);
     tenant_release(&service->tenants, TAKE(client->tenant));
+    load_forget_client(client);
     list_remove(&client->link);
 }
 
-static void advance_window(struct service_client *client, uint64_t now) {
+void client_advance_window(struct service_client *client, uint64_t now) {
     uint64_t passed = (now - client->window) / WINDOW_MS;
 
     if (passed == 0)
         return;
-    client->previous = passed == 1 ? client->current : 0;
-    client->current = 0;
+    client->previous = passed == 1 ? client->current : (struct client_window){0};
+    client->current = (struct client_window){0};
     client->window += passed * WINDOW_MS;
 }
 
 void client_count_request(struct service_client *client, const struct asker *asker, uint64_t now) {
-    advance_window(client, now);
+    client_advance_window(client, now);
     if (client->latest)
         *client->latest = *asker;
     client->requests++;
-    client->current++;
+    client->current.requests++;
 }
 
 uint64_t client_rate(struct service_client *client, uint64_t now) {
     uint64_t span;
 
-    advance_window(client, now);
+    client_advance_window(client, now);
     span = now - client->window + (client->window > client->opened ? WINDOW_MS : 0);
-    return (client->previous + client->current) * MINUTE_MS /
+    return (client->previous.requests + client->current.requests) * MINUTE_MS /
            (span > SPAN_MIN_MS ? span : SPAN_MIN_MS);
 }

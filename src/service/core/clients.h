@@ -18,6 +18,10 @@ struct client_description {
 /* Called to list the connections or to log a slow request. Must not call the service. */
 typedef void (*client_describe)(struct service_client *client, struct client_description *ret);
 
+struct client_window {
+    uint64_t requests, work;
+};
+
 /* Private to the service. */
 struct service_client {
     struct list link;
@@ -27,8 +31,10 @@ struct service_client {
     struct asker *latest; /* may be NULL */
     uint64_t opened;      /* host time */
     uint64_t requests;
-    uint64_t window;            /* host time at which the current window of the rate began */
-    uint64_t current, previous; /* requests in that window, and in the one before it */
+    uint64_t window; /* host time at which the current window of the rate began */
+    struct client_window current, previous; /* that window, and the one before it */
+    struct user_load *load;                 /* see load_of_client() */
+    uint64_t load_generation;
     size_t watches;
     struct list leases; /* see lease/holders.h */
     size_t lease_count;
@@ -42,6 +48,8 @@ void service_client_close(struct service *service, struct service_client *client
 
 /* ---- for the service ---- */
 
+/* Makes `current` the window of this host time. */
+void client_advance_window(struct service_client *client, uint64_t now);
 void client_count_request(struct service_client *client, const struct asker *asker, uint64_t now);
 /* Requests per minute, measured over the last 5 to 10 seconds. */
 uint64_t client_rate(struct service_client *client, uint64_t now);

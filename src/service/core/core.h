@@ -14,6 +14,7 @@
 #include "service/core/forward.h"
 #include "service/core/forward_answers.h"
 #include "service/core/known_roles.h"
+#include "service/core/load.h"
 #include "service/core/long_reads.h"
 #include "service/core/pinning.h"
 #include "service/core/read.h"
@@ -89,6 +90,7 @@ struct service {
     struct long_reads long_reads;
     struct read_queue read_queue;
     struct write_queue write_queue;
+    struct loads loads;
 
     const struct feature *const *features; /* ends with NULL */
     bool features_need_flush;              /* see struct feature */

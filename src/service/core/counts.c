@@ -50,6 +50,7 @@ void stats_count(struct call *call, const Raftkv__V1__Response *response) {
         code = ERROR_INTERNAL;
     if (is_slow(call->service, microseconds))
         slow_report(call, outcome_name(code));
+    load_count_call(call, response, call->begun + microseconds / 1000);
     if (call->from || !call->kind)
         return;
     if (call->handler->succeeded && call->caller.client &&

@@ -22,7 +22,7 @@ enum { PLACE_BITS = 20, PLACE_MASK = (1 << PLACE_BITS) - 1, NO_PLACE = PLACE_MAS
  * and an operation may only be slow. */
 enum { DOUBT_MS = 750, OPERATION_DOUBT_MS = 10 * 1000 };
 
-static_assert(REQUESTS_WAITING_MAX + (CLUSTER_STATUS_MAX + VERIFICATIONS_MAX) * MEMBERS_MAX <
+static_assert(REQUESTS_WAITING_MAX + (2 * CLUSTER_STATUS_MAX + VERIFICATIONS_MAX) * MEMBERS_MAX <
                   NO_PLACE,
               "ids have a place for every question");
 

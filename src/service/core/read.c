@@ -88,6 +88,7 @@ void read_fail_revision(struct call *call, int result, uint64_t revision, uint64
 
 static void answer_read(struct call *call, struct read *read) {
     call->phase = &phase_routing;
+    call->cost.read_bytes += read->bytes;
     if (read->result < 0)
         answer_unreadable(call, read->result);
     else if (read->refused)
@@ -151,10 +152,19 @@ static bool may_continue(struct service *service, struct read *read) {
     return read->admission;
 }
 
+/* After each slice, because the caller may give up before the last. */
+static void count_work(struct read *read) {
+    uint64_t work = read->work + read->unsliced_work;
+
+    read->call->cost.work += work - read->counted_work;
+    read->counted_work = work;
+}
+
 /* A read that could not wait for the disk starts again on a lane of the next kind. */
 static void keep_unfinished(struct read_batch *batch, struct read *read) {
     struct service *service = batch->service;
 
+    count_work(read);
     if (read->result == -EAGAIN && batch->kind == BATCH_FIRST) {
         make_cold(&service->reads, read);
     } else if (read->result == KV_AGAIN && !may_continue(service, read)) {

@@ -23,6 +23,7 @@ struct read {
     uint64_t oldest;                 /* the revision that it may go back to */
     struct kv_pin pin;               /* of a long read */
     uint64_t work;                   /* of all slices so far */
+    uint64_t counted_work;           /* what the cost of the call includes */
     struct admitted_read *admission; /* NULL: none yet, or it needs none */
     size_t bytes;
     struct list link;

@@ -39,6 +39,7 @@ void write_fail(struct call *call, const struct kv_result *result) {
 }
 
 static void applied(struct call *call, const struct kv_result *result) {
+    call->cost.work += result->work * LOAD_APPLY_FACTOR;
     /* A retry in a session gets the result of an earlier entry. */
     call->written_time = result->revision == call->proposal.index ? result->time : 0;
     if (result->roles_changed)

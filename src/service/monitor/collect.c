@@ -29,7 +29,7 @@ static void send_stats(struct list *waiting, const struct statistics *statistics
     raftkv__v1__stats_response__free_unpacked(body, NULL);
 }
 
-/* The quotas name users, so callers without a login do not get them. */
+/* Some statistics name users, so callers without a login do not get them. */
 static void answer_stats(struct service *service) {
     _cleanup_(statistics_deinit) struct statistics statistics = {0};
     struct list strangers, users, *link;
@@ -44,6 +44,7 @@ static void answer_stats(struct service *service) {
     FEATURES_CALL(service, add_statistics, &statistics);
     send_stats(&strangers, &statistics);
     quotas_add_statistics(service, &statistics);
+    loads_add_statistics(service, &statistics);
     send_stats(&users, &statistics);
 }
 

@@ -1,5 +1,6 @@
 /* service/monitor: statistics, metrics, the list of clients and the log of slow requests. It only
- * observes, and requests nothing from other nodes but their status. May use the core and auth. */
+ * observes, and requests nothing from other nodes but their status and load. May use the core and
+ * auth. */
 #pragma once
 
 #include "service/core/feature.h"
@@ -20,6 +21,7 @@ struct monitor {
         uint64_t time;            /* of `last` */
         void (*done)(struct service *service);
     } health;
+    unsigned load_collections; /* clients requests that wait for other members */
     service_doors doors;
     void *doors_data;
     uint64_t leader_changes, led_term; /* the last term in which a leader was known */

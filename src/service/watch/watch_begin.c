@@ -258,8 +258,13 @@ static void handle_unwatch(struct watcher *watcher, const Raftkv__V1__Request *r
 void watcher_handle(struct watcher *watcher, Raftkv__V1__Request *request) {
     struct host *host = watcher->service->host;
 
-    if (watcher->options.client)
-        client_count_request(watcher->options.client, &watcher->options.asker, host->now(host));
+    if (watcher->options.client) {
+        uint64_t now = host->now(host);
+
+        client_count_request(watcher->options.client, &watcher->options.asker, now);
+        load_count_watch_request(watcher->service, watcher->options.client, &watcher->options.asker,
+                                 now);
+    }
     if (request->body_case == RAFTKV__V1__REQUEST__BODY_WATCH)
         begin_watch(watcher, request);
     else if (request->body_case == RAFTKV__V1__REQUEST__BODY_WATCH_PROGRESS)

@@ -20,6 +20,9 @@ void watch_send(struct watch *watch, Raftkv__V1__WatchResponse *watched) {
     watch->more = watched->more;
     watched->no_leader = watch->no_leader = service->watches->no_leader;
     watch->sent_at = service->host->now(service->host);
+    if (watch->watcher->options.client)
+        load_count_events(service, watch->watcher->options.client, &watch->watcher->options.asker,
+                          watched, watch->sent_at);
     watch->watcher->options.send(watch->watcher->options.data,
                                  RESPONSE_OF(WATCH, watch, watched, .id = watch->id));
     if (watch->phase != WATCH_LIVE)

@@ -11,9 +11,10 @@ from h2.events import ConnectionTerminated, StreamReset
 
 from lib.certificates import client_context
 from lib.client import Client, Refused
-from lib.cluster import free_port
+from lib.cluster import RAFTKVCTL, free_port, run
 from lib.http_clients import Http2
-from lib.waiting import LIMIT, wait_until
+from lib.waiting import LIMIT, PATIENT, wait_until
+from lib.watching import Watch
 
 TOKEN = "raftkv-token-" + "7" * 64
 USERS = ["culprit", "victim", "third", "fourth", "fifth"]
@@ -113,3 +114,87 @@ def test_the_etcd_port_has_a_reserve_too(make_cluster, stack):
     assert grpc.wait(StreamReset).error_code == ErrorCodes.REFUSED_STREAM
     assert b"limit of connections" in grpc.wait(ConnectionTerminated).additional_data
     assert is_served(token_of("victim")) and is_served(token_of("admin"))
+
+
+# Loads that cost more than the victim's gets, with fewer requests on any one connection.
+
+
+def large_lists(connect, admin):
+    client = connect()
+    for _ in range(10):
+        client.list(b"large/")
+
+
+def scans(connect, admin):
+    client = connect()
+    for _ in range(20):
+        client.list(b"small/", min_create_revision=1 << 40)
+
+
+def large_puts(connect, admin):
+    connect().put(b"blob", bytes(500000))
+
+
+def range_compares(connect, admin):
+    compares = [dict(range=dict(prefix=b"small/"), version=1)] * 10
+    connect().call("transaction", compares=compares, operations=[dict(put=dict(key=b"done"))])
+
+
+def watches(connect, admin):
+    watch = Watch(connect(), [b"watched"])
+    for _ in range(10):
+        watch.until(admin.put(b"watched", bytes(300000)).revision)
+
+
+def many_connections(connect, admin):
+    for _ in range(20):
+        connect().get(b"small/0")
+
+
+def test_the_culprit_ranks_above_the_victim_on_every_member(make_cluster, stack):
+    cluster = make_cluster(2, PATIENT)
+    leader, follower = cluster.leader(), cluster.followers()[0]
+    loads = [large_lists, scans, large_puts, range_compares, watches, many_connections]
+    admin = create_users(stack, leader, [load.__name__ + end for load in loads for end in ("", "_victim")])
+    admin.put(b"large/0", bytes(500000))
+    for first in range(0, 1000, 100):
+        puts = [dict(put=dict(key=b"small/%d" % n)) for n in range(first, first + 100)]
+        admin.call("transaction", operations=puts)
+    nearby = log_in(stack, follower, "admin")
+
+    def ranking(client):
+        return wait_until("all report", lambda: not (r := client.call("clients")).missing_members and r)
+
+    for load in loads:
+        culprit, victim = load.__name__, load.__name__ + "_victim"
+        client = log_in(stack, follower, victim)
+        for _ in range(50):
+            client.get(b"small/0")
+        load(lambda: log_in(stack, follower, culprit), admin)
+        for rows in ranking(admin).users, ranking(nearby).clients:
+            names = [row.user for row in rows]
+            assert names.index(culprit) < names.index(victim), rows
+
+
+def test_clients_shows_closed_connections_and_refused_writes(make_cluster):
+    cluster = make_cluster(2, ["[Raft]", "QuotaBytes=1000", *PATIENT])
+    leader, follower = cluster.leader(), cluster.followers()[0]
+    ctl = [RAFTKVCTL, f"--endpoints={leader.client_address}", "clients"]
+
+    def listed():
+        return json.loads(run(*ctl, "--output=json").stdout)
+
+    with leader.client() as client:
+        client.call("set_user", user=dict(name="nightly"), password=TOKEN)
+    for node in leader, follower:
+        with ExitStack() as stack, pytest.raises(Refused, match="NO_SPACE"):
+            log_in(stack, node, "nightly").put(b"key", bytes(2000))
+    expected = dict(user="nightly", requests=4, refused_writes=2, connections=0).items()
+    wait_until("it is listed", lambda: any(expected <= row.items() for row in listed()["users"]))
+    result = run(*ctl)
+    assert "nightly" in result.stderr and "COST" not in result.stdout
+    follower.pause()
+    try:
+        assert listed()["missing_members"] == [follower.name]
+    finally:
+        follower.resume()

@@ -8,6 +8,7 @@
 #include "metrics/statistics.h"
 #include "service/condition.h"
 #include "service/core/clients.h"
+#include "service/core/core.h"
 #include "service/monitor/probes.h"
 
 static char scraped[64 * 1024], logged[1024];
@@ -233,6 +234,54 @@ static void the_rate_of_a_client_follows_its_recent_requests(void **state) {
     service_client_close(world.service, &client);
 }
 
+static void request_as(const struct asker *asker, unsigned count) {
+    struct service_client client;
+
+    service_client_open(world.service, &client, NULL, NULL);
+    while (count-- > 0)
+        load_count_watch_request(world.service, &client, asker, world.now);
+    service_client_close(world.service, &client);
+}
+
+static uint64_t recent_requests(const char *name) {
+    for (size_t i = 0; i < LOAD_USERS_MAX; i++) {
+        struct user_load *user = world.service->loads.users[i];
+
+        if (user && strcmp(user->name, name) == 0)
+            return load_recent(user, world.now).requests;
+    }
+    return 0;
+}
+
+static void load_is_remembered_for_a_minute_however_many_users_follow(void **state) {
+    struct asker asker = {.user = "busy"};
+
+    (void)state;
+    request_as(&asker, 100);
+    world.now += 30000;
+    request_as(&asker, 10);
+    for (unsigned i = 0; i < 10 * LOAD_USERS_MAX; i++) {
+        snprintf(asker.user, sizeof asker.user, "user%u", i);
+        request_as(&asker, 1);
+    }
+    assert_int_equal(recent_requests(asker.user), 1);
+    assert_int_equal(recent_requests("busy"), 110);
+    world.now += 30000;
+    assert_int_equal(recent_requests("busy"), 10);
+    world.now += 3600000;
+    assert_int_equal(recent_requests("busy"), 0);
+}
+
+static void an_unverified_name_is_not_blamed(void **state) {
+    const struct asker asker = {
+        .user = "alice", .password_revision = PASSWORD_UNVERIFIED, .address = "192.0.2.1"};
+
+    (void)state;
+    request_as(&asker, 1);
+    assert_int_equal(recent_requests("alice"), 0);
+    assert_int_equal(recent_requests("192.0.2.1"), 1);
+}
+
 static void a_slow_write_shows_where_its_time_went(void **state) {
     struct caller put = {0};
 
@@ -293,6 +342,8 @@ int main(void) {
         TEST(a_scrape_shows_the_previous_health_while_members_are_silent),
         TEST(several_alarms_are_shown_with_the_most_severe_first),
         TEST(the_rate_of_a_client_follows_its_recent_requests),
+        TEST(load_is_remembered_for_a_minute_however_many_users_follow),
+        TEST(an_unverified_name_is_not_blamed),
         TEST(a_slow_write_shows_where_its_time_went),
         TEST(a_request_whose_client_gave_up_is_logged),
         TEST(slow_requests_are_all_counted_but_not_all_logged),

@@ -1,0 +1,57 @@
+/*
+ * The load that each user has recently put on this node, over all connections, for
+ * `raftkvctl clients`. Work is estimated in the unit of struct kv_slice, and never timed.
+ */
+#pragma once
+
+#include "service/core/call.h"
+
+enum { LOAD_PERIODS = 6, LOAD_PERIOD_MS = 10 * 1000 };
+
+/* In units of work, of which KV_SLICE_WORK take about a millisecond. */
+enum {
+    LOAD_APPLY_FACTOR = 3, /* only the leader counts what all members apply */
+    LOAD_PASSWORD_WORK = 100 * KV_SLICE_WORK,
+};
+
+struct load_counts {
+    uint64_t work, requests, received_bytes, read_bytes, refused_writes;
+};
+
+/* When the table is full, the entry of a quiet user is reused. None is freed before the service. */
+struct user_load {
+    char name[USER_NAME_MAX + 1];
+    uint64_t generation; /* rises with each reuse */
+    uint64_t connections;
+    uint64_t period_end;                      /* host time; of periods[0] */
+    struct load_counts periods[LOAD_PERIODS]; /* the newest first */
+};
+
+/* Zero-initialized is empty. */
+struct loads {
+    struct user_load *users[LOAD_USERS_MAX]; /* a hash table; entries may be NULL */
+};
+
+void loads_deinit(struct loads *loads);
+
+/* The call ends at this host time. The response is NULL if the caller has given up. */
+void load_count_call(const struct call *call, const Raftkv__V1__Response *response, uint64_t now);
+/* A request about watches, which is no call. */
+void load_count_watch_request(struct service *service, struct service_client *client,
+                              const struct asker *asker, uint64_t now);
+void load_count_events(struct service *service, struct service_client *client,
+                       const struct asker *asker, const Raftkv__V1__WatchResponse *response,
+                       uint64_t now);
+void load_forget_client(struct service_client *client);
+
+/* The user of the connection's latest request, or NULL. */
+const struct user_load *load_of_client(const struct service_client *client);
+/* The sum of the last 50 to 60 seconds. */
+struct load_counts load_recent(struct user_load *user, uint64_t now);
+
+static inline uint64_t load_microseconds(uint64_t work) {
+    return work * 1000 / KV_SLICE_WORK;
+}
+
+/* Only for users that exist, not for addresses. */
+void loads_add_statistics(struct service *service, struct statistics *statistics);
