@@ -1294,7 +1294,7 @@ _RAFTKV_TLS_
 |  18
 :  TooLarge: a key, value or request exceeds its limit
 |  19
-:  Busy: a quota or a limit on concurrent work was reached; nothing was changed
+:  Busy: a user's share, or a limit on leases or concurrent work, was reached; nothing was changed
 |  20
 :  NoSpace: too few voters have free disk space, or the write would exceed _QuotaBytes_=
 |  21

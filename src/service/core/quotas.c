@@ -104,13 +104,13 @@ static void expire(struct call *call) {
     }
     count_refusal(call->tenant);
     call_fail_with(call, ERROR_BUSY,
-                   "Earlier requests of user %s used up the quota on member %s for %llu ms; the "
+                   "Earlier requests of user %s used up their share on member %s for %llu ms; the "
                    "request had no effect.",
                    call->tenant->key.user, call->service->identity->name, allowed);
 }
 
 static const struct phase phase_over_quota = {
-    .name = "waiting for the user's quota",
+    .name = "waiting for the user's share",
     .nothing_begun = true,
     .leave = stop_waiting,
     .expire = expire,
@@ -148,11 +148,12 @@ static int check_may_wait(const struct call *call, struct failure *failure) {
     if (waiting->count < OVER_QUOTA_MAX && waiting->bytes + call->bytes <= OVER_QUOTA_BYTES_MAX)
         return 0;
     count_refusal(call->tenant);
-    return failure_set(failure, ERROR_BUSY,
-                       "User %s is at the quota on member %s, where %zu requests (%zu bytes) "
-                       "already wait; the limit is %d (%d bytes). The request had no effect.",
-                       call->tenant->key.user, service->identity->name, waiting->count,
-                       waiting->bytes, OVER_QUOTA_MAX, OVER_QUOTA_BYTES_MAX);
+    return failure_set(
+        failure, ERROR_BUSY,
+        "User %s has used up their share on member %s, where %zu requests "
+        "(%zu bytes) already wait; the limit is %d (%d bytes). The request had no effect.",
+        call->tenant->key.user, service->identity->name, waiting->count, waiting->bytes,
+        OVER_QUOTA_MAX, OVER_QUOTA_BYTES_MAX);
 }
 
 bool quota_admits(struct call *call) {

@@ -37,7 +37,7 @@ static void fail_foreign(struct call *call, unsigned long long lease) {
 /* ---- grant and revoke ---- */
 
 /* Returns false if the caller may not have another lease; the call has been answered then. */
-static bool within_quota(struct call *call) {
+static bool within_limit(struct call *call) {
     const struct service *service = call->service;
     const struct kv_user *user = rights_find_user(service->access, &call->caller.asker);
     uint64_t owner = rights_lease_owner(service->access, &call->caller.asker);
@@ -92,7 +92,7 @@ static void execute_grant_lease(struct call *call) {
 
     if (!call_require_protocol(call, PROTOCOL_V2, "leases"))
         return;
-    if (!kv_access_is_open(call->service->access) && !(leases_ready(call) && within_quota(call)))
+    if (!kv_access_is_open(call->service->access) && !(leases_ready(call) && within_limit(call)))
         return;
     if (grant->lease == 0 && may_generate_id(call->service)) {
         /* No older node may fill a vacancy between now and when this is applied. */
