@@ -176,8 +176,9 @@ static void count_unsent(struct connection *c) {
 }
 
 static void on_written(uv_write_t *request, int status) {
-    struct connection *c = request->data;
+    struct connection *c = request->handle->data;
 
+    free(request);
     buffer_deinit(&c->writing);
     count_unsent(c);
     if (c->closing)
@@ -190,6 +191,7 @@ static void on_written(uv_write_t *request, int status) {
 
 static void flush(struct connection *c) {
     struct buffer output;
+    uv_write_t *request; /* not in the connection, so that an idle one stays small */
     uv_buf_t buffer;
     int r;
 
@@ -218,30 +220,38 @@ static void flush(struct connection *c) {
     }
     c->write_left = buffer.len;
     c->write_seen = uv_now(c->network->loop);
-    r = uv_write(&c->write, (uv_stream_t *)&c->tcp, &buffer, 1, on_written);
-    if (r < 0)
+    request = xmalloc(sizeof *request);
+    r = uv_write(request, (uv_stream_t *)&c->tcp, &buffer, 1, on_written);
+    if (r < 0) {
+        free(request);
         buffer_deinit(&c->writing);
+    }
     count_unsent(c);
     if (r < 0)
         connection_end(c, r);
 }
 
 static void on_shutdown(uv_shutdown_t *request, int status) {
-    struct connection *c = request->data;
+    struct connection *c = request->handle->data;
 
+    free(request);
     if (status < 0)
         connection_end(c, status);
 }
 
 static void shut_when_written(struct connection *c) {
+    uv_shutdown_t *request;
     int r;
 
     if (c->closing || c->shut || !c->finishing || connection_pending(c) > 0)
         return;
     c->shut = true;
-    r = uv_shutdown(&c->shutdown, (uv_stream_t *)&c->tcp, on_shutdown);
-    if (r < 0)
+    request = xmalloc(sizeof *request);
+    r = uv_shutdown(request, (uv_stream_t *)&c->tcp, on_shutdown);
+    if (r < 0) {
+        free(request);
         connection_end(c, r);
+    }
 }
 
 static void on_turn(struct turn_task *task) {
@@ -363,8 +373,6 @@ void connection_init(struct connection *c, struct network *network,
     c->linger.passed = on_linger;
     check(uv_tcp_init(network->loop, &c->tcp) == 0);
     c->tcp.data = c;
-    c->write.data = c;
-    c->shutdown.data = c;
     LIST_INSERT_HEAD(&network->connections, c, entry);
     network_hold(network);
 }

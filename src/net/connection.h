@@ -50,10 +50,8 @@ struct connection {
     struct send_queue queue; /* what follows `output` */
     struct buffer output;    /* not handed to the loop yet */
     struct buffer writing;   /* handed to it */
-    uv_write_t write;
     size_t write_left;   /* bytes of `writing` that the kernel had not taken ... */
     uint64_t write_seen; /* ... at this time of the loop */
-    uv_shutdown_t shutdown;
     struct turn_task task;
     struct deadline linger;
     size_t memory;                    /* of the reader, as counted in network->held */
