@@ -290,7 +290,7 @@ static void compare_setting(Raftkv__V1__Health *health, const Raftkv__V1__Status
     }
     if (!differs)
         return;
-    text = xasprintf("the members have different %s (%s); %s", setting->name, values,
+    text = xasprintf(HEALTH_SETTINGS_DIFFER "%s (%s); %s", setting->name, values,
                      setting->consequence);
     if (setting->only_warns)
         add_warning(health, TAKE(text));

@@ -11,6 +11,8 @@
 
 /* MemberStatus.error of a member that has a link, and so may only be slow. */
 #define HEALTH_ANSWER_IS_LATE "it did not answer in time"
+/* How a problem or warning about a setting that should be the same on all members begins. */
+#define HEALTH_SETTINGS_DIFFER "the members have different "
 
 /*
  * Takes a response to a status request with `cluster`. A member is behind if it has not applied

@@ -93,8 +93,17 @@ static int ask_strictly(struct transport *transport, uint64_t give_up, Raftkv__V
 void report_health(const struct invocation *invocation, const Raftkv__V1__Health *health) {
     _cleanup_free_ char *sentence = health_sentence(health);
 
-    if (health->n_problems > 0 && (invocation->output.json || !invocation->output.terminal))
+    if (invocation->output.terminal && !invocation->output.json)
+        return;
+    if (health->n_problems > 0)
         notice("%s", sentence);
+    /* The other warnings are alarms, which monitoring reports already. */
+    for (size_t i = 0; i < health->n_warnings; i++) {
+        _cleanup_free_ char *text = text_cell(health->warnings[i]);
+
+        if (strncmp(text, HEALTH_SETTINGS_DIFFER, strlen(HEALTH_SETTINGS_DIFFER)) == 0)
+            warning("%s.", text);
+    }
 }
 
 /* `health` may be NULL. Scripts rely on "healthy" wherever the cluster serves. */
