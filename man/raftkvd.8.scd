@@ -434,8 +434,7 @@ _ccdb8c535f0447ba984e9fb7b80f026f_
 	A message from a member was dropped. Logged at debug level. RAFTKV_TERM, RAFTKV_MEMBER_ID.
 
 _5d0e7c1f8b9a4c63a2f4716e0bd83c95_
-	Clients are refused because _MaxConnections_= was reached, or the rest is reserved for other users.
-	Logged at most once a minute. RAFTKV_CONNECTIONS, RAFTKV_PORT.
+	Clients are refused because _MaxConnections_= was reached, or the rest is reserved for others. Logged at most once a minute. RAFTKV_CONNECTIONS, RAFTKV_PORT.
 
 _37e408f5387742a684e9e559e9099b4b_
 	Requests of a user are refused because they exceed that user's share of memory. Logged at most once a minute. RAFTKV_PORT.

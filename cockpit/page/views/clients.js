@@ -11,7 +11,9 @@ export function load({ node }) {
 }
 
 function usersCard({ users = [], missing_members: missing = [] }) {
-    return card("Load on the cluster", h("span.muted", `in the last minute${missing.length ? `, without ${missing.join(", ")}` : ""}`),
+    const without = missing.length ? `, without ${missing.join(", ")}` : "";
+
+    return card("Load on the cluster", h("span.muted", `in the last minute${without}`),
         table(users, row => row.user, {
             User: row => row.user,
             "Cost (ms)": row => count(Math.round(Number(row.cost_microseconds) / 1000)),

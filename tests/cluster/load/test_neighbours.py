@@ -12,7 +12,7 @@ from h2.events import ConnectionTerminated, StreamReset
 from lib.certificates import client_context
 from lib.client import Client, Refused
 from lib.cluster import RAFTKVCTL, free_port, run
-from lib.http_clients import Http2
+from lib.http_clients import Http2, field, framed
 from lib.waiting import LIMIT, PATIENT, wait_until
 from lib.watching import Watch
 
@@ -198,3 +198,16 @@ def test_clients_shows_closed_connections_and_refused_writes(make_cluster):
         assert listed()["missing_members"] == [follower.name]
     finally:
         follower.resume()
+
+
+def test_an_etcd_client_without_a_user_is_counted_by_its_address(make_cluster):
+    port = free_port()
+    node = make_cluster(1, [f"ListenEtcd=127.0.0.1:{port}"]).leader()
+    with socket.create_connection(("127.0.0.1", port), LIMIT, ("127.0.0.2", 0)) as connection:
+        grpc = Http2(connection)
+        for method, value in ("Put", field(2, bytes(300))), ("Range", b""):
+            outcome = grpc.call(f"/etcdserverpb.KV/{method}", framed(field(1, b"a") + value))
+            assert outcome["grpc-status"] == "0"
+    with node.client() as client:
+        [row] = [row for row in client.call("clients").users if row.user == "127.0.0.2"]
+    assert row.requests == 2 and 300 <= row.received_bytes < 400 and 300 <= row.read_bytes < 400
