@@ -1,6 +1,7 @@
 /* The keys of the configuration, and what is allowed for each. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/address.h"
 #include "base/cluster/join_policy.h"
@@ -321,6 +322,11 @@ static void list_choices(const char *const *choices, char *buffer, size_t size) 
                                    choices[i + 1] ? ", " : " or ", choices[i]);
 }
 
+/* A default of 0 would not show how to write a unit. */
+static const char *example_of(const struct option_key *key, const char *instead_of_zero) {
+    return strcmp(key->preset, "0") == 0 ? instead_of_zero : key->preset;
+}
+
 const char *option_allowed(const struct option_key *key, char *buffer, size_t size) {
     char minimum[VALUE_TEXT_MAX], maximum[VALUE_TEXT_MAX];
 
@@ -376,12 +382,12 @@ const char *option_allowed(const struct option_key *key, char *buffer, size_t si
     case OPTION_SIZE:
         snprintf(buffer, size, "a size from %s to %s, such as %s",
                  size_format(key->minimum, minimum), size_format(key->maximum, maximum),
-                 key->preset);
+                 example_of(key, "8G"));
         break;
     case OPTION_SPAN:
-        snprintf(buffer, size, "a time span from %s to %s, such as %s",
+        snprintf(buffer, size, "a time span from %s to %s, such as %s%s",
                  span_format(key->minimum, minimum), span_format(key->maximum, maximum),
-                 key->preset);
+                 example_of(key, "10min"), key->takes_infinity ? ", or infinity" : "");
         break;
     }
     return buffer;

@@ -54,9 +54,10 @@ static const char *parse(const struct setting *setting, const char *text, int64_
     case SETTING_BOOLEAN:
         return go_boolean_parse(text, ret) ? NULL : "true or false";
     case SETTING_COUNT:
-        return go_integer_parse(text, ret) && *ret >= 0 ? NULL : "a whole number from 0";
+        return go_integer_parse(text, ret) && *ret >= 0 ? NULL
+                                                        : "a whole number from 0, such as 1000";
     case SETTING_INTEGER:
-        return go_integer_parse(text, ret) ? NULL : "a whole number";
+        return go_integer_parse(text, ret) ? NULL : "a whole number such as 1000";
     case SETTING_DURATION:
         return go_duration_parse(text, ret) ? NULL : "a duration such as 500ms, 5s or 1h30m";
     case SETTING_TEXT:

@@ -229,6 +229,24 @@ static void a_wrong_value_is_an_error_with_place_value_and_what_is_allowed(void 
         "as 100ms\n");
 }
 
+static void every_example_of_a_size_or_span_has_a_unit_and_is_accepted(void **state) {
+    for (const struct option_key *key = option_keys; key < option_keys + KEY_COUNT; key++) {
+        _cleanup_free_ char *text = NULL;
+        const char *example;
+        char allowed[256];
+
+        if (key->type != OPTION_SIZE && key->type != OPTION_SPAN)
+            continue;
+        example = strstr(option_allowed(key, allowed, sizeof allowed), "such as ");
+        assert_non_null(example);
+        example += strlen("such as ");
+        assert_true(strspn(example, "0123456789") < strcspn(example, ","));
+        text = xasprintf("[%s]\n%s=%.*s\n", key->section, key->name, (int)strcspn(example, ","),
+                         example);
+        good(*state, text);
+    }
+}
+
 static void the_smallest_and_largest_values_are_allowed(void **state) {
     struct options o;
 
@@ -415,6 +433,7 @@ int main(void) {
         TEST(a_node_joins_through_those_that_are_named),
         TEST(every_key_says_what_it_takes_and_what_for),
         TEST(a_wrong_value_is_an_error_with_place_value_and_what_is_allowed),
+        TEST(every_example_of_a_size_or_span_has_a_unit_and_is_accepted),
         TEST(the_smallest_and_largest_values_are_allowed),
         TEST(a_long_name_and_a_long_path_are_refused),
         TEST(the_name_must_agree_with_the_command_line),
