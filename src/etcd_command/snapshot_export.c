@@ -3,6 +3,7 @@
 #include <libgen.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "backup/format/bcrypt_password.h"
 #include "base/clock.h"
@@ -91,6 +92,7 @@ int snapshot_export(const struct export_request *request, const struct backup_co
     _cleanup_(backup_source_close) struct backup_source source = {0};
     struct backup_source_options options = {.context = *context, .keep_etcd_file = true};
     struct etcd_exported exported = {0};
+    bool replaces = access(request->file, F_OK) == 0;
     uint64_t progress_due = 0;
     int r;
 
@@ -109,6 +111,8 @@ int snapshot_export(const struct export_request *request, const struct backup_co
     if (r != 0)
         return r;
     backup_source_warn_if_stale(&source, &source.keys.summary.header);
+    if (replaces)
+        notice("Replaced the existing file %s.", request->file);
     printf("Exported revision %" PRIu64 " to %s: %" PRIu64 " keys, %" PRIu64 " leases, %" PRIu64
            " users, %" PRIu64 " roles.\nAuthentication is %s, as in the backup.\n",
            exported.revision, request->file, exported.keys, exported.leases, exported.users,

@@ -222,6 +222,12 @@ def test_a_terminal_shows_the_progress_and_asks_for_the_password(connect, place)
         assert log_in(connect, server, "root", "typed").call("RoleList").roles == ["root"]
 
 
+def test_an_export_says_when_it_replaces_a_file(place):
+    write_backup(place)
+    assert "Replaced" not in export(place)
+    assert "Replaced the existing file etcd.db" in export(place)
+
+
 def test_a_failed_export_leaves_no_file(place):
     backup = place / "raftkv.backup"
     for record in (b"L", b""), (b"R", b"\xff"), (user("a")[0], b""), (role("a")[0], role("b")[1]):
