@@ -8,13 +8,13 @@ raftkvd - a node of a replicated key-value store
 
 *raftkvd* [_OPTION_...] _NAME_
 
-*raftkvd* *--verify* _NAME_
+*raftkvd* *--verify* _NAME_|_DATA-DIR_
 
 *raftkvd* *--restore*=_PATH_ [*--until*=_POINT_] [*--min-revision*=_N_] [*--continue-revisions*] _NAME_
 
 *raftkvd* *--recover* [*--yes*] [*--min-revision*=_N_] _NAME_
 
-*raftkvd* *--salvage*=_FILE_ _NAME_
+*raftkvd* *--salvage*=_FILE_ _NAME_|_DATA-DIR_
 
 # DESCRIPTION
 
@@ -91,6 +91,9 @@ terminal and as a service.
 	Write everything that is readable in the data directory of a stopped node to the new backup _FILE_, and exit. Use this
 	with *--restore*= when the only copy of the data is damaged. The directory is not changed, and may lack its log and its
 	history. Readable log entries are applied.
+
+	For this option and *--verify*, an argument with a slash is _DATA-DIR_: a data directory, or that of *raftkv-etcd*(8). No
+	configuration is read then.
 
 	Lines that start with _Missing_ name the revisions, key ranges, leases, users and roles that the backup lacks. A version
 	that may be outdated is left out, and access control stays on if roles may be lost. The exit status is 0 whenever a

@@ -66,8 +66,10 @@ static const struct command_option options[OPTIONS_COUNT] = {
 };
 
 static int help(void) {
-    puts("Usage: raftkvd [OPTION...] NAME\n\n"
-         "Runs the node NAME of a replicated key-value store.\n");
+    puts("Usage: raftkvd [OPTION...] NAME\n"
+         "       raftkvd --verify|--salvage=FILE DATA-DIR\n\n"
+         "Runs the node NAME of a replicated key-value store. DATA-DIR is a path with a slash:\n"
+         "the data directory of a node, or that of raftkv-etcd.\n");
     for (int i = 0; i < OPTIONS_COUNT; i++)
         command_line_print_option(stdout, &options[i]);
     puts("\nConfiguration keys and their defaults:");
@@ -184,7 +186,7 @@ static int check(const struct arguments *arguments) {
     if (arguments->bus_required && arguments->bus && arguments->work != WORK_RUN &&
         arguments->work != WORK_CHECK_CONFIG)
         fputs("raftkvd: warning: --bus has no effect unless the node is started.\n", stderr);
-    if (!arguments->name && !arguments->config)
+    if (!arguments->name && !arguments->config && !arguments->directory)
         return wrong("the NAME of the node is missing", NULL);
     if (arguments->name && !member_name_valid(arguments->name))
         return wrong("NAME must be " MEMBER_NAME_RULE ":", arguments->name);
@@ -248,5 +250,8 @@ int arguments_parse(struct arguments *ret, int argc, char **argv) {
             return EXIT_WRONG_USAGE;
         }
     }
+    if ((ret->work == WORK_VERIFY || ret->work == WORK_SALVAGE) && !ret->config && ret->name &&
+        strchr(ret->name, '/'))
+        ret->directory = TAKE(ret->name);
     return status < 0 ? check(ret) : status;
 }

@@ -16,6 +16,7 @@ struct arguments {
     const char *bus;    /* "system", "session" or an address; NULL: no bus */
     bool bus_required;  /* asked for with --bus= */
     enum work work;
+    const char *directory; /* WORK_VERIFY, WORK_SALVAGE: instead of a name and a configuration */
     const char *backup;    /* WORK_RESTORE: from this path; WORK_SALVAGE: to it */
     struct point until;    /* WORK_RESTORE */
     bool yes;              /* WORK_RECOVER: don't ask */

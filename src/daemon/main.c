@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
+#include <unistd.h>
 
 #include "base/error.h"
 #include "base/journal.h"
@@ -89,8 +90,7 @@ static int run_tool(const struct options *options, const struct arguments *argum
         [WORK_RECOVER] = tools_recover,
         [WORK_SALVAGE] = tools_salvage,
     };
-
-    return tools[arguments->work](&(struct tool_options){
+    int status = tools[arguments->work](&(struct tool_options){
         .name = options->name,
         .data_directory = options->data_directory,
         .advertise_peers = options->advertise_peers,
@@ -102,6 +102,28 @@ static int run_tool(const struct options *options, const struct arguments *argum
         .min_revision = arguments->min_revision,
         .continues_revisions = arguments->continues_revisions,
     });
+
+    /* Messages advise these tools, whichever program has started the node. */
+    if (status != EXIT_SUCCESS && arguments->name && arguments->work != WORK_RESTORE &&
+        options->source == SOURCE_NONE && access(options->data_directory, F_OK) < 0)
+        fprintf(stderr, "raftkvd: hint: For a member of raftkv-etcd, %s.\n",
+                arguments->work == WORK_RECOVER
+                    ? "start it once with --force-new-cluster"
+                    : "give the absolute path of its --data-dir instead of a name");
+    return status;
+}
+
+/* raftkv-etcd has no configuration file, and keeps the data one level below its --data-dir. */
+static int run_tool_on_directory(struct options *options, const struct arguments *arguments) {
+    _cleanup_free_ char *below = xasprintf("%s/raftkv", arguments->directory);
+    const char *path = access(below, F_OK) == 0 ? below : arguments->directory;
+
+    if (!realpath(path, options->data_directory)) {
+        fprintf(stderr, "raftkvd: Cannot access %s: %m.\n", path);
+        return EXIT_FAILURE;
+    }
+    take_stored_name(options);
+    return run_tool(options, arguments);
 }
 
 /* A restore and a recovery write the node's addresses into its data. */
@@ -131,6 +153,8 @@ int main(int argc, char **argv) {
     status = arguments_parse(&arguments, argc, argv);
     if (status >= 0)
         return status;
+    if (arguments.directory)
+        return run_tool_on_directory(&options, &arguments);
     if (arguments.work == WORK_RUN)
         log_sink_install(arguments.name);
     file = arguments.config ? xstrdup(arguments.config)

@@ -45,8 +45,8 @@ void node_state_fatal(struct node *node, const char *what, int error) {
     state_last_message(node->state, message, sizeof message);
     snprintf(reason, sizeof reason,
              "%s: %s. Run raftkvd --verify %s to check for damage. If no other member has the "
-             "data, save it with raftkvd --salvage=FILE.",
-             what, message[0] ? message : strerror(-error), node->identity.name);
+             "data, save it with " SALVAGE_COMMAND ".",
+             what, message[0] ? message : strerror(-error), node->directory.path);
     if (suspect != 0) {
         scrub_leave_suspect(&node->directory, suspect);
         want_repair(node, message);

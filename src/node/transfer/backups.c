@@ -173,8 +173,8 @@ static void explain(int result, struct failure *failure) {
                     "There is no disk space for the old values that the backup needs.");
     else
         failure_set(failure, ERROR_INTERNAL,
-                    "The state can't be read: %s. Back up another member. If none is intact, use "
-                    "raftkvd --salvage.",
+                    "The state can't be read: %s. Back up another member. If none is intact, stop "
+                    "this one and run " SALVAGE_COMMAND ".",
                     strerror(-result));
 }
 

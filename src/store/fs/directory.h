@@ -12,11 +12,14 @@
 #include "base/host.h"
 #include "base/limits.h"
 
+/* With a directory instead of a name, it also works for a member of raftkv-etcd. */
+#define SALVAGE_COMMAND "raftkvd --salvage=FILE DATA-DIR"
+
 /* How a message about a damaged data directory ends. */
 #define DAMAGE_ADVICE                                                                            \
     "To rejoin: run `raftkvctl member remove NAME` on another node; move the data directory "    \
     "away; start this one; run `raftkvctl member add NAME ADDRESS`. If no other member has the " \
-    "data, save it with `raftkvd --salvage=FILE NAME`."
+    "data, save it with `" SALVAGE_COMMAND "`."
 
 /* How a message about the data of a newer release ends. */
 #define NEWER_ADVICE "It was written by a newer version of raftkvd. Install that version again."

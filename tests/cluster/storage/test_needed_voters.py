@@ -7,6 +7,7 @@ from signal import SIGCONT, SIGHUP, SIGSTOP
 import pytest
 
 from lib.client import Refused
+from lib.cluster import RAFTKVD, run
 from lib.damage import FINISHED, PAGE, flip, largest, lose_keys, wait_until_flushed
 from lib.scraping import ctl
 from lib.secured import says
@@ -119,6 +120,9 @@ def test_an_intact_state_that_cannot_catch_up_leads_to_advice(make_cluster):
     says(damaged[0], "it cannot catch up, use raftkvd --salvage")
     cluster.put(damaged[0], b"later", b"value")
     assert not any((node.data / "damaged").exists() for node in damaged)
+    cluster.kill_all_at_once()
+    salvaged = run(RAFTKVD, f"--salvage={cluster.directory}/saved", damaged[0].data, check=True)
+    assert "Missing key" in salvaged.stdout + salvaged.stderr
 
 
 def test_a_needed_voter_without_a_state_catches_up_with_a_compacted_log(make_cluster):

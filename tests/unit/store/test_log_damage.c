@@ -75,7 +75,7 @@ static void expect_code(struct test_log *test, int code, int file, const char *w
         if (code == ERROR_INTERNAL) {
             assert_non_null(strstr(message, "raftkvctl member remove NAME"));
             assert_non_null(strstr(message, "raftkvctl member add NAME ADDRESS"));
-            assert_non_null(strstr(message, "--salvage=FILE NAME`."));
+            assert_non_null(strstr(message, "--salvage=FILE DATA-DIR`."));
         }
     }
     after = snapshot(test);
