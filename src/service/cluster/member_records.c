@@ -19,9 +19,30 @@ static Raftkv__V1__StoredMember record_of(const struct service *service, uint64_
     return kv_member(service->members, service->identity->cluster_id, id);
 }
 
+/* Until a successor has published its URL and name, those of the member that it replaces apply. */
+static uint64_t published_id(const struct service *service, uint64_t id) {
+    const struct configuration *configuration = member_configuration(service->member);
+    const Raftkv__V1__StoredMembers *all = service->members;
+    uint64_t found = id;
+
+    for (size_t i = 0; is_successor(id) && all && i < all->n_members; i++) {
+        uint64_t other = all->members[i]->id;
+
+        if (other == id)
+            return id;
+        if (is_successor_of(id, other) && !configuration_find(configuration, other))
+            found = other;
+    }
+    return found;
+}
+
+static Raftkv__V1__StoredMember published_record(const struct service *service, uint64_t id) {
+    return record_of(service, published_id(service, id));
+}
+
 char *member_records_url(struct service *service, uint64_t id) {
     return id == service->identity->member_id ? service->cluster->records.etcd_url
-                                              : record_of(service, id).etcd_url;
+                                              : published_record(service, id).etcd_url;
 }
 
 /* Empty unless it differs from the member's name, which may change while the node joins. */
@@ -33,7 +54,7 @@ static char *own_etcd_name(const struct service *service) {
 
 char *member_records_name(struct service *service, uint64_t id) {
     return id == service->identity->member_id ? own_etcd_name(service)
-                                              : record_of(service, id).etcd_name;
+                                              : published_record(service, id).etcd_name;
 }
 
 void member_records_fill_status(struct service *service, Raftkv__V1__MemberStatus *status) {
@@ -76,8 +97,11 @@ bool member_records_forbid_backup(const struct service *service) {
 /* ---- publishing this node's URL and name ---- */
 
 static bool has_new_url(const struct service *service) {
-    return strcmp(service->cluster->records.etcd_url,
-                  record_of(service, service->identity->member_id).etcd_url) != 0;
+    const char *url = service->cluster->records.etcd_url;
+    uint64_t id = service->identity->member_id;
+
+    return strcmp(url, record_of(service, id).etcd_url) != 0 ||
+           strcmp(url, published_record(service, id).etcd_url) != 0;
 }
 
 static bool has_new_name(const struct service *service) {
@@ -291,13 +315,23 @@ static int validate_updates(const Raftkv__V1__Request *request, struct failure *
     return 0;
 }
 
+/* The command drops the records of all members that it does not list. */
+static uint64_t id_to_keep(const struct call *call, uint64_t id) {
+    const Raftkv__V1__UpdateMembersRequest *body = call->request->update_members;
+
+    for (size_t i = 0; i < body->n_updates; i++)
+        if (body->updates[i]->id == id)
+            return id;
+    return published_id(call->service, id);
+}
+
 static void execute_updates(struct call *call) {
     const struct configuration *configuration = member_configuration(call->service->member);
     Raftkv__V1__UpdateMembersCommand body = RAFTKV__V1__UPDATE_MEMBERS_COMMAND__INIT;
     uint64_t ids[MEMBERS_MAX];
 
     for (size_t i = 0; i < configuration->count; i++)
-        ids[i] = configuration->servers[i].id;
+        ids[i] = id_to_keep(call, configuration->servers[i].id);
     body.cluster_id = call->service->identity->cluster_id;
     body.members = ids;
     body.n_members = configuration->count;
