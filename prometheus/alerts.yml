@@ -182,7 +182,8 @@ groups:
           summary: 'A file of {{ $labels.instance }} is damaged or missing'
           description: >-
             The node may not start again, so take a backup before you stop it. The journal names the file.
-            Check the machine's disk, and replace the member as in guide/recovery.md. If only .history files
+            Check the machine's disk. If another voter is intact, replace the member as in guide/recovery.md;
+            otherwise salvage it. If only .history files
             are affected, "raftkvctl compact" is enough; see reference/damage.md.
 
       - alert: RaftkvDiskTooSlow

@@ -47,6 +47,10 @@ bool health_has_alarm(const Raftkv__V1__MemberStatus *member, enum alarm alarm) 
     return strcmp(member->alarm, alarm_name(alarm)) == 0; /* older members send no list */
 }
 
+bool health_has_unreadable_keys(const Raftkv__V1__MemberStatus *member) {
+    return strcmp(member->not_ready, HEALTH_KEYS_UNREADABLE) == 0;
+}
+
 static bool is_voter(const Raftkv__V1__MemberStatus *member) {
     return member->role == RAFTKV__V1__ROLE__ROLE_VOTER;
 }
@@ -241,7 +245,8 @@ static void add_member_problems(Raftkv__V1__Health *health, const struct survey 
                            member->name, member->applied_index, survey->due_index);
     if (!follows(survey, member))
         health_add_problem(health, "%s has no contact with the leader", member->name);
-    else if (member->not_ready[0] && !health_has_alarm(member, ALARM_DATA_DIFFERS))
+    else if (member->not_ready[0] && !health_has_alarm(member, ALARM_DATA_DIFFERS) &&
+             !health_has_unreadable_keys(member))
         health_add_problem(health, "%s is not ready (%s)", member->name, member->not_ready);
 }
 

@@ -35,3 +35,7 @@ bool health_lacks_space(const Raftkv__V1__StatusResponse *status);
 
 /* How the alarm of a repair begins if the node has no data at all. */
 #define CAUSE_EMPTY_DIRECTORY "the data directory is empty"
+
+/* The reason in `not_ready` of a member that runs with a damaged file of keys or values. */
+#define HEALTH_KEYS_UNREADABLE "some keys cannot be read, because a file is damaged"
+bool health_has_unreadable_keys(const Raftkv__V1__MemberStatus *member);

@@ -27,6 +27,7 @@ lib_node = static_library(
     'peers/second_cluster.c',
     'repair/asking.c',
     'repair/phase.c',
+    'repair/recheck.c',
     'repair/report.c',
     'repair/start.c',
     'repair/steps.c',

@@ -150,12 +150,16 @@ static int open_stores(struct node *node, const struct node_options *options,
 /* Gives a negative errno a message. */
 static int name_failure(int result, const struct node *node, struct failure *failure) {
     char message[256] = "";
+    uint64_t suspect = 0;
 
-    if (result < 0 && node->state)
+    if (result < 0 && node->state) {
         state_last_message(node->state, message, sizeof message);
+        suspect = state_take_damaged_file(node->state);
+    }
+    if (suspect != 0)
+        scrub_leave_suspect(&node->directory, suspect);
     if (message[0])
-        return failure_set_damage(failure, ERROR_INTERNAL,
-                                  state_take_damaged_file(node->state) ? DAMAGE_STATE : DAMAGE_NONE,
+        return failure_set_damage(failure, ERROR_INTERNAL, suspect ? DAMAGE_STATE : DAMAGE_NONE,
                                   DAMAGE_ADVICE, "%s", message);
     if (result < 0)
         return failure_set(failure, ERROR_INTERNAL, "%s can't be opened: %s.",

@@ -18,6 +18,7 @@ struct node_facts status_get_facts(void *data, const struct member_view *view) {
         .duplicate = node->peers->copies.found || node->peers->second.original_id != 0,
         .rolled_back = rollback_is_suspected(node),
         .in_repair = node_is_in_repair(node),
+        .damaged = node->storage->scrubbing.status.affects_keys,
         .listed = view->role != MEMBER_NONE || member_is_peer(node->member, view->id),
         .turned_away = node->peers->turned_away,
         .stranded = view->leader == 0 && announce_is_unanswered(node),

@@ -3,6 +3,7 @@
 
 #include "base/defect.h"
 #include "base/host.h"
+#include "proto/health.h"
 
 enum {
     /* What a node refuses if it knows that it is not a member. Its data can still be backed up. */
@@ -35,7 +36,7 @@ static const struct row {
     [OBSTACLE_ROLLED_BACK] = {AS_OUTSIDER | USE_CURRENT_REVISION | USE_OWN_STATE,
         "the data does not match the cluster's since a disk image was restored",
         .standing = "out of step since a disk image was restored"},
-    [OBSTACLE_DATA_DIFFERS] = {USE_PROBE_DATA, .reason = data_differs},
+    [OBSTACLE_DATA_DIFFERS] = {USE_AS_SOURCE, .reason = data_differs},
     [OBSTACLE_DISK_DEAD] = {USE_PROBE_LIVE, .reason = disk_hangs},
     [OBSTACLE_DISK_HANGS] = {USE_PROMPT_STALE_READ, .reason = disk_hangs},
     /* Admission refuses new requests, and those that it has admitted go on. */
@@ -55,6 +56,7 @@ static const struct row {
         "there is no leader, and other nodes refuse this one",
         .standing = "refused by other nodes"},
     [OBSTACLE_JOINING] = {USE_PROMPT_STALE_READ | USE_VERDICT, no_member, .standing = waiting},
+    [OBSTACLE_DAMAGED] = {USE_ALL_KEYS, .reason = HEALTH_KEYS_UNREADABLE},
     [OBSTACLE_NO_LEADER] = {USE_PROMPT_REQUEST, .reason = no_leader},
     [OBSTACLE_STRANDED] = {USE_PROMPT_REQUEST, .reason = no_leader},
     [OBSTACLE_REPLAYING] = {USE_STALE_READ | USE_CURRENT_REVISION,

@@ -30,6 +30,7 @@ enum obstacle {
     OBSTACLE_TURNED_AWAY,  /* it is empty, and a cluster has refused it or expects another node */
     OBSTACLE_LEFT_BEHIND,  /* membership: stranded, and other nodes have refused it */
     OBSTACLE_JOINING,      /* membership: it waits for a leader to add it */
+    OBSTACLE_DAMAGED,      /* some of its keys cannot be read; it serves the others */
     OBSTACLE_NO_LEADER,
     OBSTACLE_STRANDED,        /* that has lasted long enough for it to learn of a removal */
     OBSTACLE_REPLAYING,       /* it has not applied all that it may have shown before its start */
@@ -63,15 +64,17 @@ enum use {
     USE_GRPC = 1 << 5,    /* gRPC clients avoid only a node that gives them no connection */
     USE_VERDICT = 1 << 6, /* on the health of the cluster */
     USE_PROBE_LIVE = 1 << 7,
-    USE_PROBE_DATA = 1 << 8,
+    USE_AS_SOURCE = 1 << 8, /* of the data of other members */
     USE_PROBE_VOTER = 1 << 9,
 
     /* These columns are for obstacles that make requests wait, or that are checked elsewhere. */
     USE_PROMPT_STALE_READ = 1 << 10,
     USE_PROMPT_REQUEST = 1 << 11,
     USE_PROMPT_VOTE = 1 << 12, /* a majority that needs this node would commit without delay */
+    USE_ALL_KEYS = 1 << 13,    /* only the requests that need a damaged file fail */
 
     /* A probe includes the uses that it vouches for. */
+    USE_PROBE_DATA = USE_AS_SOURCE | USE_ALL_KEYS,
     USE_PROBE_STALE = USE_STALE_READ | USE_PROMPT_STALE_READ,
     USE_PROBE_LINEARIZABLE = USE_PROBE_STALE | USE_WAIT_FOR_LEADER | USE_GRPC | USE_PROMPT_REQUEST,
     USE_PROBE_READY = USE_PROBE_LINEARIZABLE | USE_PROBE_DATA | USE_WATCH | USE_CURRENT_REVISION,

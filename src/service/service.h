@@ -123,7 +123,9 @@ struct service_caller {
  */
 struct call *service_handle_for(struct service *service, Raftkv__V1__Request *request,
                                 const struct service_caller *caller);
-/* The same with a copy, so the request may be on the stack. */
+/* If the call waits for a leader, answers it with NoLeader now. */
+void service_stop_waiting(struct call *call);
+/* Like service_handle_for() with a copy, so the request may be on the stack. */
 static inline struct call *service_submit(struct service *service,
                                           const Raftkv__V1__Request *request,
                                           const struct service_caller *caller) {
@@ -244,6 +246,7 @@ struct node_facts {
     bool duplicate;   /* its directory is a copy, or it has created a second cluster */
     bool rolled_back; /* it contradicts a leader, or is refused for an older data directory */
     bool in_repair;   /* from the request for a repair until its end */
+    bool damaged;     /* a file with current keys or values cannot be read */
     bool listed;      /* a configuration names it, even if that is not applied yet */
     bool turned_away; /* a cluster has refused it, or expects another node at its address */
     bool stranded;    /* it has had no leader for long enough to learn of a removal */

@@ -54,6 +54,7 @@ lib_store = static_library(
     'lsm/value_batch.c',
     'lsm/value_file.c',
     'repair/examine.c',
+    'repair/recheck.c',
     'repair/records.c',
     'repair/set_aside.c',
     'scrub/inventory.c',

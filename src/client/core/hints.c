@@ -153,11 +153,28 @@ static bool any_member_has(const Raftkv__V1__StatusResponse *status, enum alarm 
     return health_has_alarm(status->self, alarm);
 }
 
+/* A voter that does not answer may have the data. */
+static bool has_intact_voter(const Raftkv__V1__StatusResponse *status, enum alarm alarm) {
+    for (size_t i = 0; i < status->n_members; i++)
+        if (status->members[i]->role == RAFTKV__V1__ROLE__ROLE_VOTER &&
+            !health_has_alarm(status->members[i], alarm))
+            return true;
+    return false;
+}
+
+static const char *advice_for(const Raftkv__V1__StatusResponse *status, enum alarm alarm) {
+    if (alarm != ALARM_FILE_DAMAGED || has_intact_voter(status, alarm))
+        return of_alarms[alarm];
+    return "The member's journal names the file. No voter is known to be intact, so keep the data "
+           "directory, and take a backup now. If that fails, stop the member, run \"raftkvd "
+           "--salvage=FILE DATA-DIR\", and restore FILE.";
+}
+
 void hints_for_alarms(FILE *file, size_t line_width, const Raftkv__V1__StatusResponse *status) {
     for (enum alarm alarm = 0; alarm < ALARM_COUNT; alarm++)
         if (any_member_has(status, alarm))
             text_print_wrapped(file, line_width, "raftkvctl: hint: Alarm %s: %s", alarm_name(alarm),
-                               of_alarms[alarm]);
+                               advice_for(status, alarm));
 }
 
 void hint_for_lost_majority(FILE *file, const Raftkv__V1__StatusResponse *status) {

@@ -67,8 +67,10 @@ static void answered(void *data, const struct announce_reply *reply,
     if (failure || reply->said.code == ERROR_NO_LEADER) {
         note_no_leader(node);
     } else if (reply->said.code == ERROR_NOT_LEADER) {
-        if (repair->redirected || !reply->leader_address[0])
+        if (repair->redirected || !reply->leader_address[0]) {
+            note_no_leader(node);
             return;
+        }
         strcpy(repair->leader, reply->leader_address);
         repair->look_at = node_now(node);
     } else {

@@ -70,6 +70,16 @@ struct repair {
     unsigned leaderless;  /* answers in a row from members without a leader */
     enum damage granted;  /* what the leader's last answer allows the stand-in to set aside */
 
+    /* recheck.c */
+    struct repair_recheck {
+        uint64_t begun_at, next_at;
+        bool has_seen_error;
+
+        struct job job;
+        uint64_t mark_index; /* of the log, in the phase VOTING */
+        enum damage found;
+    } recheck;
+
     /* writes.c */
     struct repair_write {
         int (*run)(struct repair *repair);
@@ -129,6 +139,11 @@ void repair_request(struct node *node, const struct repair_request *request);
 void repair_ask(struct node *node);
 /* Whether the answers to a stand-in show that the cluster needs the member's vote. */
 bool repair_is_missed(const struct node *node);
+
+/* recheck.c */
+bool repair_recheck_is_due(const struct node *node);
+/* Reads the member's files. If less is damaged than was assumed, the member resumes. */
+void repair_start_recheck(struct node *node);
 
 /* writes.c. Each function starts one write. The damage and the id are as the leader sees them. */
 void repair_close_member(struct node *node, enum damage damage, uint64_t member_id);

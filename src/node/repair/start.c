@@ -90,6 +90,8 @@ static void take_cause(char ret[static REPAIR_TEXT_SIZE], const char *path,
 
     if (failure->advice_at != 0)
         cause[failure->advice_at] = '\0';
+    else if (cause[0] && cause[strlen(cause) - 1] == '.')
+        cause[strlen(cause) - 1] = '\0';
     if (store_is_missing(path, "identity"))
         repair_set_text(ret, "identity is missing");
     else if (strncmp(cause, path, length) == 0 && cause[length] == '/')

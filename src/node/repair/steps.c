@@ -34,7 +34,7 @@ static enum damage find_damage(const struct node *node, const char **ret_cause) 
         *ret_cause = scrub->damage;
         return scrub->lost;
     }
-    *ret_cause = service_refuses(node->service, USE_PROBE_DATA);
+    *ret_cause = service_refuses(node->service, USE_AS_SOURCE);
     return *ret_cause && !last_repair_is_unfinished(&node->repair->last) ? DAMAGE_STATE
                                                                          : DAMAGE_NONE;
 }
@@ -146,6 +146,9 @@ static void advance_voter(struct node *node) {
     if (find_damage(node, &cause) == DAMAGE_MEMBER) {
         node->identity.repair.damage = DAMAGE_MEMBER;
         repair_set_text(node->identity.repair.cause, cause);
+    } else {
+        node->identity.repair.damage = DAMAGE_STATE;
+        repair_set_text(node->identity.repair.cause, repair->wanted.request.cause);
     }
     if (node->peers->outdated)
         repair_close_member(node, DAMAGE_MEMBER, node->identity.member_id);
@@ -190,6 +193,8 @@ void repair_tick(struct node *node) {
     node->repair->look_at = node_now(node) + REPAIR_LOOK_MS;
     if (node->repair->stand_in_path && node->repair_policy == REPAIR_NO)
         node->repair->awaits = REPAIR_AWAITS_REOPENING;
+    else if (repair_recheck_is_due(node) && !DEFECT(FAILED_START_IS_FINAL))
+        repair_start_recheck(node);
     else if (node->repair->phase == REPAIR_STANDING_IN)
         advance_stand_in(node);
     else if (node->repair->phase == REPAIR_VOTING)

@@ -15,7 +15,12 @@ static int write_wanted(struct repair *repair) {
     return wanted_repair_write(repair->path, &repair->wanted);
 }
 
-static int remove_wanted(struct repair *repair) {
+/* A file that cannot be read may be final too. */
+static int withdraw_wanted(struct repair *repair) {
+    const struct wanted_repair stored = wanted_repair_read(repair->path);
+
+    if (stored.request.damage == DAMAGE_NONE || wanted_repair_is_final(&stored))
+        return 0;
     return wanted_repair_remove(repair->path);
 }
 
@@ -105,7 +110,8 @@ void repair_close_member(struct node *node, enum damage damage, uint64_t member_
         repair->wanted.request = node->identity.repair;
     repair->wanted.request.damage = damage;
     repair->wanted.request.member_id = member_id;
-    repair->wanted.unusable |= node->peers->outdated;
+    if (damage == DAMAGE_MEMBER) /* see wanted_repair_is_final() */
+        repair->wanted.unusable = node->peers->outdated || repair->wanted.granted_at != 0;
     repair->wanted.log_only = false;
     start_write(node, (struct repair_write){.run = write_wanted,
                                             .during = REPAIR_CLOSING,
@@ -117,8 +123,7 @@ void repair_close_member(struct node *node, enum damage damage, uint64_t member_
 void repair_resume_member(struct node *node) {
     struct repair *repair = node->repair;
 
-    check(!repair->wanted.unusable);
-    start_write(node, (struct repair_write){.run = remove_wanted,
+    start_write(node, (struct repair_write){.run = withdraw_wanted,
                                             .during = repair->phase,
                                             .then = REPAIR_ASKING,
                                             .reopens = true,

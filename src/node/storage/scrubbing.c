@@ -14,7 +14,15 @@ enum {
     STEP_BYTES_DEFAULT = 512 * 1024, /* limits the delay of a sync of the log */
     LOOK_MS = 1000,                  /* plus a millisecond for each file */
     FAILED_READ_LOG_MS = 60 * 1000,
+    RETRY_MIN_MS = 2000,
+    RETRY_MAX_MS = 60 * 1000,
 };
+
+/* The longer an error lasts, the less likely it is to pass. */
+static void plan_retry(struct scrubbing *scrubbing, uint64_t now) {
+    scrubbing->retry_at =
+        now + MIN(RETRY_MIN_MS + (now - scrubbing->damaged_since) / 10, RETRY_MAX_MS);
+}
 
 static void update_alarm(struct node *node) {
     struct scrubbing *scrubbing = &node->storage->scrubbing;
@@ -33,8 +41,13 @@ static void update_alarm(struct node *node) {
     member_set_impairment(node->member, IMPAIRMENT_LOG_DAMAGED,
                           status->damaged_files > status->damaged_in_state);
     node->changed |= was_raised != (message != NULL);
+    if (!was_raised) {
+        scrubbing->damaged_since = node_now(node);
+        plan_retry(scrubbing, scrubbing->damaged_since);
+    }
     if (!was_raised || message)
         return;
+    state_forget_damage(node->state);
     journal_field(&event, "RAFTKV_PATH=%s", node->directory.path);
     journal_with(LOG_NOTICE, event.fields, "No damaged file is in use any more.");
 }
@@ -72,6 +85,7 @@ static void step_work(struct job *job) {
         log_store_persist_end(node->log);
     scrubbing->options.log_end = log_store_durable_end(node->log);
     scrubbing->options.suspect = state_take_damaged_file(node->state);
+    scrubbing->options.suspect_error = state_damage_cause(node->state);
     scrubbing->options.log_suspect = log_store_take_damaged_file(node->log);
     scrub_step(scrubbing->scrub, &scrubbing->options);
     scrubbing->lacks_incarnations =
@@ -112,7 +126,11 @@ void scrubbing_tick(struct node *node) {
         .interval = scrubbing->interval,
         .budget = scrubbing->step_bytes,
         .looks = now >= scrubbing->look_at,
+        .retries = scrubbing->status.damaged_files > 0 && now >= scrubbing->retry_at &&
+                   !DEFECT(FAILED_READ_IS_FINAL),
     };
+    if (scrubbing->options.retries)
+        plan_retry(scrubbing, now);
     scrubbing->job = (struct job){.run = step_work, .done = step_done};
     node->host->submit(node->host, LANE_BACKGROUND, &scrubbing->job);
 }

@@ -12,9 +12,10 @@ struct scrubbing {
     struct scrub *scrub;
     uint64_t interval; /* ms between passes; 0: there are none */
     size_t step_bytes;
-    uint64_t step_at, look_at;  /* host times */
-    struct scrub_status status; /* after the last step */
-    uint64_t quiet_until;       /* host time; no failed read is logged before */
+    uint64_t step_at, look_at;        /* host times */
+    struct scrub_status status;       /* after the last step */
+    uint64_t quiet_until;             /* host time; no failed read is logged before */
+    uint64_t damaged_since, retry_at; /* host times, while the alarm is raised */
 
     bool under_way;
     struct job job;

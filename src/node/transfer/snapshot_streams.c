@@ -366,7 +366,7 @@ void streams_want(void *data, uint64_t id) {
         return;
     /* A repair ends the alarm data-differs, so it must not copy data that has it. */
     if (is_in_repair(node, id) &&
-        (service_refuses(node->service, USE_PROBE_DATA) || !take_repair_turn(node, now)))
+        (service_refuses(node->service, USE_AS_SOURCE) || !take_repair_turn(node, now)))
         return;
     for (size_t i = 0; i < STREAMS_MAX && !stream; i++)
         if (node->transfers->streams[i].phase == STREAM_UNUSED)

@@ -37,7 +37,8 @@ static uint64_t of_storage(const struct service *service, const struct member_vi
     return WHEN(facts->longest_job_ms > DISK_DEAD_MS, DISK_DEAD) |
            WHEN(facts->blocking_job_ms > DUE_MS, DISK_HANGS) | WHEN(view->stalled, DISK_STALLED) |
            WHEN(service->data_differs, DATA_DIFFERS) | WHEN(is_wrong, STATE_WRONG) |
-           WHEN(is_wrong && !reaches_leader, NO_SOURCE);
+           WHEN(is_wrong && !reaches_leader, NO_SOURCE) |
+           WHEN(facts->damaged && !lacks_data(view), DAMAGED);
 }
 
 /* Where the log of this term's leader ended when this node first heard from it; 0: not known. */

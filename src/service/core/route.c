@@ -64,6 +64,11 @@ void route_wait(struct call *call) {
     route_arm_retry(service);
 }
 
+void service_stop_waiting(struct call *call) {
+    if (call->phase == &phase_waiting)
+        call_fail_with(call, ERROR_NO_LEADER, "No leader is reachable; nothing happened.");
+}
+
 static void refuse_forwarded(struct call *call) {
     call_fail_with(call, ERROR_NOT_LEADER, "Member %s is not the leader; nothing happened.",
                    call->service->identity->name);

@@ -20,11 +20,16 @@
  * in ms since 1970. */
 struct wanted_repair {
     struct repair_request request;
-    bool unusable;       /* the damaged files must not be used again */
+    bool unusable;       /* the member cannot run on the damaged files */
     bool has_failed;     /* they can be opened, but their damage has ended the process */
     bool log_only;       /* the next start is to run the member without its state */
     uint64_t granted_at; /* 0: no file has been moved yet */
 };
+
+/* Whether a stored record holds even for intact files: some were moved, or they are out of date. */
+static inline bool wanted_repair_is_final(const struct wanted_repair *wanted) {
+    return wanted->granted_at != 0 || (wanted->unusable && wanted->request.damage == DAMAGE_MEMBER);
+}
 
 struct last_repair {
     struct repair_request request;
@@ -54,6 +59,14 @@ bool repair_lacks_log(const char *path);
  */
 bool repair_examine(struct directory *ret, const char *path, const char *name,
                     struct repair_request *request);
+
+/*
+ * recheck.c. Both return the damage that a start would find now in a directory that the caller has
+ * locked. They also read the sorted files that have failed before, and change nothing.
+ */
+enum damage repair_recheck(const char *path);
+/* While the log is open. It is compacted up to `mark_index`. */
+enum damage repair_recheck_state(const char *path, uint64_t mark_index);
 
 /*
  * set_aside.c. Moves the lost parts of an examined directory to REPAIR_DAMAGED_DIRECTORY, gives it

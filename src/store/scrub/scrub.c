@@ -43,14 +43,17 @@ static char *describe(const char *name, int error) {
     return xasprintf("%s cannot be read (%s)", name, strerror(-error));
 }
 
-static const char *advice_for(const char *name) {
-    const char *suffix = strrchr(name, '.');
+static bool has_suffix(const char *name, const char *suffix) {
+    return strcmp(strrchr(name, '.') ?: "", suffix) == 0;
+}
 
-    if (suffix && strcmp(suffix, ".history") == 0)
+static const char *advice_for(const char *name) {
+    if (has_suffix(name, ".history"))
         return "No current key is affected. Run raftkvctl compact with the current revision, or "
                "wait until this history expires. Check the disk.";
-    return "Replace this member, unless it repairs itself. If it is the only voter, take a backup "
-           "before you stop it: it may not start again.";
+    return "If other voters have the data, replace this member unless it repairs itself. If it is "
+           "the only voter, take a backup before you stop it: it may not start again. If the "
+           "backup fails, stop it and run `" SALVAGE_COMMAND "`.";
 }
 
 static void log_finding(const struct scrub *scrub, const struct finding *finding) {
@@ -68,7 +71,7 @@ static struct finding *note(struct scrub *scrub, const char *name, int error) {
 
     if (!finding)
         finding = scrub_record_add(&scrub->record, name);
-    finding->doubtful = false;
+    finding->doubtful = finding->retries = finding->is_invalid = false;
     if (finding->error != error) {
         finding->error = error;
         scrub->unsaved = true;
@@ -89,12 +92,14 @@ static void reload(struct scrub *scrub) {
             forget(scrub, &scrub->record.findings[i]);
 }
 
-static void note_suspect(struct scrub *scrub, enum item_kind kind, uint64_t number) {
+static void note_suspect(struct scrub *scrub, enum item_kind kind, uint64_t number, int error) {
     const struct item *item = inventory_seek(&scrub->inventory, kind, number);
 
-    if (item && item->kind == kind && item->number == number &&
-        !scrub_record_find(&scrub->record, item->name))
-        note(scrub, item->name, inventory_check_presence(&scrub->inventory, item) ?: -EBADMSG);
+    if (!item || item->kind != kind || item->number != number ||
+        scrub_record_find(&scrub->record, item->name))
+        return;
+    error = inventory_check_presence(&scrub->inventory, item) ?: error;
+    note(scrub, item->name, error)->is_invalid = kind == ITEM_SORTED && error == -EBADMSG;
 }
 
 /* ---- files that have gone ---- */
@@ -175,10 +180,20 @@ static const struct finding *first_doubtful(const struct scrub *scrub) {
     for (size_t i = 0; i < scrub->record.finding_count; i++) {
         const struct finding *finding = &scrub->record.findings[i];
 
-        if (finding->doubtful && inventory_find(&scrub->inventory, finding->name))
+        if ((finding->doubtful || finding->retries) &&
+            inventory_find(&scrub->inventory, finding->name))
             return finding;
     }
     return NULL;
+}
+
+/* A round ends before the next begins, or the last files would never get their turn. */
+static void begin_retries(struct scrub *scrub) {
+    if (first_doubtful(scrub))
+        return;
+    reload(scrub);
+    for (size_t i = 0; i < scrub->record.finding_count; i++)
+        scrub->record.findings[i].retries = !scrub->record.findings[i].is_invalid;
 }
 
 static ssize_t read_again(struct scrub *scrub, const struct finding *doubtful,
@@ -281,11 +296,13 @@ static void save(struct scrub *scrub, size_t budget) {
 void scrub_step(struct scrub *scrub, const struct scrub_options *options) {
     if (options->suspect != 0 || options->log_suspect != 0) {
         reload(scrub);
-        note_suspect(scrub, ITEM_SORTED, options->suspect);
-        note_suspect(scrub, ITEM_LOG, options->log_suspect);
+        note_suspect(scrub, ITEM_SORTED, options->suspect, options->suspect_error ?: -EBADMSG);
+        note_suspect(scrub, ITEM_LOG, options->log_suspect, -EBADMSG);
     }
     if (options->looks)
         look(scrub);
+    if (options->retries)
+        begin_retries(scrub);
     if (options->interval == 0)
         move_to(&scrub->record, ITEM_KINDS, 0);
     begin_pass_if_due(scrub, options->interval);
@@ -326,6 +343,8 @@ struct scrub_status scrub_get_status(const struct scrub *scrub) {
     for (size_t i = 0; i < record->finding_count; i++) {
         status.lost = MAX(status.lost, damage_of(&record->findings[i]));
         status.damaged_in_state += is_in_state(&record->findings[i]);
+        status.affects_keys |= has_suffix(record->findings[i].name, ".keys") ||
+                               has_suffix(record->findings[i].name, ".values");
     }
     if (record->finding_count > 0) {
         _cleanup_free_ char *first = describe(record->findings->name, record->findings->error);
@@ -341,10 +360,18 @@ void scrub_leave_suspect(const struct directory *directory, uint64_t number) {
     (void)store_replace_file(directory->path, SUSPECT_NAME, text);
 }
 
+uint64_t scrub_read_suspect(const struct directory *directory) {
+    _cleanup_free_ char *text = NULL;
+    uint64_t number = 0;
+
+    if (store_read_file(directory->path, SUSPECT_NAME, &text) == 0)
+        (void)store_text_get_number(text, "number", &number);
+    return number;
+}
+
 struct scrub *scrub_open(const struct directory *directory) {
     struct scrub *scrub = xcalloc(1, sizeof *scrub);
-    _cleanup_free_ char *text = NULL;
-    uint64_t suspect;
+    uint64_t suspect = scrub_read_suspect(directory);
 
     scrub->directory = scrub->inventory.directory = directory;
     scrub->record = scrub_record_read(directory->path);
@@ -352,9 +379,8 @@ struct scrub *scrub_open(const struct directory *directory) {
     limit_pass(scrub);
     for (size_t i = 0; i < scrub->record.finding_count; i++)
         log_finding(scrub, &scrub->record.findings[i]);
-    if (store_read_file(directory->path, SUSPECT_NAME, &text) == 0 &&
-        store_text_get_number(text, "number", &suspect) == 0) {
-        note_suspect(scrub, ITEM_SORTED, suspect);
+    if (suspect != 0) {
+        note_suspect(scrub, ITEM_SORTED, suspect, -EBADMSG);
         scrub->unsaved = true;
     }
     for (size_t i = 0; i < scrub->record.finding_count; i++)

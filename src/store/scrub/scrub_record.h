@@ -11,6 +11,8 @@ struct finding {
     int error;                 /* of its check */
     bool absent;               /* it has failed the check of its presence */
     bool doubtful;             /* it may have been repaired or replaced, and is to be read again */
+    bool retries;              /* it is to be read again, and counts as damaged meanwhile */
+    bool is_invalid;           /* a reader has rejected its contents, which checksums may not */
 };
 
 struct scrub_record {

@@ -203,10 +203,20 @@ static int run_around_damage(struct state *state) {
     return 0;
 }
 
+static void clear_damage(const struct layout *layout) {
+    _cleanup_(file_list_deinit) struct file_list files = layout_files(layout);
+
+    for (size_t i = 0; i < files.count; i++)
+        files.items[i].file->damaged = false;
+}
+
 void state_run_step(struct state *state) {
     pthread_mutex_lock(&state->maintenance.lock);
-    if (state->maintenance.step.layout)
+    if (state->maintenance.step.layout) {
+        if (atomic_exchange(&state->error.has_passed, false))
+            clear_damage(state->layout);
         state->maintenance.result = run_around_damage(state);
+    }
     pthread_mutex_unlock(&state->maintenance.lock);
 }
 

@@ -268,3 +268,11 @@ void state_last_message(struct state *state, char *ret, size_t size) {
 uint64_t state_take_damaged_file(struct state *state) {
     return atomic_exchange(&state->error.damaged_file, 0);
 }
+
+int state_damage_cause(const struct state *state) {
+    return state->error.cause;
+}
+
+void state_forget_damage(struct state *state) {
+    state->error.has_passed = true;
+}

@@ -176,6 +176,10 @@ void state_last_message(struct state *state, char *ret, size_t size);
 /* The number of the last file that was found damaged since the previous call, or 0. On any thread.
  */
 uint64_t state_take_damaged_file(struct state *state);
+/* Why that file failed: the negative errno of a read, or -EBADMSG. On any thread. */
+int state_damage_cause(const struct state *state);
+/* Lets merges use the files that have failed, which are known to be intact now. On any thread. */
+void state_forget_damage(struct state *state);
 
 /* What state_verify() read. state_summary_deinit() frees it. */
 struct state_summary {

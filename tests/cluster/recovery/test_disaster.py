@@ -483,9 +483,9 @@ def test_a_node_ends_when_a_write_needs_a_damaged_page(make_cluster):
     damaged.launch()
     assert damaged.wait_for_exit() == 1
     assert re.search("The state can't be (read|written): ", damaged.said())
-    assert f"raftkvd --verify {damaged.name}" in damaged.said()
+    assert f"raftkvd --verify {damaged.data}" in damaged.said()
     cluster.assert_serves()
-    assert f"{keys.name} is damaged. Replace this member" in damaged.fails_to_start()[1]
+    assert f"{keys.name} is damaged. If other voters have the data" in damaged.fails_to_start()[1]
 
 
 def test_a_start_names_the_damaged_file_that_it_reads(make_node):

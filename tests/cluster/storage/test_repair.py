@@ -377,6 +377,10 @@ def test_a_removed_member_stays_removed(make_cluster):
     node.start()
     wait_until_blocked(node, "again with an empty data directory")
     assert len(cluster.member_roles()) == 2 and not (node.data / "damaged").exists()
+    node.stop()
+    node.wipe()
+    node.start()
+    wait_until("the advice has worked", lambda: cluster.member_roles().get(node.name) == "voter")
 
 
 def test_a_repair_waits_for_the_upgrade_of_an_older_member(make_cluster):
@@ -409,6 +413,13 @@ def test_a_disk_that_keeps_failing_ends_in_an_alarm(make_cluster):
     wait_until_blocked(node, "repaired 3 times in a row")
     for other in others:
         wait_until_shown(other, "repaired 3 times in a row")
+    node.stop()
+    cluster.change("remove_server", name=node.name)
+    node.wipe()
+    node.bootstrap = False
+    node.write_configuration()
+    node.start()
+    cluster.add(node)
 
 
 def test_lost_disks_are_counted_across_restarts_of_all_members(secured):

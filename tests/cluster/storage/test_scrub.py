@@ -169,7 +169,7 @@ def test_a_sole_voter_outlives_damaged_history(make_node, harm):
         for revision in range(10, 200, 10):
             client.call("list", revision=revision)
     wait_until("the alarm names the file", lambda: file.name in alarm(node))
-    assert "Run raftkvctl compact" in node.said() and "Replace this member" not in node.said()
+    assert "Run raftkvctl compact" in node.said() and "replace this member" not in node.said()
     expire_history(node)
     wait_until("the alarm ends", lambda: not alarm(node))
     assert values_of(node) == values

@@ -3,7 +3,8 @@
  * FAILING_DISK names exists, syncs of the raft log's files fail with EIO. While the file that
  * HANGING_DISK names exists, they hang, and with SLOW_DISK each takes 3 s. HANGING_STATE makes
  * syncs of the state's files hang. With COLD_STATE the page cache has nothing, and with
- * HANGING_VALUES it has nothing of the value files, whose reads hang.
+ * HANGING_VALUES it has nothing of the value files, whose reads hang. With UNREADABLE_LOG and
+ * UNREADABLE_VALUES, pread() fails with EIO in those files, except in a stand-in's.
  *
  * With FAILING_DISK_KILLS="N PATH", the process is killed before its Nth sync or rmdir() below
  * PATH.
@@ -72,18 +73,27 @@ static bool file_is_affected(int fd, const char *variable, const char *folder) {
            is_affected(path, variable, folder);
 }
 
+static bool is_unreadable(int fd, const char *variable, const char *folder) {
+    return file_is_affected(fd, variable, folder) && !file_is_affected(fd, variable, "/stand-in/");
+}
+
 ssize_t pread64(int fd, void *data, size_t size, off64_t offset) {
     __typeof__(pread64) *next = (__typeof__(pread64) *)dlsym(RTLD_NEXT, "pread64");
 
     while (file_is_affected(fd, "HANGING_VALUES", ".values"))
         usleep(10000);
-    return next(fd, data, size, offset);
+    if (!is_unreadable(fd, "UNREADABLE_LOG", "/log/") &&
+        !is_unreadable(fd, "UNREADABLE_VALUES", ".values"))
+        return next(fd, data, size, offset);
+    errno = EIO;
+    return -1;
 }
 
 ssize_t preadv64v2(int fd, const struct iovec *parts, int count, off64_t offset, int flags) {
     __typeof__(preadv64v2) *next = (__typeof__(preadv64v2) *)dlsym(RTLD_NEXT, "preadv64v2");
 
     if (!file_is_affected(fd, "COLD_STATE", "/state") &&
+        !is_unreadable(fd, "UNREADABLE_VALUES", ".values") &&
         !file_is_affected(fd, "HANGING_VALUES", ".values"))
         return next(fd, parts, count, offset, flags);
     errno = EAGAIN;

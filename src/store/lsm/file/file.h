@@ -33,7 +33,7 @@ struct file {
     bool by_key;         /* or ordered by id alone */
     uint8_t *dead_marks; /* see file_mark_dead(); only steps use it */
 
-    atomic_bool damaged; /* a read has failed, for a reason that will not pass */
+    atomic_bool damaged; /* a read has failed, so merges avoid it */
 };
 
 struct file *file_new(enum file_kind kind);

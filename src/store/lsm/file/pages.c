@@ -36,16 +36,17 @@ static void describe(struct pages *pages, const struct file *file, const char *w
     pthread_mutex_unlock(&pages->error->lock);
 }
 
-static void mark_damaged(struct pages *pages, const struct file *file) {
+static void mark_damaged(struct pages *pages, const struct file *file, int cause) {
     struct file *shared = without_const(file);
 
     shared->damaged = true;
+    pages->error->cause = cause;
     pages->error->damaged_file = file->number;
 }
 
 int pages_damaged(struct pages *pages, const struct file *file, const char *reason) {
     describe(pages, file, "is damaged", reason);
-    mark_damaged(pages, file);
+    mark_damaged(pages, file, -EBADMSG);
     return file_read_error(file);
 }
 
@@ -85,7 +86,7 @@ int pages_read_failed(struct pages *pages, const struct file *file, int result) 
     }
     describe(pages, file, "cannot be read", strerror(result));
     if (!store_error_passes(-result))
-        mark_damaged(pages, file);
+        mark_damaged(pages, file, -result);
     return file_read_error(file);
 }
 

@@ -18,6 +18,8 @@ struct file_error {
     pthread_mutex_t lock;
     char message[256];
     _Atomic uint64_t damaged_file; /* the number of the last one found; 0: none */
+    atomic_int cause;              /* of that: a negative errno, or -EBADMSG for wrong contents */
+    atomic_bool has_passed;        /* see state_forget_damage() */
 };
 
 struct pages;

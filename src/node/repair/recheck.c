@@ -1,0 +1,64 @@
+/*
+ * While a member cannot run on its files, this reads them again, because the error may pass. If it
+ * has, the node is opened as after a restart (docs/internals/repair.md#errors-that-pass).
+ */
+#include <sys/param.h>
+
+#include "base/message_ids.h"
+#include "node/repair/repair.h"
+#include "node/storage/storage.h"
+
+enum {
+    PAUSE_MIN_MS = 1000,
+    PAUSE_PER_COST = 10, /* a failing disk may take seconds for each attempt */
+};
+
+static void recheck_work(struct job *job) {
+    struct repair *repair = container_of(job, struct repair, recheck.job);
+
+    repair->recheck.found = repair->phase == REPAIR_VOTING
+                                ? repair_recheck_state(repair->path, repair->recheck.mark_index)
+                                : repair_recheck(repair->path);
+}
+
+static void recheck_done(struct job *job) {
+    struct repair *repair = container_of(job, struct repair, recheck.job);
+    struct repair_recheck *recheck = &repair->recheck;
+    struct node *node = repair->node;
+    enum damage assumed = repair->cannot_vote ? DAMAGE_MEMBER : repair->wanted.request.damage;
+    uint64_t now = node_now(node), waited = now - repair->found_at;
+    uint64_t pause = PAUSE_MIN_MS + waited / 20 + PAUSE_PER_COST * (now - recheck->begun_at);
+
+    repair->awaits = REPAIR_AWAITS_NOTHING;
+    recheck->next_at = now + MIN(pause, REPAIR_STAND_IN_MS);
+    if (recheck->found >= assumed) {
+        recheck->has_seen_error = true;
+        return;
+    }
+    /* If only a start or a write can see the damage, the node must not reopen all the time. */
+    if (node->stopping || (!recheck->has_seen_error && waited < REPAIR_STAND_IN_MS))
+        return;
+    repair_log(node, LOG_NOTICE, MESSAGE_REPAIR_WAITS,
+               "An error has passed, so this member tries its own files again. Check the disk. The "
+               "error was: %s.",
+               repair->wanted.request.cause);
+    repair_resume_member(node);
+}
+
+/* A member whose files may still work resumes after REPAIR_STAND_IN_MS anyway. */
+bool repair_recheck_is_due(const struct node *node) {
+    const struct repair *repair = node->repair;
+
+    return repair->stand_in_path && (repair->wanted.unusable || repair->wanted.has_failed) &&
+           repair->answer.code != ERROR_OK && node_now(node) >= repair->recheck.next_at;
+}
+
+void repair_start_recheck(struct node *node) {
+    struct repair *repair = node->repair;
+
+    repair->awaits = REPAIR_AWAITS_DISK;
+    repair->recheck.begun_at = node_now(node);
+    repair->recheck.mark_index = node->storage->compaction.stats.index;
+    repair->recheck.job = (struct job){.run = recheck_work, .done = recheck_done};
+    node->host->submit(node->host, LANE_BACKGROUND, &repair->recheck.job);
+}
