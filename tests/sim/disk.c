@@ -660,6 +660,17 @@ static bool read_fails(struct disk *disk) {
     return faults->read_failed = true;
 }
 
+/* A new file can be used: what was written is cached, and what was only allocated needs no disk. */
+static bool meets_outage(const struct descriptor *d, size_t end) {
+    const struct inode *inode = d->inode;
+    bool needs_disk = d->direct || (end > inode->in_memory && inode->filled > inode->in_memory);
+
+    if (d->disk->crashed || !d->disk->faults.unreadable || !needs_disk)
+        return false;
+    d->disk->figures.failures++;
+    return d->disk->faults.read_failed = true;
+}
+
 ssize_t disk_pread(int descriptor, void *data, size_t size, off_t offset) {
     const struct descriptor *d = get(descriptor);
     struct inode *inode = d->inode;
@@ -669,7 +680,8 @@ ssize_t disk_pread(int descriptor, void *data, size_t size, off_t offset) {
         return 0;
     if (size > inode->size - from)
         size = inode->size - from;
-    if ((d->direct || from + size > inode->in_memory) && read_fails(d->disk))
+    if (meets_outage(d, from + size) ||
+        ((d->direct || from + size > inode->in_memory) && read_fails(d->disk)))
         return -EIO;
     if (from <= inode->in_memory && from + size > inode->in_memory)
         inode->in_memory = from + size;

@@ -57,6 +57,7 @@ struct disk_faults {
     bool write_failed;     /* that has happened, since whoever looks at it has cleared it */
     uint64_t read_fails;   /* the n-th read from now on fails with EIO */
     bool read_failed;      /* the same */
+    bool unreadable;       /* all reads that need the disk fail with EIO */
     bool tears;            /* the next crash leaves neither all nor nothing */
     uint64_t sync_fails;   /* the n-th sync from now on fails: the process has to end */
     bool sync_failed;      /* that has happened */

@@ -12,6 +12,7 @@
 #include "old_disks.h"
 #include "node/parts.h"
 #include "oracle.h"
+#include "outages.h"
 #include "raft/member_internal.h"
 #include "scrapes.h"
 #include "second_clusters.h"
@@ -490,6 +491,10 @@ void faults_print_kinds(FILE *file) {
         fprintf(file, "%s%s", i > 0 ? ", " : "", names[i]);
 }
 
+bool faults_are_named(void) {
+    return faults.some;
+}
+
 bool faults_want_cuts(void) {
     return faults.chosen[FAULT_LAG];
 }
@@ -528,6 +533,10 @@ void faults_start(void) {
         faults.odds[i] = chance_one_in(3) ? 0 : (unsigned)chance_below(most[i] + 1);
     if (faults.some)
         choose_odds();
+    /* These leave a member to the administrator, who does not know of repairs. */
+    if (outages_are_active())
+        faults.odds[FAULT_WIPE] = faults.odds[FAULT_OLD] = faults.odds[FAULT_COPY] =
+            faults.odds[FAULT_MOVE] = faults.odds[FAULT_BOOTSTRAP] = 0;
     network_options.break_one_in = chance_one_in(3) ? chance_between(50, 5000) : 0;
     world_after(chance_between(1, faults.pause), &faults.happening, next);
 }

@@ -11,6 +11,7 @@
 /* Only these kinds, by their names with commas between. False: there is no such kind. */
 bool faults_choose(const char *names);
 void faults_print_kinds(FILE *file);
+bool faults_are_named(void);
 /* Whether faults were named that need logs to be cut often. */
 bool faults_want_cuts(void);
 /* Whether one was named that needs five voters: of three, two are a majority. */

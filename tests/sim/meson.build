@@ -25,6 +25,7 @@ sim_library_sources = files(
   'network.c',
   'old_disks.c',
   'oracle.c',
+  'outages.c',
   'probes.c',
   'requests.c',
   'rights.c',
@@ -156,6 +157,10 @@ foreach defect, how : {
   'scrub-ignores-pages': ['100'],
   # A start ignores the findings of the last incarnation. Symptom: the alarm is gone after a crash.
   'damage-forgotten': ['200'],
+  # A member that could not read its files never tries them again. Symptom: it does not recover from read errors.
+  'failed-start-is-final': ['400'],
+  # The scrub does not read a file again that has failed. The symptom is the same.
+  'failed-read-is-final': ['1000'],
   # The old state is removed before current names the new one. Symptom: the state does not open.
   'switch-not-atomic': ['400', '--faults=crash,lag'],
   # A restart after installing a snapshot keeps the old log. Symptom: the log ends below the state, or contradicts it.

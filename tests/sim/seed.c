@@ -22,6 +22,7 @@
 #include "network.h"
 #include "old_disks.h"
 #include "oracle.h"
+#include "outages.h"
 #include "rights.h"
 #include "rot.h"
 #include "sessions.h"
@@ -123,7 +124,7 @@ static void coarsen(struct machine *machine) {
         machine->snapshot_chunk_bytes = MAX(machine->snapshot_chunk_bytes, 1024);
 }
 
-static void begin(void) {
+static void begin(uint64_t seed) {
     /* Values; then the files of the log have to be too. */
     bool large = chance_one_in(4) && !faults_want_cuts();
     struct clients_options clients = {
@@ -181,6 +182,7 @@ static void begin(void) {
         machines[i].joins = joins;
         machines[i].allow_join = allow_join;
     }
+    outages_start(seed);
     for (unsigned i = 1; i <= machine_count; i++)
         machine_start(&machines[i]);
     admin_start(first_voters(), !chance_one_in(4));
@@ -217,6 +219,8 @@ static void converge(uint64_t seed) {
     streams_stop();
     rot_stop();
     bursts_stop();
+    outages_stop();
+    must(run_while(outages_linger, 2 * limit), "a member does not recover from read errors");
     must(settle_members(limit), "members can't be changed after all faults have stopped");
     clients_stop();
     must(run_while(clients_busy, limit), "requests stay without an answer");
@@ -229,6 +233,7 @@ static void converge(uint64_t seed) {
     watchers_stop();
     must(run_while(watchers_behind, limit), "a watch is not sent the last changes");
     must(run_while(holds_remain, limit), "a revision stays pinned after all reads have ended");
+    outages_finish();
     last_backups_check();
     impairments_check(seed);
     clients_check();
@@ -299,7 +304,7 @@ void seed_run(uint64_t seed, unsigned seconds, bool trace, struct figures *ret) 
     store_hooks_init();
     verifier_start(seed);
     rot_start(seed);
-    begin();
+    begin(seed);
     rights_start(seed);
     holds_start(seed);
     archiver_start(seed);

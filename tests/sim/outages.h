@@ -1,0 +1,17 @@
+/*
+ * outages: in an eighth of the seeds, nodes run with Repair=yes, and the storage of some or all
+ * machines fails for a while. Only the page cache can be read meanwhile. No file is damaged.
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* After the machines are set up, and before the first one starts. */
+void outages_start(uint64_t seed);
+bool outages_are_active(void);
+void outages_stop(void);
+/* Whether a member still takes its files for damaged, or is in repair. */
+bool outages_linger(void);
+/* Turns repairs off, which the remaining checks of a seed do not expect. */
+void outages_finish(void);
