@@ -93,8 +93,12 @@ start it with *--force-new-cluster* if the other members are lost.
 ## Repair
 
 A member with damaged files gets its data back from the others, as with _Repair=yes_ in *raftkv.conf*(5). It needs no TLS for that,
-and keeps its name and the member ID that etcd's clients see. Meanwhile it is live, but not ready. A member with an empty data directory
+and keeps its name, its client URL and the member ID that etcd's clients see. Meanwhile it is not ready, and _/livez_ answers only on
+*--listen-metrics-urls*. A member with an empty data directory
 is not repaired: as with etcd, remove it and add it again. *--raftkv-repair=false* turns repairs off.
+
+A member that cannot read some of its keys has the alarm CORRUPT. If no other member has the data, stop it, salvage its data directory
+with *raftkvd*(8), and give the resulting file to *snapshot restore*.
 
 ## The service
 
@@ -165,7 +169,7 @@ and TTLs, and users their roles. Authentication stays on or off. Earlier revisio
 Passwords cannot be converted. Warnings name the users who need a new one, and whatever else etcd cannot hold or needs a setting
 for. Every administrator gets the role _root_.
 
-_FILE_ is created with mode 0600, or replaced, only when the snapshot is complete. A damaged backup is refused. The conversion needs
+_FILE_ is created with mode 0600, or replaced with a notice, only when the snapshot is complete. A damaged backup is refused. The conversion needs
 temporary room for the data, in *$TMPDIR* or else next to _FILE_. It shows its progress if standard error is a terminal.
 
 *--root-password-file*=_PATH_

@@ -76,11 +76,14 @@ def served_certificate(host, port):
     return re.search("-+BEGIN.*CERTIFICATE-+\n", host.run(*command, f"-key={files}.key"), re.DOTALL)[0]
 
 
-def test_the_pod_for_etcd_3_6_runs_with_only_its_image_changed(hosts):
+# kubeadm selects other flags for the tag that an installation of 0.5.0 has.
+@pytest.mark.parametrize("local", [{}, {"imageTag": "3.5.30-0.5.0"}], ids=["etcd-3.6", "raftkv-0.5.0"])
+def test_an_existing_pod_runs_with_only_its_image_changed(hosts, local):
     host = hosts[0]
     certificates = [f"certs etcd-{name}" for name in ("ca", "server", "peer", "healthcheck-client")]
-    host.init({"kind": "ClusterConfiguration"}, *certificates, "etcd local")
-    text, count = re.subn(r"image: .*/etcd:3\.6\..*", "image: raftkv/etcd", host.manifest("etcd").read_text())
+    host.init({"kind": "ClusterConfiguration", "etcd": {"local": local}}, *certificates, "etcd local")
+    text = host.manifest("etcd").read_text()
+    text, count = re.subn(r"image: .*/etcd:3\.[56]\..*", "image: raftkv/etcd", text)
     assert count == 1
     host.manifest("etcd").write_text(text)
     host.sync_pods()

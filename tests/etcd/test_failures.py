@@ -42,6 +42,18 @@ def test_without_a_leader(make_cluster, connect):
     assert watch.receive().events[0].kv.key == b"k"
 
 
+def test_a_member_that_starts_alone_asks_only_go_clients_to_repeat_writes(make_cluster, connect):
+    cluster = make_cluster(2)
+    cluster.kill_all_at_once()
+    node = cluster.nodes[0]
+    node.start()
+    go = connect(node, **{"client-api-version": "3.7"})
+    assert error_of(go.call, "Put", key=b"k") == (14, "there is no connection available")
+    assert error_of(go.call, "Range", key=b"k") == NO_LEADER
+    assert error_of(go.stream("LeaseKeepAlive", dict(ID=1)).receive) == NO_LEADER
+    assert error_of(connect(node, hasleader="true").call, "Put", key=b"k") == NO_LEADER
+
+
 def test_watches_lock_waiters_and_lease_grants_survive_the_leader(make_cluster, connect):
     cluster = make_cluster()
     leader, follower = cluster.leader(), cluster.followers()[0]

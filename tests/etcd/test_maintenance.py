@@ -11,8 +11,9 @@ import pytest
 from admin_client import etcdctl
 from etcd_client import Json, error_of
 from lib.cluster import RAFTKVCTL, RAFTKVD, run
-from lib.damage import FRAGILE, damage_unnoticed
-from lib.small_disks import needs_mounts
+from lib.damage import FRAGILE, damage_unnoticed, lose_log
+from lib.faults import damaged_member_behind_proxy
+from lib.small_disks import MIB, needs_mounts
 from lib.waiting import LIMIT, PATIENT, wait_until
 
 HEALTHY = (200, {"health": "true", "reason": ""})
@@ -31,10 +32,13 @@ def urls(client):
 
 def test_status_version_and_health(cluster, etcd):
     node, status = cluster.followers()[0], etcd.call("Status")
-    assert (status.version, status.leader, status.errors) == ("3.5.30", cluster.leader().status().id, [])
+    assert (status.version, status.leader, status.errors) == ("3.7.1", cluster.leader().status().id, [])
     assert status.header.member_id == node.status().id
     assert status.raftIndex >= status.raftAppliedIndex > 0 and status.dbSize >= status.dbSizeInUse > 0
-    assert page(node, "/version") == (200, {"etcdserver": "3.5.30", "etcdcluster": "3.5.0"})
+    versions = {"etcdserver": "3.7.1", "etcdcluster": "3.7.0", "storage": "3.7.0"}
+    assert page(node, "/version") == (200, versions)
+    assert status.storageVersion == "3.7.0" and status.HasField("downgradeInfo")
+    assert status.dbSizeQuota > status.dbSize
     assert page(node, "/health") == HEALTHY
     assert etcd.call_json("Health.Check") == {"status": "SERVING"}
     assert error_of(etcd.call, "Health.Check", service="other")[0] == 5
@@ -50,10 +54,32 @@ def test_leadership_moves(cluster, etcd):
     assert cluster.leader() is target
 
 
+def test_status_has_the_quota(make_cluster, connect):
+    [node] = make_cluster(1, ["[Raft]", "QuotaBytes=1G"]).nodes
+    assert connect(node).call("Status").dbSizeQuota == 2**30
+
+
+def test_a_member_in_repair_keeps_its_client_url(make_cluster, connect):
+    cluster = make_cluster(1)
+    client, leader = connect(cluster.leader()), cluster.leader().status()
+
+    def harm(node):
+        wait_until("all URLs are published", lambda: all(urls(client).values()))
+        lose_log(node)
+
+    with damaged_member_behind_proxy(cluster, harm) as (node, proxy):
+        proxy.allow(3 * MIB)
+        wait_until("its successor is a member", lambda: node.status().leader)
+        assert urls(client)[node.name] == [f"http://{node.etcd_address}"]
+        cluster.change("update_members", updates=[dict(id=leader.id, differs=False)])
+        assert urls(client)[node.name] == [f"http://{node.etcd_address}"]
+
+
 def test_all_members_have_the_same_hash_at_a_revision(cluster, etcd, connect):
     old, new = (etcd.call("Put", key=b"hashed", value=value).header.revision for value in (b"1", b"2"))
     hashes = {connect(node).call("HashKV", revision=old).hash for node in cluster.nodes}
     assert len(hashes) == 1
+    assert etcd.call("HashKV", revision=old).hash_revision == old < new <= etcd.call("HashKV").hash_revision
     assert etcd.call("HashKV", revision=new).hash == etcd.call("Hash").hash not in hashes
     assert "future revision" in error_of(etcd.call, "HashKV", revision=new + 10**6)[1]
     etcd.call("Compact", revision=new)

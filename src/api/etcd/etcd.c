@@ -68,6 +68,11 @@ void etcd_set_peer_tls(struct etcd *etcd, bool peer_tls) {
     etcd->peer_tls = peer_tls;
 }
 
+void etcd_follow(struct etcd *etcd, struct node_condition condition) {
+    etcd->has_had_leader |= !condition_has(condition, OBSTACLE_NO_LEADER);
+    etcd->is_stranded = condition_has(condition, OBSTACLE_STRANDED);
+}
+
 static void on_closed(uv_handle_t *handle) {
     struct etcd *etcd = handle->data;
 

@@ -9,6 +9,7 @@
 
 #include "api/etcd/core/settings.h"
 #include "api/rpc/rpc.h"
+#include "service/condition.h"
 
 struct etcd;
 
@@ -20,6 +21,8 @@ struct etcd *etcd_new(uv_loop_t *loop, struct service *service, struct rpc_serve
 void etcd_configure(struct etcd *etcd, const struct etcd_settings *settings);
 /* Whether the links between members use TLS, which decides the scheme of their peer URLs. */
 void etcd_set_peer_tls(struct etcd *etcd, bool peer_tls);
+/* Call at the end of each turn of the loop. */
+void etcd_follow(struct etcd *etcd, struct node_condition condition);
 
 /* Adds the member's ID and the versions, and selects etcd's names for the metrics. */
 void etcd_add_statistics(const struct etcd *etcd, struct statistics *statistics);

@@ -40,6 +40,7 @@ static void configure(struct etcd_port *port, const struct options *options) {
                                    .max_write_bytes = options->etcd_max_request_bytes,
                                    .max_txn_operations = options->etcd_max_txn_ops,
                                    .progress_ms = options->etcd_progress_ms,
+                                   .quota_bytes = options->quota_bytes,
                                });
 }
 
@@ -80,6 +81,8 @@ int etcd_port_open(struct etcd_port *port, const struct etcd_port_options *how,
 void etcd_port_follow(struct etcd_port *port, struct node_condition condition) {
     enum port_mode mode = condition_port_mode(condition, port->mode);
 
+    if (port->etcd)
+        etcd_follow(port->etcd, condition);
     if (!port->http || mode == port->mode)
         return;
     if (port->mode == PORT_MODE_SILENT)

@@ -163,6 +163,28 @@ def test_the_survivor_of_a_lost_majority_opens_its_port_late_and_is_not_ready(cl
     assert not survivor.is_ready() and "has started" in survivor.said()
 
 
+def test_go_clients_write_elsewhere_while_a_restarted_member_reaches_no_peer(cluster):
+    def etcdctl(members, *words):
+        endpoints = ",".join(member.client_address for member in members)
+        limits = f"--dial-timeout={LIMIT}s", f"--command-timeout={LIMIT}s"
+        return run("etcdctl", f"--endpoints={endpoints}", *limits, *words, check=True)
+
+    def write_is_repeated():
+        return "there is no connection available" in etcdctl([alone, serving], "put", "key", "new").stderr
+
+    alone, *_ = form(cluster)
+    cluster.wait_until_all_are_equal()
+    alone.stop()
+    cluster.kill_all_at_once()
+    serving = Member(cluster.directory, "serving")  # stands for the members that it cannot reach
+    cluster.outsiders.append(serving)
+    serving.start()
+    alone.start()
+    wait_until("a write has met that member", write_is_repeated)
+    assert "no leader" in etcdctl([alone], "endpoint", "status").stdout
+    assert alone.name in etcdctl([alone], "member", "list").stdout
+
+
 def test_a_member_that_a_recovery_has_left_behind_answers_no_client_of_etcd(cluster):
     recovered, behind, _ = form(cluster)
     cluster.kill_all_at_once()

@@ -3,6 +3,7 @@
 
 #include "api/etcd/admin/admin.h"
 #include "api/etcd/etcd.h"
+#include "proto/health.h"
 #include "service/cluster/leader_probe.h"
 #include "service/condition.h"
 
@@ -17,7 +18,7 @@ static void serve_version(void *data, struct http_stream *stream) {
     (void)data;
     respond_json(stream, 200,
                  "{\"etcdserver\":\"" ETCD_VERSION "\",\"etcdcluster\":\"" ETCD_CLUSTER_VERSION
-                 "\"}");
+                 "\",\"storage\":\"" ETCD_CLUSTER_VERSION "\"}");
 }
 
 /* An empty reason means that the member is healthy. */
@@ -79,12 +80,15 @@ static void serve_health(void *data, struct http_stream *stream) {
     struct service *service = data;
     Raftkv__V1__MemberStatus *status = service_local_status(service);
     const char *not_serving = service_refuses(service, USE_PROBE_LINEARIZABLE);
+    bool is_liveness_probe = http_query_has(stream, "serializable", "true");
 
-    if (fails_for(stream, status, ETCD__ALARM_TYPE__CORRUPT))
+    /* A member with a damaged file must not be killed: it may not start again. */
+    if (fails_for(stream, status, ETCD__ALARM_TYPE__CORRUPT) &&
+        !(is_liveness_probe && health_has_unreadable_keys(status)))
         respond_health(stream, "ALARM CORRUPT");
     else if (fails_for(stream, status, ETCD__ALARM_TYPE__NOSPACE))
         respond_health(stream, "ALARM NOSPACE");
-    else if (http_query_has(stream, "serializable", "true"))
+    else if (is_liveness_probe)
         respond_check(stream, service_refuses(service, USE_PROBE_LIVE));
     else if (!status->leader[0])
         respond_health(stream, NO_LEADER);

@@ -25,7 +25,7 @@ static bool contains(char *const *names, size_t count, const char *name) {
 
 bool etcd_has_alarm(const Raftkv__V1__MemberStatus *member, Etcd__AlarmType alarm) {
     if (alarm != NOSPACE)
-        return health_has_alarm(member, ALARM_DATA_DIFFERS);
+        return health_has_alarm(member, ALARM_DATA_DIFFERS) || health_has_unreadable_keys(member);
     return health_has_alarm(member, ALARM_NO_SPACE) ||
            health_has_alarm(member, ALARM_QUOTA_REACHED);
 }
@@ -38,13 +38,19 @@ const char *etcd_alarm_name(Etcd__AlarmType alarm) {
 
 static void reply_status(struct etcd_call *call, const Raftkv__V1__Response *response) {
     const Raftkv__V1__MemberStatus *self = response->status->self;
+    Etcd__DowngradeInfo downgrade;
     Etcd__StatusResponse reply;
     char texts[ALARM_TYPES + 1][64], *errors[ALARM_TYPES + 1];
 
     etcd__status_response__init(&reply);
     reply.header = etcd_header(call, 0);
     reply.version = without_const(ETCD_VERSION);
-    reply.dbsize = reply.dbsizeinuse = (int64_t)self->state_bytes;
+    reply.storageversion = without_const(ETCD_CLUSTER_VERSION);
+    etcd__downgrade_info__init(&downgrade);
+    reply.downgradeinfo = &downgrade;
+    reply.dbsize = reply.dbsizeinuse = (int64_t)self->state_bytes ?: 1; /* etcdctl divides by it */
+    reply.dbsizequota =
+        (int64_t)call->etcd->settings.quota_bytes ?: reply.dbsize + (int64_t)self->free_bytes;
     reply.leader =
         service_public_id(call->etcd->service, service_position(call->etcd->service).leader);
     reply.raftindex = self->commit_index;
@@ -77,7 +83,7 @@ static void handle_status(struct etcd_call *call) {
 /* ---- Alarm ---- */
 
 /* To etcd's clients, NOSPACE in the list means that the cluster refuses writes.
- * CORRUPT is replicated, so it is also known for members that are down. */
+ * The alarm data-differs is replicated, so it is also known for members that are down. */
 static bool is_raised(const Raftkv__V1__StatusResponse *status,
                       const Raftkv__V1__MemberStatus *member, Etcd__AlarmType alarm) {
     const Raftkv__V1__MemberStatus *newest = status->self;
@@ -88,7 +94,8 @@ static bool is_raised(const Raftkv__V1__StatusResponse *status,
     for (size_t i = 0; i < status->n_members; i++)
         if (status->members[i]->applied_index > newest->applied_index)
             newest = status->members[i];
-    return contains(newest->differing, newest->n_differing, member->name);
+    return health_has_unreadable_keys(member) ||
+           contains(newest->differing, newest->n_differing, member->name);
 }
 
 static Etcd__AlarmResponse *select_alarms(struct etcd_call *call,
@@ -124,6 +131,16 @@ static void reply_alarms(struct etcd_call *call, const Raftkv__V1__Response *res
     etcd_reply(call, &reply->base);
 }
 
+static const Raftkv__V1__MemberStatus *find_member(const struct etcd_call *call,
+                                                   const Raftkv__V1__StatusResponse *status,
+                                                   const Etcd__AlarmMember *raised) {
+    size_t i = 0;
+
+    while (service_public_id(call->etcd->service, status->members[i]->id) != raised->memberid)
+        i++;
+    return status->members[i];
+}
+
 static void disarm(struct etcd_call *call, const Etcd__AlarmResponse *raised,
                    const Raftkv__V1__StatusResponse *status) {
     Raftkv__V1__UpdateMembersRequest body = RAFTKV__V1__UPDATE_MEMBERS_REQUEST__INIT;
@@ -131,18 +148,22 @@ static void disarm(struct etcd_call *call, const Etcd__AlarmResponse *raised,
     body.n_updates = raised->n_alarms;
     body.updates = etcd_alloc(call, raised->n_alarms * sizeof *body.updates);
     for (size_t i = 0; i < raised->n_alarms; i++) {
+        const Raftkv__V1__MemberStatus *member = find_member(call, status, raised->alarms[i]);
+
         if (raised->alarms[i]->alarm == NOSPACE) {
             etcd_fail(
                 call, RPC_FAILED_PRECONDITION,
                 "raftkv: NOSPACE ends by itself once there is space; see \"raftkvctl usage\"");
             return;
         }
+        if (health_has_unreadable_keys(member)) {
+            etcd_fail(call, RPC_FAILED_PRECONDITION,
+                      "raftkv: CORRUPT lasts while a file is damaged; see \"raftkvctl status\"");
+            return;
+        }
         body.updates[i] = etcd_alloc(call, sizeof **body.updates);
         raftkv__v1__member_update__init(body.updates[i]);
-        for (size_t j = 0; j < status->n_members; j++)
-            if (service_public_id(call->etcd->service, status->members[j]->id) ==
-                raised->alarms[i]->memberid)
-                body.updates[i]->id = status->members[j]->id;
+        body.updates[i]->id = member->id;
         body.updates[i]->attribute_case = RAFTKV__V1__MEMBER_UPDATE__ATTRIBUTE_DIFFERS;
     }
     etcd_submit(call, REQUEST_OF(UPDATE_MEMBERS, update_members, &body), reply_alarms);
@@ -195,8 +216,10 @@ static void reply_hash(struct etcd_call *call, const Raftkv__V1__Response *respo
     reply.header =
         etcd_header(call, request && request->revision > 0 ? 0 : response->hash->revision);
     reply.hash = (uint32_t)response->hash->hash;
-    if (request)
+    if (request) {
         reply.compact_revision = (int64_t)response->hash->compacted_revision ?: -1;
+        reply.hash_revision = (int64_t)response->hash->revision;
+    }
     etcd_reply(call, &reply.base);
 }
 
@@ -250,7 +273,7 @@ const struct rpc_method etcd_maintenance_methods[] = {
     ETCD_UNARY("/etcdserverpb.Maintenance/Defragment", empty, handle_defragment,
                "maintenance/defragment"),
     ETCD_UNIMPLEMENTED("/etcdserverpb.Maintenance/Downgrade",
-                       "raftkv: to downgrade, restore a \"raftkvctl backup\" of the older version",
+                       "raftkv: to downgrade, see \"Downgrades\" in raftkv's guide to upgrades",
                        "maintenance/downgrade"),
     {0},
 };

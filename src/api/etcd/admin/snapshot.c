@@ -41,10 +41,12 @@ static void release(struct etcd_call *call) {
 
 static void send_blob(struct etcd_call *call, const uint8_t *data, size_t size,
                       uint64_t remaining) {
-    Etcd__SnapshotResponse reply = ETCD__SNAPSHOT_RESPONSE__INIT;
+    Etcd__SnapshotResponse reply;
 
+    etcd__snapshot_response__init(&reply);
     reply.blob = bytes_field(data, size);
     reply.remaining_bytes = remaining;
+    reply.version = without_const(ETCD_CLUSTER_VERSION);
     rpc_send(call->rpc, &reply.base);
 }
 
@@ -97,7 +99,7 @@ static bool has_failed(struct etcd_call *call, const Raftkv__V1__Response *respo
     if (response->error && service_position(service).cluster_id == 0)
         etcd_fail(call, RPC_FAILED_PRECONDITION, ETCD_NO_CLUSTER);
     else if (etcd_error_is(response, ERROR_UNAVAILABLE) &&
-             service_refuses(service, USE_PROBE_DATA | USE_OWN_STATE))
+             service_refuses(service, USE_AS_SOURCE | USE_OWN_STATE))
         etcd_fail(call, RPC_FAILED_PRECONDITION, response->error->message);
     else if (response->error)
         etcd_fail_native(call, response->error);

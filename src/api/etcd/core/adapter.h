@@ -24,6 +24,7 @@ struct etcd {
     /* The newest that a change of members on this port has returned. */
     uint64_t configuration_index;
     bool peer_tls;
+    bool has_had_leader, is_stranded; /* from etcd_follow() */
     struct list calls;
     uv_timer_t tick; /* runs while there are calls */
     struct list tasks;

@@ -9,6 +9,28 @@
 #include "service/auth/ticket.h"
 #include "service/watch/watcher.h"
 
+/* ---- a member that has had no leader since its start ---- */
+
+/*
+ * Such a member of etcd accepts no connection, so clients use the others. This one answers, so that
+ * it can be inspected. It sends the calls of etcd's Go client that need a leader on to the next
+ * endpoint instead. A snapshot keeps waiting, because it would otherwise be out of date.
+ */
+static bool should_go_elsewhere(const struct etcd_call *call) {
+    return !call->etcd->has_had_leader && rpc_method(call->rpc)->kind != RPC_SERVER_STREAM &&
+           rpc_metadata(call->rpc, "client-api-version");
+}
+
+/* That client repeats a Range after any text, but a write only after this one. */
+static const char *no_leader_text(const struct etcd_call *call) {
+    const struct rpc_method *method = rpc_method(call->rpc);
+
+    if (should_go_elsewhere(call) && method->kind == RPC_UNARY &&
+        method->request != &etcd__range_request__descriptor)
+        return "there is no connection available";
+    return ETCD_NO_LEADER;
+}
+
 /* ---- ending ---- */
 
 void etcd_cancel(struct etcd_call *call) {
@@ -79,6 +101,8 @@ void etcd_fail(struct etcd_call *call, enum rpc_code code, const char *text) {
 void etcd_fail_native(struct etcd_call *call, const Raftkv__V1__Error *error) {
     struct etcd_status status = etcd_status_of(error, &call->asker, call->has_token);
 
+    if (status.code == RPC_UNAVAILABLE && (enum error_code)error->code == ERROR_NO_LEADER)
+        status.text = no_leader_text(call);
     etcd_fail(call, status.code, status.text);
 }
 
@@ -119,6 +143,8 @@ static void on_tick(uv_timer_t *timer) {
         call->leaderless_ms = position.leader != 0 ? 0 : call->leaderless_ms + ETCD_TICK_MS;
         if (has_waited_too_long(call))
             etcd_fail(call, RPC_UNAVAILABLE, ETCD_NO_LEADER);
+        else if (call->pending && call->pending_needs_leader && should_go_elsewhere(call))
+            service_stop_waiting(call->pending);
         else if (call->tick)
             call->tick(call);
     }
@@ -183,7 +209,7 @@ struct etcd_call *etcd_call_open(struct rpc_call *rpc) {
 
     call->requires_leader = has_leader && strcmp(has_leader, "true") == 0;
     if (call->requires_leader && service_position(etcd->service).leader == 0) {
-        rpc_fail(rpc, RPC_UNAVAILABLE, ETCD_NO_LEADER);
+        rpc_fail(rpc, RPC_UNAVAILABLE, no_leader_text(call));
         return NULL;
     }
     list_append(&etcd->calls, &call->link);
@@ -285,8 +311,11 @@ static void submit(struct etcd_call *call, Raftkv__V1__Request *request, struct 
     call->pending_writes = request_writes(request);
     call->pending_needs_leader = request_needs_leader(request);
     pending = service_handle_for(call->etcd->service, request, &caller);
-    if (pending) /* otherwise `done` has run, and the call may be gone */
-        call->pending = pending;
+    if (!pending) /* `done` has run, and the call may be gone */
+        return;
+    call->pending = pending;
+    if (call->etcd->is_stranded && should_go_elsewhere(call))
+        service_stop_waiting(pending);
 }
 
 static void submit_copy(struct etcd_call *call, const Raftkv__V1__Request *request,

@@ -13,4 +13,5 @@ struct etcd_settings {
     size_t max_write_bytes;
     size_t max_txn_operations;
     uint64_t progress_ms; /* 0: sooner if the revision has changed */
+    uint64_t quota_bytes; /* only to report it; 0: none */
 };
