@@ -159,8 +159,8 @@ foreach defect, how : {
   'damage-forgotten': ['200'],
   # A member that could not read its files never tries them again. Symptom: it does not recover from read errors.
   'failed-start-is-final': ['400'],
-  # The scrub does not read a file again that has failed. The symptom is the same.
-  'failed-read-is-final': ['1000'],
+  # The scrub does not read a file again that has failed. Symptom: the alarm outlasts the read errors.
+  'failed-read-is-final': ['400'],
   # The old state is removed before current names the new one. Symptom: the state does not open.
   'switch-not-atomic': ['400', '--faults=crash,lag'],
   # A restart after installing a snapshot keeps the old log. Symptom: the log ends below the state, or contradicts it.

@@ -89,6 +89,8 @@ bool outages_linger(void) {
     for (unsigned i = 1; i <= machine_count; i++) {
         const struct node *node = machines[i].node;
 
+        if (disk_faults(machines[i].disk)->unreadable)
+            return true;
         if (configuration_find_name(member_configuration(leader->node->member), machines[i].name) &&
             (!node || node_is_in_repair(node) || node->storage->scrubbing.status.damaged_files > 0))
             return true;
@@ -102,4 +104,9 @@ void outages_finish(void) {
         if (machines[i].node)
             machines[i].node->repair_policy = REPAIR_NO;
     }
+}
+
+void outages_strike_leader(void) {
+    if (outages.active && oracle_leader())
+        strike(oracle_leader(), 5 * SECOND, false);
 }

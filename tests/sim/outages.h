@@ -11,7 +11,9 @@
 void outages_start(uint64_t seed);
 bool outages_are_active(void);
 void outages_stop(void);
-/* Whether a member still takes its files for damaged, or is in repair. */
+/* Whether an outage lasts, or a member still takes its files for damaged or is in repair. */
 bool outages_linger(void);
 /* Turns repairs off, which the remaining checks of a seed do not expect. */
 void outages_finish(void);
+/* One more, in a calm cluster, where neither a merge nor a repair replaces the files. */
+void outages_strike_leader(void);

@@ -239,6 +239,8 @@ static void converge(uint64_t seed) {
     clients_check();
     rot_converge();
     impairments_check_tie_breakers(seed);
+    outages_strike_leader();
+    must(run_while(outages_linger, 2 * limit), "an alarm outlasts the read errors");
 }
 
 static void gather(struct figures *ret) {
