@@ -73,8 +73,8 @@ def test_the_clients_of_a_stopped_node_spread_over_the_members(make_cluster):
 @pytest.mark.long
 def test_ten_thousand_agents_of_one_user_have_ten_watches_each(node):
     most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    if most < 11000:
-        pytest.skip("needs 11,000 open files")
+    if most < 12000:
+        pytest.skip("needs 12,000 open files")
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     with ExitStack() as stack:
         agents = [stack.enter_context(log_in(node)) for _ in range(10000)]

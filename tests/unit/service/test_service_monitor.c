@@ -155,7 +155,7 @@ static void a_node_is_ready_while_it_keeps_up_with_a_growing_log(void **state) {
 
 /* The client gives up after that time. */
 static void abandon_put(uint64_t ms) {
-    static struct service_client client;
+    struct service_client client = {0};
     struct caller caller = {0};
     struct call *call = service_handle_for(
         world.service, put_request("key", "value"),
