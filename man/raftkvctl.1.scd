@@ -1022,7 +1022,7 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 ## Certificates
 
 *certificate* _ACTION_ [_ARGUMENT_...]
-	Manages keys and certificates for mutual TLS. Only *renew* and *rotate* may connect to a node. The actions are:
+	Manages keys and certificates for mutual TLS. Only *renew*, *revoke* and *rotate* may connect to a node. The actions are:
 
 	*authority* [_NAME_]
 		Create a certificate authority (CA).
@@ -1053,7 +1053,8 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 	*revoke* *node*|*user* _NAME_
 		Revoke all certificates for this name that the CA has recorded in its _issued.crt_, or that a node has issued or renewed.
 		This updates the CA's certificate revocation list (CRL), _ca.crl_. Copy that file to the _SigningDirectory_= of each node,
-		or else next to its _ca.crt_, and reload the nodes. A client with a _ca.crl_ refuses revoked nodes.
+		or else next to its _ca.crt_, and reload the nodes. A client with a _ca.crl_ refuses revoked nodes. If the cluster of
+		this machine does not know the name, a warning replaces the confirmation. *health* reports members with different CRLs.
 
 	*revoke* [_FILE_]
 		Revoke the certificate in a file in the same way. If it renews itself, this includes all its renewals.
@@ -1063,6 +1064,9 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 		their certificates, the members renew theirs, and the old CA is dropped. Administrators on other machines must be invited
 		again, and open invitations end. It waits *--timeout*= for each member, and by default a minute for the users; repeat it to
 		continue. If keys are given, as *show* prints them, every other member must have one of them. The output is like that of *init*.
+
+		If the CA has expired, run it on each member. It extends the CA there by 30 days and restarts the node, and on the last member it
+		replaces the CA. All users must then be invited again.
 
 	*show* [_FILE_...]
 		Show the subject, issuer and expiry date of certificates and signing requests. If a node has renewed the certificate in its
@@ -1097,6 +1101,7 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 
 	*--force*
 		Replace existing files. For *rotate*: after the waiting, go on without the missing users, and remove the members that are down.
+		Also go on if the members have different CRLs.
 
 	*--stolen*
 		For *rotate*: renew no user's certificate, since a thief could have forged it. With *--yes*, each other member's _KEY_ is required.

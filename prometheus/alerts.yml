@@ -351,8 +351,8 @@ groups:
           summary: 'A certificate of {{ $labels.instance }} expires soon or has expired'
           description: >-
             Once it has expired, clients and members cannot connect. The journal names the certificate and the
-            date, and why an automatic renewal has failed. Renew it with "raftkvctl certificate renew", or
-            replace the CA as in guide/certificates.md, and reload the node.
+            date, and why an automatic renewal has failed. If it is the CA, run "raftkvctl certificate rotate".
+            Otherwise run "raftkvctl certificate renew", and reload the node.
 
       - alert: RaftkvBackupTooOld
         expr: |

@@ -426,7 +426,7 @@ static int open_node(struct daemon *daemon) {
     service_set_slow_threshold(node_service(daemon->node), daemon->options->slow_request);
     certificates_watch(&daemon->certificates, node_service(daemon->node));
     renewal_start(&daemon->renewal, &daemon->host.host);
-    rotating_start(&daemon->rotating, &daemon->ports, &daemon->renewal, file);
+    rotating_start(&daemon->rotating, &daemon->ports, &daemon->renewal, &daemon->host.host, file);
     return 0;
 }
 

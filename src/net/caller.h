@@ -1,6 +1,7 @@
 /* caller: what a connection proves about its client, whatever protocol it carries. */
 #pragma once
 
+#include "base/cluster/client_certificate.h"
 #include "net/connection.h"
 
 /* Whether others on the network can read what the client sends: it is remote and uses no TLS. */
@@ -12,5 +13,7 @@ bool caller_is_outsider(const struct connection *connection);
 const char *caller_user(const struct connection *connection);
 /* The ID of the invitation that this user's certificate is from, or 0. */
 uint64_t caller_invitation(const struct connection *connection);
+/* Zeroed unless it has a user. */
+struct client_certificate caller_certificate(const struct connection *connection);
 /* Writes HOST:PORT, or nothing but a NUL if the connection is broken. */
 void caller_address(const struct connection *connection, char *text, size_t size);

@@ -75,6 +75,7 @@ lib_service = static_library(
     'invite/execute_rotation.c',
     'invite/former_members.c',
     'invite/invite.c',
+    'invite/machines.c',
     'invite/validate_invitations.c',
     'keys/authorize_keys.c',
     'keys/continuation.c',

@@ -5,6 +5,7 @@
 struct visitor {
     tls_expiry_cb visit;
     void *data;
+    int64_t issuer_end; /* of the own certificate; 0: unknown */
 };
 
 static int64_t lifetime_of(const X509 *certificate) {
@@ -17,8 +18,10 @@ static void report(struct visitor visitor, enum tls_expiring kind, const X509_NA
     int64_t end = certificate_seconds(until);
     struct certificate_text label = certificate_label(name), date = certificate_time(end);
 
-    visitor.visit(visitor.data, &(struct tls_expiry){kind, label.text, date.text,
-                                                     certificate_warn_from(end, lifetime), end});
+    visitor.visit(visitor.data,
+                  &(struct tls_expiry){kind, label.text, date.text,
+                                       certificate_warn_from(end, lifetime), end,
+                                       kind == TLS_OWN_CERTIFICATE && end == visitor.issuer_end});
 }
 
 static void report_certificate(struct visitor visitor, enum tls_expiring kind,
@@ -33,10 +36,12 @@ void tls_visit_expiries(const struct tls_credentials *credentials, tls_expiry_cb
                         void *data) {
     _cleanup_(certificates_free) STACK_OF(X509) *path = NULL;
     const struct trust *trust = &credentials->trust;
-    const struct visitor visitor = {visit, data};
+    struct visitor visitor = {.visit = visit, .data = data};
     X509 *own = sk_X509_value(credentials->chain, 0);
 
     trust_verify(trust, own, credentials->chain, NULL, &path);
+    if (sk_X509_num(path) > 1)
+        visitor.issuer_end = certificate_seconds(X509_get0_notAfter(sk_X509_value(path, 1)));
     report_certificate(visitor, TLS_OWN_CERTIFICATE, own, 0);
     /* A certificate stops working with its issuer, so the issuer needs at least as much notice. */
     for (int i = 1; i < sk_X509_num(path); i++)

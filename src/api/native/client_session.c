@@ -235,6 +235,8 @@ static void identify(struct client_session *session) {
     asker->outsider = caller_is_outsider(&session->connection);
     snprintf(asker->user, sizeof asker->user, "%s", caller_user(&session->connection));
     asker->invitation = caller_invitation(&session->connection);
+    service_client_certified(session->sessions->service, &session->client, asker,
+                             caller_certificate(&session->connection));
 }
 
 static void describe(struct service_client *client, struct client_description *ret) {

@@ -52,6 +52,8 @@ struct rpc_client *rpc_client_get(struct http_client *http, struct service *serv
     client->asker.exposed = !plain_passwords && caller_is_exposed(connection);
     snprintf(client->asker.user, sizeof client->asker.user, "%s", caller_user(connection));
     client->asker.invitation = caller_invitation(connection);
+    service_client_certified(service, &client->listed, &client->asker,
+                             caller_certificate(connection));
     http_client_set_data(http, client, free_client);
     return client;
 }

@@ -5,6 +5,8 @@
 #include "base/check.h"
 #include "client/certificates/certificate.h"
 #include "client/certificates/issuer.h"
+#include "client/certificates/known_holder.h"
+#include "client/certificates/new_authority.h"
 
 static int read_holder(struct certificate_task *task, struct identity *ret) {
     bool is_node = strcmp(task->words[0], "node") == 0;
@@ -64,6 +66,44 @@ static int select_from_text(struct bytes text, const struct issuer *issuer,
     return 0;
 }
 
+/* The name is revoked anyway: it may be that of a user or member that was removed long ago. */
+static void report_holder(const struct identity *holder, enum holder_state state) {
+    bool is_node = holder->kind == CERTIFICATE_NODE;
+    const char *kind = is_node ? "member" : "user";
+
+    if (state == HOLDER_KNOWN)
+        notice("Revoked all certificates that any node has issued to %s.", holder->name);
+    else if (state == HOLDER_UNKNOWN)
+        warning("The cluster has no %s %s, and no record of a certificate for that name. Unless "
+                "it was removed earlier, nothing is revoked. See \"raftkvctl %s list\".",
+                kind, holder->name, kind);
+    else
+        warning("The CRL now lists the name %s, but no node of this machine has confirmed that "
+                "there is such a %s. Check it with \"raftkvctl %s list\".",
+                holder->name, kind, kind);
+}
+
+static enum holder_state look_up(const struct arguments *arguments, const struct identity *holder) {
+    _cleanup_free_ char *directory = NULL;
+
+    certificate_directory(arguments, &(struct identity){.kind = CERTIFICATE_USER}, &directory,
+                          NULL);
+    if (directory)
+        new_authority_take_local(directory);
+    return holder_look_up(holder, directory);
+}
+
+/* After the switch, this machine no longer has the key that could revoke them. */
+static int check_old_certificates(const struct issuer *issuer, struct failure *failure) {
+    if (!issuer->rotation.message ||
+        authority_is_same(issuer->rotation.old, issuer->authority.certificate))
+        return 0;
+    return failure_set(failure, ERROR_UNAVAILABLE,
+                       "Only certificates of the new CA were revoked. Those of the old CA work "
+                       "until its replacement is finished. Run \"raftkvctl certificate rotate\", "
+                       "and repeat this command.");
+}
+
 static void report(struct invocation *invocation, const struct issuer *issuer,
                    STACK_OF(X509) * revoked, const struct identity *holder) {
     _cleanup_free_ char *path = certificate_path(issuer->directory, FILE_CRLS);
@@ -84,7 +124,8 @@ static void report(struct invocation *invocation, const struct issuer *issuer,
         notice("Another certificate for the same key is not revoked. If the key was "
                "stolen, use \"revoke node NAME\" or \"revoke user NAME\".");
     if (shared && holder)
-        notice("Revoked all certificates that any node has issued to %s.", holder->name);
+        report_holder(holder, sk_X509_num(revoked) > 0 ? HOLDER_KNOWN
+                                                       : look_up(invocation->arguments, holder));
     notice("To apply the revocation, copy %s %s and reload the nodes.", path,
            shared ? "to the same place on each node's machine" : "next to the ca.crt of each node");
 }
@@ -108,7 +149,8 @@ int certificate_revoke(struct certificate_task *task) {
         r = holder ? select_by_name(task, &issuer, holder, selected)
                    : select_from_text(buffer_bytes(&text), &issuer, selected, &task->failure);
     if (r == 0)
-        r = issuer_revoke(&issuer, selected, holder, &task->failure);
+        r = issuer_revoke(&issuer, selected, holder, &task->failure)
+                ?: check_old_certificates(&issuer, &task->failure);
     if (r == 0)
         report(task->invocation, &issuer, selected, holder);
     return r;

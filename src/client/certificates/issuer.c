@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "client/certificates/new_authority.h"
 #include "client/output/notice.h"
 #include "tls/certificates/crl.h"
 #include "tls/certificates/files.h"
@@ -79,20 +80,33 @@ static int load_crl(struct issuer *issuer, struct failure *failure) {
     return r;
 }
 
+static void load_rotation(struct issuer *issuer) {
+    struct rotation *rotation = &issuer->rotation;
+    const X509 *own = issuer->authority.certificate;
+
+    new_authority_find_rotation(rotation);
+    if (rotation->message && (rotation_stage(rotation) >= STAGE(DROP) ||
+                              !(authority_is_same(own, rotation->old) ||
+                                authority_is_same(own, rotation->new.certificate))))
+        rotation_deinit(rotation);
+}
+
 int issuer_open(struct issuer *issuer, const char *directory, struct failure *failure) {
     _cleanup_free_ char *path = certificate_path(directory, FILE_ISSUED);
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
-    int r = authority_load(directory, &issuer->authority, failure);
+    int r;
 
+    /* A rotation replaces the CA under this lock. If there is no CA, loading it says so. */
+    issuer->directory = directory;
+    r = lock_directory(issuer, failure);
+    r = authority_load(directory, &issuer->authority, failure) ?: r;
     if (r != 0)
         return r;
-    issuer->directory = directory;
     issuer->trust.authorities = sk_X509_new_null();
     check(X509_add_cert(issuer->trust.authorities, issuer->authority.certificate,
                         X509_ADD_FLAG_UP_REF));
-    r = lock_directory(issuer, failure);
-    if (r == 0)
-        r = load_crl(issuer, failure);
+    load_rotation(issuer);
+    r = load_crl(issuer, failure);
     return r != 0 ? r : certificates_load(path, &issuer->issued, &text, failure);
 }
 
@@ -100,6 +114,7 @@ void issuer_close(struct issuer *issuer) {
     if (issuer->lock >= 0)
         close(issuer->lock);
     authority_deinit(&issuer->authority);
+    rotation_deinit(&issuer->rotation);
     trust_deinit(&issuer->trust);
     certificates_free(&issuer->issued);
 }
@@ -109,7 +124,12 @@ X509_CRL *issuer_crl(const struct issuer *issuer) {
 }
 
 bool issuer_has_signed(const struct issuer *issuer, X509 *certificate) {
-    return X509_verify(certificate, issuer->authority.key) == 1;
+    const struct rotation *rotation = &issuer->rotation;
+
+    if (!rotation->message)
+        return certificate_is_signed_by(certificate, issuer->authority.certificate);
+    return certificate_is_signed_by(certificate, rotation->old) ||
+           certificate_is_signed_by(certificate, rotation->new.certificate);
 }
 
 static bool is_revoked(const struct issuer *issuer, X509 *certificate) {
@@ -170,6 +190,29 @@ int issuer_sign(struct issuer *issuer, const struct identity *identity, EVP_PKEY
     return 0;
 }
 
+/* The entries of names and keys also match the certificates that users have got in exchange. */
+static int revoke_with_successor(const struct issuer *issuer, STACK_OF(X509) * certificates,
+                                 const struct identity *holder, struct failure *failure) {
+    _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
+    const struct authority *new = &issuer->rotation.new;
+    _cleanup_(crl_free) X509_CRL *crl = NULL;
+    X509_CRL *previous = NULL;
+    int r;
+
+    if (!new->certificate || authority_is_same(new->certificate, issuer->authority.certificate))
+        return 0;
+    r = crls_load(issuer->directory, &crls, failure);
+    for (int i = 0; i < sk_X509_CRL_num(crls); i++)
+        if (crl_is_signed_by(sk_X509_CRL_value(crls, i), new->certificate))
+            previous = sk_X509_CRL_value(crls, i);
+    if (r == 0)
+        r = crl_new(new, previous, certificates, holder, &crl, failure);
+    if (r != 0)
+        return r;
+    crls_merge(&crls, crl);
+    return crls_add(issuer->directory, CERTIFICATE_AUTHORITY, crls, failure);
+}
+
 int issuer_revoke(struct issuer *issuer, STACK_OF(X509) * certificates,
                   const struct identity *holder, struct failure *failure) {
     _cleanup_(crl_free) X509_CRL *crl = NULL;
@@ -178,7 +221,8 @@ int issuer_revoke(struct issuer *issuer, STACK_OF(X509) * certificates,
     if (r != 0)
         return r;
     crls_merge(&issuer->trust.crls, crl);
-    r = crls_add(issuer->directory, CERTIFICATE_AUTHORITY, issuer->trust.crls, failure);
+    r = crls_add(issuer->directory, CERTIFICATE_AUTHORITY, issuer->trust.crls, failure)
+            ?: revoke_with_successor(issuer, certificates, holder, failure);
     if (r != 0)
         return r;
     check(

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "tls/certificates/trust.h"
+#include "tls/rotation/rotation.h"
 
 struct issuer {
     const char *directory;
@@ -13,6 +14,7 @@ struct issuer {
     struct authority authority;
     struct trust trust; /* the CA and its CRL, if it has one */
     STACK_OF(X509) * issued;
+    struct rotation rotation; /* from or to this CA, while the nodes trust both; may be empty */
 };
 
 #define ISSUER_NULL ((struct issuer){.lock = -1})
@@ -28,6 +30,7 @@ void issuer_close(struct issuer *issuer);
 
 /* NULL: nothing has been revoked. */
 X509_CRL *issuer_crl(const struct issuer *issuer);
+/* During a rotation, both CAs count. */
 bool issuer_has_signed(const struct issuer *issuer, X509 *certificate);
 /* Counts the recorded certificates for this key that are revoked, or those that are not. */
 int issuer_count(const struct issuer *issuer, const EVP_PKEY *key, bool revoked);
@@ -35,6 +38,7 @@ int issuer_count(const struct issuer *issuer, const EVP_PKEY *key, bool revoked)
 /* Issues and records a certificate. Refuses a key whose certificates have all been revoked. */
 int issuer_sign(struct issuer *issuer, const struct identity *identity, EVP_PKEY *key,
                 const struct terms *terms, X509 **ret, struct failure *failure);
-/* Adds certificates of this CA to its ca.crl, and all others of `holder`, which may be NULL. */
+/* Adds certificates of this CA to its ca.crl, and all others of `holder`, which may be NULL.
+ * During a rotation, the new CA revokes them too. */
 int issuer_revoke(struct issuer *issuer, STACK_OF(X509) * certificates,
                   const struct identity *holder, struct failure *failure);

@@ -7,7 +7,9 @@
 
 #include "base/cluster/signer.h"
 #include "client/output/notice.h"
+#include "config/local_nodes.h"
 #include "config/parser.h"
+#include "config/setup_options.h"
 #include "proto/bytes.h"
 #include "tls/certificates/crl.h"
 #include "tls/rotation/replaced.h"
@@ -28,16 +30,21 @@ static X509 *load_own(const char *directory) {
 
 /* ---- root on a member ---- */
 
-static bool any_lists(STACK_OF(X509_CRL) * crls, X509 *certificate) {
-    for (int i = 0; i < sk_X509_CRL_num(crls); i++)
-        if (crl_lists(sk_X509_CRL_value(crls, i), certificate))
-            return true;
-    return false;
+static uint64_t local_lifetime_ms(void) {
+    _cleanup_free_ struct local_node *nodes = NULL;
+    _cleanup_free_ char *file =
+        local_nodes_list(&nodes) > 0 ? xasprintf(CONFIG_DIRECTORY "/%s.conf", nodes->name) : NULL;
+    struct setup_options options;
+    struct failure ignored;
+
+    if (file && setup_options_load(&options, nodes->name, file, false, &ignored) == 0)
+        return options.lifetime_ms;
+    return (uint64_t)CERTIFICATE_LIFETIME_DEFAULT * 1000;
 }
 
 /* Moves from any CA that this machine has dropped to the one that it signs with. */
-static int catch_up(const char *directory, X509 *own, const struct rotation *latest,
-                    const struct trust *replaced, struct failure *failure) {
+static int catch_up(const char *directory, X509 *own, const struct trust *replaced,
+                    struct failure *failure) {
     _cleanup_(authority_deinit) struct authority current = {0};
     X509 *issuer = certificates_find_issuer(replaced->authorities, own);
     int r = 0;
@@ -46,53 +53,66 @@ static int catch_up(const char *directory, X509 *own, const struct rotation *lat
     if (authority_load(CONFIG_AUTHORITY_DIRECTORY, &current, failure) != 0 ||
         certificates_contain(replaced->authorities, current.certificate))
         return 0;
-    if (issuer) {
-        const struct rotation missed = {.message = latest->message, .old = issuer, .new = current};
-
-        r = rotation_recertify(&missed, directory, CERTIFICATE_USER, failure);
-    } else if (!certificate_is_signed_by(own, current.certificate)) {
+    if (issuer)
+        r = certificate_move(directory, CERTIFICATE_USER, issuer, &current, local_lifetime_ms(),
+                             failure);
+    else if (!certificate_is_signed_by(own, current.certificate))
         return 0;
-    }
     for (int i = 0; r == 0 && i < sk_X509_num(replaced->authorities); i++)
         r = authorities_remove(directory, CERTIFICATE_USER, sk_X509_value(replaced->authorities, i),
                                failure);
     return r;
 }
 
-static void take_from_node(const char *directory, const char *node) {
-    _cleanup_(certificate_free) X509 *own = load_own(directory);
-    _cleanup_(rotation_deinit) struct rotation rotation = {0};
-    _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
-    _cleanup_(trust_deinit) struct trust replaced = {0};
-    struct failure failure;
-    int r;
-
-    if (!own || rotation_load(&rotation, node, &failure) != 0 || !rotation.message)
-        return;
-    /* In this order, because the node may be moving a CRL from the first file to the second. */
-    r = crls_load(CONFIG_AUTHORITY_DIRECTORY, &crls, &failure)
-            ?: replaced_load(CONFIG_AUTHORITY_DIRECTORY, &replaced, &failure);
-    /* A revoked key may be in other hands. */
-    if (any_lists(crls, own) || any_lists(replaced.crls, own))
-        return;
-    if (r == 0)
-        r = catch_up(directory, own, &rotation, &replaced, &failure);
-    if (r == 0 && rotation_stage(&rotation) >= STAGE(RENEW))
-        r = rotation_recertify(&rotation, directory, CERTIFICATE_USER, &failure);
-    if (r != 0)
-        warning("Cannot move your certificate to the new CA: %s", failure.message);
-}
-
-void new_authority_take_local(const char *directory) {
+void new_authority_find_rotation(struct rotation *rotation) {
     _cleanup_free_ char *pattern = certificate_path(CONFIG_DIRECTORY "/*", FILE_ROTATION);
     glob_t found;
 
     if (glob(pattern, 0, NULL, &found) != 0)
         return;
-    for (size_t i = 0; i < found.gl_pathc; i++)
-        if (!strstr(found.gl_pathv[i], ".former-"))
-            take_from_node(directory, dirname(found.gl_pathv[i]));
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        _cleanup_(rotation_deinit) struct rotation other = {0};
+        const char *directory = dirname(found.gl_pathv[i]);
+        struct failure ignored;
+
+        /* The command's own copy may be of a rotation that another machine has finished. */
+        if (strstr(directory, ".former-") || strcmp(directory, CONFIG_AUTHORITY_DIRECTORY) == 0 ||
+            rotation_load(&other, directory, &ignored) != 0 || !rotation_is_unfinished(&other) ||
+            rotation_stage(&other) <= rotation_stage(rotation))
+            continue;
+        rotation_deinit(rotation);
+        *rotation = other;
+        other = (struct rotation){0};
+    }
     globfree(&found);
+}
+
+void new_authority_take_local(const char *directory) {
+    _cleanup_free_ char *history = certificate_path(CONFIG_AUTHORITY_DIRECTORY, FILE_REPLACED);
+    _cleanup_(rotation_deinit) struct rotation rotation = {0};
+    _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
+    _cleanup_(trust_deinit) struct trust replaced = {0};
+    _cleanup_(certificate_free) X509 *own = NULL;
+    struct failure failure;
+    int r;
+
+    new_authority_find_rotation(&rotation);
+    if (rotation.message || access(history, R_OK) == 0)
+        own = load_own(directory);
+    if (!own)
+        return;
+    /* In this order, because the node may be moving a CRL from the first file to the second. */
+    r = crls_load(CONFIG_AUTHORITY_DIRECTORY, &crls, &failure)
+            ?: replaced_load(CONFIG_AUTHORITY_DIRECTORY, &replaced, &failure);
+    /* A revoked key may be in other hands. */
+    if (crls_list(crls, own) || crls_list(replaced.crls, own))
+        return;
+    if (r == 0)
+        r = catch_up(directory, own, &replaced, &failure);
+    if (r == 0 && rotation_stage(&rotation) >= STAGE(RENEW))
+        r = rotation_recertify(&rotation, directory, CERTIFICATE_USER, &failure);
+    if (r != 0)
+        warning("Cannot move your certificate to the new CA: %s", failure.message);
 }
 
 /* ---- other users ---- */
@@ -125,7 +145,7 @@ static bool has_dropped(const Raftkv__V1__RotateAuthorityResponse *node, const X
                         const X509 *authority) {
     uint8_t fingerprint[SIGNER_HASH_SIZE];
 
-    if (old && X509_cmp(old, authority) == 0)
+    if (old && authority_is_same(old, authority))
         return node->stage >= STAGE(DROP);
     certificate_fingerprint(authority, fingerprint);
     return node->authority.len == sizeof fingerprint &&

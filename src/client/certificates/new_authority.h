@@ -2,7 +2,10 @@
 #pragma once
 
 #include "client/transport/transport.h"
+#include "tls/rotation/rotation.h"
 
+/* Loads the unfinished rotation of a node of this machine, if there is one that it can read. */
+void new_authority_find_rotation(struct rotation *rotation);
 /* On a member, root certifies its own key with the new CA. For others, this does nothing. */
 void new_authority_take_local(const char *directory);
 /*

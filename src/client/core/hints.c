@@ -69,7 +69,11 @@ static const struct hint of_tls[] = {
      "You have a ca.crt, but the node does not use TLS. Restart it if it has a certificate by now, "
      "or set RAFTKV_TLS=no."},
     {.part = "is from an untrusted CA",
-     "Your ca.crt lacks the node's CA. Check the endpoint, or get the cluster's ca.crt."},
+     "Your ca.crt lacks the node's CA. Check the endpoint, or get the cluster's ca.crt. If the CA "
+     "was replaced, you need a new invitation."},
+    {.part = "of the other side has expired",
+     "Check the clocks. If the CA from init has expired, run \"raftkvctl certificate rotate\" as "
+     "root on each member."},
     {.part = "does not match the host name or address",
      "Connect with a name or address that the node's certificate lists. \"raftkvctl certificate "
      "show\" prints them."},
@@ -110,8 +114,10 @@ static const char *const of_alarms[ALARM_COUNT] = {
     [ALARM_QUOTA_NEAR] = "Find out which keys grow with \"raftkvctl usage\", or raise QuotaBytes=.",
     [ALARM_NO_SPACE] =
         "Free some space on the member's disk, or delete keys; see \"raftkvctl usage\".",
-    [ALARM_CERTIFICATE_ENDS] = "Run \"raftkvctl certificate renew NAME\", and reload the node. Its "
-                               "journal says if a CA expires instead.",
+    [ALARM_CERTIFICATE_ENDS] =
+        "If the CA expires, replace it with \"raftkvctl certificate rotate\", or by hand if it is "
+        "not from init. Otherwise renew the certificate that the node's journal names, and reload "
+        "the node.",
     [ALARM_NO_SPACE_FOR_SNAPSHOT] =
         "Free enough space on the member's disk for a second copy of the data.",
     [ALARM_OTHER_CLUSTER] = "Two clusters may be accepting writes. Stop the nodes of the one that "

@@ -4,6 +4,7 @@
 
 #include "base/address.h"
 #include "base/check.h"
+#include "base/file.h"
 #include "base/without_const.h"
 #include "client/transport/direct.h"
 #include "tls/contents.h"
@@ -63,6 +64,8 @@ static int load_credentials(const struct new_node *node, const struct authority 
     _cleanup_free_ char *trusted = certificate_path(directory, FILE_AUTHORITIES);
     _cleanup_free_ char *certificate = certificate_path(directory, FILE_CERTIFICATE);
     _cleanup_free_ char *key = certificate_path(directory, FILE_KEY);
+    _cleanup_free_ char *crl =
+        certificate_path(authority_directory(node->task->arguments), FILE_CRLS);
     _cleanup_(tls_contents_deinit) struct tls_contents contents = {0};
     _cleanup_(authority_deinit) struct authority authority = {0};
     struct tls_files files = {.authority = trusted};
@@ -79,6 +82,9 @@ static int load_credentials(const struct new_node *node, const struct authority 
         files.certificate = certificate;
         files.key = key;
     }
+    /* A revoked member must not get the key of a new CA. */
+    if (node->task->command == SETUP_ROTATE && path_exists(crl))
+        files.crls[0] = crl;
     r = tls_contents_read(&contents, &files, failure);
     if (r == 0 && signer)
         r = add_certificate(&contents, signer, failure);

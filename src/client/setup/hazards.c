@@ -21,6 +21,7 @@
 #define MISSED_ROTATION                                                                        \
     "If they have replaced the CA without {node}, run \"raftkvctl invite {node}\" there, and " \
     "join again."
+#define BY_HAND "To replace the CA by hand, see reference/manual-certificates.md."
 #define KEEP_ONE                                                                                   \
     "To keep that cluster, run \"raftkvctl invite {node}\" there, and \"raftkvctl join --force\" " \
     "here. Otherwise stop its nodes, and use --force."
@@ -207,6 +208,51 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
         WARNS(LEAVE)),
     ROW(FORMER_DATA, "former-data", ALREADY_EXISTS,
         "--force also deletes {}, which may be the last copy of earlier data.", OF_FORCE(LEAVE)),
+    ROW(EXTERNAL_CA, "external-ca", UNSUPPORTED,
+        "{node} has no CA from \"raftkvctl init\", but an external one or none.",
+        REFUSES(ROTATE, BY_HAND)),
+    ROW(EXPIRED_CA, "expired-ca", UNAVAILABLE,
+        "By this machine's clock, the CA expired at {}. It is extended until it can be replaced, "
+        "which restarts {node}. All users must be invited again.",
+        WARNS(ROTATE)),
+    ROW(EXPIRED_MEMBER, "expired-member", UNAVAILABLE,
+        "TLS fails with these members, which probably still have the expired CA: {}.",
+        REFUSES(
+            ROTATE,
+            "Run \"raftkvctl certificate rotate\" on each of them. The last one replaces the CA.")),
+    ROW(UNABLE_MEMBER, "unable-member", UNSUPPORTED, "{}", REFUSES(ROTATE, BY_HAND)),
+    ROW(OTHER_ROTATION, "other-rotation", ALREADY_EXISTS, "{}",
+        REFUSES(ROTATE, "Run this command there.")),
+    ROW(MEMBER_STUCK, "member-stuck", TIMEOUT, "{}",
+        REFUSES(ROTATE, "It is running, so --force does not remove it. Check its journal, the "
+                        "clocks of both machines, and the firewall.")),
+    ROW(MEMBER_DOWN, "member-down", TIMEOUT,
+        "{} A member that misses the new CA cannot stay in the cluster.",
+        NEEDS_FORCE(ROTATE, "Repeat this command when it is back, or use --force to remove it.")),
+    ROW(UNCONFIRMED_KEY, "unconfirmed-key", PERMISSION_DENIED,
+        "The keys of these members are not among the arguments, so each may be an impostor: {}.",
+        REFUSES(ROTATE, "To get a key, run \"raftkvctl -o json certificate show "
+                        "/etc/raftkv/NAME/tls.crt\" on that machine.")),
+    ROW(DIFFERENT_CRLS, "different-crls", COMPARE_FAILED,
+        "The members have different CRLs, so a revoked user may get a certificate of the new CA.",
+        NEEDS_FORCE(ROTATE,
+                    "See \"raftkvctl health\". Copy the latest /etc/raftkv/authority/ca.crl to "
+                    "each member and reload the nodes, or use --force.")),
+    ROW(USERS_BEHIND, "users-behind", TIMEOUT,
+        "Still waiting for these users: {}. Without the old CA, their machines are locked out.",
+        NEEDS_FORCE(ROTATE, "Both CAs remain valid. Run \"raftkvctl certificate renew\" there, "
+                            "restart programs that read their TLS files only once, and repeat this "
+                            "command. To go on without them, use --force.")),
+    ROW(NO_CERTIFICATE, "no-certificate", NOT_FOUND,
+        "No valid certificate of these users is known, so they are not waited for: {}. Over TLS, "
+        "they need the new ca.crt, and for a certificate a new invitation.",
+        WARNS(ROTATE)),
+    ROW(UNSEEN_MACHINES, "unseen-machines", UNSUPPORTED,
+        "A member runs release 0.5.0, which does not tell the machines of a user apart. One "
+        "without raftkv-renew@.service may be locked out.",
+        WARNS(ROTATE)),
+    ROW(LOCKED_OUT, "locked-out", PERMISSION_DENIED,
+        "These users must be invited again, except for root on a member: {}.", WARNS(ROTATE)),
 };
 
 static hazard_set with_verdicts(enum setup_command command, enum verdict first, enum verdict last) {

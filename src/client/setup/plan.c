@@ -192,6 +192,31 @@ static struct plan plan_recover(const struct survey *survey) {
     };
 }
 
+/* ---- the CA ---- */
+
+static struct plan plan_rotate(const struct rotation_survey *survey) {
+    if (survey->authority == ROTATED_CA_EXTERNAL)
+        return (struct plan){.hazards = HAZARD(EXTERNAL_CA)};
+    if (survey->authority == ROTATED_CA_EXPIRED)
+        return (struct plan){STEP_EXTEND_AUTHORITY, HAZARD(EXPIRED_CA)};
+    return (struct plan){
+        STEP_IF(REMOVE_MEMBER, survey->has_down_member) |
+            STEP_IF(FINISH_ROTATION, survey->origin != ROTATION_NEW) |
+            STEP_IF(NEW_ROTATION, survey->origin != ROTATION_SAVED),
+        HAZARD_IF(EXPIRED_MEMBER, survey->has_expired_member) |
+            HAZARD_IF(UNABLE_MEMBER, survey->has_unable_member) |
+            HAZARD_IF(OTHER_ROTATION, survey->has_other_rotation) |
+            HAZARD_IF(MEMBER_STUCK, survey->has_stuck_member) |
+            HAZARD_IF(MEMBER_DOWN, survey->has_down_member) |
+            HAZARD_IF(UNCONFIRMED_KEY, survey->has_unconfirmed_key) |
+            HAZARD_IF(DIFFERENT_CRLS, survey->crls_differ && !survey->is_stolen) |
+            HAZARD_IF(USERS_BEHIND, survey->has_users_behind) |
+            HAZARD_IF(NO_CERTIFICATE, survey->has_unknown_users) |
+            HAZARD_IF(UNSEEN_MACHINES, survey->hides_machines) |
+            HAZARD_IF(LOCKED_OUT, survey->locks_out),
+    };
+}
+
 struct plan plan_make(enum setup_command command, const struct survey *survey) {
     switch (command) {
     case SETUP_INIT:
@@ -204,6 +229,8 @@ struct plan plan_make(enum setup_command command, const struct survey *survey) {
         return plan_leave(survey);
     case SETUP_RECOVER:
         return plan_recover(survey);
+    case SETUP_ROTATE:
+        return plan_rotate(&survey->rotation);
     default:
         return (struct plan){0};
     }

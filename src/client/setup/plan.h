@@ -43,6 +43,26 @@ enum old_cluster {
 
 enum evidence { EVIDENCE_NOT_NEEDED, EVIDENCE_MISSING, EVIDENCE_FOR, EVIDENCE_AGAINST };
 
+enum rotated_ca { ROTATED_CA_VALID, ROTATED_CA_EXTERNAL, ROTATED_CA_EXPIRED, ROTATED_CA_EXTENDED };
+
+/* Where the current rotation comes from. */
+enum rotation_origin {
+    ROTATION_NEW,     /* it exists only in memory */
+    ROTATION_SAVED,   /* an earlier run on this machine has created it */
+    ROTATION_FOREIGN, /* its new key may be known to a thief, so another rotation follows */
+};
+
+/* Members and users can fail during the stages, so rotate adds to this, and plans again. */
+struct rotation_survey {
+    enum rotated_ca authority;
+    enum rotation_origin origin;
+    bool is_stolen;
+    bool has_expired_member, has_unable_member, has_other_rotation, has_unconfirmed_key;
+    bool has_down_member, has_stuck_member; /* without and with a link to this node */
+    bool crls_differ, hides_machines;
+    bool locks_out, has_users_behind, has_unknown_users;
+};
+
 /* What a command has found before its first change. What it has not examined is zero. */
 struct survey {
     /* The machine: new_node_open() */
@@ -81,6 +101,8 @@ struct survey {
     enum evidence key_copy;                /* that another member has the CA's key */
     /* recover */
     bool lacks_room; /* for a copy of the data */
+    /* certificate rotate */
+    struct rotation_survey rotation;
 };
 
 /* The steps that depend on the survey. init and join have none if their work was done before. */
@@ -94,6 +116,9 @@ enum step {
     STEP_START = 1 << 6,
     STEP_DELETE_AUTHORITY = 1 << 7,
     STEP_DELETE_CERTIFICATE = 1 << 8,
+    STEP_EXTEND_AUTHORITY = 1 << 9,
+    STEP_FINISH_ROTATION = 1 << 10,
+    STEP_NEW_ROTATION = 1 << 11,
 };
 
 struct plan {

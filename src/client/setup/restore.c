@@ -338,7 +338,7 @@ static int install_rotation(struct task *task, const X509 *authority) {
     _cleanup_(rotation_deinit) struct rotation rotation = {0};
     int r = rotation_load(&rotation, task->arguments->saved_authority, &task->failure);
 
-    if (r != 0 || !rotation.message || X509_cmp(rotation.old, authority) != 0)
+    if (r != 0 || !rotation.message || !authority_is_same(rotation.old, authority))
         return r;
     return rotation_save(&rotation, authority_directory(task->arguments), CERTIFICATE_AUTHORITY,
                          &task->failure);

@@ -1,60 +1,49 @@
 /* certificate rotate: replaces the CA. docs/internals/rotation.md gives the reason for each step.
  */
-#include <errno.h>
-#include <unistd.h>
-
-#include "base/file.h"
 #include "client/certificates/new_authority.h"
 #include "client/setup/credentials.h"
+#include "client/setup/expired_authority.h"
 #include "client/setup/former.h"
-#include "client/setup/rotate_members.h"
+#include "client/setup/rotate_users.h"
 #include "client/setup/setup.h"
 #include "config/parser.h"
 
-/* Within this time, the units of root on the other members have noticed the new CA. */
-enum { ROOT_RENEWAL_S = 6 };
+/* ---- the survey ---- */
 
-/* Where the current rotation comes from. */
-enum origin {
-    ORIGIN_NEW,     /* it exists only in memory */
-    ORIGIN_SAVED,   /* an earlier run on this machine has created it */
-    ORIGIN_FOREIGN, /* its new key may be known to a thief, so another rotation follows */
-};
-
-/* Lists with commas; NULL: nobody. */
-struct users {
-    char *renewing, *locked_out;
-    char *missing; /* those of the renewing ones that --force has left behind */
-};
-
-static void users_deinit(struct users *users) {
-    free(users->renewing);
-    free(users->locked_out);
-    free(users->missing);
-}
-
-/* ---- the plan ---- */
-
-static int create_rotation(struct rotate *rotate, bool stolen) {
+/* In the middle of a switch, the CA's files do not match. Only a new rotation needs them. */
+static enum rotated_ca examine_authority(const struct new_node *node) {
     _cleanup_(authority_deinit) struct authority current = {0};
-    struct task *task = rotate->node.task;
-    int r = rotate->node.options.renews_certificate
-                ? authority_load(CONFIG_AUTHORITY_DIRECTORY, &current, &task->failure)
-                : ERROR_NOT_FOUND;
+    struct failure ignored;
+    int r = authority_read(CONFIG_AUTHORITY_DIRECTORY, &current, &ignored);
+    int64_t end;
 
-    if (r == ERROR_NOT_FOUND || (r == 0 && X509_self_signed(current.certificate, 0) != 1))
-        return failure_set(
-            &task->failure, ERROR_UNSUPPORTED,
-            "%s has no CA from \"raftkvctl init\", but an external one or none. " BY_HAND,
-            task->name);
+    if (!node->options.renews_certificate || r == ERROR_NOT_FOUND ||
+        (r == 0 && X509_self_signed(current.certificate, 0) != 1))
+        return ROTATED_CA_EXTERNAL;
     if (r != 0)
-        return r;
-    rotation_deinit(&rotate->rotation);
-    return rotation_create(&rotate->rotation, &current, stolen, rotate->node.options.lifetime_ms,
-                           &task->failure);
+        return ROTATED_CA_VALID;
+    end = certificate_seconds(X509_get0_notAfter(current.certificate));
+    hazard_set_subject(node->task, HAZARD_EXPIRED_CA, "%s", certificate_time(end).text);
+    if (end <= time(NULL))
+        return ROTATED_CA_EXPIRED;
+    return authority_extended_at(current.certificate) ? ROTATED_CA_EXTENDED : ROTATED_CA_VALID;
 }
 
-/* A saved rotation that this node has not seen may have reached the members before it. */
+static bool is_stolen(const struct rotate *rotate) {
+    return rotate->node.survey.rotation.is_stolen;
+}
+
+static int create_rotation(struct rotate *rotate) {
+    _cleanup_(authority_deinit) struct authority current = {0};
+    struct failure *failure = &rotate->node.task->failure;
+
+    rotation_deinit(&rotate->rotation);
+    return authority_load(CONFIG_AUTHORITY_DIRECTORY, &current, failure)
+               ?: rotation_create(&rotate->rotation, &current, is_stolen(rotate),
+                                  rotate->node.options.lifetime_ms, failure);
+}
+
+/* Other members may be in a saved rotation that this node has not seen yet, or has finished. */
 static bool is_current(const struct rotation *saved, const struct rotation *of_node) {
     _cleanup_(authority_deinit) struct authority current = {0};
     struct failure ignored;
@@ -62,11 +51,13 @@ static bool is_current(const struct rotation *saved, const struct rotation *of_n
     return rotation_is_same(saved, of_node) ||
            (saved->message && !rotation_is_unfinished(of_node) &&
             authority_load(CONFIG_AUTHORITY_DIRECTORY, &current, &ignored) == 0 &&
-            X509_cmp(current.certificate, saved->old) == 0);
+            (authority_is_same(current.certificate, saved->old) ||
+             authority_is_same(current.certificate, saved->new.certificate)));
 }
 
-static int choose_rotation(struct rotate *rotate, enum origin *ret) {
+static int choose_rotation(struct rotate *rotate) {
     _cleanup_(rotation_deinit) struct rotation of_node = {0};
+    struct rotation_survey *survey = &rotate->node.survey.rotation;
     struct rotation *saved = &rotate->rotation;
     struct task *task = rotate->node.task;
     int r = rotation_load(saved, CONFIG_AUTHORITY_DIRECTORY, &task->failure)
@@ -74,49 +65,21 @@ static int choose_rotation(struct rotate *rotate, enum origin *ret) {
 
     if (r != 0)
         return r;
+    survey->is_stolen = task->arguments->stolen;
     if (is_current(saved, &of_node)) {
-        *ret = task->arguments->stolen && !saved->message->stolen ? ORIGIN_FOREIGN : ORIGIN_SAVED;
-        return 0;
+        survey->origin =
+            survey->is_stolen && !saved->message->stolen ? ROTATION_FOREIGN : ROTATION_SAVED;
+    } else if (rotation_is_unfinished(&of_node)) {
+        rotation_deinit(saved);
+        rotate->rotation = of_node;
+        of_node = (struct rotation){0};
+        survey->origin = ROTATION_FOREIGN;
+    } else {
+        return create_rotation(rotate);
     }
-    if (!rotation_is_unfinished(&of_node)) {
-        *ret = ORIGIN_NEW;
-        return create_rotation(rotate, task->arguments->stolen);
-    }
-    rotation_deinit(saved);
-    rotate->rotation = of_node;
-    of_node = (struct rotation){0};
-    *ret = ORIGIN_FOREIGN;
+    survey->is_stolen |= rotate->rotation.message->stolen;
     return 0;
 }
-
-static bool is_stolen(const struct rotate *rotate) {
-    return rotate->node.task->arguments->stolen || rotate->rotation.message->stolen;
-}
-
-static bool administers(const Raftkv__V1__AccessResponse *access, const Raftkv__V1__User *user) {
-    for (size_t i = 0; i < user->n_roles; i++)
-        for (size_t j = 0; j < access->n_roles; j++)
-            if (access->roles[j]->administer && strcmp(access->roles[j]->name, user->roles[i]) == 0)
-                return true;
-    return false;
-}
-
-static int find_users(struct rotate *rotate, struct users *users) {
-    Raftkv__V1__AccessRequest body = RAFTKV__V1__ACCESS_REQUEST__INIT;
-    _cleanup_(response_free) Response *response = NULL;
-    int r = new_node_call(&rotate->node, rotate->own_directory, REQUEST_OF(ACCESS, access, &body),
-                          &response);
-
-    for (size_t i = 0; r == 0 && i < response->access->n_users; i++) {
-        const Raftkv__V1__User *user = response->access->users[i];
-        bool renews = !is_stolen(rotate) && !administers(response->access, user);
-
-        word_list_add(renews ? &users->renewing : &users->locked_out, ", ", user->name);
-    }
-    return r;
-}
-
-/* ---- the confirmation ---- */
 
 static bool is_among(char *const *words, const char *wanted) {
     while (*words && strcmp(*words, wanted) != 0)
@@ -125,29 +88,36 @@ static bool is_among(char *const *words, const char *wanted) {
 }
 
 /* The message does not show the key, so that nobody copies it from there. */
-static int check_keys(const struct rotate *rotate) {
+static void compare_keys(struct rotate *rotate) {
     struct task *task = rotate->node.task;
     char *const *keys = task->arguments->positional;
 
     if (!*keys && !(is_stolen(rotate) && task->arguments->yes))
-        return 0;
+        return;
     for (size_t i = 0; i < rotate->count; i++) {
         const struct contact *contact = &rotate->members[i].contact;
 
         if (!rotate->members[i].is_left_out && strcmp(contact->name, task->name) != 0 &&
             !is_among(keys, contact->key_id.text))
-            return failure_set(&task->failure, ERROR_PERMISSION_DENIED,
-                               "The key of %s at %.100s is not among the arguments, so it may be "
-                               "an impostor. Nothing was changed. To get the key, run \"raftkvctl "
-                               "-o json certificate show " CONFIG_DIRECTORY
-                               "/%s/tls.crt\" on that machine.",
-                               contact->name, contact->address, contact->name);
+            word_list_add(&task->subjects[HAZARD_UNCONFIRMED_KEY], ", ", contact->name);
     }
-    return 0;
+    rotate->node.survey.rotation.has_unconfirmed_key = task->subjects[HAZARD_UNCONFIRMED_KEY];
 }
 
-static void describe(const struct rotate *rotate, const struct users *users, enum origin origin) {
-    if (origin == ORIGIN_FOREIGN)
+static int examine_cluster(struct rotate *rotate, struct rotate_users *users) {
+    int r = choose_rotation(rotate) ?: rotate_find_members(rotate);
+
+    if (r != 0)
+        return r;
+    compare_keys(rotate);
+    rotate_compare_revocations(rotate);
+    return rotate_find_users(rotate, users);
+}
+
+/* ---- the confirmation ---- */
+
+static void describe(const struct rotate *rotate, const struct rotate_users *users) {
+    if (rotate->node.survey.rotation.origin == ROTATION_FOREIGN)
         fputs("Another replacement of the CA is in progress. It will be finished first.\n", stderr);
     fputs("These members get the key of a new CA, and stop trusting the old one:\n", stderr);
     for (size_t i = 0; i < rotate->count; i++) {
@@ -158,10 +128,8 @@ static void describe(const struct rotate *rotate, const struct users *users, enu
                                     : member->contact.key_id.text);
     }
     if (users->renewing)
-        fprintf(stderr, "These users renew their certificates: %s.\n", users->renewing);
-    if (users->locked_out)
-        fprintf(stderr, "These users must be invited again, except for root on a member: %s.\n",
-                users->locked_out);
+        fprintf(stderr, "These users renew their certificates, if they have valid ones: %s.\n",
+                users->renewing);
     fputs(is_stolen(rotate)
               ? "Check that the list has exactly your members. Compare each key with that of\n"
                 "\"raftkvctl -o json certificate show " CONFIG_DIRECTORY
@@ -172,31 +140,20 @@ static void describe(const struct rotate *rotate, const struct users *users, enu
 
 /* ---- the stages ---- */
 
-static bool has_switched(const struct rotate *rotate) {
-    for (size_t i = 0; i < rotate->count; i++)
-        if (!rotate->members[i].is_left_out && rotate->members[i].answer &&
-            rotate->members[i].answer->rotate_authority->stage >= STAGE(SWITCH))
-            return true;
-    return false;
-}
-
-static int move_users(struct rotate *rotate, struct users *users) {
+static int move_users(struct rotate *rotate, struct rotate_users *users) {
     struct task *task = rotate->node.task;
     int r;
 
     if (rotate->own_directory)
         new_authority_take_local(rotate->own_directory);
-    if (is_stolen(rotate) || has_switched(rotate))
+    if (is_stolen(rotate) || rotate_has_switched(rotate))
         return 0;
-    if (!users->renewing) {
-        sleep(ROOT_RENEWAL_S);
-        return 0;
-    }
-    free(TAKE(users->missing));
-    r = rotate_await_users(rotate, users->renewing, &users->missing);
-    if (r != 0)
+    rotate_await_users(rotate, users);
+    task->announced &= ~HAZARD(USERS_BEHIND); /* a second rotation may leave others behind */
+    r = rotate_check(rotate);
+    if (r != 0 || !users->renewing)
         return r;
-    if (!users->missing)
+    if (!users->behind && !users->unknown)
         task_report(task, "The users have certificates of the new CA.");
     if (!task->arguments->yes)
         fputs("Now restart the programs that read their TLS files only at their start.\n", stderr);
@@ -222,19 +179,15 @@ static int revoke_invitations(struct rotate *rotate) {
     return r;
 }
 
-static int forget_rotation(struct task *task) {
-    _cleanup_free_ char *path = certificate_path(CONFIG_AUTHORITY_DIRECTORY, FILE_ROTATION);
-
-    if (unlink(path) < 0 && errno != ENOENT)
-        return task_fail_errno(task, path);
-    errno = -sync_directory_at(AT_FDCWD, CONFIG_AUTHORITY_DIRECTORY);
-    return errno != 0 ? task_fail_errno(task, path) : 0;
-}
-
-static int run_stages(struct rotate *rotate, struct users *users) {
+static int run_stages(struct rotate *rotate, struct rotate_users *users) {
     struct task *task = rotate->node.task;
-    int r = rotate_reach(rotate, STAGE(TRUST)) ?: rotate_reach(rotate, STAGE(RENEW));
+    int r = rotate_reach(rotate, STAGE(TRUST));
 
+    if (r != 0)
+        return r;
+    /* Each member has now loaded the CRL in its files. */
+    rotate_compare_revocations(rotate);
+    r = rotate_check(rotate) ?: rotate_reach(rotate, STAGE(RENEW));
     if (r != 0)
         return r;
     task_report(task, "All members trust the new CA.");
@@ -248,15 +201,17 @@ static int run_stages(struct rotate *rotate, struct users *users) {
     if (r != 0)
         return r;
     task_report(task, "No member trusts the old CA, and all invitations are revoked.");
-    return forget_rotation(task);
+    return rotation_delete(CONFIG_AUTHORITY_DIRECTORY, &task->failure);
 }
 
 static int begin(struct rotate *rotate) {
     struct task *task = rotate->node.task;
-    int r = former_copy_credentials(task, CONFIG_AUTHORITY_DIRECTORY);
+    int r = rotate->node.survey.rotation.origin == ROTATION_NEW ? 0 : create_rotation(rotate);
 
+    if (r == 0)
+        r = former_copy_credentials(task, CONFIG_AUTHORITY_DIRECTORY);
     for (size_t i = 0; i < rotate->count; i++)
-        rotate->members[i].joined_later = false;
+        rotate->members[i].is_done = false;
     if (r == 0)
         r = rotation_save(&rotate->rotation, CONFIG_AUTHORITY_DIRECTORY, CERTIFICATE_AUTHORITY,
                           &task->failure);
@@ -265,34 +220,62 @@ static int begin(struct rotate *rotate) {
     return r;
 }
 
+static void report_users(const struct rotate *rotate, struct rotate_users *users) {
+    if (users->behind)
+        word_list_add(&users->locked_out, ", ", users->behind);
+    if (users->unknown && rotate->node.survey.rotation.authority == ROTATED_CA_EXTENDED)
+        word_list_add(&users->locked_out, ", ", users->unknown);
+    if (users->locked_out)
+        task_report(rotate->node.task, "Root keeps its access on the members. " INVITE_AGAIN "%s.",
+                    users->locked_out);
+    if (users->renewing)
+        notice("hint: A machine that has not connected for a day, or since the members were "
+               "restarted, may have missed the new CA. It then needs a new invitation.");
+}
+
 static int replace_authority(struct rotate *rotate) {
-    _cleanup_(users_deinit) struct users users = {0};
+    _cleanup_(rotate_users_deinit) struct rotate_users users = {0};
     struct task *task = rotate->node.task;
-    enum origin origin = ORIGIN_NEW;
-    int r = choose_rotation(rotate, &origin) ?: rotate_find_members(rotate);
+    int r = examine_cluster(rotate, &users);
+    const struct plan plan = plan_make(SETUP_ROTATE, &rotate->node.survey);
 
     if (r == 0)
-        r = check_keys(rotate) ?: find_users(rotate, &users);
+        r = task_refuse(task, plan.hazards);
     if (r != 0)
         return r;
     if (!task->arguments->yes)
-        describe(rotate, &users, origin);
-    r = task_ask(task) ?: rotate_remove_left_out(rotate);
-    if (r == 0 && origin == ORIGIN_FOREIGN)
-        r = run_stages(rotate, &users) ?: create_rotation(rotate, is_stolen(rotate));
-    if (r == 0 && origin != ORIGIN_SAVED)
-        r = begin(rotate);
-    if (r == 0)
+        describe(rotate, &users);
+    r = task_check(task, plan.hazards) ?: task_ask(task);
+    if (r == 0 && (plan.steps & STEP_REMOVE_MEMBER))
+        r = rotate_remove_left_out(rotate);
+    if (r == 0 && (plan.steps & STEP_FINISH_ROTATION))
         r = run_stages(rotate, &users);
+    if (r == 0 && (plan.steps & STEP_NEW_ROTATION))
+        r = begin(rotate) ?: run_stages(rotate, &users);
     if (r != 0)
         return r;
-    if (users.missing)
-        word_list_add(&users.locked_out, ", ", users.missing);
-    if (users.locked_out)
-        task_report(task, "Root keeps its access on the members. " INVITE_AGAIN "%s.",
-                    users.locked_out);
+    report_users(rotate, &users);
     task_report(task, SAVE_AUTHORITY);
     return 0;
+}
+
+/* The cluster cannot be examined until the members have a valid CA. */
+static int rotate_authority(struct rotate *rotate) {
+    struct new_node *node = &rotate->node;
+    enum rotated_ca *authority = &node->survey.rotation.authority;
+    struct plan plan;
+    int r;
+
+    *authority = examine_authority(node);
+    plan = plan_make(SETUP_ROTATE, &node->survey);
+    r = task_check(node->task, plan.hazards);
+    if (r == 0 && (plan.steps & STEP_EXTEND_AUTHORITY)) {
+        r = task_ask(node->task) ?: expired_authority_extend(node, rotate->own_directory);
+        *authority = ROTATED_CA_EXTENDED;
+    }
+    if (r == 0 && *authority == ROTATED_CA_EXTENDED)
+        r = expired_authority_load(node) ?: rotate_check(rotate);
+    return r != 0 || node->task->awaits ? r : replace_authority(rotate);
 }
 
 int run_rotate(struct invocation *invocation, const struct arguments *arguments) {
@@ -306,5 +289,5 @@ int run_rotate(struct invocation *invocation, const struct arguments *arguments)
     certificate_directory(arguments, &(struct identity){.kind = CERTIFICATE_USER}, &own_directory,
                           NULL);
     rotate.own_directory = own_directory;
-    return task_end(&task, new_node_open_local(&rotate.node, &task) ?: replace_authority(&rotate));
+    return task_end(&task, new_node_open_local(&rotate.node, &task) ?: rotate_authority(&rotate));
 }

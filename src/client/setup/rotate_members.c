@@ -1,19 +1,15 @@
 #include "client/setup/rotate_members.h"
 
+#include <stdarg.h>
 #include <unistd.h>
 
-#include "base/address.h"
 #include "base/check.h"
 #include "base/cluster/signer.h"
 
 enum {
     POLL_INTERVAL_US = 100 * 1000,
     SLOW_POLL_INTERVAL_US = 500 * 1000,
-    USERS_TIMEOUT_MS = 60 * 1000, /* unless --timeout= is given */
-    SETTLING_MS = 15 * 1000,      /* until the nodes know that all machines of a user have asked */
 };
-
-typedef Raftkv__V1__RotateAuthorityResponse Answer;
 
 #define FOR_EACH_MEMBER(member, rotate)                              \
     for (struct participant * (member) = (rotate)->members;          \
@@ -31,7 +27,29 @@ static bool is_self(const struct rotate *rotate, const struct participant *membe
     return strcmp(member->contact.name, rotate->node.task->name) == 0;
 }
 
+int rotate_check(struct rotate *rotate) {
+    return task_check(rotate->node.task, plan_make(SETUP_ROTATE, &rotate->node.survey).hazards);
+}
+
+/* Several members can have the same hazard. */
+__attribute__((format(printf, 4, 5))) static void
+found(struct rotate *rotate, bool *finding, enum hazard hazard, const char *format, ...) {
+    _cleanup_free_ char *text = NULL;
+    va_list list;
+
+    va_start(list, format);
+    check(vasprintf(&text, format, list) >= 0);
+    va_end(list);
+    *finding = true;
+    word_list_add(&rotate->node.task->subjects[hazard], " ", text);
+    rotate->node.task->announced &= ~HAZARD_BIT(hazard);
+}
+
 /* ---- one member ---- */
+
+const Answer *participant_answer(const struct participant *member) {
+    return member->answer && !member->is_left_out ? member->answer->rotate_authority : NULL;
+}
 
 static int ask(struct rotate *rotate, struct participant *member, Raftkv__V1__Rotation *rotation) {
     Raftkv__V1__RotateAuthorityRequest body = RAFTKV__V1__ROTATE_AUTHORITY_REQUEST__INIT;
@@ -48,17 +66,20 @@ static bool is_in(const Answer *answer, const struct rotation *rotation) {
     return strcmp(answer->new_certificate, rotation->message->new_certificate) == 0;
 }
 
+/* After an expiry, each member has its own certificate for the same key. */
 static bool signs_with(const Answer *answer, const X509 *authority) {
     uint8_t fingerprint[SIGNER_HASH_SIZE];
 
     certificate_fingerprint(authority, fingerprint);
-    return bytes_compare(bytes_in(answer->authority),
+    return strcmp(answer->authority_key, certificate_key_id(authority).text) == 0 ||
+           bytes_compare(bytes_in(answer->authority),
                          (struct bytes){fingerprint, sizeof fingerprint}) == 0;
 }
 
-static bool has_reached(const Answer *answer, const Raftkv__V1__Rotation *rotation) {
-    return !rotation || (strcmp(answer->new_certificate, rotation->new_certificate) == 0 &&
-                         answer->stage >= rotation->stage);
+/* A node deletes a rotation once it is finished. */
+static bool has_reached(const Answer *answer, const struct rotation *rotation) {
+    return is_in(answer, rotation) ? answer->stage >= rotation_stage(rotation)
+                                   : signs_with(answer, rotation->new.certificate);
 }
 
 static bool is_linked(const struct rotate *rotate, const char *name) {
@@ -72,20 +93,19 @@ static bool is_linked(const struct rotate *rotate, const char *name) {
 }
 
 /* If only this command cannot reach a member, the fault may well be on this machine. */
-static int give_up(struct rotate *rotate, struct participant *member, const char *reason) {
+static void give_up(struct rotate *rotate, struct participant *member, const char *reason) {
+    struct rotation_survey *survey = &rotate->node.survey.rotation;
     const char *name = member->contact.name;
     bool is_down = !is_self(rotate, member) && !is_linked(rotate, name);
 
-    member->is_left_out = is_down && rotate->node.task->arguments->force;
-    if (member->is_left_out)
-        return 0;
-    return failure_set(
-        &rotate->node.task->failure, ERROR_TIMEOUT, "Still waiting for member %s. %.230s %s", name,
-        reason,
-        is_down
-            ? "Repeat this command when it is back, or use --force to remove it from the cluster."
-            : "It is running, so --force does not remove it. Check the clocks of both machines, "
-              "the firewall, and its journal.");
+    member->is_left_out = true;
+    if (survey->authority == ROTATED_CA_EXTENDED && member->contact.is_running &&
+        !member->contact.key_id.text[0])
+        found(rotate, &survey->has_expired_member, HAZARD_EXPIRED_MEMBER, "%s", name);
+    else
+        found(rotate, is_down ? &survey->has_down_member : &survey->has_stuck_member,
+              is_down ? HAZARD_MEMBER_DOWN : HAZARD_MEMBER_STUCK,
+              "Still waiting for member %s. %.230s", name, reason);
 }
 
 /* Repeats the request until it has had its effect, or the member is left out. */
@@ -94,27 +114,38 @@ static int await(struct rotate *rotate, struct participant *member,
     struct task *task = rotate->node.task;
     uint64_t deadline = task_deadline(task);
     const char *name = member->contact.name;
+    struct failure reason;
 
+    /* A node reports a failed attempt only once, and then starts the next. */
+    failure_set(&reason, ERROR_TIMEOUT,
+                "It has not changed its files yet, which needs its disk and, with systemd, "
+                "raftkv-rotate.socket.");
     for (bool has_told = false;; usleep(has_told ? SLOW_POLL_INTERVAL_US : POLL_INTERVAL_US)) {
         int r = ask(rotate, member, rotation);
+        const Answer *answer = r == 0 ? member->answer->rotate_authority : NULL;
         bool is_late = transport_left(deadline) == 0;
 
         /* A link that stays outdated costs only a reconnection. */
-        if (r == 0 && has_reached(member->answer->rotate_authority, rotation) &&
-            (!rotation || !member->answer->rotate_authority->links_outdated || is_late))
+        if (answer && (!rotation || (has_reached(answer, &rotate->rotation) &&
+                                     (!answer->links_outdated || is_late))))
             return 0;
-        if (r == ERROR_UNSUPPORTED && !rotation)
-            return failure_set(&task->failure, ERROR_UNSUPPORTED,
-                               "%s runs a release before 0.5.0, so nothing was changed. Upgrade "
-                               "all members first.",
-                               name);
+        if (r == ERROR_UNSUPPORTED && !rotation) {
+            member->is_left_out = true;
+            found(rotate, &rotate->node.survey.rotation.has_unable_member, HAZARD_UNABLE_MEMBER,
+                  "%s runs a release before 0.5.0. Upgrade all members first.", name);
+            return 0;
+        }
         if (r > 0 && r != ERROR_BUSY && r != ERROR_UNAVAILABLE && r != ERROR_TIMEOUT)
             return failure_set(&task->failure, member->failure.code, "%s: %.400s", name,
                                member->failure.message);
-        if (is_late)
-            return give_up(rotate, member, r != 0 ? member->failure.message : "Its disk is slow.");
+        if (r != 0 && (r != ERROR_BUSY || !has_told))
+            reason = member->failure;
+        if (is_late) {
+            give_up(rotate, member, reason.message);
+            return 0;
+        }
         if (r != 0 && !has_told)
-            notice("Waiting for member %s. %s", name, member->failure.message);
+            notice("Waiting for member %s. %s", name, reason.message);
         has_told |= r != 0;
     }
 }
@@ -152,27 +183,25 @@ static int list_members(struct rotate *rotate, struct contacts *contacts) {
     return r;
 }
 
-static int check_answer(struct rotate *rotate, struct participant *member) {
+static void note_answer(struct rotate *rotate, struct participant *member) {
+    struct rotation_survey *survey = &rotate->node.survey.rotation;
     const Answer *answer = member->answer->rotate_authority;
     const struct rotation *rotation = &rotate->rotation;
-    struct failure *failure = &rotate->node.task->failure;
     const char *name = member->contact.name;
 
     if (answer->obstacle[0])
-        return failure_set(failure, ERROR_UNSUPPORTED, "%s %.200s. " BY_HAND, name,
-                           answer->obstacle);
-    if (is_in(answer, rotation))
-        return 0;
-    if (answer->stage != STAGE(NONE) && answer->stage != STAGE(FINISHED))
-        return failure_set(failure, ERROR_ALREADY_EXISTS,
-                           "%s has not finished another replacement of the CA, so nothing was "
-                           "changed. Run this command there.",
-                           name);
-    member->joined_later = signs_with(answer, rotation->new.certificate);
-    if (!member->joined_later && !signs_with(answer, rotation->old))
-        return failure_set(failure, ERROR_UNSUPPORTED,
-                           "%s has no usable copy of this machine's CA. " BY_HAND, name);
-    return 0;
+        found(rotate, &survey->has_unable_member, HAZARD_UNABLE_MEMBER, "%s %.200s.", name,
+              answer->obstacle);
+    else if (is_in(answer, rotation))
+        return;
+    else if (answer->stage != STAGE(NONE) && answer->stage != STAGE(FINISHED))
+        found(rotate, &survey->has_other_rotation, HAZARD_OTHER_ROTATION,
+              "%s has not finished another replacement of the CA.", name);
+    else if (signs_with(answer, rotation->new.certificate))
+        member->is_done = true;
+    else if (!signs_with(answer, rotation->old))
+        found(rotate, &survey->has_unable_member, HAZARD_UNABLE_MEMBER,
+              "%s has no usable copy of this machine's CA.", name);
 }
 
 int rotate_find_members(struct rotate *rotate) {
@@ -194,7 +223,7 @@ int rotate_find_members(struct rotate *rotate) {
         }
         r = await(rotate, member, NULL);
         if (r == 0 && !member->is_left_out)
-            r = check_answer(rotate, member);
+            note_answer(rotate, member);
     }
     if (r == 0 && !has_self)
         return failure_set(&task->failure, ERROR_NOT_FOUND, "%s is not a member of its cluster.",
@@ -215,10 +244,10 @@ int rotate_remove_left_out(struct rotate *rotate) {
 int rotate_reach(struct rotate *rotate, Raftkv__V1__RotationStage stage) {
     rotate->rotation.message->stage = stage;
     FOR_EACH_MEMBER(member, rotate) {
-        int r = member->joined_later ? 0 : await(rotate, member, rotate->rotation.message);
+        int r = member->is_done ? 0 : await(rotate, member, rotate->rotation.message);
 
         if (r == 0 && member->is_left_out)
-            r = remove_member(rotate, member);
+            r = rotate_check(rotate) ?: remove_member(rotate, member);
         if (r != 0)
             return r;
     }
@@ -243,66 +272,36 @@ int rotate_check_members(struct rotate *rotate) {
     return r;
 }
 
-/* ---- users ---- */
-
-static bool lists(char *const *names, size_t count, const char *name) {
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(names[i], name) == 0)
-            return true;
-    return false;
-}
-
-/* Returns a malloc'd list, or NULL. Sets *is_settling if a user in it has just been renewed. */
-static char *find_missing_users(struct rotate *rotate, const char *users, bool *is_settling) {
-    _cleanup_free_ char *copy = xstrdup(users);
-    char *missing = NULL, *rest = copy, *name;
-
+void rotate_refresh(struct rotate *rotate) {
     FOR_EACH_MEMBER(member, rotate) {
         ask(rotate, member, rotate->rotation.message);
     }
-    while ((name = endpoint_next(&rest))) {
-        bool is_ready = false, lags = false;
-
-        FOR_EACH_MEMBER(member, rotate) {
-            const Answer *answer = member->answer ? member->answer->rotate_authority : NULL;
-
-            is_ready |= answer && lists(answer->ready_users, answer->n_ready_users, name);
-            lags |= answer && lists(answer->lagging_users, answer->n_lagging_users, name);
-        }
-        *is_settling |= is_ready && lags;
-        if (!is_ready || lags)
-            word_list_add(&missing, ", ", name);
-    }
-    return missing;
 }
 
-int rotate_await_users(struct rotate *rotate, const char *users, char **ret_missing) {
-    struct task *task = rotate->node.task;
-    uint64_t deadline =
-        task->arguments->timeout_given ? task_deadline(task) : transport_now() + USERS_TIMEOUT_MS;
-    _cleanup_free_ char *shown = NULL;
-    bool is_settling;
+bool rotate_has_switched(const struct rotate *rotate) {
+    for (size_t i = 0; i < rotate->count; i++) {
+        const Answer *answer = participant_answer(&rotate->members[i]);
 
-    do {
-        char *missing;
+        if (answer && signs_with(answer, rotate->rotation.new.certificate))
+            return true;
+    }
+    return false;
+}
 
-        is_settling = false;
-        missing = find_missing_users(rotate, users, &is_settling);
-        if (!missing)
-            return 0;
-        if (!shown || strcmp(shown, missing) != 0)
-            notice("Waiting for the machines of these users: %s.", missing);
-        free(shown);
-        shown = missing;
-        usleep(SLOW_POLL_INTERVAL_US);
-    } while (transport_left(deadline + (is_settling ? SETTLING_MS : 0)) > 0);
-    if (!task->arguments->force)
-        return failure_set(
-            &task->failure, ERROR_TIMEOUT,
-            "Still waiting for these users: %.250s. Both CAs remain valid. Run "
-            "\"raftkvctl certificate renew\" on their machines, or use --force to go "
-            "on without them. A user whose certificates are revoked cannot renew.",
-            shown);
-    *ret_missing = TAKE(shown);
-    return 0;
+void rotate_compare_revocations(struct rotate *rotate) {
+    struct contact self = contact_of_node(&rotate->node);
+    _cleanup_(response_free) Response *own =
+        rotate_has_switched(rotate) ? NULL : contact_status(&rotate->node, &self, true);
+    const char *first = NULL;
+    bool differ = false;
+
+    for (size_t i = 0; own && i < own->status->n_members; i++) {
+        const char *summary = own->status->members[i]->revocations;
+
+        if (!*summary)
+            continue;
+        first = first ?: summary;
+        differ |= strcmp(first, summary) != 0;
+    }
+    rotate->node.survey.rotation.crls_differ = differ;
 }

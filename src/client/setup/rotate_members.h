@@ -1,18 +1,17 @@
-/* rotate_members: the members in a rotation of the CA, and the waiting for them and for users. */
+/* rotate_members: the members in a rotation of the CA, and the waiting for them. */
 #pragma once
 
 #include "client/setup/contact.h"
 #include "tls/rotation/stages.h"
 
-#define BY_HAND \
-    "Nothing was changed. To replace the CA by hand, see reference/manual-certificates.md."
+typedef Raftkv__V1__RotateAuthorityResponse Answer;
 
 struct participant {
     struct contact contact;
     Response *answer;       /* the last one; NULL: it has failed */
     struct failure failure; /* of the last request */
     bool is_left_out;
-    bool joined_later; /* when the current rotation was already finished on some members */
+    bool is_done; /* it signs with the new CA, and has no record of the rotation */
 };
 
 struct rotate {
@@ -25,15 +24,23 @@ struct rotate {
 
 void rotate_deinit(struct rotate *rotate);
 
-/* Lists the members with their keys, and checks that they can take part. It sends no secret, and
- * changes nothing. With --force, those that are down are marked as left out. */
+/* Fails if the survey shows a hazard that stops the command, and otherwise warns of new ones. */
+int rotate_check(struct rotate *rotate);
+
+/* Lists the members with their keys, and adds to the survey whether they can take part. It sends
+ * no secret, and changes nothing. Those that cannot be asked are marked as left out. */
 int rotate_find_members(struct rotate *rotate);
 /* Removes those members from the cluster. */
 int rotate_remove_left_out(struct rotate *rotate);
 /* Takes all members to a stage. With --force, it removes those that are down. */
 int rotate_reach(struct rotate *rotate, Raftkv__V1__RotationStage stage);
-/* Waits until these users, separated by ", ", have the new CA. With --force, *ret_missing
- * (malloc'd) lists those that do not. */
-int rotate_await_users(struct rotate *rotate, const char *users, char **ret_missing);
+/* Repeats the current stage once, for new responses. */
+void rotate_refresh(struct rotate *rotate);
+/* The member's last response, or NULL. */
+const Answer *participant_answer(const struct participant *member);
+/* Whether a member signs with the new CA, so that the time for users to move is over. */
+bool rotate_has_switched(const struct rotate *rotate);
+/* Adds to the survey whether the members have different CRLs. */
+void rotate_compare_revocations(struct rotate *rotate);
 /* Fails if the cluster has a member that has not taken part. */
 int rotate_check_members(struct rotate *rotate);

@@ -11,7 +11,9 @@
 #include "base/memory.h"
 #include "config/parser.h"
 #include "metrics/statistics.h"
+#include "service/cluster/revocations.h"
 #include "tls/expiry.h"
+#include "tls/revocations.h"
 #include "tls/validate.h"
 
 enum {
@@ -33,13 +35,10 @@ static int renew(struct certificates *certificates, const char *host, struct fai
     return r;
 }
 
-/* Only the default directories take part in a rotation. */
 static int load_rotation(const struct options *options, struct rotation *rotation,
                          struct failure *failure) {
     _cleanup_free_ char *directory = xasprintf(CONFIG_DIRECTORY "/%s", options->name);
-    int r = strcmp(options->signing_directory, CONFIG_AUTHORITY_DIRECTORY) == 0
-                ? rotation_load(rotation, directory, failure)
-                : 0;
+    int r = rotation_load(rotation, directory, failure);
 
     if (r != 0)
         rotation_deinit(rotation);
@@ -52,9 +51,10 @@ static void load_signer(const struct options *options, struct certificates *load
     struct rotation *rotation = &loaded->rotation;
     struct failure failure;
 
+    loaded->can_rotate = strcmp(options->signing_directory, CONFIG_AUTHORITY_DIRECTORY) == 0;
     if (!credentials)
         failure_set(&failure, ERROR_INVALID_ARGUMENT, "TLS is disabled.");
-    else if (load_rotation(options, rotation, &failure) == 0)
+    else if (!loaded->can_rotate || load_rotation(options, rotation, &failure) == 0)
         tls_signer_open(&loaded->signer, options->signing_directory, credentials, &failure);
     if (!loaded->signer) {
         journal(LOG_WARNING, "SigningDirectory= is unusable, so this node signs nothing: %s",
@@ -255,8 +255,9 @@ int certificates_reread(const struct certificates *certificates, const struct op
 
 struct survey {
     int64_t now;
-    int64_t next; /* when to check again */
-    bool alarm;
+    int64_t next;    /* when to check again */
+    bool can_rotate; /* the CA of the current side */
+    const char *alarm;
     int64_t expiries[TLS_CRL + 1];
 };
 
@@ -265,6 +266,8 @@ static bool has_passed(struct survey *survey, int64_t time) {
         survey->next = time;
     return time <= survey->now;
 }
+
+#define ROTATE "run \"raftkvctl certificate rotate\" as root on "
 
 static void check_expiry(void *data, const struct tls_expiry *expiry) {
     static const struct {
@@ -279,17 +282,24 @@ static void check_expiry(void *data, const struct tls_expiry *expiry) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_CERTIFICATE_ENDS);
     struct survey *survey = data;
     bool expired = has_passed(survey, expiry->end), vital = kinds[expiry->kind].vital;
+    bool needs_rotation =
+        survey->can_rotate && (expiry->kind == TLS_ISSUING_CA || expiry->ends_with_issuer);
+    const char *remedy = expired ? "the CA has expired: " ROTATE "each member"
+                                 : "the CA expires soon: " ROTATE "a member";
+    _cleanup_free_ char *advice =
+        needs_rotation ? xasprintf("It cannot be renewed, because %s", remedy)
+                       : xasprintf("%s and reload the node", kinds[expiry->kind].advice);
 
     if (survey->expiries[expiry->kind] == 0 || expiry->end < survey->expiries[expiry->kind])
         survey->expiries[expiry->kind] = expiry->end;
     if (!has_passed(survey, expiry->warn_from))
         return;
-    survey->alarm |= vital && expiry->end - survey->now <= ALARM_MAX;
+    if (vital && expiry->end - survey->now <= ALARM_MAX)
+        survey->alarm = needs_rotation ? remedy : survey->alarm ?: "certificate expires soon";
     journal_field(&event, "RAFTKV_CERTIFICATE_ENDS=%" PRId64, expiry->end);
     journal_with(expired && vital ? LOG_ERR : LOG_WARNING, event.fields,
-                 "The %s '%s' %s at %s. %s and reload the node.", kinds[expiry->kind].subject,
-                 expiry->name, expired ? "expired" : "expires", expiry->date,
-                 kinds[expiry->kind].advice);
+                 "The %s '%s' %s at %s. %s.", kinds[expiry->kind].subject, expiry->name,
+                 expired ? "expired" : "expires", expiry->date, advice);
 }
 
 static void check_expiries(uv_timer_t *timer) {
@@ -297,12 +307,13 @@ static void check_expiries(uv_timer_t *timer) {
     int64_t now = time(NULL);
     struct survey survey = {.now = now, .next = now + DAY};
 
-    for (enum tls_side side = 0; side < SIDES; side++)
+    for (enum tls_side side = 0; side < SIDES; side++) {
+        survey.can_rotate = side == SIDE_NODE && certificates->can_rotate;
         if (certificates->sides[side])
             tls_visit_expiries(certificates->sides[side], check_expiry, &survey);
+    }
     memcpy(certificates->expiries, survey.expiries, sizeof survey.expiries);
-    service_set_alarm(certificates->service, ALARM_CERTIFICATE_ENDS,
-                      survey.alarm ? "certificate expires soon" : NULL);
+    service_set_alarm(certificates->service, ALARM_CERTIFICATE_ENDS, survey.alarm);
     check(uv_timer_start(timer, check_expiries, (uint64_t)(survey.next - now) * 1000, 0) == 0);
 }
 
@@ -338,7 +349,10 @@ static const char *old_authority_alarm(const struct certificates *certificates) 
 }
 
 void certificates_watch(struct certificates *certificates, struct service *service) {
+    _cleanup_free_ char *revocations = tls_summarize_revocations(certificates->sides, SIDES);
+
     certificates->service = service;
+    service_set_revocations(service, revocations);
     service_set_signer(service, certificates->signer);
     service_set_alarm(service, ALARM_OLD_CA_TRUSTED, old_authority_alarm(certificates));
     check_expiries(&certificates->timer);
@@ -402,6 +416,7 @@ void certificates_replace(struct certificates *certificates, struct certificates
         certificates->sides[side] = TAKE(newer->sides[side]);
     memcpy(certificates->stamps, newer->stamps, sizeof newer->stamps);
     certificates->signer = TAKE(newer->signer);
+    certificates->can_rotate = newer->can_rotate;
     certificates->rotation = newer->rotation;
     newer->rotation = (struct rotation){0};
     certificates->renewed = newer->renewed;

@@ -15,6 +15,7 @@ struct certificates {
     struct tls_credentials *sides[SIDES]; /* NULL: it has no certificate of its own */
     uint32_t stamps[SIDES];               /* with EtcdRules=: of the files that are in use */
     struct signer *signer;                /* NULL: no usable SigningDirectory= */
+    bool can_rotate;                      /* that is the default directory */
     struct rotation rotation;             /* the latest replacement of that CA */
     struct buffer renewed;                /* the node's own certificate, if that is a renewed one */
     bool unsaved;                         /* that is not in the data directory yet */

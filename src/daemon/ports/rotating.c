@@ -17,6 +17,24 @@ static void run_install(struct job *job) {
                                              buffer_bytes(&rotating->packed), &rotating->failure);
 }
 
+static void submit(struct rotating *rotating, void (*done)(struct job *job)) {
+    rotating->job = (struct job){.run = run_install, .done = done};
+    rotating->job_runs = true;
+    rotating->host->submit(rotating->host, LANE_BACKGROUND, &rotating->job);
+}
+
+static void finish_deletion(struct job *job) {
+    struct rotating *rotating = container_of(job, struct rotating, job);
+
+    rotating->job_runs = false;
+    if (rotating->result != 0)
+        journal(LOG_WARNING,
+                "Cannot delete " CONFIG_DIRECTORY
+                "/%s/rotation, which holds a copy of the CA's key: %s",
+                rotating->ports->options->name, rotating->failure.message);
+    rotating->result = 0;
+}
+
 static void log_stage(const struct rotation *rotation) {
     static const char *const effects[] = {
         [STAGE(TRUST)] = "The node trusts both CAs, and has suspended invitations",
@@ -59,6 +77,9 @@ static void finish_install(struct job *job) {
         rotating->result = use_files(rotating);
     if (rotating->result != 0)
         journal(LOG_ERR, "Cannot replace the CA: %s", rotating->failure.message);
+    else if (rotating->renewal->host &&
+             rotation_stage(&rotating->renewal->certificates->rotation) == STAGE(FINISHED))
+        submit(rotating, finish_deletion);
 }
 
 /* ---- requests ---- */
@@ -69,47 +90,59 @@ static int advance(struct rotator *rotator, const Raftkv__V1__Rotation *message,
     const struct certificates *certificates = rotating->renewal->certificates;
     _cleanup_(secret_buffer_deinit) struct buffer packed = BUFFER_NULL;
     _cleanup_(rotation_deinit) struct rotation wanted = {0};
-    const struct signer *signer = certificates->signer;
-    struct host *host = rotating->renewal->host;
+    const X509 *current = certificates->signer ? signer_authority(certificates->signer) : NULL;
 
     if (rotating->obstacle)
         return failure_set(failure, ERROR_UNSUPPORTED, "The node %s.", rotating->obstacle);
     rotation_pack(message, &packed);
-    if (rotation_unpack(&wanted, buffer_bytes(&packed), failure) != 0 ||
-        rotation_authorize(&wanted, &certificates->rotation, signer ? signer->fingerprint : NULL,
-                           failure) != 0)
+    if (rotation_unpack(&wanted, buffer_bytes(&packed), failure) != 0)
         return (int)failure->code;
-    if (!host || rotating->job_runs || rotation_has_reached(&certificates->rotation, &wanted))
+    /* It has finished and deleted this rotation. */
+    if (!certificates->rotation.message && current &&
+        authority_is_same(current, wanted.new.certificate))
+        return 0;
+    if (rotation_authorize(&wanted, &certificates->rotation, current, failure) != 0)
+        return (int)failure->code;
+    if (!rotating->renewal->host || rotating->job_runs ||
+        rotation_has_reached(&certificates->rotation, &wanted))
         return 0;
     if (rotating->result != 0) {
         rotating->result = 0;
         return failure_set(failure, ERROR_UNAVAILABLE, "%s", rotating->failure.message);
     }
     buffer_set(&rotating->packed, buffer_bytes(&packed));
-    rotating->job = (struct job){.run = run_install, .done = finish_install};
-    rotating->job_runs = true;
-    host->submit(host, LANE_BACKGROUND, &rotating->job);
+    submit(rotating, finish_install);
     return 0;
 }
 
 static void describe(struct rotator *rotator, Raftkv__V1__RotateAuthorityResponse *response,
-                     uint8_t ret_fingerprint[SIGNER_HASH_SIZE]) {
+                     struct rotation_issuers *ret_issuers) {
     const struct rotating *rotating = container_of(rotator, struct rotating, rotator);
     const struct certificates *certificates = rotating->renewal->certificates;
     const struct rotation *rotation = &certificates->rotation;
 
     if (rotating->obstacle)
         response->obstacle = without_const(rotating->obstacle);
-    if (certificates->signer)
+    else if (rotating->needs_socket && !rotation_socket_exists())
+        response->obstacle =
+            without_const("cannot write to " CONFIG_DIRECTORY
+                          ", and raftkv-rotate.socket is not running. " RESTART_SOCKET);
+    if (certificates->signer) {
         response->authority = bytes_field(certificates->signer->fingerprint, SIGNER_HASH_SIZE);
+        response->authority_key = without_const(signer_key_id(certificates->signer));
+    }
     if (!rotation->message)
         return;
     response->stage = rotation->message->stage;
+    if (rotating->job_runs && rotating->job.done == finish_deletion)
+        response->stage = STAGE(DROP);
     response->old_certificate = rotation->message->old_certificate;
     response->new_certificate = rotation->message->new_certificate;
     response->links_outdated = rotating->ports->links && links_are_outdated(rotating->ports->links);
     response->renews = rotation_renews_users(rotation);
-    memcpy(ret_fingerprint, rotation->fingerprint, SIGNER_HASH_SIZE);
+    *ret_issuers =
+        (struct rotation_issuers){authority_id(rotation->old),
+                                  authority_id(rotation->new.certificate), rotation->fingerprint};
 }
 
 /* ---- the start ---- */
@@ -129,19 +162,22 @@ static const char *find_obstacle(const struct options *options, const char *file
     if (strcmp(file, usual) != 0 || options->tls_certificate[0] || options->tls_authority[0] ||
         options->tls_revocation_list[0] || is_credential("tls.crt") || is_credential("ca.crt"))
         return "has its own settings for the paths of its TLS files";
-    if (!rotation_files_can_change(options->name))
-        return "cannot write to " CONFIG_DIRECTORY ", and was started without raftkv-rotate.socket";
     return NULL;
 }
 
 void rotating_start(struct rotating *rotating, struct ports *ports, struct renewal *renewal,
-                    const char *file) {
+                    struct host *host, const char *file) {
     *rotating = (struct rotating){
         .rotator = {.advance = advance, .describe = describe},
         .ports = ports,
         .renewal = renewal,
+        .host = host,
         .file = file,
         .obstacle = find_obstacle(ports->options, file),
+        .needs_socket = !rotation_files_are_writable(ports->options->name),
     };
+    /* Release 0.5.0 kept the file, and so does a crash at the end of a rotation. */
+    if (rotation_files_are_obsolete(ports->options->name))
+        submit(rotating, finish_deletion);
     service_set_rotator(renewal->certificates->service, &rotating->rotator);
 }

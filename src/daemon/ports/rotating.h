@@ -10,15 +10,17 @@ struct rotating {
     struct rotator rotator;
     struct ports *ports;
     struct renewal *renewal;
+    struct host *host;
     const char *file;     /* of the configuration */
     const char *obstacle; /* why this node cannot take part; NULL: it can */
+    bool needs_socket;
 
     bool job_runs;
     struct job job;
-    struct buffer packed; /* the rotation that the job installs */
+    struct buffer packed; /* the rotation that the job installs; empty: it deletes one */
     int result;           /* of the last job, until it has been reported */
     struct failure failure;
 };
 
 void rotating_start(struct rotating *rotating, struct ports *ports, struct renewal *renewal,
-                    const char *file);
+                    struct host *host, const char *file);

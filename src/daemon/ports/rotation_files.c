@@ -15,15 +15,24 @@
 
 enum { TIMEOUT_S = 10 }; /* the watchdog stops a node whose lane is blocked for much longer */
 
-static bool may_write(const char *node) {
+bool rotation_files_are_writable(const char *node) {
     _cleanup_free_ char *directory = xasprintf(CONFIG_DIRECTORY "/%s", node);
 
-    return access(directory, W_OK) == 0 && access(CONFIG_AUTHORITY_DIRECTORY, W_OK) == 0;
+    return access(directory, W_OK) == 0 &&
+           (access(CONFIG_AUTHORITY_DIRECTORY, W_OK) == 0 || errno == ENOENT);
+}
+
+bool rotation_files_are_obsolete(const char *node) {
+    _cleanup_free_ char *directory = xasprintf(CONFIG_DIRECTORY "/%s", node);
+
+    return rotation_is_obsolete(directory, CONFIG_AUTHORITY_DIRECTORY);
 }
 
 static int install(const char *node, struct bytes packed, struct failure *failure) {
     _cleanup_free_ char *directory = xasprintf(CONFIG_DIRECTORY "/%s", node);
 
+    if (packed.size == 0)
+        return rotation_files_are_obsolete(node) ? rotation_delete(directory, failure) : 0;
     return rotation_install(packed, directory, CONFIG_AUTHORITY_DIRECTORY, failure);
 }
 
@@ -47,20 +56,20 @@ static int ask_service(const char *node, struct bytes packed, struct buffer *ans
     return r == 0 && answer->size == 0 ? -ECONNRESET : r;
 }
 
-bool rotation_files_can_change(const char *node) {
-    return may_write(node) || path_exists(SOCKET_PATH);
+bool rotation_socket_exists(void) {
+    return path_exists(SOCKET_PATH);
 }
 
 int rotation_files_change(const char *node, struct bytes packed, struct failure *failure) {
     _cleanup_(buffer_deinit) struct buffer answer = BUFFER_NULL;
     int r;
 
-    if (may_write(node))
+    if (rotation_files_are_writable(node))
         return install(node, packed, failure);
     r = ask_service(node, packed, &answer);
     if (r < 0)
-        return failure_set(failure, ERROR_UNAVAILABLE, SOCKET_PATH " does not answer: %s.",
-                           strerror(-r));
+        return failure_set(failure, ERROR_UNAVAILABLE,
+                           SOCKET_PATH " does not answer: %s. " RESTART_SOCKET ".", strerror(-r));
     if (bytes_compare(buffer_bytes(&answer), text_bytes(SUCCESS)) == 0)
         return 0;
     return failure_set(failure, ERROR_INTERNAL, "%.*s", (int)answer.size, (char *)answer.data);

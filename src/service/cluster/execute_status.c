@@ -1,4 +1,5 @@
 /* status: this node's own, and with `cluster` what every other member says of itself. */
+#include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -7,6 +8,7 @@
 #include "proto/copy.h"
 #include "proto/health.h"
 #include "service/cluster/cluster.h"
+#include "service/cluster/revocations.h"
 #include "service/core/core.h"
 #include "service/core/forward.h"
 #include "service/core/response.h"
@@ -59,6 +61,8 @@ Raftkv__V1__MemberStatus *service_local_status(struct service *service) {
     status->cluster_id = service->identity->cluster_id;
     status->unprotected = service->cluster->unprotected;
     status->avoids_leadership = view.impairments & IMPAIRMENT_AVOIDS;
+    if (service->cluster->revocations[0])
+        status->revocations = xstrdup(service->cluster->revocations);
     if (not_ready)
         status->not_ready = xstrdup(not_ready);
     status->due_index = due_index(&service->due, service->host->now(service->host));
@@ -71,6 +75,10 @@ Raftkv__V1__MemberStatus *service_local_status(struct service *service) {
 
 void service_set_unprotected(struct service *service) {
     service->cluster->unprotected = true;
+}
+
+void service_set_revocations(struct service *service, const char *summary) {
+    snprintf(service->cluster->revocations, sizeof service->cluster->revocations, "%s", summary);
 }
 
 static void know_member(struct service *service, const struct server *server,

@@ -4,6 +4,7 @@
  */
 #pragma once
 
+#include "base/cluster/client_certificate.h"
 #include "base/list.h"
 #include "service/service.h"
 
@@ -35,14 +36,17 @@ struct service_client {
     struct client_window current, previous; /* that window, and the one before it */
     struct user_load *load;                 /* see load_of_client() */
     uint64_t load_generation;
-    size_t watches;
     struct list leases; /* see lease/holders.h */
-    size_t lease_count;
+    uint32_t lease_count, watches;
+    struct client_machine *machine; /* see invite/machines.h; may be NULL */
 };
 
 /* Unless `latest` is NULL, the service stores the caller of the latest request there. */
 void service_client_open(struct service *service, struct service_client *client,
                          client_describe describe, struct asker *latest);
+/* Call it once before the first request, when `asker` has the user of the certificate. */
+void service_client_certified(struct service *service, struct service_client *client,
+                              const struct asker *asker, struct client_certificate certificate);
 /* Call it after cancelling its calls and freeing its watchers, and before service_free(). */
 void service_client_close(struct service *service, struct service_client *client);
 

@@ -1,7 +1,10 @@
 /*
- * rotate-authority: passes the stages of a rotation to the daemon, and notes which users have the
- * new CA. The keys in the request authorize it, because roles mean nothing to a holder of the CA.
+ * rotate-authority: passes the stages of a rotation to the daemon, and reports which machines have
+ * the new CA. The keys in the request authorize it, because roles mean nothing to a holder of the
+ * CA.
  */
+#include <sys/param.h>
+
 #include "proto/bytes.h"
 #include "service/auth/rights.h"
 #include "service/core/core.h"
@@ -13,50 +16,78 @@ enum {
     REFUSED_PAUSE_MS = 100, /* checking keys takes time on the loop thread */
 };
 
-struct rotating_user {
-    char name[USER_NAME_MAX + 1];
-    bool is_ready;
-    uint64_t lags_until; /* host time */
-};
-
 void service_set_rotator(struct service *service, struct rotator *rotator) {
     service->invite->rotator = rotator;
 }
 
-static void note_user(struct service *service, const char *name, bool is_ready) {
-    struct invite *invite = service->invite;
-    size_t i = 0;
+/* Whether its certificate still gives access. An open connection outlasts its certificate. */
+static bool is_admitted(const struct service *service, const struct client_machine *machine) {
+    const struct signer *signer = service->signer;
+    struct asker asker = {.invitation = machine->invitation};
+    int64_t revoked_at = signer ? signer->revoked_at(signer, false, machine->user) : 0;
 
-    while (i < invite->user_count && strcmp(invite->users[i].name, name) != 0)
-        i++;
-    if (i == USERS_MAX)
-        return;
-    if (i == invite->user_count) {
-        invite->users = xrealloc(invite->users, ++invite->user_count * sizeof *invite->users);
-        invite->users[i] = (struct rotating_user){0};
-        strcpy(invite->users[i].name, name);
-    }
-    if (is_ready)
-        invite->users[i].is_ready = true;
-    else
-        invite->users[i].lags_until = service->host->now(service->host) + LAGGING_MS;
+    strcpy(asker.user, machine->user);
+    return rights_find_user(service->access, &asker) &&
+           (revoked_at == 0 || machine->certificate.first_issued > revoked_at) &&
+           (machine->connections > 0 ||
+            machine->certificate.expires > (int64_t)invite_now(service));
 }
 
-static void answer_with_users(struct call *call, Raftkv__V1__RotateAuthorityResponse body) {
-    const struct invite *invite = call->service->invite;
-    _cleanup_free_ char **ready = xcalloc(invite->user_count, sizeof *ready);
-    _cleanup_free_ char **lagging = xcalloc(invite->user_count, sizeof *lagging);
-    uint64_t now = call->service->host->now(call->service->host);
+/* `body` has room for all machines. */
+static void add_machines(const struct service *service, const struct list *machines,
+                         const struct rotation_issuers *issuers,
+                         Raftkv__V1__RotateAuthorityResponse *body) {
+    uint64_t now = service->host->now(service->host);
 
-    for (size_t i = 0; i < invite->user_count; i++) {
-        if (invite->users[i].is_ready)
-            ready[body.n_ready_users++] = invite->users[i].name;
-        if (now < invite->users[i].lags_until)
-            lagging[body.n_lagging_users++] = invite->users[i].name;
+    LIST_EACH (struct client_machine, machine, machines, link) {
+        bool has_new = machine_issuer_age(machine, issuers->new, now) != UINT64_MAX;
+        uint64_t old_age = machine_issuer_age(machine, issuers->old, now);
+        Raftkv__V1__ClientMachine *item;
+
+        if ((!has_new && old_age == UINT64_MAX) || !is_admitted(service, machine))
+            continue;
+        if (has_new)
+            body->ready_users[body->n_ready_users++] = machine->user;
+        if (old_age < LAGGING_MS)
+            body->lagging_users[body->n_lagging_users++] = machine->user;
+        item = body->machines[body->n_machines++];
+        raftkv__v1__client_machine__init(item);
+        item->user = machine->user;
+        item->invitation = machine->invitation;
+        if (!machine->certificate.is_local)
+            item->address = machine->address;
+        item->has_new_ca = has_new;
+        item->idle_ms = machine->connections > 0 ? 0 : MAX(now - machine->left_at, 1);
     }
+}
+
+static void answer_with_machines(struct call *call, const struct rotation_issuers *issuers,
+                                 Raftkv__V1__RotateAuthorityResponse body) {
+    const struct client_machines *known = &call->service->invite->machines;
+    _cleanup_free_ char **ready = xcalloc(known->count, sizeof *ready);
+    _cleanup_free_ char **lagging = xcalloc(known->count, sizeof *lagging);
+    _cleanup_free_ Raftkv__V1__ClientMachine *items = xcalloc(known->count, sizeof *items);
+    _cleanup_free_ Raftkv__V1__ClientMachine **list = xcalloc(known->count, sizeof *list);
+
+    for (size_t i = 0; i < known->count; i++)
+        list[i] = &items[i];
     body.ready_users = ready;
     body.lagging_users = lagging;
+    body.machines = list;
+    add_machines(call->service, &known->connected, issuers, &body);
+    add_machines(call->service, &known->idle, issuers, &body);
     call_answer(call, RESPONSE_OF(ROTATE_AUTHORITY, rotate_authority, &body));
+}
+
+/* The files of a machine may be newer than the certificate of its connection. */
+static void note_report(const struct call *call, const struct rotation_issuers *issuers) {
+    const struct service_client *client = call->caller.client;
+    bool has_new = bytes_compare(bytes_in(call->request->rotate_authority->issuer),
+                                 (struct bytes){issuers->new_fingerprint, SIGNER_HASH_SIZE}) == 0;
+
+    if (client && client->machine)
+        machine_note_issuer(client->machine, has_new ? issuers->new : issuers->old,
+                            call->service->host->now(call->service->host));
 }
 
 static int advance(struct call *call, const Raftkv__V1__Rotation *rotation,
@@ -82,7 +113,7 @@ static void execute_rotation(struct call *call) {
     struct rotator *rotator = service->invite->rotator;
     Raftkv__V1__RotateAuthorityResponse body;
     const struct kv_user *user = NULL;
-    uint8_t new[SIGNER_HASH_SIZE];
+    struct rotation_issuers issuers = {0};
     struct failure failure;
 
     if (!rotator) {
@@ -94,19 +125,16 @@ static void execute_rotation(struct call *call) {
         return;
     }
     raftkv__v1__rotate_authority_response__init(&body);
-    rotator->describe(rotator, &body, new);
+    rotator->describe(rotator, &body, &issuers);
     if (body.renews)
         user = rights_find_user(service->access, &call->caller.asker);
-    else
-        service->invite->user_count = 0;
     body.renews = user && !user->administers;
     if (request->rotation) {
-        answer_with_users(call, body);
+        answer_with_machines(call, &issuers, body);
         return;
     }
     if (user)
-        note_user(service, user->stored->user->name,
-                  bytes_compare(bytes_in(request->issuer), (struct bytes){new, sizeof new}) == 0);
+        note_report(call, &issuers);
     call_answer(call, RESPONSE_OF(ROTATE_AUTHORITY, rotate_authority, &body));
 }
 

@@ -79,10 +79,11 @@ const struct signer *invite_require_signer(struct call *call) {
 static void init(struct service *service, const struct service_options *options) {
     (void)options;
     service->invite = xcalloc(1, sizeof *service->invite);
+    machines_init(&service->invite->machines);
 }
 
 static void deinit(struct service *service) {
-    free(service->invite->users);
+    machines_deinit(&service->invite->machines);
     free(TAKE(service->invite));
 }
 
@@ -95,4 +96,5 @@ const struct feature invite_feature = {
     .deinit = deinit,
     .flush = former_members_flush,
     .view_changed = former_members_follow,
+    .client_closed = machines_client_closed,
 };

@@ -11,6 +11,7 @@
 #include "kv/invitations.h"
 #include "raft/configuration.h"
 #include "service/core/feature.h"
+#include "service/invite/machines.h"
 
 extern const struct feature invite_feature;
 
@@ -40,8 +41,7 @@ struct invite {
 
     struct rotator *rotator;        /* NULL: none */
     uint64_t rotation_paused_until; /* host time */
-    struct rotating_user *users;    /* who have asked about the current rotation */
-    size_t user_count;
+    struct client_machines machines;
 };
 
 /* The feature's hooks view_changed and flush. */

@@ -6,15 +6,21 @@
 
 struct service;
 
+/* The two CAs of a rotation. */
+struct rotation_issuers {
+    uint64_t old, new; /* as client_certificate.issuer */
+    const uint8_t *new_fingerprint;
+};
+
 struct rotator {
     /* Authorizes the rotation, and starts its stage unless that is running or complete. Returns 0,
      * or a positive error code, which may be that of the previous attempt. */
     int (*advance)(struct rotator *rotator, const Raftkv__V1__Rotation *rotation,
                    struct failure *failure);
-    /* Fills in all but the users, with borrowed strings. Returns the fingerprint of the new CA if
-     * it sets `renews`. */
+    /* Fills in all but the users and machines, with borrowed strings. Sets *ret_issuers if there is
+     * a rotation. */
     void (*describe)(struct rotator *rotator, Raftkv__V1__RotateAuthorityResponse *response,
-                     uint8_t ret_fingerprint[SIGNER_HASH_SIZE]);
+                     struct rotation_issuers *ret_issuers);
 };
 
 /* It must live as long as the service. */

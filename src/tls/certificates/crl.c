@@ -35,6 +35,13 @@ bool crl_lists(X509_CRL *crl, X509 *certificate) {
     return terms.first_issued <= crl_name_revoked_at(crl, &summary.identity);
 }
 
+bool crls_list(STACK_OF(X509_CRL) * crls, X509 *certificate) {
+    for (int i = 0; i < sk_X509_CRL_num(crls); i++)
+        if (crl_lists(sk_X509_CRL_value(crls, i), certificate))
+            return true;
+    return false;
+}
+
 bool crl_names_issuer(X509_CRL *crl, X509 *authority) {
     AUTHORITY_KEYID *key = X509_CRL_get_ext_d2i(crl, NID_authority_key_identifier, NULL, NULL);
     const ASN1_OCTET_STRING *own = X509_get0_subject_key_id(authority);

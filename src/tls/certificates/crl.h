@@ -5,6 +5,8 @@
 
 /* Whether the CRL has the certificate's issuer name, and an entry that rejects it (serial.h). */
 bool crl_lists(X509_CRL *crl, X509 *certificate);
+/* Whether any of them does. The list may be NULL. */
+bool crls_list(STACK_OF(X509_CRL) * crls, X509 *certificate);
 /* When the certificates of this name were last revoked; 0: never. */
 int64_t crl_name_revoked_at(X509_CRL *crl, const struct identity *identity);
 /* Whether the CRL claims to come from this CA, by name and key identifier. */

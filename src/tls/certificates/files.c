@@ -92,7 +92,7 @@ int crls_load(const char *directory, STACK_OF(X509_CRL) * *list, struct failure 
     return r != 0 ? r : in_file(path, crls_parse_file(buffer_bytes(&text), list, failure), failure);
 }
 
-int authority_load(const char *directory, struct authority *ret, struct failure *failure) {
+int authority_read(const char *directory, struct authority *ret, struct failure *failure) {
     _cleanup_free_ char *path = certificate_path(directory, FILE_AUTHORITIES);
     _cleanup_free_ char *key_path = certificate_path(directory, FILE_AUTHORITY_KEY);
     _cleanup_(secret_buffer_deinit) struct buffer secret = BUFFER_NULL;
@@ -118,9 +118,19 @@ int authority_load(const char *directory, struct authority *ret, struct failure 
     authority.certificate = sk_X509_shift(certificates);
     if (!authority.certificate)
         return failure_set(failure, ERROR_INVALID_ARGUMENT, "%s contains no certificate.", path);
-    r = authority_check(&authority, failure);
+    *ret = authority;
+    authority = (struct authority){0};
+    return 0;
+}
+
+int authority_load(const char *directory, struct authority *ret, struct failure *failure) {
+    _cleanup_free_ char *path = certificate_path(directory, FILE_AUTHORITIES);
+    _cleanup_(authority_deinit) struct authority authority = {0};
+    int r = authority_read(directory, &authority, failure)
+                ?: in_file(path, authority_check(&authority, failure), failure);
+
     if (r != 0)
-        return in_file(path, r, failure);
+        return r;
     *ret = authority;
     authority = (struct authority){0};
     return 0;
@@ -246,12 +256,12 @@ int crls_add(const char *directory, enum certificate_kind kind, STACK_OF(X509_CR
     return certificate_file_write(directory, FILE_CRLS, kind, &text, true, failure);
 }
 
-/* Returns whether it has left any out. */
+/* Returns whether it has left any out. `authority` may be NULL. */
 static bool append_other_crls(STACK_OF(X509_CRL) * crls, X509 *authority, struct buffer *text) {
     bool found = false;
 
     for (int i = 0; i < sk_X509_CRL_num(crls); i++)
-        if (crl_is_signed_by(sk_X509_CRL_value(crls, i), authority))
+        if (authority && crl_is_signed_by(sk_X509_CRL_value(crls, i), authority))
             found = true;
         else
             crl_to_pem(sk_X509_CRL_value(crls, i), text);
@@ -272,24 +282,40 @@ static int crls_remove(const char *directory, enum certificate_kind kind, X509 *
     return unlink(path) < 0 ? say_errno(path, errno, failure) : 0;
 }
 
-int authorities_remove(const char *directory, enum certificate_kind kind, X509 *authority,
-                       struct failure *failure) {
+/* Removes all certificates of this CA from ca.crt. With `keep`, the given one takes their place. */
+static int rewrite_authorities(const char *directory, enum certificate_kind kind, X509 *authority,
+                               bool keep, struct failure *failure) {
     _cleanup_free_ char *path = certificate_path(directory, FILE_AUTHORITIES);
     _cleanup_(buffer_deinit) struct buffer before = BUFFER_NULL, text = BUFFER_NULL;
     _cleanup_(certificates_free) STACK_OF(X509) *known = NULL;
     _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
+    bool found = false;
     int r = certificates_load(path, &known, &before, failure)
                 ?: crls_from_pem(buffer_bytes(&before), &crls, failure);
 
     if (r != 0)
         return r;
     for (int i = 0; i < sk_X509_num(known); i++)
-        if (X509_cmp(sk_X509_value(known, i), authority) != 0)
+        if (authority_is_same(sk_X509_value(known, i), authority))
+            found = true;
+        else
             certificate_to_pem(sk_X509_value(known, i), &text);
-    append_other_crls(crls, authority, &text);
-    if (certificates_contain(known, authority))
-        r = certificate_file_write(directory, FILE_AUTHORITIES, kind, &text, true, failure);
-    return r != 0 ? r : crls_remove(directory, kind, authority, failure);
+    if (keep)
+        certificate_to_pem(authority, &text);
+    append_other_crls(crls, keep ? NULL : authority, &text);
+    return found ? certificate_file_write(directory, FILE_AUTHORITIES, kind, &text, true, failure)
+                 : 0;
+}
+
+int authorities_remove(const char *directory, enum certificate_kind kind, X509 *authority,
+                       struct failure *failure) {
+    return rewrite_authorities(directory, kind, authority, false, failure)
+               ?: crls_remove(directory, kind, authority, failure);
+}
+
+int authorities_update(const char *directory, enum certificate_kind kind, X509 *authority,
+                       struct failure *failure) {
+    return rewrite_authorities(directory, kind, authority, true, failure);
 }
 
 /* ---- a CA that nodes sign with ---- */

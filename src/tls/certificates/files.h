@@ -16,7 +16,7 @@ enum certificate_file {
     FILE_CRLS,          /* ca.crl */
     FILE_ISSUED,        /* issued.crt: the certificates that a CA has issued */
     FILE_REPLACED,      /* replaced.crt: CAs that rotations have replaced; never trusted */
-    FILE_ROTATION,      /* rotation: the latest replacement of the CA, with the new key */
+    FILE_ROTATION,      /* rotation: an unfinished replacement of the CA, with the new key */
 };
 
 char *certificate_path(const char *directory, enum certificate_file file);
@@ -30,7 +30,10 @@ int certificate_load(const char *directory, X509 **ret, struct failure *failure)
 int certificate_key_load(const char *directory, EVP_PKEY **ret, struct failure *failure);
 /* Appends the CRLs in ca.crl, if that exists, to *list. */
 int crls_load(const char *directory, STACK_OF(X509_CRL) * *list, struct failure *failure);
+/* Loads a CA that can sign now. NotFound: there is no ca.key. */
 int authority_load(const char *directory, struct authority *ret, struct failure *failure);
+/* The same without authority_check(). */
+int authority_read(const char *directory, struct authority *ret, struct failure *failure);
 /* Loads a file's certificates and text. Both are empty if the file does not exist. */
 int certificates_load(const char *path, STACK_OF(X509) * *ret, struct buffer *ret_text,
                       struct failure *failure);
@@ -58,6 +61,9 @@ int authorities_add_one(const char *directory, enum certificate_kind kind, X509 
                         struct failure *failure);
 /* Removes a CA from ca.crt, and its CRLs from that file and from ca.crl. */
 int authorities_remove(const char *directory, enum certificate_kind kind, X509 *authority,
+                       struct failure *failure);
+/* If ca.crt has a certificate of the same CA, replaces it with this one. */
+int authorities_update(const char *directory, enum certificate_kind kind, X509 *authority,
                        struct failure *failure);
 /* Adds CRLs to ca.crl, where they replace their earlier issues. */
 int crls_add(const char *directory, enum certificate_kind kind, STACK_OF(X509_CRL) * crls,

@@ -220,6 +220,27 @@ int certificate_new(const struct identity *identity, EVP_PKEY *key,
     return create(identity, key, authority, &terms, ret, failure);
 }
 
+int authority_extend(struct authority *authority, unsigned days, struct failure *failure) {
+    _cleanup_(certificate_free) X509 *extended = X509_dup(authority->certificate);
+    time_t now = time(NULL);
+
+    if (!extended || !set_serial(extended, &(struct terms){.first_issued = now}) ||
+        !X509_time_adj_ex(X509_getm_notAfter(extended), (int)days, 0, &now) ||
+        !X509_sign(extended, authority->key, hash_for(authority->key)))
+        return could_not("certificate", failure);
+    X509_free(authority->certificate);
+    authority->certificate = TAKE(extended);
+    return authority_check(authority, failure);
+}
+
+/* An extension keeps the start, and no CA lasts less than a day. */
+int64_t authority_extended_at(const X509 *authority) {
+    int64_t signed_at = certificate_terms(authority, 0).first_issued;
+    int64_t start = certificate_seconds(X509_get0_notBefore(authority));
+
+    return signed_at >= start + CERTIFICATE_DAY ? signed_at : 0;
+}
+
 /* A time that is after the last revocation of the name, even within the same second. */
 static int64_t after_revocation(X509_CRL *crl, const struct identity *identity, int64_t time) {
     int64_t revoked = crl_name_revoked_at(crl, identity);
@@ -243,9 +264,8 @@ int certificate_issue(const struct identity *identity, EVP_PKEY *key,
     r = create(identity, key, authority, &dated, &certificate, failure);
     if (r != 0)
         return r;
-    for (int i = 0; i < sk_X509_CRL_num(crls); i++)
-        if (crl_lists(sk_X509_CRL_value(crls, i), certificate))
-            return failure_set(failure, ERROR_INVALID_ARGUMENT, CERTIFICATE_KEY_REVOKED);
+    if (crls_list(crls, certificate))
+        return failure_set(failure, ERROR_INVALID_ARGUMENT, CERTIFICATE_KEY_REVOKED);
     *ret = TAKE(certificate);
     return 0;
 }

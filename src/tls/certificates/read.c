@@ -218,3 +218,24 @@ struct certificate_text certificate_key_id(const X509 *certificate) {
         snprintf(id.text + 2 * i, 3, "%02x", hash[i]);
     return id;
 }
+
+bool authority_is_same(const X509 *a, const X509 *b) {
+    return X509_PUBKEY_eq(X509_get_X509_PUBKEY(a), X509_get_X509_PUBKEY(b)) == 1;
+}
+
+/* A key identifier is a hash (RFC 5280, section 4.2.1.2). */
+static uint64_t shorten(const ASN1_OCTET_STRING *identifier) {
+    uint64_t id = 0;
+
+    if (identifier && ASN1_STRING_length(identifier) >= (int)sizeof id)
+        memcpy(&id, ASN1_STRING_get0_data(identifier), sizeof id);
+    return id;
+}
+
+uint64_t authority_id(X509 *authority) {
+    return shorten(X509_get0_subject_key_id(authority));
+}
+
+uint64_t certificate_issuer_id(X509 *certificate) {
+    return shorten(X509_get0_authority_key_id(certificate));
+}

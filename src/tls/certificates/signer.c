@@ -17,6 +17,7 @@ struct loaded {
     struct signer signer;
     struct authority authority;
     STACK_OF(X509_CRL) * crls; /* of this CA */
+    struct certificate_text key_id;
     struct buffer trusted;
     struct loaded *successor; /* renews the certificates of users instead; may be NULL */
     X509 *predecessor;        /* of a successor: it also accepts this CA, and has its CRLs */
@@ -126,10 +127,8 @@ int signer_reissue(const struct signer *signer, X509 *certificate, const char *h
                            "The certificate was not issued by '%s', the CA that the node signs "
                            "with.",
                            certificate_label(X509_get_subject_name(own)).text);
-    for (int i = 0; i < sk_X509_CRL_num(loaded->crls); i++)
-        if (crl_lists(sk_X509_CRL_value(loaded->crls, i), certificate))
-            return failure_set(failure, ERROR_PERMISSION_DENIED,
-                               "The certificate has been revoked.");
+    if (crls_list(loaded->crls, certificate))
+        return failure_set(failure, ERROR_PERMISSION_DENIED, "The certificate has been revoked.");
     certificate_summarize(certificate, &summary);
     if (is_ours && !host && summary.until >= last && summary.from <= time(NULL))
         return failure_set(failure, ERROR_UNSUPPORTED,
@@ -270,6 +269,7 @@ int signer_open(struct signer **ret, const char *directory, const struct trust *
         .crls = sk_X509_CRL_new_null(),
     };
     certificate_fingerprint(loaded->authority.certificate, loaded->signer.fingerprint);
+    loaded->key_id = certificate_key_id(loaded->authority.certificate);
     derive_invitation_key(loaded);
     add_crls(loaded, trust, loaded->authority.certificate);
     for (int i = 0; i < sk_X509_num(trust->authorities); i++)
@@ -289,6 +289,14 @@ void signer_set_successor(struct signer *signer, const struct authority *new, X5
     add_crls(successor, trust, old);
     add_crls(successor, trust, new->certificate);
     ((struct loaded *)signer)->successor = successor;
+}
+
+const X509 *signer_authority(const struct signer *signer) {
+    return loaded_of(signer)->authority.certificate;
+}
+
+const char *signer_key_id(const struct signer *signer) {
+    return loaded_of(signer)->key_id.text;
 }
 
 struct signer *signer_free(struct signer *signer) {

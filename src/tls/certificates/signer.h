@@ -15,6 +15,9 @@ int signer_open(struct signer **ret, const char *directory, const struct trust *
 /* Makes it renew users' certificates of both CAs with the new one. It takes its own references. */
 void signer_set_successor(struct signer *signer, const struct authority *new, X509 *old,
                           const struct trust *trust);
+/* The certificate of its CA, and its certificate_key_id(). */
+const X509 *signer_authority(const struct signer *signer);
+const char *signer_key_id(const struct signer *signer);
 /* Accepts NULL, and returns NULL. */
 struct signer *signer_free(struct signer *signer);
 

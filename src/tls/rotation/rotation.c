@@ -189,17 +189,15 @@ bool rotation_has_reached(const struct rotation *reached, const struct rotation 
 
 /* The old key authorizes the first stage, and the new key all others. */
 int rotation_authorize(const struct rotation *wanted, const struct rotation *reached,
-                       const uint8_t *fingerprint, struct failure *failure) {
+                       const X509 *current, struct failure *failure) {
     bool continues = rotation_is_same(wanted, reached);
     unsigned next = continues ? rotation_stage(reached) + 1 : STAGE(TRUST);
-    uint8_t old[SIGNER_HASH_SIZE];
 
-    certificate_fingerprint(wanted->old, old);
     if (!continues && rotation_is_unfinished(reached))
         return failure_set(failure, ERROR_ALREADY_EXISTS,
                            "The node has not finished another replacement of its CA. Run "
                            "\"raftkvctl certificate rotate\" on its machine.");
-    if (!continues && (!fingerprint || memcmp(old, fingerprint, sizeof old) != 0))
+    if (!continues && (!current || !authority_is_same(wanted->old, current)))
         return failure_set(failure, ERROR_PERMISSION_DENIED,
                            "The node does not sign with the CA that is to be replaced.");
     if (rotation_stage(wanted) > next)

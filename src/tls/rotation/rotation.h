@@ -43,7 +43,7 @@ bool rotation_has_reached(const struct rotation *reached, const struct rotation 
 
 /*
  * Decides whether a node that has reached `reached` may go on to `wanted`, or is there already.
- * `fingerprint` is that of the CA that the node signs with, or NULL.
+ * `current` is the CA that the node signs with, or NULL.
  */
 int rotation_authorize(const struct rotation *wanted, const struct rotation *reached,
-                       const uint8_t *fingerprint, struct failure *failure);
+                       const X509 *current, struct failure *failure);

@@ -3,7 +3,7 @@
 #include <sys/file.h>
 
 #include "base/cleanup.h"
-#include "base/cluster/signer.h"
+#include "base/file.h"
 #include "tls/rotation/replaced.h"
 #include "tls/rotation/stages.h"
 
@@ -15,28 +15,52 @@ int rotation_save(const struct rotation *rotation, const char *directory,
     return certificate_file_write(directory, FILE_ROTATION, kind, &packed, true, failure);
 }
 
-int rotation_recertify(const struct rotation *rotation, const char *directory,
-                       enum certificate_kind kind, struct failure *failure) {
+int rotation_delete(const char *directory, struct failure *failure) {
+    _cleanup_free_ char *path = certificate_path(directory, FILE_ROTATION);
+    int r = unlink(path) < 0 && errno != ENOENT ? -errno : sync_directory_at(AT_FDCWD, directory);
+
+    if (r < 0)
+        failure_set(failure, ERROR_INTERNAL, "%s: %s", path, strerror(-r));
+    return r;
+}
+
+bool rotation_is_obsolete(const char *node, const char *authority) {
+    _cleanup_free_ char *key = certificate_path(authority, FILE_AUTHORITY_KEY);
+    _cleanup_(rotation_deinit) struct rotation rotation = {0};
+    struct failure ignored;
+
+    return rotation_load(&rotation, node, &ignored) == 0 && rotation.message &&
+           (!rotation_is_unfinished(&rotation) || (access(key, F_OK) < 0 && errno == ENOENT));
+}
+
+int certificate_move(const char *directory, enum certificate_kind kind, const X509 *from,
+                     const struct authority *to, uint64_t lifetime_ms, struct failure *failure) {
     _cleanup_(certificate_summary_deinit) struct certificate_summary summary = {0};
     _cleanup_(certificate_free) X509 *old = NULL, *new = NULL;
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
     struct terms terms;
     int r = certificate_load(directory, &old, failure);
 
-    if (r != 0 || !certificate_is_signed_by(old, rotation->old))
+    if (r != 0 || !certificate_is_signed_by(old, from))
         return r;
     certificate_summarize(old, &summary);
-    terms = certificate_terms(old, (int64_t)(rotation->message->lifetime_ms / 1000));
+    terms = certificate_terms(old, (int64_t)(lifetime_ms / 1000));
     r = identity_check(&summary.identity, failure);
     if (r == 0)
-        r = certificate_issue(&summary.identity, X509_get0_pubkey(old), &rotation->new, NULL,
-                              &terms, &new, failure);
+        r = certificate_issue(&summary.identity, X509_get0_pubkey(old), to, NULL, &terms, &new,
+                              failure);
     if (r == 0)
-        r = authorities_add_one(directory, kind, rotation->new.certificate, failure);
+        r = authorities_add_one(directory, kind, to->certificate, failure);
     if (r != 0)
         return r;
     certificate_to_pem(new, &text);
     return certificate_file_write(directory, FILE_CERTIFICATE, kind, &text, true, failure);
+}
+
+int rotation_recertify(const struct rotation *rotation, const char *directory,
+                       enum certificate_kind kind, struct failure *failure) {
+    return certificate_move(directory, kind, rotation->old, &rotation->new,
+                            rotation->message->lifetime_ms, failure);
 }
 
 /* After a crash between the two files, the node signs nothing until the stage is repeated. */
@@ -90,7 +114,6 @@ static int authorize(const struct rotation *wanted, const struct rotation *reach
                      const char *node, const char *authority, struct failure *failure) {
     _cleanup_(authority_deinit) struct authority current = {0};
     _cleanup_(certificate_free) X509 *own = NULL;
-    uint8_t fingerprint[SIGNER_HASH_SIZE];
     int r;
 
     if (rotation_is_same(wanted, reached))
@@ -101,8 +124,7 @@ static int authorize(const struct rotation *wanted, const struct rotation *reach
     if (!certificate_is_of_node(own) || !certificate_is_signed_by(own, current.certificate))
         return failure_set(failure, ERROR_UNSUPPORTED,
                            "%s has no node certificate of the CA in %s.", node, authority);
-    certificate_fingerprint(current.certificate, fingerprint);
-    return rotation_authorize(wanted, reached, fingerprint, failure);
+    return rotation_authorize(wanted, reached, current.certificate, failure);
 }
 
 int rotation_install(struct bytes packed, const char *node, const char *authority,

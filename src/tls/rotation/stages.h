@@ -6,11 +6,18 @@
 
 int rotation_save(const struct rotation *rotation, const char *directory,
                   enum certificate_kind kind, struct failure *failure);
+int rotation_delete(const char *directory, struct failure *failure);
+/* Whether a node's directory has a rotation that is only a stray copy of the CA's key: it is
+ * finished, or the machine has given up that key. */
+bool rotation_is_obsolete(const char *node, const char *authority);
 
 /* Authorizes a packed rotation by the files in the directories of a node and its CA, and then
  * changes them. It can be repeated after a crash. */
 int rotation_install(struct bytes packed, const char *node, const char *authority,
                      struct failure *failure);
-/* Replaces tls.crt with one of the new CA if it is of the old one, for the same key and name. */
+/* If tls.crt is of the CA `from`, replaces it with one of `to`, for the same key and name. */
+int certificate_move(const char *directory, enum certificate_kind kind, const X509 *from,
+                     const struct authority *to, uint64_t lifetime_ms, struct failure *failure);
+/* The same from the old CA of a rotation to its new one. */
 int rotation_recertify(const struct rotation *rotation, const char *directory,
                        enum certificate_kind kind, struct failure *failure);

@@ -5,6 +5,7 @@ import hmac
 import itertools
 import os
 import shutil
+import ssl
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -17,11 +18,11 @@ from lib.processes import start_process
 from lib.protocol import raftkv
 from lib.small_disks import needs_mounts
 from lib.tokens import proof_of
-from lib.waiting import LIMIT, wait_until
+from lib.waiting import BUILD, LIMIT, wait_until
 
 pytestmark = needs_mounts
 
-TIMEOUT, PERMISSION_DENIED, UNSUPPORTED = 17, 24, 27
+COMPARE_FAILED, TIMEOUT, UNAVAILABLE, PERMISSION_DENIED, UNSUPPORTED = 14, 17, 22, 24, 27
 TRUST, RENEW, SWITCH, DROP, FINISHED = range(1, 6)
 ROTATE = ["certificate", "rotate", "--yes"]
 
@@ -52,6 +53,7 @@ def assert_replaced(members, old):
     for member in members:
         assert authority(member) == (member.etc / member.name / "ca.crt").read_text() == new
         assert member.ok("whoami")["administers"] and member.alarms() == {}
+        assert not (member.etc / member.name / "rotation").exists(), "it holds the new key"
 
 
 def assert_locked_out(user, member):
@@ -139,9 +141,9 @@ def test_it_waits_for_members_and_users_and_can_go_on_without_them(network):
     assert "suspended" in refusal(administrator.ctl("invite", "db-8"), PERMISSION_DENIED)
     assert "suspended" in refusal(absent.ctl("join", token), PERMISSION_DENIED)
     assert "needs a new invitation" in refusal(administrator.ctl("certificate", "renew"), PERMISSION_DENIED)
-    person.ok("whoami")
 
     third.stop(third.name)
+    person.ok("whoami")
     assert "waiting for member db-3" in refusal(first.ctl(*ROTATE, "--timeout=3"), TIMEOUT)
     steps = first.ok(*ROTATE, "--timeout=3", "--force")["steps"]
     assert "Removed db-3" in steps[0] and steps[-2].endswith(": admin, absent.")
@@ -337,3 +339,133 @@ def test_health_reports_an_old_ca_that_was_forgotten(network, directory):
     write(first.etc / first.name / "ca.crt", authority(first), (directory / "earlier/ca.crt").read_text())
     restart(first)
     assert first.alarms() == {first.name: "old-ca-trusted"}
+
+
+def test_it_waits_for_each_machine_of_a_user_but_not_for_users_without_a_certificate(network):
+    [first] = form_cluster(network, 1)
+    moving, idle, unused = (add_user(network, first, "shop") for _ in range(3))
+    copy = network.add(with_bus=False)
+    shutil.copytree(files_of(moving), files_of(copy), ignore=shutil.ignore_patterns("client.conf"))
+    endpoint = "--endpoints=192.0.2.11:4711"
+    first.ok("user", "set", "bare", "app")
+    first.ok("invite", "--user=invited", "--role=app")
+    for machine in copy, idle:
+        machine.ok(endpoint, "put", "app/key", "x")
+    reach(first, begin_rotation(first), TRUST, RENEW)
+    moving.ok("certificate", "renew")
+    for machine, place in (copy, "at 192.0.2.15"), (idle, "at 192.0.2.13"), (unused, "from invitation"):
+        assert f"users: shop ({place}" in refusal(first.ctl(*ROTATE, "--timeout=3"), TIMEOUT)
+        machine.ok(endpoint, "certificate", "renew")
+    result = first.ctl(*ROTATE)
+    assert result.returncode == 0 and "not waited for: bare, invited." in result.stderr, result.stderr
+    for machine in moving, copy, idle, unused:
+        machine.ok(endpoint, "put", "app/key", "x")
+
+
+def test_a_node_deletes_the_key_in_a_rotation_that_an_earlier_release_has_left(network):
+    [first] = form_cluster(network, 1)
+    rotation, record = begin_rotation(first, "--stolen"), first.etc / "db-1/rotation"
+    reach(first, rotation, TRUST, RENEW, SWITCH, DROP, FINISHED)
+    restart(first)
+    first.ok(*ROTATE)
+    assert authority(first) == rotation.new_certificate, "the command has recognized its rotation"
+    rotation.stage = FINISHED
+    record.write_bytes(rotation.SerializeToString())
+    shutil.rmtree(first.etc / "authority")
+    write(first.etc / "db-1.conf.d/own.conf", "[TLS]", "SigningDirectory=")
+    restart(first)
+    wait_until("it is deleted", lambda: not record.exists())
+
+
+def test_a_dead_socket_is_named(network):
+    [first] = form_cluster(network, 1)
+    enter, sandbox = first.enter, 'mount --bind -o ro /etc/raftkv /etc/raftkv && exec "$@"'
+    first.enter = [*enter, "unshare", "--mount", "sh", "-c", sandbox, "sh"]
+    restart(first)
+    first.enter = enter
+    for status in UNSUPPORTED, TIMEOUT:
+        message = refusal(first.ctl(*ROTATE, "--timeout=4"), status)
+        assert "systemctl restart raftkv-rotate.socket" in message and "disk" not in message
+        os.close(os.open(f"/proc/{first.holder.pid}/root/run/raftkv-rotate.socket", os.O_CREAT))
+
+
+def test_revoke_confirms_only_a_name_that_the_cluster_knows(network):
+    [first] = form_cluster(network, 1, with_bus=False)
+    add_user(network, first, "removed")
+    first.ok("user", "remove", "removed")
+    first.ok("user", "set", "alice", "app")
+    for name in "alice", "removed":
+        assert "Revoked all" in refusal(first.ctl("certificate", "revoke", "user", name), 0)
+    for kind, name in ("user", "alcie"), ("node", "alice"), ("user", "db-1"):
+        message = refusal(first.ctl("certificate", "revoke", kind, name), 0)
+        assert "warning: The cluster has no" in message and "Revoked" not in message
+    first.stop(first.name)
+    assert "no node of this machine" in first.ctl("certificate", "revoke", "user", "alice").stderr
+
+
+def test_a_revocation_during_a_rotation_lasts_and_must_reach_all_members(network):
+    members = first, second = form_cluster(network, 2)
+    users = moved, _, by_file = [add_user(network, first, name) for name in ("shop", "shop", "mail")]
+    rotation = begin_rotation(first)
+    for member in members:
+        reach(member, rotation, TRUST, RENEW)
+    for user in moved, by_file:
+        user.ok("certificate", "renew")
+    second.ok("certificate", "revoke", "user", "shop")
+    second.ok("certificate", "revoke", files_of(by_file) / "tls.crt")
+    restart(second)
+    wait_until("health reports it", lambda: "different CRLs" in first.ctl("health", "--strict").stderr)
+    assert "[different-crls]" in refusal(first.ctl(*ROTATE), COMPARE_FAILED)
+
+    shutil.copy(second.etc / "authority/ca.crl", first.etc / "authority")
+    restart(first)
+    for user in users:
+        assert "revoked" in user.ctl("whoami").stderr
+    reach(first, rotation, SWITCH)
+    assert "old CA work until" in refusal(first.ctl("certificate", "revoke", "user", "shop"), UNAVAILABLE)
+    shutil.copy(first.etc / "authority/ca.crl", second.etc / "authority")
+    first.ok(*ROTATE)
+    for user in moved, by_file:
+        assert "revoked" in user.ctl("whoami").stderr
+    wait_until("it is healthy", lambda: first.ok("health")["state"] == "healthy")
+
+
+def test_a_revoked_member_does_not_get_the_new_key(network):
+    first, second = form_cluster(network, 2)
+    first.ok("certificate", "revoke", "node", second.name)
+    assert "revoked" in refusal(first.ctl(*ROTATE, "--timeout=3"), TIMEOUT)
+
+
+def test_root_on_the_members_replaces_an_expired_ca(network, directory):
+    members = first, second, third = form_cluster(network, 3)
+    shop, old = add_user(network, first, "shop"), authority(first)
+    shop.ok("put", "app/key", "kept")
+    expired = client_context(files_of(shop))
+    expired.check_hostname, expired.verify_mode = False, ssl.CERT_NONE
+    clock, sanitizer = directory / "clock", "ASAN_OPTIONS=exitcode=99:verify_asan_link_order=0"
+    for machine in *members, shop:
+        library = f"LD_PRELOAD={BUILD / 'tests/lib/programs/wrong-clock.so'}"
+        machine.enter = [*machine.enter, "env", library, f"WRONG_CLOCK={clock}", sanitizer]
+    for days, problem in (3640, "expires soon"), (3660, "has expired"):
+        write(clock, days * 86400)
+        for member in members:
+            restart(member)
+        assert f'the CA {problem}: run "raftkvctl certificate rotate"' in dict(
+            first.bus.property(first.name, "Alarms")
+        )["certificate-ends"]
+        assert "Renew it" not in (first.directory / "db-1.journal").read_text()
+    assert "certificate rotate" in shop.ctl("whoami").stderr
+
+    assert killed_at(first, "fsync", 3, *ROTATE)
+    for member, left in (first, "db-2 db-3"), (second, "db-3"):
+        assert member.ok(*ROTATE)["start"] == f"raftkvd {member.name}"
+        restart(member)
+        assert f"expired CA: {left}." in refusal(member.ctl(*ROTATE, "--force"), UNAVAILABLE)
+    assert first.ok("get", "app/key")["value"] == "kept"
+    with pytest.raises(OSError, match="expired"), first.client(expired) as client:
+        client.receive()
+    third.stop(third.name)
+    assert set_up(third, *ROTATE)["steps"][-2].endswith(": admin, shop.")
+    assert_replaced(members, old)
+    shop.ok("join", "--force", second.ok("invite", "--user=shop")["token"])
+    assert shop.ok("get", "app/key")["value"] == "kept"

@@ -129,6 +129,14 @@ void service_client_open(struct service *service, struct service_client *client,
     client->latest = latest;
 }
 
+void service_client_certified(struct service *service, struct service_client *client,
+                              const struct asker *asker, struct client_certificate certificate) {
+    (void)service;
+    (void)client;
+    (void)asker;
+    (void)certificate;
+}
+
 void service_client_close(struct service *service, struct service_client *client) {
     (void)service;
     assert_non_null(client->describe);

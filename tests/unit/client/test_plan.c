@@ -230,6 +230,42 @@ static void recover_needs_force_for_every_sign_of_another_cluster(void **state) 
             verify_recover);
 }
 
+static void verify_rotate(const struct survey *whole, const struct outcome *o) {
+    const struct rotation_survey *s = &whole->rotation;
+    bool is_blocked = s->has_expired_member || s->has_unable_member || s->has_other_rotation ||
+                      s->has_stuck_member || s->has_unconfirmed_key;
+
+    IMPLIES(s->authority == ROTATED_CA_EXTERNAL, !o->runs_by_force);
+    IMPLIES(s->authority == ROTATED_CA_EXPIRED,
+            o->runs && o->printed && o->steps == STEP_EXTEND_AUTHORITY);
+    if (s->authority == ROTATED_CA_EXTERNAL || s->authority == ROTATED_CA_EXPIRED)
+        return;
+    assert_true(o->runs_by_force == !is_blocked && !(o->steps & STEP_EXTEND_AUTHORITY));
+    assert_true(!(o->steps & STEP_NEW_ROTATION) == (s->origin == ROTATION_SAVED));
+    assert_true(!(o->steps & STEP_FINISH_ROTATION) == (s->origin == ROTATION_NEW));
+    IMPLIES(s->has_down_member, o->steps & STEP_REMOVE_MEMBER);
+    GUARDS(o->steps & STEP_REMOVE_MEMBER, MEMBER_DOWN);
+    GUARDS(s->has_users_behind, USERS_BEHIND);
+    GUARDS(s->crls_differ && !s->is_stolen, DIFFERENT_CRLS);
+    IMPLIES(s->has_unknown_users, o->printed & HAZARD(NO_CERTIFICATE));
+    IMPLIES(s->locks_out, o->printed & HAZARD(LOCKED_OUT));
+    IMPLIES(!is_blocked && !s->has_down_member && !s->has_users_behind && !s->crls_differ, o->runs);
+}
+
+static void rotate_leaves_nobody_behind_unannounced(void **state) {
+    (void)state;
+    for_all(SETUP_ROTATE, (struct survey){0},
+            FIELDS(CHOICE(rotation.authority, ROTATED_CA_EXTENDED),
+                   CHOICE(rotation.origin, ROTATION_FOREIGN), FLAG(rotation.is_stolen),
+                   FLAG(rotation.has_expired_member), FLAG(rotation.has_unable_member),
+                   FLAG(rotation.has_other_rotation), FLAG(rotation.has_unconfirmed_key),
+                   FLAG(rotation.has_down_member), FLAG(rotation.has_stuck_member),
+                   FLAG(rotation.crls_differ), FLAG(rotation.hides_machines),
+                   FLAG(rotation.locks_out), FLAG(rotation.has_users_behind),
+                   FLAG(rotation.has_unknown_users)),
+            verify_rotate);
+}
+
 /* Runs after the others. */
 static void the_table_has_a_rule_for_exactly_the_hazards_that_plans_have(void **state) {
     (void)state;
@@ -258,6 +294,7 @@ int main(void) {
         cmocka_unit_test(join_leaves_a_working_cluster_only_by_force),
         cmocka_unit_test(leave_deletes_no_last_copy_unannounced),
         cmocka_unit_test(recover_needs_force_for_every_sign_of_another_cluster),
+        cmocka_unit_test(rotate_leaves_nobody_behind_unannounced),
         cmocka_unit_test(the_table_has_a_rule_for_exactly_the_hazards_that_plans_have),
         cmocka_unit_test(a_hazard_that_needs_force_says_so_and_fits_a_message),
     };

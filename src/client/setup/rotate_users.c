@@ -1,0 +1,256 @@
+#include "client/setup/rotate_users.h"
+
+#include <inttypes.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+#include "client/certificates/issuer.h"
+#include "config/parser.h"
+#include "tls/certificates/crl.h"
+
+enum {
+    POLL_INTERVAL_US = 500 * 1000,
+    TIMEOUT_MS = 60 * 1000,  /* unless --timeout= is given */
+    UNITS_MS = 6 * 1000,     /* until each raftkv-renew@.service has asked, also that of root */
+    SETTLING_MS = 15 * 1000, /* until the nodes know that the old certificate is out of use */
+    IN_USE_S = 24 * 3600,    /* a certificate that was idle for longer may have been given up */
+    COPY_IN_USE_MS = 120000, /* the same for another address of a certificate that has moved */
+};
+
+typedef Raftkv__V1__ClientMachine Machine;
+
+struct renewing_user {
+    const char *name;
+    int64_t valid_from; /* certificates that were first issued earlier are revoked or expired */
+    bool is_certified;
+    /* From the latest responses: */
+    bool has_new, presents_old;
+    char straggler[64]; /* a machine without the new CA; empty: none */
+};
+
+void rotate_users_deinit(struct rotate_users *users) {
+    response_free(&users->access);
+    response_free(&users->invitations);
+    free(users->list);
+    free(users->renewing);
+    free(users->locked_out);
+    free(users->behind);
+    free(users->unknown);
+}
+
+static int compare_users(const void *a, const void *b) {
+    return strcmp(((const struct renewing_user *)a)->name, ((const struct renewing_user *)b)->name);
+}
+
+static struct renewing_user *find(const struct rotate_users *users, const char *name) {
+    return bsearch(&(struct renewing_user){.name = name}, users->list, users->count,
+                   sizeof *users->list, compare_users);
+}
+
+/* ---- the records ---- */
+
+static bool administers(const Raftkv__V1__AccessResponse *access, const Raftkv__V1__User *user) {
+    for (size_t i = 0; i < user->n_roles; i++)
+        for (size_t j = 0; j < access->n_roles; j++)
+            if (access->roles[j]->administer && strcmp(access->roles[j]->name, user->roles[i]) == 0)
+                return true;
+    return false;
+}
+
+static void add_user(struct rotate_users *users, char *name, const struct rotation *rotation,
+                     X509_CRL *crl) {
+    const struct identity identity = {CERTIFICATE_USER, .name = name};
+    int64_t revoked_at = crl ? crl_name_revoked_at(crl, &identity) : 0;
+
+    users->list[users->count++] = (struct renewing_user){
+        .name = name, .valid_from = MAX(revoked_at + 1, authority_extended_at(rotation->old))};
+    word_list_add(&users->renewing, ", ", name);
+}
+
+static void note_issued(struct rotate_users *users, const struct issuer *issuer) {
+    for (int i = 0; i < sk_X509_num(issuer->issued); i++) {
+        _cleanup_(certificate_summary_deinit) struct certificate_summary summary;
+        X509 *certificate = sk_X509_value(issuer->issued, i);
+        struct renewing_user *user;
+
+        certificate_summarize(certificate, &summary);
+        user = find(users, summary.identity.name);
+        if (user && summary.identity.kind == CERTIFICATE_USER && summary.until > time(NULL) &&
+            issuer_has_signed(issuer, certificate) && !crls_list(issuer->trust.crls, certificate))
+            user->is_certified = true;
+    }
+}
+
+int rotate_find_users(struct rotate *rotate, struct rotate_users *users) {
+    Raftkv__V1__InvitationsRequest invitations = RAFTKV__V1__INVITATIONS_REQUEST__INIT;
+    Raftkv__V1__AccessRequest body = RAFTKV__V1__ACCESS_REQUEST__INIT;
+    _cleanup_(issuer_close) struct issuer issuer = ISSUER_NULL;
+    struct new_node *node = &rotate->node;
+    const Raftkv__V1__AccessResponse *access;
+    struct failure ignored;
+    int r = new_node_call(node, rotate->own_directory, REQUEST_OF(ACCESS, access, &body),
+                          &users->access);
+
+    if (r == 0)
+        r = new_node_call(node, rotate->own_directory,
+                          REQUEST_OF(INVITATIONS, invitations, &invitations), &users->invitations);
+    if (r != 0)
+        return r;
+    /* This fails in the middle of a switch, when the users have already moved. */
+    (void)issuer_open(&issuer, CONFIG_AUTHORITY_DIRECTORY, &ignored);
+    access = users->access->access;
+    users->list = xcalloc(access->n_users + 1, sizeof *users->list);
+    for (size_t i = 0; i < access->n_users; i++)
+        if (node->survey.rotation.is_stolen || administers(access, access->users[i]))
+            word_list_add(&users->locked_out, ", ", access->users[i]->name);
+        else
+            add_user(users, access->users[i]->name, &rotate->rotation, issuer_crl(&issuer));
+    qsort(users->list, users->count, sizeof *users->list, compare_users);
+    note_issued(users, &issuer);
+    node->survey.rotation.locks_out = users->locked_out;
+    hazard_set_subject(node->task, HAZARD_LOCKED_OUT, "%s", users->locked_out ?: "");
+    return 0;
+}
+
+/* ---- what the members have seen ---- */
+
+/* Whether any member has seen this certificate with the new CA. An empty address matches any,
+ * because the other members see a member's machine at another one. */
+static bool has_moved(const struct rotate *rotate, const char *user, uint64_t invitation,
+                      const char *address) {
+    for (size_t i = 0; i < rotate->count; i++) {
+        const Answer *answer = participant_answer(&rotate->members[i]);
+
+        for (size_t j = 0; answer && j < answer->n_machines; j++) {
+            const Machine *other = answer->machines[j];
+
+            if (other->invitation == invitation && other->has_new_ca &&
+                strcmp(other->user, user) == 0 &&
+                (!*address || !*other->address || strcmp(other->address, address) == 0))
+                return true;
+        }
+    }
+    return false;
+}
+
+static bool is_behind(const struct rotate *rotate, const Machine *machine) {
+    return !machine->has_new_ca && machine->idle_ms / 1000 < IN_USE_S &&
+           !has_moved(rotate, machine->user, machine->invitation,
+                      machine->idle_ms < COPY_IN_USE_MS ? machine->address : "");
+}
+
+static void note_answer(const struct rotate *rotate, struct rotate_users *users, const char *member,
+                        const Answer *answer) {
+    struct renewing_user *user;
+
+    for (size_t i = 0; i < answer->n_ready_users; i++)
+        if ((user = find(users, answer->ready_users[i])))
+            user->is_certified = user->has_new = true;
+    for (size_t i = 0; i < answer->n_lagging_users; i++)
+        if ((user = find(users, answer->lagging_users[i])))
+            user->is_certified = user->presents_old = true;
+    for (size_t i = 0; i < answer->n_machines; i++) {
+        const Machine *machine = answer->machines[i];
+
+        if (!(user = find(users, machine->user)))
+            continue;
+        user->is_certified = true;
+        if (!user->straggler[0] && is_behind(rotate, machine))
+            snprintf(user->straggler, sizeof user->straggler, "at %.60s",
+                     *machine->address ? machine->address : member);
+    }
+}
+
+/* A machine that has just joined may not have connected yet. */
+static void note_invitations(const struct rotate *rotate, struct rotate_users *users,
+                             bool knows_machines) {
+    const Raftkv__V1__InvitationsResponse *list = users->invitations->invitations;
+
+    for (size_t i = 0; i < list->n_invitations; i++) {
+        const Raftkv__V1__Invitation *invitation = list->invitations[i];
+        struct renewing_user *user = find(users, invitation->name);
+
+        if (!user || invitation->kind != RAFTKV__V1__INVITATION_KIND__INVITATION_KIND_USER ||
+            (int64_t)invitation->used < user->valid_from)
+            continue;
+        user->is_certified = true;
+        if (knows_machines && !user->straggler[0] &&
+            invitation->state == RAFTKV__V1__INVITATION_STATE__INVITATION_STATE_USED &&
+            time(NULL) - (int64_t)invitation->used < IN_USE_S &&
+            !has_moved(rotate, user->name, invitation->id, ""))
+            snprintf(user->straggler, sizeof user->straggler, "from invitation %" PRIu64,
+                     invitation->id);
+    }
+}
+
+static void ask_members(struct rotate *rotate, struct rotate_users *users) {
+    bool knows_machines = true;
+
+    for (struct renewing_user *user = users->list; user < users->list + users->count; user++) {
+        user->has_new = user->presents_old = false;
+        user->straggler[0] = '\0';
+    }
+    rotate_refresh(rotate);
+    for (size_t i = 0; i < rotate->count; i++) {
+        const Answer *answer = participant_answer(&rotate->members[i]);
+
+        if (!answer)
+            continue;
+        note_answer(rotate, users, rotate->members[i].contact.name, answer);
+        knows_machines &= answer->authority_key[0] != '\0'; /* both came with release 0.6.0 */
+    }
+    note_invitations(rotate, users, knows_machines);
+    rotate->node.survey.rotation.hides_machines = !knows_machines && users->count > 0;
+}
+
+/* Returns the users that are behind for a message (malloc'd), or NULL. Sets *is_settling if one of
+ * them may only just have moved. */
+static char *sort_users(struct rotate_users *users, bool *is_settling) {
+    char *text = NULL;
+
+    free(TAKE(users->behind));
+    free(TAKE(users->unknown));
+    for (struct renewing_user *user = users->list; user < users->list + users->count; user++) {
+        _cleanup_free_ char *detailed = NULL;
+
+        if (!user->is_certified)
+            word_list_add(&users->unknown, ", ", user->name);
+        if (!user->is_certified || (user->has_new && !user->presents_old && !user->straggler[0]))
+            continue;
+        *is_settling |= user->has_new && !user->straggler[0];
+        if (user->has_new)
+            detailed = xasprintf("%s (%s)", user->name,
+                                 user->straggler[0] ? user->straggler
+                                                    : "has just used its old certificate");
+        word_list_add(&users->behind, ", ", user->name);
+        word_list_add(&text, ", ", detailed ?: user->name);
+    }
+    return text;
+}
+
+void rotate_await_users(struct rotate *rotate, struct rotate_users *users) {
+    struct task *task = rotate->node.task;
+    uint64_t deadline =
+        task->arguments->timeout_given ? task_deadline(task) : transport_now() + TIMEOUT_MS;
+    uint64_t earliest = transport_now() + UNITS_MS;
+    _cleanup_free_ char *shown = NULL;
+
+    for (;; usleep(POLL_INTERVAL_US)) {
+        _cleanup_free_ char *before = TAKE(shown);
+        bool is_settling = false, is_late;
+
+        ask_members(rotate, users);
+        shown = sort_users(users, &is_settling);
+        if (shown && (!before || strcmp(before, shown) != 0))
+            notice("Waiting for the machines of these users: %s.", shown);
+        is_late = transport_left(deadline + (is_settling ? SETTLING_MS : 0)) == 0;
+        if (shown ? is_late : transport_left(earliest) == 0)
+            break;
+    }
+    rotate->node.survey.rotation.has_users_behind = shown;
+    rotate->node.survey.rotation.has_unknown_users = users->unknown;
+    /* A refusal needs room for its advice, and the notice has named them all. */
+    hazard_set_subject(task, HAZARD_USERS_BEHIND, task->arguments->force ? "%s" : "%.190s",
+                       shown ?: "");
+    hazard_set_subject(task, HAZARD_NO_CERTIFICATE, "%s", users->unknown ?: "");
+}

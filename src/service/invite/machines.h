@@ -1,0 +1,40 @@
+/*
+ * machines: the certificates with which clients have connected to this node, so that a rotation of
+ * the CA can wait for each machine of a user. They are kept only in memory.
+ */
+#pragma once
+
+#include "service/core/clients.h"
+
+enum { CLIENT_MACHINES_MAX = 10000 };
+
+struct client_machine {
+    /* These three identify it. Renewals keep the invitation, and each key has its own. */
+    char user[USER_NAME_MAX + 1];
+    uint64_t invitation;
+    char address[sizeof((struct asker *)NULL)->address];
+
+    struct client_certificate certificate; /* of its latest connection */
+    struct {
+        uint64_t issuer, at; /* host time */
+    } presented[2];          /* its last two CAs, the latest first */
+    size_t connections;
+    uint64_t left_at; /* host time at which its last connection ended */
+    struct list link;
+};
+
+struct client_machines {
+    void *tree;                  /* for tsearch() */
+    struct list connected, idle; /* the longest idle first */
+    size_t count;
+};
+
+void machines_init(struct client_machines *machines);
+void machines_deinit(struct client_machines *machines);
+/* The feature's hook. */
+void machines_client_closed(struct service *service, struct service_client *client);
+
+/* Notes that the machine has a certificate of this CA now. */
+void machine_note_issuer(struct client_machine *machine, uint64_t issuer, uint64_t now);
+/* The milliseconds since that was last noted, or UINT64_MAX. */
+uint64_t machine_issuer_age(const struct client_machine *machine, uint64_t issuer, uint64_t now);
