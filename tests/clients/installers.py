@@ -45,7 +45,7 @@ class Installation:
 
     def __init__(self, programs):
         self.programs = programs
-        self.authority = Authority(programs.directory, options=["-addext", "keyUsage=critical,keyCertSign"])
+        self.authority = Authority(programs.directory)
         self.members = [Member(programs.directory, self.name_pattern.format(n), n) for n in (1, 2, 3)]
         for member in self.members:
             self.sign(member)
