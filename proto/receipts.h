@@ -5,8 +5,8 @@
  * data. Without receipts, a slow link would look like a hung node.
  *
  * A request asks for them by starting with an explicit `progress = false`. Encoders never write
- * that, and decoders ignore it, so other clients get no receipts and older nodes send none. A receipt
- * is a response with RECEIPT_ID and nothing else.
+ * that, and decoders ignore it, so other clients get no receipts and older nodes send none. A
+ * receipt is a response with RECEIPT_ID and nothing else.
  */
 #pragma once
 

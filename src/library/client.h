@@ -219,13 +219,12 @@ struct raftkv_client {
 
     /* The search for a node. */
     struct endpoint *preferred; /* to be dialed at once, or NULL */
-    bool seeks_leader;          /* the current or last node could not confirm one */
     uint64_t attempts;          /* so far */
     uint64_t attempt_at;        /* none starts before this */
     uint64_t lost_at;           /* when the last node closed its connection; 0: it did not */
     uint64_t recovered_at;      /* when a silent node last turned out to be only busy; 0: never */
     uint32_t jitter_percent;    /* of the delay before the next attempt */
-    unsigned failed_logins;     /* in a row */
+    bool seeks_leader;          /* the current or last node could not confirm one */
     uint64_t refresh_at;        /* when to read the saved endpoints again */
     struct failure unreachable; /* the most telling error of the endpoints */
     uint64_t answered_at;       /* when a node last answered a call */
@@ -261,13 +260,14 @@ struct raftkv_client {
     const void *awaited;         /* by client_wait_until(); NULL once a callback has freed it */
 
     struct secure_files files;
-    char *user, *password; /* NULL: it does not log in */
+    char *user, *password;  /* NULL: it does not log in */
+    unsigned failed_logins; /* in a row */
     uint32_t timeout_ms;
     bool waits_for_nodes;
     bool follow_leader;
     bool looks_for_leader;
-    uint64_t leader_at;            /* when to look for the leader again */
     bool freed;                    /* by a callback; destroyed at the end of the turn */
+    uint64_t leader_at;            /* when to look for the leader again */
     struct raftkv_failure failure; /* of the last blocking call that failed */
     char *message;                 /* owns the text of `failure` */
 };

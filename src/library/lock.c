@@ -281,32 +281,30 @@ static void put_key(struct raftkv_lock *lock) {
     session_take(lock->session, lock->call);
 }
 
-static void check_session(struct raftkv_lock *lock) {
+/* Starts the lock when its session is ready. Returns 0, or the error with which it is lost. */
+static int check_session(struct raftkv_lock *lock, struct failure *failure) {
     const struct raftkv_failure *ended = raftkv_session_failure(lock->session);
     struct raftkv_lock **owner; /* of the key */
-    struct failure failure = {0};
 
     if (lock->failure.code)
-        return;
+        return 0;
     if (ended) {
-        failure_set(&failure, ERROR_SESSION_ENDED, "%s", ended->message);
-        failure.code = (enum error_code)ended->code;
-        lose(lock, &failure);
-        return;
+        failure_set(failure, ERROR_SESSION_ENDED, "%s", ended->message);
+        failure->code = (enum error_code)ended->code;
+        return ended->code;
     }
     if (lock->key || raftkv_session_lease(lock->session) == 0)
-        return;
+        return 0;
     owner = tsearch(lock, &lock->client->started_locks, compare);
     check(owner);
-    if (*owner == lock) {
+    if (*owner == lock)
         put_key(lock);
-    } else if ((*owner)->freed) {
+    else if ((*owner)->freed)
         (*owner)->has_successor = true;
-    } else {
-        failure_set(&failure, ERROR_ALREADY_EXISTS, "The session already holds or waits for %s.",
-                    lock->folder);
-        lose(lock, &failure);
-    }
+    else
+        return failure_set(failure, ERROR_ALREADY_EXISTS,
+                           "The session already holds or waits for %s.", lock->folder);
+    return 0;
 }
 
 /* ---- the public interface ---- */
@@ -352,9 +350,14 @@ void locks_turn(struct raftkv_client *client) {
     struct raftkv_lock *lock;
 
     while ((lock = next_due(client))) {
+        struct failure failure = {0};
+
         if (lock->freed)
             continue;
-        check_session(lock);
+        if (check_session(lock, &failure) != 0) {
+            lose(lock, &failure); /* which makes it due again */
+            continue;
+        }
         if (lock->told == raftkv_lock_get_state(lock))
             continue;
         lock->told = raftkv_lock_get_state(lock);
