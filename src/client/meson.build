@@ -32,6 +32,7 @@ lib_client = static_library(
     'commands/lease.c',
     'commands/monitor.c',
     'commands/revert.c',
+    'commands/revert_locks.c',
     'commands/revert_plan.c',
     'commands/transaction.c',
     'commands/watch.c',

@@ -45,6 +45,8 @@ static int show_plan(struct revert *revert) {
         output_action(&revert->changes, step.action, step.item.key);
     }
     output_dry_run_end(&revert->changes, &revert->plan.counts);
+    fflush(revert->invocation->output.file);
+    broken_locks_warn(&revert->plan.locks, revert->invocation->arguments);
     return 0;
 }
 
@@ -62,6 +64,7 @@ static bool is_confirmed(const struct revert_plan *plan) {
     fprintf(stderr, "Back to revision %" PRIu64 ": %s, in %s.\n", plan->to_revision, counts,
             batch_holds(plan->writes, plan->writes_size) ? "one transaction"
                                                          : "several transactions");
+    broken_locks_warn(&plan->locks, plan->invocation->arguments);
     return confirmation_ask(stderr);
 }
 
@@ -225,6 +228,8 @@ int run_revert(struct invocation *invocation, const struct arguments *arguments)
         status = show_plan(&revert);
     } else if (status == 0 &&
                (arguments->yes || revert.plan.writes == 0 || is_confirmed(&revert.plan))) {
+        if (arguments->yes)
+            broken_locks_warn(&revert.plan.locks, arguments);
         status = carry_out(&revert);
     } else {
         invocation->failure.advice = xstrdup("raftkvctl: No key was written.\n");

@@ -126,6 +126,8 @@ static int add_step(struct planner *planner, const Raftkv__V1__KeyValue *old,
     if (status != 0)
         return status;
     step.action = usable ? revert_action_of(&step.item) : ACTION_SKIP_LEASE;
+    if (usable && current && current->lease != step.item.lease)
+        broken_locks_add(&planner->plan->locks, current);
     count_step(planner->plan, &step);
     return store_step(planner->plan, planner->plan->store, &step);
 }
@@ -192,5 +194,6 @@ void revert_plan_deinit(struct revert_plan *plan) {
         buffer_deinit(&plan->examples[i].key);
     sorter_free(plan->store);
     sorter_free(plan->postponed);
+    broken_locks_deinit(&plan->locks);
     buffer_deinit(&plan->record);
 }

@@ -7,6 +7,7 @@
 
 #include "base/sorter.h"
 #include "client/commands/batch.h"
+#include "client/commands/revert_locks.h"
 #include "client/output/output_changes.h"
 
 enum { PLAN_EXAMPLES_MAX = 20 };
@@ -30,6 +31,7 @@ struct revert_plan {
         enum key_action action;
         struct buffer key;
     } examples[PLAN_EXAMPLES_MAX]; /* the first steps */
+    struct broken_locks locks;
 
     struct sorter *store, *postponed;
     uint64_t postponed_steps;
