@@ -3,6 +3,7 @@
 systemd_pc = dependency('systemd', required: false)
 if systemd_pc.found() and get_option('prefix') == '/usr'
   unit_directory = systemd_pc.get_variable('systemdsystemunitdir')
+  generator_directory = systemd_pc.get_variable('systemdsystemgeneratordir')
   preset_directory = systemd_pc.get_variable('systemdsystempresetdir')
   sysusers_directory = systemd_pc.get_variable('sysusersdir')
   tmpfiles_directory = systemd_pc.get_variable('tmpfilesdir')
@@ -10,6 +11,7 @@ if systemd_pc.found() and get_option('prefix') == '/usr'
 else
   library = get_option('prefix') / 'lib'
   unit_directory = library / 'systemd/system'
+  generator_directory = library / 'systemd/system-generators'
   preset_directory = library / 'systemd/system-preset'
   sysusers_directory = library / 'sysusers.d'
   tmpfiles_directory = library / 'tmpfiles.d'
@@ -48,6 +50,8 @@ foreach name : ['raftkv-singleton@.service', 'raftkv-guard@.service']
     install_dir: unit_directory,
   )
 endforeach
+install_data('raftkv-singleton-generator', install_dir: generator_directory, install_mode: 'rwxr-xr-x')
+install_data('needrestart.conf', rename: 'raftkv.conf', install_dir: get_option('sysconfdir') / 'needrestart/conf.d')
 rotate_unit = configure_file(
   input: 'raftkv-rotate@.service.in',
   output: 'raftkv-rotate@.service',

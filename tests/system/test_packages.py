@@ -172,6 +172,21 @@ def test_renewal_and_backups_run_again_after_a_reinstallation(host, packages):
     assert [host.show(unit, "ActiveState") for unit in units] == ["active"] * 2
 
 
+def test_a_removal_frees_the_unit_of_a_singleton_until_the_next_installation(host, packages):
+    singleton = "raftkv-singleton@report.service"
+    host.write("/etc/systemd/system/report.service", "[Service]\nExecStart=sleep infinity\n")
+    host.run("systemctl", "enable", "--now", singleton)
+    host.run("dpkg", "--remove", "raftkv", "raftkv-client")
+    host.run("systemctl", "start", "report")
+    packages.install(host)
+    wait_until("the singleton has stopped it", lambda: host.show("report", "ActiveState") == "inactive")
+
+    host.run("systemctl", "stop", singleton)
+    host.run("dpkg", "--install", f"/tmp/{packages.files[1].name}")
+    assert host.show(singleton, "ActiveState") == "inactive"
+    assert "Assertion failed" in host.fails("systemctl", "start", "report").output
+
+
 def test_raftkv_etcd_runs_as_a_service_with_its_environment_file(host, packages):
     unit, client = "raftkv-etcd.service", ("raftkvctl", "--endpoints=127.0.0.1:2379")
     Packages([packages.etcd]).install(host)

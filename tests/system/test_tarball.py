@@ -17,6 +17,7 @@ GUIDE = "docs/guide/other-systems.md"
 # The archive also contains libcrypt and zlib, without which the host does not work.
 ABSENT = ("db-5", "raft", "uv", "protobuf-c", "json-c", "nghttp2", "http_parser", "yaml")
 UNIT = "raftkv@first.service"
+SINGLETON = "raftkv-singleton@report.service"
 OWN = "/usr/local/lib/raftkv"
 
 
@@ -62,6 +63,10 @@ def use_the_installation(host):
     assert not re.search(r"lib(crypt|z)\.so", shell(host, "ldd /usr/local/*bin/raftkv*"))
     host.run("systemctl", "start", "raftkv-backup@first.service")
     host.run("test", "-s", "/usr/local/share/man/man8/raftkvd.8")
+    host.run("test", "-s", "/etc/needrestart/conf.d/raftkv.conf")
+    host.write("/etc/systemd/system/report.service", "[Service]\nExecStart=sleep infinity\n")
+    host.run("systemctl", "enable", SINGLETON)
+    assert "Assertion failed" in host.fails("systemctl", "start", "report").output
 
 
 def refuse_bad_upgrades(host):
@@ -97,7 +102,9 @@ def test_the_archive_installs_upgrades_and_leaves_the_data(host):
     host.fails("pgrep", "raftkv")
     assert host.run("find", "/usr", "/etc/dbus-1", "-path", "*raftkv*") == ""
     assert host.run("ls", "/var/backups/raftkv/first")
+    host.run("systemctl", "start", "report")
     follow(host, "## Install or upgrade")
+    assert host.show(SINGLETON, "ActiveState") != "inactive"
     host.run("systemctl", "start", "raftkv.target")
     assert_has_the_key(host)
     token = host.run("raftkvctl", "invite", "second").strip()
