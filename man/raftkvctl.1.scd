@@ -389,6 +389,9 @@ unless it is a number.
 	first, and finally prints the command that undoes it, together with all later writes to the selected keys. If the
 	answer is no, the exit status is 1.
 
+	A warning on standard error names the locks and elections whose live keys it would delete, and the *--exclude* options that
+	leave them out. It is also printed with *--dry-run* and *--yes*.
+
 	A key is skipped and named if it is written after it was read for the summary, or if its old lease has ended or is another
 	user's. A lease of another cluster is used only if this cluster has inherited it in a restore or recovery. The exit status
 	is then 7. Up to 500 keys and about 4 MiB are written atomically. Beyond 32 MiB, the old values are held in *$TMPDIR* or
@@ -719,9 +722,15 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 		until the output is closed. When no candidate is left, the line is empty; in JSON, it is an object with _elected_
 		set to false and _revision_.
 
-*singleton* _UNIT_
-	Runs a systemd unit while this machine holds the lock of the same name. This is the program of _raftkv-singleton@.service_,
-	and is not run by hand. On each machine, leave the unit itself disabled, and enable its singleton:
+*singleton* [_UNIT_]
+	Without _UNIT_, lists the singletons that have a machine in their queue or are enabled on this one. This needs the right to
+	read _locks/_. The JSON output has _singletons_, each with _unit_, _state_, _host_, _token_ and the array _standby_. The
+	state is active, starting, restarting, exited (its daemon is gone), stopping, blocked (another program holds the lock) or
+	stopped (no machine holds it; there is no _host_ or _token_).
+
+	With _UNIT_, runs that systemd unit while this machine holds the lock of the same name. This is the program of
+	_raftkv-singleton@.service_, and is not run by hand.
+	On each machine, leave the unit itself disabled, and enable its singleton:
 
 	```
 	systemctl enable --now raftkv-singleton@report.service
@@ -730,11 +739,13 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 
 	_UNIT_ is a service, or a timer, path or socket unit, whose service is then covered too. *systemctl status* shows "active here"
 	or "standby; active on _HOST_". A drop-in in _/run/systemd/system_ gives the service the variables of *lock*, and keeps it
-	from being started on a standby.
+	from being started on a standby. For an enabled singleton, _raftkv-singleton-generator_ does the latter from the start of the
+	boot. A warning in the status and the journal names what the lock does not cover.
 
 	The unit is stopped after two thirds of the time to live without a renewal, and killed after five sixths. While the lease is
 	renewed, a stop takes as long as the unit needs. If the unit fails or ends, the next machine takes over. *singleton* waits
-	through outages of any length. Its exit status is 2 if the unit does not exist, is enabled, or is not suitable.
+	through outages of any length. Its exit status is 2 if the unit does not exist, is not suitable, or is enabled while its
+	singleton is not.
 
 	*--ttl*=_SECONDS_
 		As for *lock*. Set it with *Environment=TTL=*_SECONDS_ in a drop-in of the singleton.

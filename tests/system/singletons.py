@@ -1,12 +1,19 @@
 """Machines from init and join that run singletons, and the record of when a unit ran where."""
 
 import itertools
+import json
+import re
 import time
 from collections import namedtuple
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
-from hosts import wait_until
+from documents import blocks, section
 
+from hosts import NETWORK, wait_until
+
+GUIDE = "docs/guide/singleton.md"
+ADDRESS, ADDRESS_OF_NGINX = f"{NETWORK}.200", f"{NETWORK}.201"
 TTL = 6  # seconds
 UNITS = "/etc/systemd/system"
 # Appends the time to a file of its own, 50 times a second. All hosts have the same clock.
@@ -46,6 +53,46 @@ def cut(host, others):
 
 def mend(hosts):
     each(lambda pair: pair[0].mend_to(pair[1]), itertools.permutations(hosts, 2))
+
+
+def form_cluster(hosts):
+    hosts[0].run("raftkvctl", "init")
+    for host in hosts[1:]:
+        host.run("raftkvctl", "join", "-", input=hosts[0].run("raftkvctl", "invite", host.name))
+
+
+def addresses(host):
+    """They are read from the kernel, which is cheap, and works while the host is busy."""
+    return set(re.findall(r"(\S+)\n\s+/32 host LOCAL", Path(f"/proc/{host.pid}/net/fib_trie").read_text()))
+
+
+def overview(host):
+    listed = json.loads(host.run("raftkvctl", "--output=json", "singleton"))["singletons"]
+    return {singleton["unit"]: singleton for singleton in listed}
+
+
+def follow(heading, hosts, edit=str):
+    """Saves the files of a section of the guide, and runs its commands."""
+    text = edit(section(GUIDE, heading)).replace("eth0", "host0")
+    text = text.replace("192.0.2.100", ADDRESS).replace("192.0.2.101", ADDRESS_OF_NGINX)
+    text = re.sub(r"db-(\d)", lambda found: hosts[int(found[1]) - 1].name, text)
+    prompts = {"all": hosts[:3], "web": hosts[3:], **{host.name: [host] for host in hosts}}
+    for file, path in re.findall(r"^```\w+\n((?:#!\S+\n)?# (/\S+)\n.*?)^```", text, re.M | re.S):
+        each(lambda host: host.write(path, file), hosts)
+    token = ""
+    for prompt, command, shown in re.findall(
+        r"^(\w+)# (.*)\n((?:(?!\w+# ).*\n)*)", "".join(blocks(text, "console")), re.M
+    ):
+        for host in prompts[prompt]:
+            if shown == "TOKEN\n":
+                token = host.run("bash", "-c", command).strip()
+            elif shown:
+                wait_until(
+                    f"{command} shows {shown}",
+                    lambda: host.run("bash", "-c", command).split() == shown.split(),
+                )
+            else:
+                assert host.run("bash", "-c", command.replace("TOKEN", token)) == ""
 
 
 def overlaps(runs):

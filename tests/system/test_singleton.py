@@ -1,23 +1,20 @@
 """raftkv-singleton@.service on three hosts from init and join. The second runs the latest Debian release."""
 
-import json
+import contextlib
 import os
-import random
 import re
 import signal
-import statistics
 import time
-from collections import defaultdict
+from pathlib import Path
 
 import pytest
 from documents import blocks, section
 
 from hosts import NETWORK, Host, wait_until
 from roots import pristine_root, suites
-from singletons import TTL, UNITS, Singleton, cut, each, mend, on_disk, overlaps
+from singletons import ADDRESS, TTL, UNITS, Singleton, cut, each, follow, form_cluster, mend
+from singletons import GUIDE, addresses, on_disk, overlaps, overview
 
-GUIDE = "docs/guide/singleton.md"
-ADDRESS = f"{NETWORK}.200"
 DROP_INS = {
     "raftkv-singleton@.service": f"[Service]\nEnvironment=TTL={TTL}\nRestartSec=1\n",
     "report.service": "[Service]\nNotifyAccess=all\n",
@@ -38,9 +35,7 @@ def all_machines(work, root, bare_hosts, packages):
     for host in hosts:
         host.boot()
     each(lambda host: set_up(host, packages), hosts)
-    hosts[0].run("raftkvctl", "init")
-    for host in hosts[1:3]:
-        host.run("raftkvctl", "join", "-", input=hosts[0].run("raftkvctl", "invite", host.name))
+    form_cluster(hosts[:3])
     yield hosts
     for host in hosts:
         host.scrap()
@@ -70,29 +65,6 @@ def service(hosts, name, *settings):
     return singleton.install(f"ExecStart={singleton.program}", "Restart=always", *settings)
 
 
-def follow(heading, hosts):
-    """Saves the files of a section of the guide, and runs its commands."""
-    text = section(GUIDE, heading).replace("192.0.2.100", ADDRESS).replace("eth0", "host0")
-    text = re.sub(r"db-(\d)", lambda found: hosts[int(found[1]) - 1].name, text)
-    prompts = {"all": hosts[:3], "web": hosts[3:], **{host.name: [host] for host in hosts}}
-    for file, path in re.findall(r"^```\w+\n((?:#!\S+\n)?# (/\S+)\n.*?)^```", text, re.M | re.S):
-        each(lambda host: host.write(path, file), hosts)
-    token = ""
-    for prompt, command, shown in re.findall(
-        r"^(\w+)# (.*)\n((?:(?!\w+# ).*\n)*)", "".join(blocks(text, "console")), re.M
-    ):
-        for host in prompts[prompt]:
-            if shown == "TOKEN\n":
-                token = host.run("bash", "-c", command).strip()
-            elif shown:
-                wait_until(
-                    f"{command} shows {shown}",
-                    lambda: host.run("bash", "-c", command).split() == shown.split(),
-                )
-            else:
-                assert host.run("bash", "-c", command.replace("TOKEN", token)) == ""
-
-
 def has_address(host):
     return ADDRESS in host.run("ip", "address")
 
@@ -108,6 +80,7 @@ def test_the_units_of_the_guide_leave_a_machine_that_is_cut_off(machines, all_ma
     report, cleanup = Singleton(all_machines, "report"), Singleton(machines, "cleanup.timer")
     for heading in (
         "A service",
+        "See where they run",
         "A timer",
         "A floating address",
         "A generated configuration file",
@@ -115,6 +88,8 @@ def test_the_units_of_the_guide_leave_a_machine_that_is_cut_off(machines, all_ma
     ):
         follow(f"## {heading}", all_machines)
     each(lambda host: host.run("systemctl", "disable", "--now", "backends"), machines)
+    first.run("ip", "address", "delete", f"{ADDRESS}/24", "dev", "host0")
+    wait_until("the address is back", lambda: has_address(first))
     assert "reloaded" in first.journal("--identifier=report")
     assert report.settled() != web
     assert "Assertion failed" in web.fails("systemctl", "start", "report").output
@@ -124,12 +99,15 @@ def test_the_units_of_the_guide_leave_a_machine_that_is_cut_off(machines, all_ma
         "it is refused", lambda: re.match("PermissionDenied: .*locks/cleanup.timer/", cleanup.status(web))
     )
 
+    web.run("systemctl", "stop", report.supervisor)
+    follow("## Keep two units together", machines)
     job = cleanup.running()
     cleanup.set(first, "lingers")
     cut(first, others)
     try:
         wait_for_address(others, first)
         assert cleanup.running(after=job).host != first
+        wait_until("the service is with the address", lambda: has_address(report.running().host))
         wait_until(
             "it says why", lambda: cleanup.status(first).startswith("standby; waiting for the cluster")
         )
@@ -141,6 +119,8 @@ def test_the_units_of_the_guide_leave_a_machine_that_is_cut_off(machines, all_ma
         mend(machines)
     report.check()
     cleanup.check()
+    story = "Starting.*acquired its lock.*is active here.*Stopping.*lock is lost.*Stopped"
+    assert re.search(story, first.journal(f"--unit={cleanup.supervisor}"), re.S)
 
 
 def test_the_unit_is_dead_in_time_whatever_happens_to_its_supervisor(machines):
@@ -272,7 +252,184 @@ def test_a_running_unit_is_taken_over_and_given_back(machines):
     host.run("systemctl", "disable", "--now", unit.supervisor)
     wait_until("the guard has ended", lambda: host.show(unit.guard, "ActiveState") == "inactive")
     host.run("systemctl", "start", unit.unit)
+    host.run("systemctl", "enable", "--now", unit.supervisor)
+    host.run("systemctl", "stop", unit.supervisor)
+    assert overview(host)[unit.unit] == {"unit": unit.unit, "state": "stopped", "standby": []}
+    host.run("systemctl", "disable", unit.supervisor)
+    host.run("systemctl", "start", unit.unit)
     host.run("systemctl", "stop", unit.unit)
+
+
+def status(host, name):
+    return host.show(f"raftkv-singleton@{name}.service", "StatusText")
+
+
+def wait_for_status(host, name, pattern):
+    wait_until(f"the status of {name} is {pattern}", lambda: re.fullmatch(pattern, status(host, name)))
+
+
+def start_services(host, services):
+    """Takes the settings of each service by its name."""
+    for name, settings in services.items():
+        host.write(f"{UNITS}/{name}.service", f"[Service]\n{settings}\n")
+    host.run("systemctl", "start", *(f"raftkv-singleton@{name}.service" for name in services))
+
+
+def test_an_enabled_singleton_keeps_its_unit_from_starting_before_it_has_ever_run(machines):
+    host = machines[1]
+    for name in "early", "chore@":
+        host.write(f"{UNITS}/{name}.service", "[Service]\nExecStart=sleep infinity\n")
+    host.write(f"{UNITS}/nightly@.timer", "[Timer]\nOnCalendar=daily\nUnit=chore@%i.service")
+    singletons = ["raftkv-singleton@early.service", r"raftkv-singleton@nightly@a\x2db.timer.service"]
+    units = ["early", r"nightly@a\x2db.timer", r"chore@a\x2db"]
+    host.run("systemctl", "enable", *singletons)
+    for unit in units:
+        assert "Assertion failed" in host.fails("systemctl", "start", unit).output
+    host.run("systemctl", "disable", *singletons)
+    host.run("systemctl", "start", *units)
+    host.run("systemctl", "stop", *units)
+
+
+@pytest.mark.parametrize("number", [0, 1], ids=["this release", "latest release"])
+def test_the_kill_spares_what_undoes_something_and_nothing_else(machines, number):
+    """Each undoing command goes on only when the workers are dead. The D-Bus daemon may hang meanwhile."""
+    host = machines[number]
+    host.run("cp", "/bin/sleep", "/bin/worker")
+    host.write("/run/undo", "while pgrep -x worker; do sleep 0.2; done; sleep 0.5; touch /run/$1.undone")
+    work, undo = "sh -c '(trap \"\" TERM; exec worker 999) & %s'", "sh /run/undo %N"
+    services = {
+        "orphan": f"ExecStart={work % 'wait'}\nExecStopPost={undo}",
+        "stuck": f"ExecStart=env -i /bin/worker 999\nExecStop=sleep 999\nExecStopPost=env -i {undo}",
+        "script": f"Type=oneshot\nRemainAfterExit=yes\nExecStart={work % 'exit'}\nExecStop={undo}",
+    }
+    for name in services:
+        once = "[Service]\nRestart=no\nWatchdogSec=0\n"
+        host.write(f"{UNITS}/raftkv-singleton@{name}.service.d/once.conf", once)
+    start_services(host, services)
+    for name in services:
+        wait_for_status(host, name, "active here")
+    frozen = [f"raftkv-singleton@{name}.service" for name in services] + ["dbus.service"] * number
+    each(host.freeze, frozen)
+    try:
+        wait_until("all is undone", lambda: host.run("ls", *(f"/run/{n}.undone" for n in services)), limit=60)
+    finally:
+        host.freeze("dbus.service", False)
+        for unit in frozen[:3]:
+            os.kill(host.main_process(unit), signal.SIGTERM)  # or it would start its unit again
+            host.freeze(unit, False)
+
+
+def test_what_the_lock_does_not_cover_is_named_with_a_remedy_that_works(machines):
+    host, sleep = machines[0], "ExecStart=sleep infinity"
+    activation = "/usr/share/dbus-1/system-services/org.example.Bus.service"
+    host.run("systemctl", "mask", "user@.service")
+    host.run("cp", "/bin/sleep", "/usr/local/bin/escaped")
+    host.write(f"{UNITS}/inner.service", f"[Unit]\nPartOf=wrapper.service\n[Service]\n{sleep}\n")
+    host.write(f"{UNITS}/srv.mount", "[Mount]\nWhat=tmpfs\nWhere=/srv\nType=tmpfs\n")
+    host.write(f"{UNITS}/listener.socket", "[Socket]\nListenStream=/run/listener\n")
+    host.write(activation, "[D-BUS Service]\nName=org.example.Bus\nExec=/bin/true\nUser=root\n")
+    gaps = {
+        "wrapper": ("ExecStart=true\nRemainAfterExit=yes\n[Unit]\nWants=inner.service", "singleton@inner"),
+        "pam": ("User=nobody\nPAMName=login\nExecStart=sh -c 'escaped 999 & wait'", "empty PAMName="),
+        "su": ("ExecStart=sh -c 'su -s /bin/sh -c \"escaped 999\" nobody & wait'", "setpriv"),
+        "login": ("Type=forking\nRemainAfterExit=yes\nExecStart=su -l -c 'sleep 999 &'", "setpriv"),
+        "mounting": (f"{sleep}\n[Unit]\nRequiresMountsFor=/srv", "srv.mount"),
+        "listener": (f"{sleep}\n[Unit]\nWants=listener.socket", "listener.socket"),
+        "bus": (f"Type=simple\nBusName=org.example.Bus\n{sleep}", "SystemdService=bus.service"),
+    }
+    for name, (settings, word) in sorted(gaps.items(), key=lambda gap: gap[0] != "login"):
+        start_services(host, {name: settings})
+        wait_for_status(host, name, f"active here; warning: .*{word}.*")
+        assert word in host.journal(f"--unit=raftkv-singleton@{name}.service", "--priority=warning")
+    wait_until("both have left their units", lambda: host.run("pgrep", "-c", "escaped") == "2\n")
+    host.run("systemctl", "stop", *(f"raftkv-singleton@{name}" for name in gaps))
+    host.run("systemctl", "stop", "srv.mount", "listener.socket")
+    host.fails("pgrep", "--runstates=R,S,D", "escaped")
+
+    host.run("sh", "-c", f"rm {UNITS}/srv.mount; echo SystemdService=bus.service >> {activation}")
+    remedied = {
+        "inner": f"{sleep}\nPrivateTmp=yes\n[Unit]\nPartOf=wrapper.service\nWants=dbus.service",
+        "pam": f"{gaps['pam'][0]}\nPAMName=",
+        "su": "ExecStart=setpriv --reuid=nobody escaped 999",
+        "mounting": "ExecStartPre=+mount -t tmpfs x /srv\nExecStopPost=+umount /srv\n" + gaps["mounting"][0],
+        "listener": sleep,
+        "bus": gaps["bus"][0],
+    }
+    start_services(host, remedied)
+    host.run("systemctl", "daemon-reload")
+    for name in remedied:
+        wait_for_status(host, name, "active here")
+    host.run("findmnt", "/srv")
+    host.run("systemctl", "stop", "raftkv-singleton@mounting")
+    host.fails("findmnt", "/srv")
+
+
+def test_a_unit_that_is_down_is_not_called_active(machines):
+    host = machines[1]
+    script = "Type=forking\nGuessMainPID=no\nRemainAfterExit=yes\nExecStart=sh -c 'sleep infinity &'"
+    loop = "ExecStart=sh -c 'test ! -e /run/broken && exec sleep infinity'\nRestart=always\nRestartSec=3"
+    services = {"exited": script, "restarting": loop, "remedied": f"{script}\nRemainAfterExit=no"}
+    start_services(host, services)
+    for name in services:
+        wait_for_status(host, name, "active here")
+    # The signals must still arrive after these.
+    host.run("systemctl", "daemon-reexec")
+    host.run("systemctl", "daemon-reload")
+    host.run("sh", "-c", f"touch /run/broken; systemctl kill {' '.join(services)}")
+    for state in "exited", "restarting":
+        wait_for_status(host, state, f"{state} here.*")
+        wait_until("the overview agrees", lambda: overview(machines[0])[f"{state}.service"]["state"] == state)
+    wait_until("it moves", lambda: "takes over" in host.journal("--unit=raftkv-singleton@remedied"))
+    host.run("sh", "-c", "rm /run/broken; systemctl restart exited")
+    wait_until("all are up", lambda: [s["state"] for s in overview(host).values()] == ["active"] * 3)
+
+
+def cost(host):
+    """The CPU seconds of the supervisors, the guards and systemd, and the megabytes of the first two."""
+    pids = host.run("pgrep", "-f", "raftkvctl singleton").split()
+    lines = host.run("cat", *(f"/proc/{pid}/schedstat" for pid in [1, *pids])).splitlines()
+    memory = re.findall(r"\nPss: +(\d+)", host.run("cat", *(f"/proc/{pid}/smaps_rollup" for pid in pids)))
+    return sum(int(line.split()[0]) for line in lines) / 1e9, sum(map(int, memory)) / 1000
+
+
+@pytest.mark.parametrize("count, ttl", [(5, 12), pytest.param(50, 10, marks=pytest.mark.long)])
+def test_many_addresses_leave_a_machine_that_is_cut_off_before_their_leases_end(machines, count, ttl):
+    host, others = machines[1], machines[::2]
+    floating = {f"{NETWORK}.{100 + number}" for number in range(count)}
+    unit = blocks(section(GUIDE, "## A floating address"), "ini")[0]
+    host.write(f"{UNITS}/vip@.service", unit.replace("192.0.2.100", "%i").replace("eth0", "host0"))
+    singletons = [f"raftkv-singleton@vip@{address}.service" for address in floating]
+    for name in singletons:
+        host.write(f"{UNITS}/{name}.d/ttl.conf", f"[Service]\nEnvironment=TTL={ttl}\n")
+    host.run("systemctl", "start", *singletons)
+    wait_until("all are up", lambda: [s["state"] for s in overview(host).values()] == ["active"] * count)
+    wait_until("none is connected to systemd", lambda: "/run/systemd/private" not in host.run("ss", "-x"))
+    before, since = cost(host)[0], time.monotonic()
+    time.sleep(count / 10)  # only for the figure
+    seconds, memory = cost(host)
+    share = (seconds - before) / (time.monotonic() - since)
+    print(f"{count} singletons: {memory:.0f} MB, {share:.1%} of a core")
+
+    def remaining():
+        now, margins = time.clock_gettime(time.CLOCK_BOOTTIME), {}
+        for address in floating & addresses(host):
+            with contextlib.suppress(FileNotFoundError):
+                lease = Path(f"/proc/{host.pid}/root/run/raftkv-singleton/vip@{address}.service.lease")
+                ends[address] = int(lease.read_text().split()[1]) / 1000 + ttl / 6
+            margins[address] = ends[address] - now
+        last.update(margins)
+        return margins
+
+    ends, last = {}, {}
+    remaining()
+    cut(host, others)
+    try:
+        wait_until("the addresses are gone", lambda: not remaining())
+        host.run("systemctl", "stop", "--no-block", *singletons)
+    finally:
+        mend(machines)
+    print(f"each was last seen at least {min(last.values()):.1f} s before the end of its lease")
+    assert len(last) == count and min(last.values()) > 0
 
 
 def test_the_example_unit_works_unchanged_on_each_machine(machines):
@@ -288,104 +445,6 @@ def test_the_example_unit_works_unchanged_on_each_machine(machines):
     unit.check()
 
 
-class Faults:
-    """Each fault strikes the active host. It yields while the unit moves, and is then undone."""
-
-    CLEAN = ["stop", "reboot"]
-    ALL = [*CLEAN, "power_loss", "partition", "freeze", "kill", "partition_and_freeze", "blackout"]
-
-    def __init__(self, unit, seed):
-        self.unit, self.hosts, self.random = unit, unit.hosts, random.Random(seed)
-
-    def stop(self, host):
-        host.run("systemctl", "stop", self.unit.supervisor)
-        yield
-        host.run("systemctl", "start", self.unit.supervisor)
-
-    def reboot(self, host):
-        host.shut_down()
-        yield
-        host.boot()
-
-    def power_loss(self, host):
-        host.power_off()
-        yield
-        host.boot()
-
-    def partition(self, host):
-        cut(host, [other for other in self.hosts if other != host])
-        yield
-        mend(self.hosts)
-
-    def freeze(self, host):
-        host.freeze(self.unit.supervisor)
-        yield
-        host.freeze(self.unit.supervisor, False)
-
-    def kill(self, host):
-        host.run("systemctl", "kill", "--signal=KILL", self.unit.supervisor)
-        yield
-
-    def partition_and_freeze(self, host):
-        host.run("systemctl", "kill", "--signal=STOP", self.unit.guard)
-        for _ in self.freeze(host):
-            yield from self.partition(host)
-
-    def blackout(self, _):
-        *majority, last = self.random.sample(self.hosts, len(self.hosts))
-        each(Host.power_off, self.hosts)
-        for host in majority:
-            host.boot()
-        yield
-        last.boot()
-
-    def strike(self, name):
-        """Returns a label, and the seconds from a failure or the end of a clean stop to the next start."""
-        host, old = self.unit.settled(), self.unit.running()
-        self.unit.set(host, "lingers", name not in self.CLEAN and self.random.random() < 0.7)
-        members = json.loads(host.run("raftkvctl", "--output=json", "members"))["members"]
-        leads = any(member["leader"] and member["name"] == host.name for member in members)
-        time.sleep(self.random.uniform(0, TTL / 3))  # any moment between two renewals
-        since = time.time()
-        for _ in getattr(self, name)(host):
-            new = self.unit.running(after=old)
-        if name in self.CLEAN:
-            since = max(run.end for run in self.unit.runs() if run.token == old.token)
-        self.unit.check()
-        if leads and name.startswith(("power", "partition", "reboot")):
-            name += " of the leader"
-        return name, new.start - since
-
-
-def hand_over(machines, name, faults):
-    rotation = os.environ.get("RAFTKV_ROTATION", "all")
-    seed = int(os.environ.get("RAFTKV_SINGLETON_SEED") or (1 if rotation == "all" else rotation))
-    print(f"RAFTKV_SINGLETON_SEED={seed}")
-    unit, times = service(machines, name), defaultdict(list)
-    each(lambda host: host.run("systemctl", "enable", "--now", unit.supervisor), machines)
-    source = Faults(unit, seed)
-    for fault in source.random.sample(faults, len(faults)):
-        label, seconds = source.strike(fault)
-        times[label].append(seconds)
-        print(f"{label}: {seconds:.2f} s", flush=True)
-    unit.settled()
-    unit.check()
-    print(f"{len(faults)} handovers, {len(overlaps(unit.runs()))} overlaps, TTL {TTL} s")
-    for label, seconds in sorted(times.items()):
-        median = statistics.median(seconds)
-        print(f"{label}: {len(seconds)} times, median {median:.2f} s, longest {max(seconds):.2f} s")
-    return times
-
-
-def test_faults_in_random_order_never_make_two_runs_overlap(machines):
-    hand_over(machines, "moving", ["reboot", "power_loss", "partition_and_freeze", "blackout"])
-
-
-@pytest.mark.long
-def test_200_handovers(machines):
-    for label, seconds in hand_over(machines, "measured", Faults.ALL * 25).items():
-        if label != "blackout":  # its time includes booting
-            assert statistics.median(seconds) < (1 if label.split()[0] in Faults.CLEAN else TTL + 2), label
 
 
 @pytest.mark.long

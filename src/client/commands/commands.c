@@ -31,11 +31,6 @@ static int run_help(struct invocation *invocation, const struct arguments *argum
     return help_print_topic(stdout, commands, arguments->positional) < 0 ? EXIT_STATUS_USAGE : 0;
 }
 
-static int run_singleton_or_guard(struct invocation *invocation,
-                                  const struct arguments *arguments) {
-    return (arguments->guard ? run_singleton_guard : run_singleton)(invocation, arguments);
-}
-
 const struct command commands[] = {
     {"init", "", "Create a cluster on this machine",
      "Sets up the first node of a cluster, with TLS and access control. Creates a CA, certificates "
@@ -284,13 +279,15 @@ const struct command commands[] = {
      .examples = "raftkvctl elect primary --value=web1 -- ./serve\n"
                  "raftkvctl elect primary --show",
      .flags = HOLDS_LOCK, .variant = {OPTION_SHOW, COMMAND_ANY_MEMBER}},
-    {"singleton", "UNIT", "Run a systemd unit on one machine at a time",
-     "Waits for the lock that is named after UNIT, and runs the unit while it holds that lock. "
-     "It is not run by hand: use \"systemctl enable --now raftkv-singleton@report.service\" on "
+    {"singleton", "[UNIT]", "List the units that run on one machine at a time",
+     "Shows each singleton, where it runs, and which machines stand by.\n\n"
+     "With UNIT, waits for the lock of that name, and runs the unit while it holds the lock. "
+     "That is not run by hand: use \"systemctl enable --now raftkv-singleton@report.service\" on "
      "each machine, for report.service, or raftkv-singleton@report.timer.service for a timer.",
-     OPTIONS(OPTION_TTL, OPTION_GUARD), 1, 1, run_singleton_or_guard, GROUP_LEASES,
-     .examples = "raftkvctl singleton --ttl=10 report  # in raftkv-singleton@report.service",
-     .flags = HOLDS_LOCK, .refused = OPTIONS(OPTION_BUS, OPTION_NODE, OPTION_OUTPUT),
+     OPTIONS(OPTION_TTL, OPTION_GUARD), 0, 1, run_singleton, GROUP_LEASES,
+     .examples = "raftkvctl singleton\n"
+                 "raftkvctl singleton --ttl=10 report  # in raftkv-singleton@report.service",
+     .flags = HOLDS_LOCK,
      .variant = {OPTION_GUARD, COMMAND_LOCAL} /* it must work with a broken configuration */},
     {"user", "ACTION [ARGUMENT...]", "Manage users",
      "Once a role exists, a request must come from a user with a role that allows it.",

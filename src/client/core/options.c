@@ -400,6 +400,10 @@ int command_arguments_parse(struct arguments *arguments, int argc, char **argv,
     if (r < 0 || check_positional(arguments) < 0)
         return -EINVAL;
     arguments->flags = arguments->command->flags;
+    /* Without the name of a lock, a command that would hold one only reads. */
+    if ((arguments->flags & COMMAND_NEEDS_TCP) && arguments->command->arguments_max > 0 &&
+        arguments->positional_count == 0)
+        arguments->flags = COMMAND_ANY_MEMBER;
     if (arguments->command->variant.flags && arguments->given[arguments->command->variant.option])
         arguments->flags = arguments->command->variant.flags;
     return check_bus(arguments) ?: read_variables(arguments);

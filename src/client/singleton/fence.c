@@ -1,52 +1,45 @@
 #include "client/singleton/fence.h"
 
 #include <signal.h>
-#include <string.h>
+#include <sys/param.h>
 
+#include "client/singleton/heartbeat.h"
+#include "client/singleton/processes.h"
 #include "library/internal.h"
 
 enum {
-    STEP_MS = 20,
-    REPEAT_MS = 500,     /* a stop can be lost, or be cancelled by a start */
-    UNANSWERED_MS = 250, /* after which systemd is not relied on to kill */
+    KILL_AGAIN_MS = 50,
+    STOP_COMMAND_MS = 200, /* for ExecStop= to notice that the daemon is dead */
+    REPEAT_MS = 250,       /* between a stop that was lost or cancelled and the next one */
+    RECHECK_MS = 10000,    /* in case the D-Bus daemon hangs, and delivers no signal */
 };
 
-bool fence_has_nothing_to_stop(const struct manager *manager) {
-    for (size_t i = 0; i < manager->count; i++)
-        if (!unit_has_ended(&manager->units[i]) || unit_has_processes(&manager->units[i]))
-            return false;
-    return true;
+static bool have_ended(const struct manager *manager) {
+    return manager_is_current(manager) && unit_has_ended(&manager->units[0].state) &&
+           unit_has_ended(&manager_service(manager)->state);
 }
 
 bool fence_is_done(const struct manager *manager) {
-    return manager_is_current(manager) && fence_has_nothing_to_stop(manager);
+    return have_ended(manager) && !processes_exist(manager);
 }
 
-/* Killing ExecStopPost=, or the ExecStop= of a oneshot unit, would leave an address in place. */
-static bool only_cleans_up(const struct unit *unit) {
-    const struct unit_state *state = &unit->state;
+/* ---- the stop job ---- */
 
-    return strcmp(state->sub, "stop-post") == 0 ||
-           (strcmp(state->type, "oneshot") == 0 && state->remains && !unit->has_daemons &&
-            (strcmp(state->sub, "exited") == 0 || strcmp(state->sub, "stop") == 0));
-}
-
-/* Each kill needs a newer state than the last, which may have started ExecStopPost=. */
-static void kill_unit(const struct unit *unit, uint64_t *killed_after) {
-    if (only_cleans_up(unit))
-        return;
-    if (unit->asked_at > 0 && loop_now() >= unit->asked_at + UNANSWERED_MS &&
-        unit_kill_directly(unit))
-        return;
-    if (unit->answers == *killed_after)
-        return;
-    *killed_after = unit->answers;
-    manager_call(unit->manager, "KillUnit", "ssi", unit->name, "all", SIGKILL);
+/* A start replaces a stop job, and "systemctl daemon-reexec" drops calls. */
+static bool is_stop_lost(const struct fence *fence, const struct manager *manager) {
+    if (fence->losses != manager->losses)
+        return true;
+    for (size_t i = 0; i < manager->count && manager_is_current(manager); i++)
+        if (!manager->units[i].state.has_job && !unit_has_ended(&manager->units[i].state))
+            return true;
+    return false;
 }
 
 /* A timer comes before its job, so that it cannot start that again. */
-static void request_stop(struct manager *manager, bool is_urgent) {
-    run_file_write(manager->units[0].name, "standby", "");
+static void request_stop(struct fence *fence, struct manager *manager, bool is_urgent) {
+    fence->requested_at = loop_now();
+    fence->is_urgent = is_urgent;
+    fence->losses = manager->losses;
     for (size_t i = 0; i < manager->count; i++) {
         /* The first call also stops the units that require this one. The second joins that job,
          * and makes it run without waiting for them. */
@@ -56,30 +49,100 @@ static void request_stop(struct manager *manager, bool is_urgent) {
     }
 }
 
-uint64_t fence_step(struct fence *fence, struct manager *manager, struct deadlines deadlines) {
+/* Returns when to call it again. */
+static uint64_t keep_stopping(struct fence *fence, struct manager *manager, bool is_urgent) {
+    if (manager->full_answers == 0) /* it may trigger another unit */
+        return LOOP_NEVER;
+    if (fence->requested_at > 0 && (fence->is_urgent || !is_urgent)) {
+        if (!is_stop_lost(fence, manager))
+            return LOOP_NEVER;
+        if (loop_now() < fence->requested_at + REPEAT_MS)
+            return fence->requested_at + REPEAT_MS;
+    }
+    request_stop(fence, manager, is_urgent);
+    return LOOP_NEVER;
+}
+
+/* ---- killing ---- */
+
+/* The main process may have moved to a cgroup of which only systemd knows. */
+static void kill_through_systemd(struct manager *manager, struct kill_result result) {
+    const struct unit *service = manager_service(manager);
+    pid_t main_pid = (pid_t)service->state.main_pid;
+    bool is_blind = !*service->state.cgroup || !processes_are_visible();
+
+    if (unit_is_oneshot(&service->state) && service->state.remains && main_pid == 0)
+        return;
+    if (is_blind || (main_pid > 0 && !result.includes_main && kill(main_pid, 0) == 0))
+        manager_call(manager, "KillUnit", "ssi", service->name,
+                     processes_are_visible() ? "main" : "all", SIGKILL);
+    if (is_blind)
+        manager_ask(manager, QUERY_ALL);
+}
+
+/* The ExecStop= of a daemon has nothing left to do after the kill, and delays ExecStopPost=. That
+ * of any other unit undoes something. */
+static bool may_kill_exec_stop(const struct fence *fence, const struct unit_state *service) {
+    return *service->stop_program &&
+           (!service->remains || (fence->has_killed && !unit_is_oneshot(service)));
+}
+
+static void kill_overdue(struct fence *fence, struct manager *manager, struct deadlines deadlines) {
+    const struct unit *service = manager_service(manager);
+    bool is_impatient = may_kill_exec_stop(fence, &service->state);
+    const struct mercy mercy = {.since = MIN(fence->began_at, deadlines.stop_at ?: LOOP_NEVER),
+                                .except = is_impatient ? (pid_t)service->state.stop_pid : 0};
+    const struct kill_result result = processes_kill(manager, &mercy);
+
+    if (result.killed > 0 && !fence->has_killed)
+        log_event(LOG_WARNING, "Killed %s, because another machine may start it now.",
+                  service->name);
+    fence->has_killed |= result.killed > 0;
+    if (!fence->is_overdue)
+        kill_through_systemd(manager, result);
+    fence->is_overdue = true;
+
+    /* Only systemd can tell ExecStop= from ExecStopPost=. It is asked once for each slow command.
+     */
+    if (result.spared != fence->spared) {
+        fence->spared = result.spared;
+        fence->spared_until = loop_now() + STOP_COMMAND_MS;
+    } else if (result.spared > 0 && is_impatient && loop_now() >= fence->spared_until) {
+        fence->spared_until = LOOP_NEVER;
+        manager_ask(manager, QUERY_ALL);
+    }
+}
+
+/* Returns when to call it again. */
+static uint64_t keep_killing(struct fence *fence, struct manager *manager,
+                             struct deadlines deadlines) {
     uint64_t now = loop_now();
-    bool is_urgent = now >= deadlines.stop_at, is_current = manager_is_current(manager);
-    bool is_connected = manager->bus && manager->units[0].answers > 0;
 
-    for (size_t i = 0; i < manager->count && now >= fence->kill_again_at; i++) {
-        const struct unit *unit = &manager->units[i];
-
-        /* KillMode=process leaves processes behind. */
-        if (unit_has_ended(unit) && unit_has_processes(unit) &&
-            (is_current || now >= deadlines.kill_at))
-            unit_kill_directly(unit);
-        else if (!unit_has_ended(unit) && now >= deadlines.kill_at)
-            kill_unit(unit, &fence->killed_after[i]);
-    }
-    if (now >= fence->kill_again_at)
-        fence->kill_again_at = now + STEP_MS;
-    if (!is_connected) {
-        fence->repeat_at = 0;
-    } else if (fence->repeat_at == 0 || is_urgent != fence->is_urgent ||
-               (is_current && now >= fence->repeat_at)) {
-        request_stop(manager, is_urgent);
-        fence->is_urgent = is_urgent;
-        fence->repeat_at = now + REPEAT_MS;
-    }
+    if (now < fence->kill_again_at)
+        return fence->kill_again_at;
+    if (have_ended(manager))
+        processes_kill(manager, NULL); /* what KillMode= or a login session has left behind */
+    else if (now >= deadlines.kill_at)
+        kill_overdue(fence, manager, deadlines);
+    else
+        return now < deadlines.stop_at ? deadlines.stop_at : deadlines.kill_at;
+    fence->kill_again_at = now + KILL_AGAIN_MS;
     return fence->kill_again_at;
+}
+
+uint64_t fence_step(struct fence *fence, struct manager *manager, struct deadlines deadlines) {
+    uint64_t now = loop_now(), stop_again_at, kill_again_at;
+
+    if (fence->began_at == 0) {
+        fence->began_at = now;
+        manager->interest = INTEREST_RESULTS;
+        run_file_write(manager->units[0].name, "standby", "");
+    }
+    if (now >= fence->recheck_at) {
+        fence->recheck_at = now + RECHECK_MS;
+        manager_ask(manager, QUERY_SUMMARY);
+    }
+    stop_again_at = keep_stopping(fence, manager, now >= deadlines.stop_at);
+    kill_again_at = keep_killing(fence, manager, deadlines);
+    return MIN(stop_again_at, kill_again_at);
 }

@@ -7,15 +7,23 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <syslog.h>
 
 struct heartbeat {
     bool is_ready, reported_ready;
     char status[512];
+    char warning[1536]; /* follows the status */
     uint64_t next_at;
 };
 
 /* The next heartbeat_send() reports it. */
 void heartbeat_set_status(struct heartbeat *heartbeat, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* Call it in each turn of the loop. While `is_ending`, it keeps the stop from timing out. */
-void heartbeat_send(struct heartbeat *heartbeat, bool is_ending);
+/* The same for a warning, which may be empty. A new one is also logged. */
+void heartbeat_set_warning(struct heartbeat *heartbeat, const char *warning);
+/* Call it in each turn of the loop, at the latest at the time that it returns. While `is_ending`,
+ * it keeps the stop from timing out. */
+uint64_t heartbeat_send(struct heartbeat *heartbeat, bool is_ending);
+
+/* Logs one line. It is dropped if the journal would block, which must not delay a deadline. */
+void log_event(int priority, const char *format, ...) __attribute__((format(printf, 2, 3)));

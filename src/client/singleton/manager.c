@@ -5,250 +5,211 @@
 #include <sys/param.h>
 
 #include "base/check.h"
-#include "base/cleanup.h"
-#include "base/file.h"
 #include "client/dbus/systemd.h"
-#include "client/output/notice.h"
-#include "client/singleton/run_files.h"
+#include "client/singleton/heartbeat.h"
 #include "library/internal.h"
 
 #define PROPERTIES "org.freedesktop.DBus.Properties"
 
-enum { RETRY_MS = 50 };
-
-/* ---- a unit ---- */
-
-bool unit_has_ended(const struct unit *unit) {
-    const struct unit_state *state = &unit->state;
-
-    return !state->has_job &&
-           (strcmp(state->active, "inactive") == 0 || strcmp(state->active, "failed") == 0);
-}
-
-static int open_in_cgroup(const struct unit *unit, const char *name, int flags) {
-    _cleanup_free_ char *path = xasprintf("/sys/fs/cgroup%s/%s", unit->state.cgroup, name);
-
-    return *unit->state.cgroup ? open(path, flags | O_CLOEXEC) : -1;
-}
-
-bool unit_has_processes(const struct unit *unit) {
-    _cleanup_close_ int fd = open_in_cgroup(unit, "cgroup.events", O_RDONLY);
-    char events[256] = "";
-
-    return fd >= 0 && read(fd, events, sizeof events - 1) > 0 && strstr(events, "populated 1");
-}
-
-bool unit_kill_directly(const struct unit *unit) {
-    _cleanup_close_ int fd = open_in_cgroup(unit, "cgroup.kill", O_WRONLY);
-
-    return fd >= 0 && write(fd, "1", 1) == 1;
-}
+enum { RETRY_MS = 100 };
 
 static void add_unit(struct manager *manager, const char *name) {
-    struct unit *unit = &manager->units[manager->count++];
+    struct unit *unit = &manager->units[manager->count];
 
-    *unit = (struct unit){.manager = manager, .name = xstrdup(name), .is_outdated = true};
+    *unit = (struct unit){.manager = manager, .name = xstrdup(name), .needed = QUERY_ALL};
     check(sd_bus_path_encode(UNIT_PATHS, name, &unit->path) >= 0);
+    manager->subscription.paths[manager->count++] = unit->path;
+    subscription_close(&manager->subscription);
 }
 
-/* ---- its properties ---- */
-
-#define FIELD(name) offsetof(struct unit_state, name), sizeof((struct unit_state *)0)->name
-
-static int read_text(sd_bus_message *message, void *field, size_t size) {
-    const char *text;
-    int r = sd_bus_message_read(message, "s", &text);
-
-    if (r > 0 && *text)
-        snprintf(field, size, "%s", text);
-    return r;
+static void need(struct unit *unit, enum query query) {
+    unit->needed = MAX(unit->needed, query);
 }
 
-static int read_flag(sd_bus_message *message, void *field, size_t size) {
-    (void)size;
-    return sd_bus_message_read(message, "b", field);
+void manager_ask(struct manager *manager, enum query query) {
+    for (size_t i = 0; i < manager->count; i++)
+        need(&manager->units[i], query);
 }
-
-static int read_job(sd_bus_message *message, void *field, size_t size) {
-    uint32_t id = 0;
-    int r = sd_bus_message_read(message, "(uo)", &id, NULL);
-
-    (void)size;
-    *(bool *)field = id > 0;
-    return r;
-}
-
-static int read_last_text(sd_bus_message *message, void *field, size_t size) {
-    int r = sd_bus_message_enter_container(message, 'a', "s");
-
-    while (r > 0)
-        r = read_text(message, field, size);
-    return r < 0 ? r : sd_bus_message_exit_container(message);
-}
-
-static int find_drop_in(sd_bus_message *message, void *field, size_t size) {
-    const char *path;
-    int r = sd_bus_message_enter_container(message, 'a', "s");
-
-    (void)size;
-    while (r > 0 && (r = sd_bus_message_read(message, "s", &path)) > 0)
-        *(bool *)field |= strstr(path, "/" DROP_IN_NAME) != NULL;
-    return r < 0 ? r : sd_bus_message_exit_container(message);
-}
-
-static const struct property {
-    const char *name;
-    size_t offset, size;
-    int (*read)(sd_bus_message *message, void *field, size_t size);
-} properties[] = {
-    {"Id", FIELD(id), read_text},
-    {"Triggers", FIELD(triggers), read_last_text},
-    {"LoadState", FIELD(load), read_text},
-    {"ActiveState", FIELD(active), read_text},
-    {"SubState", FIELD(sub), read_text},
-    {"UnitFileState", FIELD(file), read_text},
-    {"Type", FIELD(type), read_text},
-    {"ControlGroup", FIELD(cgroup), read_text},
-    {"RemainAfterExit", FIELD(remains), read_flag},
-    {"RefuseManualStart", FIELD(refuses_start), read_flag},
-    {"RefuseManualStop", FIELD(refuses_stop), read_flag},
-    {"Job", FIELD(has_job), read_job},
-    {"DropInPaths", FIELD(has_drop_in), find_drop_in},
-    {0},
-};
-
-static int read_property(sd_bus_message *message, struct unit_state *state) {
-    const struct property *property = properties;
-    const char *name;
-    int r = sd_bus_message_read(message, "s", &name);
-
-    if (r < 0)
-        return r;
-    while (property->name && strcmp(property->name, name) != 0)
-        property++;
-    if (!property->name)
-        return sd_bus_message_skip(message, "v");
-    r = sd_bus_message_enter_container(message, 'v', NULL);
-    if (r >= 0)
-        r = property->read(message, (char *)state + property->offset, property->size);
-    return r < 0 ? r : sd_bus_message_exit_container(message);
-}
-
-static int read_state(sd_bus_message *message, struct unit *unit) {
-    struct unit_state state = {0};
-    int r = sd_bus_message_enter_container(message, 'a', "{sv}");
-
-    memcpy(state.cgroup, unit->state.cgroup, sizeof state.cgroup);
-    while (r >= 0 && (r = sd_bus_message_enter_container(message, 'e', "sv")) > 0) {
-        r = read_property(message, &state);
-        if (r >= 0)
-            r = sd_bus_message_exit_container(message);
-    }
-    if (r >= 0)
-        unit->state = state;
-    return r;
-}
-
-/* ---- the connection ---- */
 
 static void mark_outdated(struct manager *manager) {
-    for (size_t i = 0; i < manager->count; i++)
-        manager->units[i].is_outdated = true;
+    /* A summary would hide from query_after() that the other properties have changed. */
+    manager_ask(manager, manager->interest == INTEREST_RESULTS ? QUERY_SUMMARY : QUERY_ALL);
 }
 
-static void retry_later(struct manager *manager, const char *why) {
-    failure_set(&manager->failure, ERROR_UNAVAILABLE, "Cannot ask systemd about %s: %s",
-                manager->units[0].name, why);
-    manager->retry_at = loop_now() + RETRY_MS;
-    mark_outdated(manager);
-}
+/* ---- signals ---- */
 
-static int on_state(sd_bus_message *reply, void *data, sd_bus_error *unused) {
-    const sd_bus_error *error = sd_bus_message_get_error(reply);
-    struct unit *unit = data;
+static enum query query_after(const struct unit *unit, const struct unit_state *signalled) {
+    /* An answer that is on its way may be older than the signal. */
+    bool is_news = unit->sent || strcmp(signalled->sub, unit->state.sub) != 0 ||
+                   signalled->has_job != unit->state.has_job;
 
-    (void)unused;
-    unit->query = sd_bus_slot_unref(unit->query);
-    if (error || read_state(reply, unit) < 0) {
-        retry_later(unit->manager, error && error->message ? error->message : "Invalid reply.");
-        return 0;
+    switch (unit->manager->interest) {
+    case INTEREST_STARTS:
+        return is_news && (unit_is(signalled, "activating") ||
+                           (unit_is(signalled, "active") && !signalled->has_job))
+                   ? QUERY_ALL
+                   : QUERY_NONE;
+    case INTEREST_RESULTS:
+        return is_news && !signalled->has_job ? QUERY_SUMMARY : QUERY_NONE;
+    default:
+        return is_news ? QUERY_ALL : QUERY_NONE;
     }
-    unit->asked_at = 0;
-    unit->answers++;
-    if (strcmp(unit->state.sub, "exited") == 0 && !unit->state.has_job)
-        unit->has_daemons = unit_has_processes(unit);
-    if (unit->manager->count == 1 && *unit->state.triggers)
-        add_unit(unit->manager, unit->state.triggers);
-    return 0;
+}
+
+static void take_change(struct unit *unit, sd_bus_message *message) {
+    struct unit_state signalled = {0};
+    const char *interface;
+
+    if (sd_bus_message_read(message, "s", &interface) <= 0 ||
+        strcmp(interface, SYSTEMD ".Unit") != 0 || unit_state_read(message, &signalled) < 0)
+        return;
+    need(unit, query_after(unit, &signalled));
+    /* The next start is news then. It may use another slice. */
+    if (unit->manager->interest == INTEREST_STARTS && unit_has_ended(&signalled))
+        unit->state.sub[0] = '\0';
 }
 
 static int on_message(sd_bus_message *message, void *data, sd_bus_error *unused) {
     struct manager *manager = data;
 
     (void)unused;
+    if (sd_bus_message_is_signal(message, SYSTEMD ".Manager", "Reloading") > 0)
+        manager->reloaded_at = loop_now();
     if (sd_bus_message_is_signal(message, PROPERTIES, "PropertiesChanged") <= 0)
         return 0;
     for (size_t i = 0; i < manager->count; i++)
         if (strcmp(sd_bus_message_get_path(message), manager->units[i].path) == 0)
-            manager->units[i].is_outdated = true;
+            take_change(&manager->units[i], message);
     return 0;
+}
+
+/* ---- the direct connection ---- */
+
+static int connect_directly(struct manager *manager) {
+    int r;
+
+    if (manager->bus)
+        return 0;
+    r = systemd_open_private(&manager->bus);
+    return r < 0 ? r : sd_bus_add_filter(manager->bus, NULL, on_message, manager);
+}
+
+static void end_query(struct unit *unit) {
+    unit->slot = sd_bus_slot_unref(unit->slot);
+    unit->sent = QUERY_NONE;
 }
 
 static void disconnect(struct manager *manager) {
     for (size_t i = 0; i < manager->count; i++)
-        manager->units[i].query = sd_bus_slot_unref(manager->units[i].query);
+        end_query(&manager->units[i]);
     manager->bus = sd_bus_close_unref(manager->bus);
 }
 
-static int ask(struct manager *manager, struct unit *unit) {
-    int r = 0;
-
-    if (!unit->is_outdated || unit->query || loop_now() < manager->retry_at)
-        return 0;
-    unit->is_outdated = false;
-    if (unit->asked_at == 0)
-        unit->asked_at = loop_now();
-    if (!manager->bus && (r = systemd_open_private(&manager->bus)) >= 0)
-        r = sd_bus_add_filter(manager->bus, NULL, on_message, manager);
-    if (r < 0)
-        return r;
-    return sd_bus_call_method_async(manager->bus, &unit->query, SYSTEMD, unit->path, PROPERTIES,
-                                    "GetAll", on_state, unit, "s", "");
+static void retry_later(struct manager *manager, const char *why) {
+    failure_set(&manager->failure, ERROR_UNAVAILABLE, "Cannot ask systemd about %s: %s",
+                manager->units[0].name, why);
+    manager->retry_at = loop_now() + RETRY_MS;
+    manager_ask(manager, QUERY_ALL);
 }
 
-void manager_wait(struct manager *manager, int fd, int other_fd, uint64_t until) {
-    struct pollfd entries[] = {
-        {.fd = -1}, {.fd = fd, .events = POLLIN}, {.fd = other_fd, .events = POLLIN}};
-    uint64_t tick = loop_now() + (manager_is_current(manager) ? MANAGER_TICK_MS : RETRY_MS);
+static void lose_connection(struct manager *manager, int error) {
+    disconnect(manager);
+    manager->losses++;
+    retry_later(manager, strerror(-error));
+}
+
+/* ---- queries ---- */
+
+static int on_answer(sd_bus_message *reply, void *data, sd_bus_error *unused) {
+    const sd_bus_error *error = sd_bus_message_get_error(reply);
+    struct unit *unit = data;
+    bool is_full = unit->sent == QUERY_ALL;
+
+    (void)unused;
+    end_query(unit);
+    if (error || (is_full ? unit_state_read : unit_state_read_summary)(reply, &unit->state) < 0) {
+        retry_later(unit->manager, error && error->message ? error->message : "Invalid reply.");
+        return 0;
+    }
+    unit->manager->full_answers += is_full;
+    if (unit->manager->count == 1 && *unit->state.triggers)
+        add_unit(unit->manager, unit->state.triggers);
+    return 0;
+}
+
+static int send_query(struct manager *manager, struct unit *unit) {
+    int r;
+
+    if (!unit->needed || unit->sent || loop_now() < manager->retry_at)
+        return 0;
+    r = connect_directly(manager);
+    if (r < 0)
+        return r;
+    unit->sent = unit->needed;
+    unit->needed = QUERY_NONE;
+    if (unit->sent == QUERY_SUMMARY)
+        return sd_bus_call_method_async(manager->bus, &unit->slot, MANAGER, "ListUnitsByNames",
+                                        on_answer, unit, "as", 1, unit->name);
+    return sd_bus_call_method_async(manager->bus, &unit->slot, SYSTEMD, unit->path, PROPERTIES,
+                                    "GetAll", on_answer, unit, "s", "");
+}
+
+static struct pollfd entry_of(sd_bus *bus) {
+    int events = bus ? sd_bus_get_events(bus) : -1;
+
+    if (events < 0)
+        return (struct pollfd){.fd = -1};
+    return (struct pollfd){.fd = sd_bus_get_fd(bus), .events = (short)events};
+}
+
+/* Sends the queries, waits for one of the three descriptors or an answer, and reads the answers. */
+static void exchange(struct manager *manager, struct pollfd entries[4], uint64_t until) {
     int r = 0;
 
     for (size_t i = 0; i < manager->count && r >= 0; i++)
-        r = ask(manager, &manager->units[i]);
-    if (r >= 0 && manager->bus && (r = sd_bus_get_events(manager->bus)) >= 0)
-        entries[0] = (struct pollfd){.fd = sd_bus_get_fd(manager->bus), .events = (short)r};
-    poll(entries, 3, loop_timeout(MIN(until, tick)));
+        r = send_query(manager, &manager->units[i]);
+    entries[3] = entry_of(manager->bus);
+    until = MIN(until, loop_now() + (manager_is_current(manager) ? MANAGER_TICK_MS : RETRY_MS));
+    poll(entries, 4, loop_timeout(until));
     while (r >= 0 && manager->bus && (r = sd_bus_process(manager->bus, NULL)) > 0)
         continue;
-    if (r < 0) {
+    if (r < 0)
+        lose_connection(manager, r);
+}
+
+void manager_wait(struct manager *manager, int fd, int other_fd, uint64_t until) {
+    struct subscription *subscription = &manager->subscription;
+    struct pollfd entries[4] = {{.fd = fd, .events = POLLIN},
+                                {.fd = other_fd, .events = POLLIN},
+                                entry_of(subscription->bus)};
+
+    exchange(manager, entries, until);
+    subscription_process(subscription);
+    if (subscription->had_gap)
+        mark_outdated(manager);
+    subscription->had_gap = false;
+    if (subscription->is_active && manager_is_current(manager))
         disconnect(manager);
-        retry_later(manager, strerror(-r));
-    }
 }
 
 bool manager_is_current(const struct manager *manager) {
     for (size_t i = 0; i < manager->count; i++)
-        if (manager->units[i].is_outdated || manager->units[i].query)
+        if (manager->units[i].needed || manager->units[i].sent)
             return false;
     return true;
 }
 
 bool manager_refresh(struct manager *manager) {
+    struct pollfd entries[4] = {{.fd = -1}, {.fd = -1}, {.fd = -1}};
+
     manager->failure.code = ERROR_OK;
-    mark_outdated(manager);
+    manager_ask(manager, QUERY_ALL);
     while (!manager_is_current(manager) && !manager->failure.code)
-        manager_wait(manager, -1, -1, LOOP_NEVER);
+        exchange(manager, entries, LOOP_NEVER);
     return !manager->failure.code;
 }
+
+/* ---- calls ---- */
 
 static int log_error(sd_bus_message *reply, void *data, sd_bus_error *unused) {
     const sd_bus_error *error = sd_bus_message_get_error(reply);
@@ -256,29 +217,37 @@ static int log_error(sd_bus_message *reply, void *data, sd_bus_error *unused) {
     (void)data;
     (void)unused;
     if (error)
-        service_log(LOG_WARNING, NULL, "systemd: %s", error->message ?: error->name);
+        log_event(LOG_WARNING, "systemd: %s", error->message ?: error->name);
     return 0;
 }
 
 void manager_call(struct manager *manager, const char *method, const char *types, ...) {
     va_list arguments;
+    int r = connect_directly(manager);
 
     va_start(arguments, types);
-    if (manager->bus)
-        sd_bus_call_method_asyncv(manager->bus, NULL, MANAGER, method,
-                                  strcmp(method, "StartUnit") == 0 ? log_error : NULL, NULL, types,
-                                  arguments);
+    if (r >= 0)
+        r = sd_bus_call_method_asyncv(manager->bus, NULL, MANAGER, method,
+                                      strcmp(method, "StartUnit") == 0 ? log_error : NULL, NULL,
+                                      types, arguments);
     va_end(arguments);
+    if (r < 0)
+        lose_connection(manager, r);
     mark_outdated(manager);
 }
 
+const struct unit *manager_service(const struct manager *manager) {
+    return &manager->units[manager->count - 1];
+}
+
 void manager_init(struct manager *manager, const char *unit) {
-    *manager = (struct manager){0};
+    *manager = (struct manager){.subscription = {.filter = on_message, .data = manager}};
     add_unit(manager, unit);
 }
 
 void manager_deinit(struct manager *manager) {
     disconnect(manager);
+    subscription_close(&manager->subscription);
     for (size_t i = 0; i < manager->count; i++) {
         free(manager->units[i].name);
         free(manager->units[i].path);

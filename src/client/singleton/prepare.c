@@ -3,25 +3,18 @@
 #include <errno.h>
 #include <unistd.h>
 
+#include "client/singleton/heartbeat.h"
 #include "client/singleton/run_files.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:-_.\\@"
 
-/* The suffixes are separated and followed by spaces. */
-static bool has_suffix(const char *name, const char *suffixes) {
-    _cleanup_free_ char *suffix = xasprintf("%s ", strrchr(name, '.') ?: "none");
-
-    return strstr(suffixes, suffix) != NULL;
-}
-
 int prepare_manager(struct invocation *invocation, struct manager *manager) {
     const char *instance = invocation->arguments->positional[0];
-    _cleanup_free_ char *name = xasprintf(
-        "%s%s", instance, has_suffix(instance, ".service .timer .path .socket ") ? "" : ".service");
+    _cleanup_free_ char *name = unit_name_of_instance(instance);
 
     if (!*instance || name[strspn(name, NAME_CHARACTERS)] || strlen(name) >= UNIT_NAME_SIZE)
         return fail_usage(invocation, "\"%s\" is not the name of a unit.", instance);
-    if (has_suffix(instance, ".target .mount .automount .swap .slice .scope .device "))
+    if (unit_name_has_suffix(instance, ".target .mount .automount .swap .slice .scope .device "))
         return fail_usage(
             invocation,
             "%s cannot be stopped by a deadline. Use a service, timer, path or socket unit.",
@@ -55,6 +48,23 @@ bool singleton_is_disabled(const char *instance) {
     return *state.file && !is_enabled(&state);
 }
 
+/* At boot, only the generator keeps it from starting, and only for a singleton that is enabled. */
+static int check_enabled_unit(struct invocation *invocation, const char *name) {
+    const struct unit_state own =
+        state_of("raftkv-singleton", invocation->arguments->positional[0]);
+
+    if (*own.file && strcmp(own.file, "enabled") != 0)
+        return fail_usage(invocation,
+                          "%s is enabled, so it would start at boot without the lock. Run "
+                          "\"systemctl disable %s\".",
+                          name, name);
+    log_event(LOG_WARNING,
+              "%s is enabled. It cannot start without the lock, so each boot reports a failed "
+              "assertion, and an upgrade of its package may fail. Run \"systemctl disable %s\".",
+              name, name);
+    return 0;
+}
+
 static int check_unit(struct invocation *invocation, const struct unit *unit) {
     const struct unit_state *state = &unit->state;
     const char *name = unit->name;
@@ -68,15 +78,10 @@ static int check_unit(struct invocation *invocation, const struct unit *unit) {
         return fail_usage(
             invocation, "%s is an alias. Use the name %s, so that all machines take the same lock.",
             name, state->id);
-    if (is_enabled(state))
-        return fail_usage(invocation,
-                          "%s is enabled, so it would start at boot without the lock. Run "
-                          "\"systemctl disable %s\".",
-                          name, name);
     if (state->refuses_stop)
         return fail_usage(invocation, "%s has RefuseManualStop=yes, so it could not be stopped.",
                           name);
-    return 0;
+    return strcmp(state->file, "enabled") == 0 ? check_enabled_unit(invocation, name) : 0;
 }
 
 static int check_units(struct invocation *invocation, const struct manager *manager) {
@@ -91,13 +96,13 @@ static int check_units(struct invocation *invocation, const struct manager *mana
     if (unit->state.refuses_start)
         return fail_usage(invocation, "%s has RefuseManualStart=yes, so it cannot be started.",
                           unit->name);
-    if (strcmp(unit->state.type, "oneshot") == 0 && !unit->state.remains)
+    if (unit_is_oneshot(&unit->state) && !unit->state.remains)
         return fail_usage(
             invocation,
             "%s is a oneshot unit, which the machines would run over and over. Set "
             "RemainAfterExit=yes, or use its timer: raftkv-singleton@NAME.timer.service.",
             unit->name);
-    if (!has_suffix(manager->units[manager->count - 1].name, ".service "))
+    if (!unit_name_has_suffix(manager_service(manager)->name, ".service "))
         return fail_usage(invocation, "%s must start exactly one service.", unit->name);
     return 0;
 }
@@ -127,7 +132,7 @@ static int check_guard(struct invocation *invocation) {
     const char *instance = invocation->arguments->positional[0];
     const struct unit_state guard = state_of("raftkv-guard", instance);
 
-    if (strcmp(guard.active, "active") == 0)
+    if (unit_is(&guard, "active"))
         return 0;
     return fail_local(invocation, "raftkv-guard@%s.service is not running.", instance);
 }
@@ -144,8 +149,8 @@ int prepare_unit(struct invocation *invocation, struct manager *manager) {
     if (status == 0)
         status = refresh(invocation, manager);
     /* systemd loads an unused unit afresh, and then finds the drop-in without a reload. */
-    if (status != 0 || (manager->units[0].state.has_drop_in &&
-                        manager->units[manager->count - 1].state.has_drop_in))
+    if (status != 0 ||
+        (manager->units[0].state.has_drop_in && manager_service(manager)->state.has_drop_in))
         return status;
     manager_call(manager, "Reload", "");
     return refresh(invocation, manager);

@@ -8,6 +8,10 @@
 
 #include "base/file.h"
 
+#define KEY_VARIABLE "RAFTKV_LOCK_KEY='"
+
+enum { LOCK_TRIES = 20, LOCK_PAUSE_US = 100000 };
+
 static char *path_of(const char *unit, const char *suffix) {
     return xasprintf(RUN_DIRECTORY "/%s.%s", unit, suffix);
 }
@@ -28,11 +32,45 @@ void run_file_remove(const char *unit, const char *suffix) {
     unlink(path);
 }
 
+bool run_file_exists(const char *unit, const char *suffix) {
+    _cleanup_free_ char *path = path_of(unit, suffix);
+
+    return path_exists(path);
+}
+
 int run_files_lock(const char *unit) {
     _cleanup_free_ char *path = path_of(unit, "lock");
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 
-    return fd < 0 || flock(fd, LOCK_EX | LOCK_NB) < 0 ? -errno : 0;
+    if (fd < 0)
+        return -errno;
+    /* The generator takes it for a moment. */
+    for (int tries = 1; flock(fd, LOCK_EX | LOCK_NB) < 0; tries++) {
+        if (tries == LOCK_TRIES)
+            return -errno;
+        usleep(LOCK_PAUSE_US);
+    }
+    return 0;
+}
+
+int variables_publish(const char *unit, uint64_t token, const char *key) {
+    _cleanup_free_ char *text =
+        xasprintf("RAFTKV_LOCK_TOKEN=%" PRIu64 "\nRAFTKV_LOCK_NAME='%s'\n" KEY_VARIABLE "%s'\n",
+                  token, unit, key);
+
+    return run_file_write(unit, "env", text);
+}
+
+char *variables_load_key(const char *unit) {
+    _cleanup_free_ char *path = path_of(unit, "env");
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+    const char *key =
+        file_load(path, 0, 4096, &text) < 0 ? NULL : strstr((char *)text.data, KEY_VARIABLE);
+
+    if (!key)
+        return NULL;
+    key += strlen(KEY_VARIABLE);
+    return xasprintf("%.*s", (int)strcspn(key, "'"), key);
 }
 
 int deadlines_publish(const char *unit, struct deadlines deadlines) {

@@ -6,6 +6,7 @@
  *   UNIT.env       the unit's variables, such as the fencing token
  *   UNIT.lock      locked by the supervisor
  *
+ * raftkv-singleton-generator makes the unit of an enabled singleton require UNIT.lease as well.
  * Functions return 0 or a negative errno.
  */
 #pragma once
@@ -15,6 +16,9 @@
 
 #define RUN_DIRECTORY "/run/raftkv-singleton"
 #define DROP_IN_NAME "zz-raftkv-singleton.conf" /* late, so that no other one resets its lists */
+/* For glob(3) with GLOB_BRACE. */
+#define UNIT_DIRECTORIES \
+    "{{/etc,/run,/usr/local/lib,/usr/lib,/lib}/systemd/system,/run/systemd/generator*}"
 
 /* As loop_now(). */
 struct deadlines {
@@ -23,8 +27,13 @@ struct deadlines {
 
 int run_file_write(const char *unit, const char *suffix, const char *text);
 void run_file_remove(const char *unit, const char *suffix);
+bool run_file_exists(const char *unit, const char *suffix);
 /* Until the process exits. -EWOULDBLOCK: another process has the lock. */
 int run_files_lock(const char *unit);
+
+int variables_publish(const char *unit, uint64_t token, const char *key);
+/* Returns $RAFTKV_LOCK_KEY (malloc'd), or NULL outside a lease. */
+char *variables_load_key(const char *unit);
 
 int deadlines_publish(const char *unit, struct deadlines deadlines);
 /* Returns false if there are none. Deadlines that cannot be read count as passed. */

@@ -3,14 +3,18 @@
 
 #include <inttypes.h>
 #include <poll.h>
+#include <sys/param.h>
 #include <systemd/sd-daemon.h>
 
 #include "base/cleanup.h"
 #include "client/lock/contender.h"
 #include "client/output/text.h"
+#include "client/singleton/activity.h"
+#include "client/singleton/coverage.h"
 #include "client/singleton/fence.h"
 #include "client/singleton/heartbeat.h"
 #include "client/singleton/prepare.h"
+#include "client/singleton/processes.h"
 #include "client/transport/follow.h"
 #include "library/internal.h"
 
@@ -18,6 +22,10 @@ enum {
     READY_MS = 3000,     /* "systemctl start" waits this long for the cluster to accept or refuse */
     PAUSE_MS = 5000,     /* before a machine whose unit has ended queues again */
     SETTINGS_MS = 30000, /* for which it tries settings that have never worked */
+    REREAD_MS =
+        4000, /* after a reload, the singletons read their units between once and twice this */
+    SESSION_MS = 2000, /* after its start, for which a unit is watched closely for login sessions */
+    SESSION_LATER_MS = 10000,
 };
 
 struct singleton {
@@ -29,6 +37,12 @@ struct singleton {
 
     bool is_holding;
     struct deadlines deadlines; /* as published */
+    struct activity activity;
+    struct fence fence;
+
+    uint64_t reviewed; /* the manager's `full_answers` at the last review */
+    uint64_t find_session_at;
+    bool has_session;
 
     int signals;
     bool is_ending;
@@ -52,15 +66,47 @@ static int publish(struct singleton *s) {
 
 static void step(struct singleton *s, uint64_t until) {
     struct pollfd signals = {.fd = s->signals, .events = POLLIN};
+    uint64_t next_beat;
 
     s->heartbeat.is_ready = loop_now() >= s->ready_at;
-    heartbeat_send(&s->heartbeat, s->is_ending);
+    next_beat = heartbeat_send(&s->heartbeat, s->is_ending);
+    if (s->is_holding)
+        activity_announce(&s->activity, &s->contender);
     manager_wait(s->manager, raftkv_client_descriptor(s->contender.client),
-                 s->is_ending ? -1 : s->signals, until);
+                 s->is_ending ? -1 : s->signals, MIN(until, next_beat));
     s->is_ending |= poll(&signals, 1, 0) > 0;
     contender_process(&s->contender);
     if (s->is_holding)
         publish(s); /* after a failure, the earlier deadlines apply */
+}
+
+/* ---- what the lock does not cover ---- */
+
+static void find_session(struct singleton *s) {
+    uint64_t now = loop_now(), until = s->activity.active_at + SESSION_MS;
+
+    if (s->has_session || s->activity.active_at == 0 || now < s->find_session_at)
+        return;
+    s->find_session_at = now + (now < until ? MANAGER_TICK_MS : SESSION_LATER_MS);
+    s->has_session = processes_have_session(s->manager, s->activity.started_at, until);
+    if (s->has_session)
+        s->reviewed = 0;
+}
+
+static void review(struct singleton *s) {
+    struct manager *manager = s->manager;
+    _cleanup_free_ char *gaps = NULL;
+
+    if (manager->reloaded_at > 0 &&
+        loop_now() >= manager->reloaded_at + REREAD_MS + (uint64_t)getpid() * 97 % REREAD_MS) {
+        manager->reloaded_at = 0;
+        manager_ask(manager, QUERY_ALL);
+    }
+    if (s->reviewed == manager->full_answers)
+        return;
+    s->reviewed = manager->full_answers;
+    gaps = coverage_describe_gaps(manager, s->has_session);
+    heartbeat_set_warning(&s->heartbeat, gaps);
 }
 
 /* ---- stopping the unit ---- */
@@ -70,15 +116,20 @@ static void reset_failed(struct manager *manager) {
         manager_call(manager, "ResetFailedUnit", "s", manager->units[i].name);
 }
 
+static void begin_stop(struct singleton *s, int priority, const char *reason, const char *detail) {
+    if (s->fence.began_at == 0)
+        log_event(priority, "Stopping %s, because %s%s", s->unit, reason, detail);
+    activity_set(&s->activity, ACTIVITY_STOPPING, &s->heartbeat);
+}
+
 /* The lease is still renewed meanwhile, which moves the deadlines. */
 static void stop_unit(struct singleton *s) {
-    struct fence fence = {0};
-
     do
-        step(s, fence_step(&fence, s->manager, s->deadlines));
+        step(s, fence_step(&s->fence, s->manager, s->deadlines));
     while (!fence_is_done(s->manager));
     s->is_holding = false;
     s->deadlines = no_deadlines;
+    s->fence = (struct fence){0};
     run_file_remove(s->unit, "lease");
     run_file_remove(s->unit, "env");
 }
@@ -86,16 +137,16 @@ static void stop_unit(struct singleton *s) {
 /* Another machine may start at any moment. The client does not run until this returns. */
 static void on_lock(void *data, struct raftkv_lock *lock, int state) {
     struct singleton *s = data;
-    struct fence fence = {0};
 
-    (void)lock;
     if (state != RAFTKV_LOCK_LOST || !s->is_holding)
         return;
     s->is_holding = false;
     s->deadlines = (struct deadlines){0};
-    do
-        manager_wait(s->manager, -1, -1, fence_step(&fence, s->manager, s->deadlines));
-    while (!fence_is_done(s->manager));
+    begin_stop(s, LOG_WARNING, "its lock is lost: ", raftkv_lock_failure(lock)->message);
+    do {
+        heartbeat_send(&s->heartbeat, s->is_ending);
+        manager_wait(s->manager, -1, -1, fence_step(&s->fence, s->manager, s->deadlines));
+    } while (!fence_is_done(s->manager));
 }
 
 /* ---- standing by ---- */
@@ -130,12 +181,14 @@ static void show_standby(struct singleton *s) {
 
 /* Returns an exit status: 0 when it has the lock and the unit is dead, or is to end. */
 static int stand_by(struct singleton *s) {
+    s->manager->interest = INTEREST_RESULTS;
     while (!s->is_ending) {
         int status;
 
         if (manager_is_current(s->manager) && !fence_is_done(s->manager)) {
             heartbeat_set_status(&s->heartbeat, "standby; stopping %s, which runs without the lock",
                                  s->unit);
+            log_event(LOG_NOTICE, "Stopping %s, because it was started without the lock.", s->unit);
             stop_unit(s);
             continue;
         }
@@ -146,6 +199,7 @@ static int stand_by(struct singleton *s) {
         s->is_ending = !s->contender.had_lease && !s->contender.lease &&
                        loop_now() >= s->started_at + SETTINGS_MS;
         show_standby(s);
+        review(s);
         step(s, LOOP_NEVER);
     }
     return 0;
@@ -156,10 +210,7 @@ static int stand_by(struct singleton *s) {
 /* The guard gets the deadlines before anything can start the unit. */
 static int start_unit(struct singleton *s) {
     const struct raftkv_lock *lock = s->contender.lock;
-    _cleanup_free_ char *variables =
-        xasprintf("RAFTKV_LOCK_TOKEN=%" PRIu64 "\nRAFTKV_LOCK_NAME='%s'\nRAFTKV_LOCK_KEY='%s'\n",
-                  raftkv_lock_token(lock), s->unit, lock_key(lock));
-    int r = run_file_write(s->unit, "env", variables);
+    int r = variables_publish(s->unit, raftkv_lock_token(lock), lock_key(lock));
 
     if (r == 0)
         r = publish(s);
@@ -168,44 +219,81 @@ static int start_unit(struct singleton *s) {
                           strerror(-r));
     s->is_holding = true;
     s->ready_at = 0;
+    s->has_session = false;
+    s->find_session_at = 0;
+    s->manager->interest = INTEREST_ALL;
+    log_event(LOG_NOTICE,
+              "Starting %s, because this machine has acquired its lock, with the token %" PRIu64
+              ".",
+              s->unit, raftkv_lock_token(lock));
     run_file_remove(s->unit, "standby");
     reset_failed(s->manager); /* and with it the start limit */
     manager_call(s->manager, "StartUnit", "ss", s->unit, "replace");
     return 0;
 }
 
-/* Returns when the unit is dead again. It logs only then, because the journal may block. */
-static void hold(struct singleton *s) {
-    const struct unit *unit = &s->manager->units[0];
-    const char *loss = NULL, *outcome = NULL;
+/* Returns when the unit has to stop. If it has ended by itself, returns how. */
+static const char *watch_unit(struct singleton *s) {
+    const struct unit_state *unit = &s->manager->units[0].state;
 
-    heartbeat_set_status(&s->heartbeat, "starting here");
-    while (!s->is_ending && !loss && !outcome) {
+    for (;;) {
         step(s, contender_time(&s->contender, LEASE_STOP));
-        loss = contender_find_loss(&s->contender);
-        if (loss || !manager_is_current(s->manager))
+        if (s->is_ending || contender_find_loss(&s->contender))
+            return NULL;
+        if (!manager_is_current(s->manager))
             continue;
         if (unit_has_ended(unit))
-            outcome = strcmp(unit->state.active, "failed") == 0 ? "failed" : "stopped";
-        else if (strcmp(unit->state.active, "active") == 0)
-            heartbeat_set_status(&s->heartbeat, "active here");
+            return unit_is(unit, "failed") ? "failed" : "stopped";
+        activity_observe(&s->activity, s->manager, &s->heartbeat);
+        find_session(s);
+        review(s);
     }
-    heartbeat_set_status(&s->heartbeat, "stopping here");
-    stop_unit(s);
+}
+
+static void log_outcome(const struct singleton *s, const char *outcome) {
+    const struct unit_state *unit = &s->manager->units[0].state;
+
+    log_event(LOG_WARNING, "%s has %s, so the next machine takes over.", s->unit, outcome);
+    if (unit_is(unit, "failed"))
+        log_event(LOG_WARNING, "Its result is \"%s\"; see \"journalctl --unit=%s\".", unit->result,
+                  s->unit);
+    else if (s->activity.state == ACTIVITY_STARTING)
+        log_event(LOG_WARNING,
+                  "It did not become active. A dependency or a condition may have failed.");
+}
+
+/* Returns when the unit is dead again. */
+static void hold(struct singleton *s) {
+    const char *loss, *outcome;
+
+    activity_begin(&s->activity, &s->heartbeat);
+    outcome = watch_unit(s);
+    loss = contender_find_loss(&s->contender);
     if (outcome) {
-        service_log(LOG_WARNING, NULL, "%s has %s, so the next machine takes over.", s->unit,
-                    outcome);
+        log_outcome(s, outcome);
+        activity_set(&s->activity, ACTIVITY_STOPPING, &s->heartbeat);
+    } else if (loss) {
+        begin_stop(s, LOG_WARNING, "its lock is lost: ", loss);
+    } else {
+        begin_stop(s, LOG_NOTICE, "its singleton is being stopped.", "");
+    }
+    stop_unit(s);
+    activity_end(&s->activity);
+    if (outcome) {
         heartbeat_set_status(&s->heartbeat, "standby; %s has %s here", s->unit, outcome);
         s->contender.rejoin_at = loop_now() + PAUSE_MS;
     } else if (loss) {
-        service_log(LOG_WARNING, NULL, "Stopped %s, because its lock is lost: %s", s->unit, loss);
-        reset_failed(s->manager); /* it is not the unit's fault that it was killed */
+        log_event(LOG_WARNING, "Stopped %s, because its lock is lost: %s", s->unit, loss);
+        if (unit_is(&manager_service(s->manager)->state, "failed"))
+            reset_failed(s->manager); /* it is not the unit's fault that it was killed */
+    } else {
+        log_event(LOG_NOTICE, "Stopped %s.", s->unit);
     }
 }
 
 static int supervise(struct singleton *s) {
-    /* An earlier supervisor was killed while it held the lock. */
     if (deadlines_load(s->unit, &s->deadlines)) {
+        begin_stop(s, LOG_WARNING, "its singleton was killed while it held the lock.", "");
         stop_unit(s);
         reset_failed(s->manager);
     }
@@ -254,15 +342,27 @@ static int run_prepared(struct invocation *invocation, struct manager *manager) 
     return status;
 }
 
-int run_singleton(struct invocation *invocation, const struct arguments *arguments) {
+static int run_supervisor(struct invocation *invocation) {
     _cleanup_(manager_deinit) struct manager manager = {0};
     int status = prepare_manager(invocation, &manager);
 
-    (void)arguments;
     if (status == 0)
         status = prepare_unit(invocation, &manager);
     if (status == 0)
         status = run_prepared(invocation, &manager);
     sd_notifyf(false, "STATUS=%s", invocation->failure.message ?: "");
     return status;
+}
+
+int run_singleton(struct invocation *invocation, const struct arguments *arguments) {
+    const char *unusable = arguments->given[OPTION_BUS] ? "bus" : arguments->json ? "output" : NULL;
+
+    if (arguments->positional_count == 0 && (arguments->guard || arguments->given[OPTION_TTL]))
+        return fail_usage(invocation, "--%s requires a UNIT.", arguments->guard ? "guard" : "ttl");
+    if (arguments->positional_count == 0)
+        return overview_print(invocation);
+    if (unusable || arguments->given[OPTION_NODE])
+        return fail_usage(invocation, "--%s cannot be used with \"singleton\" and a UNIT.",
+                          unusable ?: "node");
+    return arguments->guard ? guard_run(invocation) : run_supervisor(invocation);
 }

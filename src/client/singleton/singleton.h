@@ -11,5 +11,8 @@
 
 #include "client/core/invocation.h"
 
+/* The supervisor, the guard or the overview, as the arguments say. */
 int run_singleton(struct invocation *invocation, const struct arguments *arguments);
-int run_singleton_guard(struct invocation *invocation, const struct arguments *arguments);
+
+int guard_run(struct invocation *invocation);
+int overview_print(struct invocation *invocation);

@@ -11,7 +11,7 @@ LOCAL = {"backup-etcd", "certificate", "check", "help"}  # they ask no raftkv no
 # test_admin_requests.py and test_watch_command.py have them, over each door, and test_locks.py those that work over TCP only.
 ELSEWHERE = {"accept", "reject", "watch", "lock", "elect"}
 ELSEWHERE |= {"metrics", "clients"}  # test_metrics.py
-ELSEWHERE |= {"singleton"}  # tests/system/test_singleton.py
+ELSEWHERE |= {"singleton"}  # test_lock_reports.py
 ELSEWHERE |= {"recover"}  # test_emergencies.py
 ELSEWHERE |= {"archive"}  # test_archiver.py
 ELSEWHERE |= {"init", "join", "leave", "invite", "invitation"}  # test_setup.py, test_leave.py

@@ -1,0 +1,74 @@
+"""What raftkvctl says about the locks of others: the overview of singletons, and the warning of revert."""
+
+import json
+import re
+import shlex
+
+import pytest
+
+from lib.cluster import RAFTKVCTL, run
+
+
+@pytest.fixture
+def cluster(make_cluster):
+    return make_cluster(1)
+
+
+def ctl(cluster, *words):
+    result = run(RAFTKVCTL, f"--endpoints={cluster.leader().client_address}", *words)
+    assert result.returncode == 0, result.stderr
+    return result
+
+
+def queue(cluster, places):
+    """Later places get lower leases, so that the order of the keys is not that of the queue."""
+    with cluster.leader().client() as client:
+        for number, (key, value) in enumerate(places):
+            lease = 9000 - number
+            client.call("grant_lease", ttl_ms=3600000, lease=lease)
+            client.put(key.format(lease).encode(), value, lease=lease)
+
+
+def test_the_overview_lists_singletons_and_no_other_locks(cluster):
+    assert json.loads(ctl(cluster, "--output=json", "singleton").stdout) == {"singletons": []}
+    queue(cluster, [
+        ("locks/web.service/{}", b"b 1 web.service"), ("locks/web.service/{}", b"c 1 web.service"),
+        ("locks/web.service/{}", b"x 1 sleep"), ("locks/web.service/{}", b"a 1 web.service"),
+        ("locks/job.timer/{}", b"\x1b\xff 1 job.timer restarting"),
+        ("locks/held.service/{}", b""), ("locks/held.service/{}", b"a 1 held.service"),
+        ("locks/other.service/{}", b"a 1 sleep"), ("locks/sleep/{}", b"a 1 sleep"), ("locks/{}", b""),
+    ])  # fmt: skip
+    with cluster.leader().client() as client:
+        for number in range(3):  # more than one page
+            client.put(b"locks/large/%d" % number, b"x" * 3_000_000)
+    table = ctl(cluster, "singleton").stdout
+    assert [line.split() for line in table.splitlines()] == [
+        ["UNIT", "STATE", "HOST", "STANDBY"],
+        ["held.service", "blocked", "-", "a"],
+        ["job.timer", "restarting", r"\x1b\xff", "-"],
+        ["web.service", "active", "b", "c", "a"],
+    ]
+    bus = [f"--bus={cluster.bus.address}", f"--node={cluster.leader().name}"]
+    assert run(RAFTKVCTL, *bus, "singleton").stdout == table
+    web = json.loads(ctl(cluster, "--output=json", "singleton").stdout)["singletons"][-1]
+    assert web.pop("token") > 0
+    assert web == {"unit": "web.service", "state": "active", "host": "b", "standby": ["c", "a"]}
+    for words in ["--guard"], ["--ttl=5"], ["--output=json", "web"]:
+        result = run(RAFTKVCTL, "singleton", *words)
+        assert result.returncode == 2 and words[0].split("=")[0] in result.stderr
+
+
+def test_revert_names_the_locks_that_it_would_break_and_how_to_spare_them(cluster):
+    point = json.loads(ctl(cluster, "--output=json", "put", "app/colour", "blue").stdout)["revision"]
+    locks = ["elections/primary/{}", "locks/a/{}", "locks/a/{}", "locks/b/{}", "m[u]tex/{:x}", "own/name/{}"]
+    queue(cluster, [(key, b"") for key in [*locks, "services/web"]])
+    ctl(cluster, "put", "locks/notes/text", "has no lease")
+    revert = ["revert", "--match=*", f"--to={point}"]
+    warning = ctl(cluster, *revert, "--dry-run").stderr
+    assert re.findall("^  (.*)", warning, re.M) == sorted({key.rpartition("/")[0] for key in locks})
+
+    options = shlex.split(warning.partition("To leave them out, add")[2])
+    spared = ctl(cluster, *revert, "--yes", *options)
+    assert len(options) == 4 and "reverted 1 key" in spared.stdout and "warning" not in spared.stderr
+    assert warning in ctl(cluster, *revert, "--yes").stderr
+    assert ctl(cluster, "list", "--keys-only").stdout == "app/colour\n"
