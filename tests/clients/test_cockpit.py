@@ -256,6 +256,21 @@ def test_locks_and_leases_show_their_holders_and_exact_ids(page, client):
     page.lists("Locks and elections", "Holder", ["web2", f"mutex/{etcd:x}"])
 
 
+def test_singletons_show_where_they_run_and_who_stands_by(page, client):
+    values = ["b 1 web.service", "c 1 web.service", "a 1 web.service", "a 2 job.timer restarting", "a 3 true"]
+    leases = range(905, 900, -1)
+    for lease, value in zip(leases, values):
+        client.call("grant_lease", ttl_ms=3600000, lease=lease)
+        client.put(f"locks/{value.split()[2]}/{lease}".encode(), value.encode(), lease=lease)
+    page.click("Locks and leases")
+    page.lists("Singletons", "Unit", ["job.timer", "web.service"])
+    page.lists("Singletons", "State", ["restarting", "active"])
+    page.lists("Singletons", "Host", ["a", "b"])
+    page.shows("c, a")
+    for lease in leases:
+        client.call("revoke_lease", lease=lease)
+
+
 def test_permissions_follow_administrative_access(page, client):
     client.put(b"secret", b"hidden")
     page.go("key", key="secret")

@@ -1,7 +1,8 @@
-// Locks and elections with their holders, and the list of leases.
+// Singletons, locks and elections with their holders, and the list of leases.
 
 import { fromEscaped, toEscaped } from "../model/bytes.js";
 import { listLeases, listLocks, lockPrefixes } from "../model/leases.js";
+import { listEnabled, listSingletons } from "../model/singletons.js";
 import { h } from "../ui/dom.js";
 import { NONE, count, duration, keyLink, leaseLink, link, prefixLink, preview } from "../ui/format.js";
 import { card, pager, prefixForm, table } from "../ui/widgets.js";
@@ -14,17 +15,30 @@ export async function load({ node, status }, options, previous) {
         ? await listLeases(node, BigInt(options.from || 0), previous ? previous.leases : [])
         : { leases: [] };
     const prefixes = options.prefix ? [fromEscaped(options.prefix)] : lockPrefixes(page.leases);
+    const enabled = previous ? previous.enabled : await listEnabled();
+    const singletons = await listSingletons(node, enabled).catch(error => {
+        if (!error.denied)
+            throw error;
+        return [];
+    });
 
-    return { ...page, ...await listLocks(node, prefixes) };
+    return { ...page, enabled, singletons, ...await listLocks(node, prefixes) };
 }
 
 // etcd's locks have no value, so only the key identifies their holder.
 const holderLink = ({ key, value }) => value ? link(preview(value), "key", { key: toEscaped(key) }) : keyLink(key);
 
-export function render({ status }, { locks, incomplete, leases, next }, options) {
+export function render({ status }, { singletons, locks, incomplete, leases, next }, options) {
     const holders = new Map(locks.map(({ holder }) => [holder.lease, holder]));
 
     return [
+        singletons.length > 0 && card("Singletons", null,
+            table(singletons, ({ unit }) => unit, {
+                Unit: ({ unit }) => prefixLink(`locks/${unit}/`, unit),
+                State: ({ state }) => toEscaped(state),
+                Host: ({ host }) => host ? toEscaped(host) : NONE,
+                Standby: ({ standby }) => toEscaped(standby.join(", ")) || NONE,
+            })),
         card("Locks and elections", prefixForm("locks", options.prefix),
             table(locks, lock => lock.name, {
                 Name: lock => prefixLink(lock.name, lock.name.slice(0, -1)),
