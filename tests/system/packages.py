@@ -17,7 +17,7 @@ class Packages:
         """apt finds the dependencies in its cache."""
         for file in self.files:
             host.copy_in(file, f"/tmp/{file.name}")
-        host.run("apt-get", "-y", "install", *(f"/tmp/{file.name}" for file in self.files))
+        host.run("apt-get", "-y", "--allow-downgrades", "install", *(f"/tmp/{file.name}" for file in self.files))
 
 
 def in_directory(directory):

@@ -445,8 +445,6 @@ def test_the_example_unit_works_unchanged_on_each_machine(machines):
     unit.check()
 
 
-
-
 @pytest.mark.long
 def test_a_shutdown_gives_a_slow_stop_its_time(machines):
     host = machines[0]

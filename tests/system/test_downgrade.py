@@ -1,0 +1,86 @@
+"""A cluster from the latest release goes up, down and up again by installing packages, while it is in use."""
+
+import json
+
+import pytest
+
+from application import SHOP, Load
+from hosts import Host, wait_until
+from lib.releases import LATEST, build_release
+from packages import in_directory
+from singletons import UNITS, Singleton, each, form_cluster
+
+TTL = 30  # seconds; no restart of a node takes that long
+
+
+@pytest.fixture
+def machines(work, root, bare_hosts):
+    hosts = [Host(work, root, number) for number in range(75, 79)]
+    for host in hosts:
+        host.boot()
+        host.write(f"{UNITS}/raftkv-singleton@.service.d/test.conf", f"[Service]\nEnvironment=TTL={TTL}\n")
+    yield hosts
+    for host in hosts:
+        print(host.journal("--lines=60", "--output=short-precise"))
+        host.scrap()
+
+
+def change_release(unit, packages):
+    """The unit stays where it is. Its singleton is then restarted, and meets the other release."""
+    version = packages.files[0].name.split("_")[1]
+    for host in unit.hosts:
+        active, run = unit.settled(), unit.running()
+        packages.install(host)
+        wait_until("the cluster is healthy", lambda: host.run("raftkvctl", "health", "--strict"))
+        assert unit.running().token == run.token
+        if host != active:
+            assert "Assertion failed" in host.fails("systemctl", "start", unit.unit).output
+        for restarted in dict.fromkeys([active, host]):
+            restarted.run("systemctl", "restart", unit.supervisor)
+            assert unit.running(after=run)
+    members = json.loads(host.run("raftkvctl", "--output=json", "status"))["members"]
+    assert [member["version"] for member in members] == [version] * 3
+
+
+def rotate(host):
+    before = host.run("cat", "/etc/raftkv/authority/ca.crt")
+    host.run("raftkvctl", "certificate", "rotate", "--yes", limit=300)
+    assert host.run("cat", "/etc/raftkv/authority/ca.crt") != before
+
+
+@pytest.mark.long
+def test_an_upgrade_is_undone_and_repeated_under_writes_with_a_lock_and_a_singleton(machines, packages):
+    *members, web = machines
+    first, released = members[0], in_directory(build_release(LATEST, "packages"))
+    each(released.install, machines)
+    form_cluster(members)
+    first.run("raftkvctl", "role", "set", "shop", "read-write:app/", "read-write:locks/job/")
+    token = first.run("raftkvctl", "invite", "--user=shop", "--role=shop")
+    web.run("install", "-d", "-o", "www-data", "-g", "www-data", "-m", "700", SHOP)
+    web.run("raftkvctl", "join", f"--directory={SHOP}", "-", input=token)
+    web.run("systemd-run", "--unit=job", "--uid=www-data", "raftkvctl", f"--config={SHOP}/client.conf",
+            "lock", f"--ttl={TTL}", "job", "--", "sleep", "infinity")  # fmt: skip
+    holder = wait_until("it is locked", lambda: first.run("raftkvctl", "list", "--keys-only", "locks/job/"))
+    unit = Singleton(members, "report")
+    unit.install(f"ExecStart={unit.program}")
+    each(lambda host: host.run("systemctl", "enable", "--now", unit.supervisor), members)
+
+    with Load(web) as load:
+        change_release(unit, packages)
+        rotate(first)
+        first.run("raftkvctl", "backup", "/root/new.backup")
+        change_release(unit, released)
+        first.run("raftkvctl", "check", "/root/new.backup")
+        # A release before 0.5.0 lacks this unit, and leaves it active without a socket.
+        socket = first.show("raftkv-rotate.socket", "FragmentPath")
+        first.run("sh", "-c", f"rm {socket}; systemctl daemon-reload")
+        change_release(unit, packages)
+        rotate(first)
+
+    assert load.written > 0 and not load.failures
+    count = json.loads(first.run("raftkvctl", "--output=json", "list", "app/count"))["items"][0]
+    assert int(count["value"]) == load.written <= count["version"]
+    assert first.run("raftkvctl", "list", "--keys-only", "locks/job/") == holder
+    assert web.show("job", "ActiveState") == "active"
+    first.run("raftkvctl", "verify")
+    unit.check()
