@@ -1,7 +1,9 @@
-// Singletons, as "raftkvctl singleton" lists them. Each machine has a key locks/UNIT/LEASE with the value "HOST PID UNIT [STATE]".
+// Singletons, as "raftkvctl singleton" lists them.
+// Each machine has a key locks/UNIT/LEASE with the value "HOST PID UNIT [STATE]".
 
 import { ROWS, addValues } from "./browse.js";
 
+const LINKS = "/etc/systemd/system/*.wants/raftkv-singleton@?*.service";
 const PAGE = 500;
 const PAGES = 4;
 const SUFFIX = /\.(service|timer|path|socket)$/;
@@ -10,10 +12,10 @@ const unitOf = ({ key }) => (key.match(/^locks\/([^/]+)\/[^/]*$/) || ["", ""])[1
 
 // The cluster has no trace of a singleton that is stopped on all machines.
 export async function listEnabled() {
-    const links = await cockpit.script("ls -d /etc/systemd/system/*.wants/raftkv-singleton@?*.service", [], { err: "ignore" })
-        .catch(() => "");
+    const links = await cockpit.script(`ls -d ${LINKS}`, [], { err: "ignore" }).catch(() => "");
 
-    return [...links.matchAll(/\/raftkv-singleton@(.+)\.service$/gm)].map(([, name]) => SUFFIX.test(name) ? name : `${name}.service`);
+    return [...links.matchAll(/\/raftkv-singleton@(.+)\.service$/gm)]
+        .map(([, name]) => SUFFIX.test(name) ? name : `${name}.service`);
 }
 
 async function readQueues(node) {
@@ -41,7 +43,8 @@ function placeOf(item) {
 export async function listSingletons(node, enabled) {
     const { items, more } = await readQueues(node);
     const places = items.map(placeOf);
-    const units = new Set([...more ? [] : enabled, ...places.filter(place => place.isSingleton).map(place => place.unit)]);
+    const queued = places.filter(place => place.isSingleton).map(place => place.unit);
+    const units = new Set(more ? queued : [...enabled, ...queued]);
 
     return [...units].sort().map(unit => {
         const [holder = { unit, state: "stopped" }, ...others] = places.filter(place => place.unit === unit);

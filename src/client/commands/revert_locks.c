@@ -47,12 +47,16 @@ static void print_exclusion(struct bytes folder) {
     _cleanup_free_ char *word = NULL;
 
     for (size_t i = 0; i < folder.size; i++)
-        if (strchr("*[\\", folder.data[i])) /* also NUL */
+        if (strchr("'*[\\", folder.data[i])) /* also NUL */
             buffer_append_text(&pattern, "?");
         else
             buffer_append(&pattern, &folder.data[i], 1);
     buffer_append_text(&pattern, "/*");
-    word = text_shell_word(pattern.data, pattern.size);
+    /* A shell that lacks $'...' would take that for another pattern, which excludes nothing. */
+    if (text_is_printable(pattern.data, pattern.size, false))
+        word = xasprintf("'%.*s'", (int)pattern.size, (const char *)pattern.data);
+    else
+        word = text_shell_word(pattern.data, pattern.size);
     fprintf(stderr, " --exclude=%s", word);
 }
 
