@@ -162,7 +162,8 @@ _/etc/raftkv/NAME/tls.crt_, _tls.key_, _ca.crt_, _ca.crl_
 
 _/var/lib/raftkv/NAME_
 	The default data directory; see _DataDirectory_=. Never copy it to another node. A member that is restored from a
-	disk image catches up or is repaired. If a majority is restored, the writes after the images may be lost.
+	disk image catches up or is repaired. If a majority is restored, the writes after the images may be lost, unless a
+	voter that has them is running.
 
 _/var/lib/raftkv/NAME/damaged_
 	The files that the last repair has set aside; see _Repair_=. They are only for analysis, and may be deleted.
@@ -236,10 +237,10 @@ _9f6497e3582d4cb5b6be6af895aa1720_
 	This node and another member have different writes under one revision. RAFTKV_TERM, RAFTKV_MEMBER.
 
 _ece418d5791147c4aec00fc01a8eb445_
-	A member has an older data directory, and a voter that may have newer writes does not answer. RAFTKV_TERM, RAFTKV_MEMBER.
+	This node waits for a member that may have newer writes, or has a later member list. RAFTKV_TERM, RAFTKV_MEMBER.
 
 _39dca9dd4bdd4f969ebc06476a650ca1_
-	A member with an older data directory is admitted, because too few voters have a current one. RAFTKV_TERM, RAFTKV_MEMBER.
+	A member that has forgotten entries is admitted, and catches up without a repair. RAFTKV_TERM, RAFTKV_MEMBER.
 
 _8545f91c7d0f4acdb5af74442c3c4012_
 	The data directory is an outdated copy, and the node stops. RAFTKV_TERM, RAFTKV_MEMBER, RAFTKV_PEER.

@@ -28,6 +28,7 @@ const struct data_file data_files[] = {
     {"ballast", .flags = DISTINCTIVE},
     {"configured", .flags = EARLY},
     {"damaged", .flags = 0},
+    {"diverged", .flags = 0},
     {DATA_FILE_FORMER, .flags = EARLY},
     {"initial", .flags = EARLY | WRITABLE},
     {"last-backup", .flags = 0},

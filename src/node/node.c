@@ -92,11 +92,13 @@ static const struct node_part parts[] = {
     {restored_tick, NULL, restored_deadline, NULL, NULL},
     {announce_tick, NULL, announce_deadline, NULL, NULL},
     {relocation_tick, relocation_flush, relocation_deadline, NULL, NULL},
+    {witnesses_tick, NULL, NULL, NULL, NULL},
     {rollback_tick, NULL, rollback_deadline, NULL, NULL},
     {copies_tick, NULL, copies_deadline, NULL, NULL},
     {other_cluster_tick, NULL, other_cluster_deadline, NULL, NULL},
     {last_backup_tick, NULL, last_backup_deadline, NULL, NULL},
     {repair_tick, NULL, repair_deadline, NULL, NULL},
+    {lost_writes_tick, NULL, NULL, lost_writes_busy, NULL},
     {NULL, stop_advance, stop_deadline, NULL, NULL},
 };
 

@@ -14,7 +14,7 @@ enum { APPEND_TERMS_MAX = 32 }; /* keeps the heartbeats small while a follower c
 
 /* ---- the member's own lineage ---- */
 
-static const struct lineage *own_lineage(struct member *member) {
+const struct lineage *divergence_own(struct member *member) {
     struct lineage *own = &member->divergence.own;
     uint64_t known = MAX(member->commit_index, member->applied_index);
 
@@ -71,7 +71,7 @@ void divergence_add_entry(struct member *member, const struct log_entry *entry) 
 }
 
 static struct bytes encode(struct member *member, struct lineage_part part) {
-    lineage_encode(own_lineage(member), part, &member->divergence.encoded);
+    lineage_encode(divergence_own(member), part, &member->divergence.encoded);
     return buffer_bytes(&member->divergence.encoded);
 }
 
@@ -136,7 +136,7 @@ static void log_contradiction(struct member *member, uint64_t from, uint64_t ind
     member_event(&event, member, name);
     complain(&member->divergence.complaints, member_now(member), &event,
              "This node and %s have different writes at revision %" PRIu64
-             ", because disks were restored from images. The data of the majority will be kept.",
+             ", because disks were restored from images.",
              name[0] ? name : "another member", index);
 }
 
@@ -189,7 +189,7 @@ enum guard_verdict divergence_check(struct member *member, uint64_t from,
         *ret_reason = "its lineage is invalid";
         return GUARD_CLOSE;
     }
-    fork = lineage_compare(own_lineage(member), &divergence->other);
+    fork = lineage_compare(divergence_own(member), &divergence->other);
     is_deposed = term != 0 && term < member->raft.current_term;
     if (!fork.contradicts && (fork.index > divergence->own.committed || is_deposed))
         return GUARD_PASS;
@@ -199,4 +199,41 @@ enum guard_verdict divergence_check(struct member *member, uint64_t from,
         note_other_leader(member, from, fork.contradicts);
     *ret_reason = "its log has diverged from this node's";
     return GUARD_DROP;
+}
+
+/* ---- members that have forgotten ---- */
+
+void member_require_log(struct member *member, struct log_position position) {
+    member->divergence.required = position;
+}
+
+/* If the member's own log is new enough, libraft refuses the older candidates itself. */
+bool divergence_withholds_vote(struct member *member, const struct raft_message *message) {
+    const struct log_position required = member->divergence.required;
+    const struct raft_request_vote *request = &message->request_vote;
+
+    if (required.index == 0 || !member_log_is_before(member, required))
+        return false;
+    if (message->type == RAFT_REQUEST_VOTE)
+        return log_position_is_before(
+            (struct log_position){request->last_log_term, request->last_log_index}, required);
+    return message->type == RAFT_REQUEST_VOTE_RESULT && message->request_vote_result.vote_granted;
+}
+
+void member_supersede(struct member *member) {
+    member->divergence.superseded = member->held = member->abstains = true;
+    if (libraft_followed_leader(&member->raft) != 0)
+        libraft_forget_leader(&member->raft);
+    member_changed(member);
+}
+
+void divergence_log_forgotten(struct member *member, uint64_t id) {
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_ROLLBACK_ACCEPTED);
+    const char *name = configuration_name_of(&member->committed, id);
+
+    member_event(&event, member, name);
+    journal_with(LOG_WARNING, event.fields,
+                 "Member %s lacks entries that it has acknowledged, and gets them again. If its "
+                 "machine was reverted to a snapshot with memory, note that this can lose writes.",
+                 name);
 }

@@ -74,24 +74,31 @@ void member_note_restart(struct member *member, uint64_t id) {
 
 /*
  * When a fast link turns slow, TCP's window is still large, and the leader's heartbeats wait in the
- * kernel behind a large value. The arriving bytes then stand in for them. This heartbeat says
- * nothing about the log, and the reply keeps the leader from stepping down. Reads do not depend on
- * heartbeats. The kernel of a leader that has died goes on sending, but closes the other link.
+ * kernel behind a large value. The arriving bytes show that the leader is alive, but not in which
+ * term, so they only restart timers. The kernel of a leader that has died goes on sending, but
+ * closes the other link.
  */
 void member_receive_part(struct member *member, uint64_t from) {
-    Raftkv__V1__AppendEntries heartbeat = RAFTKV__V1__APPEND_ENTRIES__INIT;
-    const struct leader_log known = member->leader_log;
-    const char *reason;
-
-    if (libraft_followed_leader(&member->raft) != from || member->expelled ||
+    if (libraft_followed_leader(&member->raft) != from || member->expelled || member->failed ||
         DEFECT(PARTS_OF_MESSAGES_IGNORED) ||
         member_now(member) < member->leader_heard + member->heartbeat * 3 / 2 ||
         !member->host->linked(member->host, from))
         return;
-    heartbeat.term = member->raft.current_term;
-    (void)member_receive(member, from, PEER_MESSAGE_OF(APPEND_ENTRIES, append_entries, &heartbeat),
-                         &reason);
-    member->leader_log = known;
+    if (DEFECT(HEARTBEAT_MADE_UP)) {
+        Raftkv__V1__AppendEntries made_up = RAFTKV__V1__APPEND_ENTRIES__INIT;
+
+        made_up.term = member->raft.current_term;
+        (void)member_receive(member, from,
+                             PEER_MESSAGE_OF(APPEND_ENTRIES, append_entries, &made_up),
+                             &(const char *){NULL});
+        return;
+    }
+    /* Hazard L32: after a vote, libraft still names the leader of the term before. */
+    if (member->guard.leader_term != member->raft.current_term)
+        return;
+    member->leader_heard = member_now(member);
+    libraft_restart_election_timer(&member->raft, member->leader_heard);
+    send_sign_of_life(member, from);
 }
 
 uint64_t failover_timeout(const struct member *member) {

@@ -50,3 +50,10 @@ void lag_note_commit(struct member *member, uint64_t leader_commit) {
     if (lagging != lag->lagging)
         set_lagging(member, lagging);
 }
+
+void lag_note_end(struct member *member, uint64_t last_index) {
+    struct lag *lag = &member->lag;
+
+    while (lag->count > 0 && lag->samples[lag->count - 1].index > last_index)
+        lag->count--;
+}

@@ -7,6 +7,7 @@
 
 #include <raft.h>
 
+#include "base/check.h"
 #include "base/memory.h"
 
 /* With any tracer, every step formats text. */
@@ -113,6 +114,11 @@ static inline void libraft_restore_election_timer(struct raft *raft) {
         raft->follower_state.randomized_election_timeout = raft->election_timeout * 3 / 2;
 }
 
+static inline void libraft_restart_election_timer(struct raft *raft, raft_time now) {
+    libraft_restore_election_timer(raft);
+    raft->election_timer_start = now;
+}
+
 /* These two are for a candidate only. */
 static inline bool libraft_in_pre_vote(const struct raft *raft) {
     return raft->candidate_state.in_pre_vote;
@@ -146,4 +152,22 @@ static inline void libraft_expire_leadership(struct raft *raft, raft_time now) {
  */
 static inline int libraft_rebuild_progress(struct raft *raft, raft_id unused) {
     return raft_configuration_add(&raft->configuration, unused, "unused", RAFT_SPARE);
+}
+
+/* Makes the leader search a follower's log anew. raft.h does not define struct raft_progress. */
+static inline void libraft_forget_match(struct raft *raft, raft_id id) {
+    enum { PROBING = 0 };
+    struct {
+        unsigned short state, unchanged[3];
+        raft_index next, match;
+        unsigned long long also_unchanged[4];
+    } *progress = (void *)raft->leader_state.progress;
+    raft_index match;
+
+    check(raft_match_index(raft, id, &match) == 0);
+    progress += libraft_find_server(raft, id) - raft->configuration.servers;
+    check(progress->match == match);
+    progress->state = PROBING;
+    progress->next = libraft_last_index(raft) + 1;
+    progress->match = 0;
 }

@@ -227,15 +227,30 @@ void member_note_access(struct member *member, uint64_t revision) {
 
 /* Heartbeats overtake entries, so a later message may have a lower index. */
 static void note_leader(struct member *member, const Raftkv__V1__AppendEntries *append) {
+    const struct lineage *lineage = &member->divergence.other;
+    uint64_t term_id = lineage->count > 0 ? lineage->spans[lineage->count - 1].id : 0;
+    bool is_new = append->term > member->leader_log.term || term_id != member->leader_log.term_id;
+
+    if (is_new && append->leader_last_index != 0)
+        lag_note_end(member, append->leader_last_index);
     member_note_access(member, append->access_revision);
     lag_note_commit(member, append->leader_commit);
     member->leader_log.reported_at = member_now(member);
     member->leader_log.commit_index = append->leader_commit;
-    if (append->term > member->leader_log.term ||
-        append->leader_last_index > member->leader_log.index) {
+    if (is_new || append->leader_last_index > member->leader_log.index) {
+        member->leader_log.term_id = term_id;
         member->leader_log.term = append->term;
         member->leader_log.index = append->leader_last_index;
     }
+}
+
+/* After a restore of disk images, a term can get a second leader. The lineage protects the entries
+ * of the first, so the guard need not remember it for ever. */
+static void expire_guarded_leader(struct member *member) {
+    enum { SILENT_TIMEOUTS = 10 };
+
+    if (member_now(member) - member->leader_heard > SILENT_TIMEOUTS * member->election_timeout)
+        member->guard.leader_term = 0;
 }
 
 int member_receive(struct member *member, uint64_t from, const Raftkv__V1__PeerMessage *peer,
@@ -244,7 +259,7 @@ int member_receive(struct member *member, uint64_t from, const Raftkv__V1__PeerM
     enum guard_verdict verdict;
     int result;
 
-    if (member->failed)
+    if (member->failed || member->divergence.superseded)
         return 0;
     verdict = divergence_check(member, from, peer, ret_reason);
     if (verdict != GUARD_PASS) {
@@ -269,12 +284,16 @@ int member_receive(struct member *member, uint64_t from, const Raftkv__V1__PeerM
     if (result < 0)
         return result;
     settle_change(member, &message);
+    if (message.type == RAFT_APPEND_ENTRIES_RESULT)
+        send_check_match(member, from, &message.append_entries_result);
     member->guard.applied_index = member->applied_index;
     member->guard.lacks_state = repairing_lacks_state(member, member->id);
     verdict = guard_receive(&member->guard, &member->raft, &message, ret_reason);
     if (verdict != GUARD_PASS) {
         say_dropped(member, from, *ret_reason);
         codec_free(&message);
+        if (verdict == GUARD_CLOSE)
+            expire_guarded_leader(member);
         return verdict == GUARD_CLOSE ? -EBADMSG : 0;
     }
     if (message.type == RAFT_APPEND_ENTRIES) {
@@ -282,7 +301,7 @@ int member_receive(struct member *member, uint64_t from, const Raftkv__V1__PeerM
         if (message.append_entries.term >= member->raft.current_term)
             note_leader(member, peer->append_entries);
     } else if (member->expelled || stays_out_of(member, &message) ||
-               failover_ignores(member, &message)) {
+               failover_ignores(member, &message) || divergence_withholds_vote(member, &message)) {
         codec_free(&message);
         return 0;
     }
@@ -387,7 +406,7 @@ void member_loaded(struct member *member, uint64_t cookie, uint64_t first_index,
 /* ---- what others decide ---- */
 
 void member_hold(struct member *member, bool held) {
-    member->held = held;
+    member->held = held || member->divergence.superseded;
     member_changed(member);
 }
 
@@ -404,7 +423,7 @@ void member_require_protocol(struct member *member, uint32_t protocol) {
 }
 
 void member_abstain(struct member *member, bool abstains) {
-    member->abstains = abstains;
+    member->abstains = abstains || member->divergence.superseded;
     member_changed(member);
 }
 

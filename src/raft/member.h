@@ -132,8 +132,6 @@ struct member_view {
     uint64_t removed_index;
 };
 void member_get_view(const struct member *member, struct member_view *ret);
-/* Sets all fields except `refused`. */
-void member_get_standing(const struct member *member, struct standing *standing);
 /* The random id of the term that this member leads; 0 if it does not lead. */
 uint64_t member_term_id(const struct member *member);
 /* The term of the last entry in the log; 0: there is none. */

@@ -16,6 +16,7 @@
 #include "raft/guard.h"
 #include "raft/libraft.h"
 #include "raft/lineage.h"
+#include "raft/standing.h"
 
 enum {
     APPLY_ENTRIES_MAX = 1024,
@@ -86,6 +87,7 @@ struct sender {
     uint16_t unusable_capacity; /* as in AppendEntriesResult */
     struct condition condition; /* as it last reported */
     uint64_t stored, stored_at; /* the last index that it reported as durable; when it first did */
+    uint64_t denies_since;      /* it rejects entries that it has confirmed; 0: it does not */
     unsigned losses; /* connections that ended with entries in flight, since `stored` last rose */
     bool was_sent_state; /* and goes on from it in the log (snapshot.c) */
     uint64_t unreadable; /* an entry that could not be loaded for it; it gets the state instead */
@@ -155,6 +157,8 @@ struct divergence {
     uint64_t saved_term;   /* the newest that was given to save_lineage() */
     uint64_t term_id;      /* while this member leads */
     uint64_t contradicted; /* as in struct standing */
+    bool superseded;       /* the same */
+    struct log_position required; /* see member_require_log() */
     struct complaints complaints;
 };
 
@@ -291,7 +295,7 @@ struct member {
     uint64_t next_cookie;  /* identifies a load or a request for an identity */
     struct change *change; /* the membership change or transfer in progress, or NULL */
     struct leader_log {
-        uint64_t term, index;
+        uint64_t term, term_id, index;
         uint64_t commit_index;
         uint64_t reported_at; /* host time */
     } leader_log; /* the highest last index that the leader of that term has reported */
@@ -348,6 +352,8 @@ void member_fatal(struct member *member, const char *format, ...)
 void member_delay_election(struct member *member, uint64_t ms);
 
 /* view.c */
+/* standing.accepted */
+bool member_is_accepted(const struct member *member);
 /* member_view.stalled */
 bool member_is_stalled(const struct member *member);
 /* By the newest configuration, committed or not; NULL: it does not name this server. */
@@ -372,10 +378,14 @@ bool follower_can_catch_up(const struct member *member, uint64_t id);
 /* lag.c */
 /* For each AppendEntries of the current leader. */
 void lag_note_commit(struct member *member, uint64_t leader_commit);
+/* For a new leader. After a restore of disk images, its log may end before the samples. */
+void lag_note_end(struct member *member, uint64_t last_index);
 
 /* divergence.c */
 void divergence_load(struct member *member, const struct member_options *options);
 void divergence_deinit(struct member *member);
+/* With its committed index brought up to date. */
+const struct lineage *divergence_own(struct member *member);
 void divergence_begin_term(struct member *member);
 /* Before the entry is appended. Writes the term id into the data of a leader's first barrier. */
 void divergence_add_entry(struct member *member, const struct log_entry *entry);
@@ -386,6 +396,9 @@ void divergence_install(struct member *member, const struct log_mark *mark);
 /* The result of these two is valid until the next call of either. */
 struct bytes divergence_encode_until(struct member *member, uint64_t index);
 struct bytes divergence_encode_for(struct member *member, const struct raft_message *message);
+/* Whether this message would help to elect a log that is older than the required one. */
+bool divergence_withholds_vote(struct member *member, const struct raft_message *message);
+void divergence_log_forgotten(struct member *member, uint64_t id);
 /* Like guard_receive(), for every message and before it has any effect. */
 enum guard_verdict divergence_check(struct member *member, uint64_t from,
                                     const Raftkv__V1__PeerMessage *peer, const char **ret_reason);
@@ -471,6 +484,11 @@ bool propose_configuration(struct member *member, const struct configuration *co
 
 /* send.c */
 void send_messages(struct member *member, struct raft_message *messages, unsigned count);
+/* Tells the leader that this member still follows it, and confirms no entry. */
+void send_sign_of_life(struct member *member, uint64_t leader);
+/* Before the guard: starts over with a follower that has forgotten entries. */
+void send_check_match(struct member *member, uint64_t id,
+                      const struct raft_append_entries_result *result);
 void send_release(struct member *member);
 void send_flush(struct member *member);
 /* The commit index has risen. Unless entries carry it soon, send_tick() does. */

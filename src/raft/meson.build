@@ -26,6 +26,7 @@ lib_raft = static_library(
     'send.c',
     'snapshot.c',
     'space.c',
+    'standing.c',
     'start.c',
     'transferring.c',
     'view.c',

@@ -129,6 +129,33 @@ void send_heard_from(struct member *member, uint64_t id,
         repairing_offer_state(member, id);
 }
 
+/* Hazard L41. A late rejection is soon followed by a confirmation. A false verdict only costs a
+ * probe, because a lower match index commits nothing. */
+void send_check_match(struct member *member, uint64_t id,
+                      const struct raft_append_entries_result *result) {
+    struct sender *sender = member_sender(member, id);
+    raft_index match;
+
+    if (!sender || (result->rejected == 0 && sender->denies_since == 0) ||
+        result->term != member->raft.current_term ||
+        raft_match_index(&member->raft, id, &match) != 0)
+        return;
+    if (DEFECT(REVERTED_FOLLOWER_STUCK) || DEFECT(SUCCESSOR_INHERITS_PROGRESS) ||
+        DEFECT(WIPED_UNDER_OLD_ID) || DEFECT(COPY_TAKES_PART))
+        return;
+    if (result->last_log_index >= match) {
+        sender->denies_since = 0;
+    } else if (sender->denies_since == 0) {
+        sender->denies_since = member_now(member);
+    } else if (result->rejected > 0 &&
+               member_now(member) - sender->denies_since >= member->election_timeout) {
+        divergence_log_forgotten(member, id);
+        libraft_forget_match(&member->raft, id);
+        sender->denies_since = sender->stored = 0;
+        start_pipeline(member, sender, member->entries.last_index + 1);
+    }
+}
+
 void send_lost_office(struct member *member) {
     for (size_t i = 0; i < member->send.sender_count; i++) {
         const struct sender sender = member->send.senders[i];
@@ -410,7 +437,8 @@ static void flush_sender(struct member *member, struct sender *sender, uint64_t 
 }
 
 static bool may_send(const struct member *member) {
-    return member_is_leader(member) && write_vote_durable(member) && !member->failed;
+    return member_is_leader(member) && write_vote_durable(member) && !member->failed &&
+           !member->divergence.superseded;
 }
 
 void send_flush(struct member *member) {
@@ -494,6 +522,15 @@ void send_messages(struct member *member, struct raft_message *messages, unsigne
     for (unsigned i = 0; i < count; i++)
         send_message(member, &messages[i]);
     send_flush(member);
+}
+
+void send_sign_of_life(struct member *member, uint64_t leader) {
+    send_message(member, &(struct raft_message){
+                             .type = RAFT_APPEND_ENTRIES_RESULT,
+                             .server_id = leader,
+                             .append_entries_result = {.term = member->raft.current_term,
+                                                       .capacity = member->space.capacity},
+                         });
 }
 
 /* ---- the commit index ---- */

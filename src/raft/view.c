@@ -91,14 +91,9 @@ void member_get_view(const struct member *member, struct member_view *ret) {
     };
 }
 
-void member_get_standing(const struct member *member, struct standing *standing) {
-    const struct entries *entries = &member->entries;
-
-    standing->last_index = entries->last_index;
-    standing->last_term = entries_term(entries, entries->last_index);
-    standing->accepted = leader_of(member) != 0 &&
-                         entries_term(entries, member->applied_index) == member->raft.current_term;
-    standing->contradicted = member->divergence.contradicted;
+bool member_is_accepted(const struct member *member) {
+    return leader_of(member) != 0 && !member->divergence.superseded &&
+           entries_term(&member->entries, member->applied_index) == member->raft.current_term;
 }
 
 uint64_t member_public_id(const struct member *member) {

@@ -37,6 +37,10 @@ static void peer_link_failed(void *data, const struct peer *peer, const struct f
     node_link_failed(data, peer, failure);
 }
 
+static void peer_refused(void *data, const struct identity *by) {
+    node_meet(data, by);
+}
+
 static void peer_announced(void *data, const struct identity *from, struct announce_reply *ret) {
     node_announced(data, from, ret);
 }
@@ -118,6 +122,7 @@ int ports_open(struct ports *ports, struct node *node, unsigned descriptors,
                 .admit = peer_admit,
                 .misdialled = peer_misdialled,
                 .link_failed = peer_link_failed,
+                .refused = peer_refused,
                 .announced = peer_announced,
                 .check_welcome = peer_check_welcome,
                 .receive = peer_receive,

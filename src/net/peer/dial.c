@@ -238,9 +238,15 @@ static void take_welcome(struct attempt *attempt, const Raftkv__V1__Welcome *wel
 }
 
 static void take_refusal(struct attempt *attempt, const Raftkv__V1__Refusal *refusal) {
+    const struct dial_options *options = &attempt->dial->options;
     struct failure failure, named;
+    struct identity by;
+    uint32_t protocol;
 
-    hello_get_refusal(refusal, attempt->dial->options.self, &failure);
+    if (options->refused && hello_get_identity(refusal->identity, &by, &protocol, &failure) == 0 &&
+        hello_check_certificate(connection_peer_name(&attempt->connection), &by, &failure) == 0)
+        options->refused(options->data, &by);
+    hello_get_refusal(refusal, options->self, &failure);
     failure_set(&named, failure.code, "The node at %s refused the link: %.400s",
                 attempt->dial->address, failure.message);
     named.reason = refusal->error ? refusal->error->reason : 0;

@@ -31,6 +31,9 @@ struct dial_options {
      * failure names the address and the reason. The dial is gone. Never called within dial_start().
      */
     void (*failed)(void *data, const struct failure *failure);
+    /* Precedes failed() if the node has refused with its identity. It must not close the dial. May
+     * be NULL. */
+    void (*refused)(void *data, const struct identity *by);
     /* As events->distrusted() of a connection. Needed if the dial stays open after up(). */
     void (*distrusted)(void *data);
     void *data;

@@ -84,9 +84,12 @@ static void reject(struct link_in *link, const char *reason) {
 
 /* ---- hello ---- */
 
-static void refuse(struct link_in *link, const struct failure *failure) {
+/* `self` is NULL unless the dialler has passed the checks of its hello. */
+static void refuse(struct link_in *link, const struct failure *failure,
+                   const struct identity *self) {
     Raftkv__V1__LinkFrame frame = RAFTKV__V1__LINK_FRAME__INIT;
     Raftkv__V1__Refusal refusal = RAFTKV__V1__REFUSAL__INIT;
+    Raftkv__V1__Identity identity;
     Raftkv__V1__Error error;
     char message[sizeof failure->message];
 
@@ -97,6 +100,10 @@ static void refuse(struct link_in *link, const struct failure *failure) {
     error.reason = (Raftkv__V1__ErrorReason)failure->reason;
     error.message = message;
     refusal.error = &error;
+    if (self) {
+        hello_put_identity(&identity, self);
+        refusal.identity = &identity;
+    }
     frame.body_case = RAFTKV__V1__LINK_FRAME__BODY_REFUSAL;
     frame.refusal = &refusal;
     connection_send(&link->connection, &frame.base);
@@ -195,10 +202,8 @@ static void take_hello(struct link_in *link, const Raftkv__V1__Hello *hello) {
     if (r == 0 && hello->purpose != RAFTKV__V1__LINK_PURPOSE__LINK_PURPOSE_MEMBER)
         r = failure_set(&failure, ERROR_UNSUPPORTED, "The hello has an unknown purpose: %d.",
                         (int)hello->purpose);
-    if (r == 0)
-        r = admit(link, &from, hello, &failure);
-    if (r != 0) {
-        refuse(link, &failure);
+    if (r != 0 || admit(link, &from, hello, &failure) != 0) {
+        refuse(link, &failure, r == 0 ? handler->identity(handler->data) : NULL);
         return;
     }
     deadline_stop(&link->deadline);
@@ -289,7 +294,7 @@ static void on_origin_checked(void *data, bool passed) {
         failure_set(&failure, ERROR_UNAUTHENTICATED,
                     "The certificate is not valid for %s, where the connection comes from.",
                     link->address);
-        refuse(link, &failure);
+        refuse(link, &failure, NULL);
         return;
     }
     take_frame(link, frame.data, frame.size);
@@ -338,7 +343,7 @@ static void on_refused(struct connection *connection, const char *reason) {
     if (link->state == LINK_IN_UP)
         reject(link, failure.message);
     else
-        refuse(link, &failure);
+        refuse(link, &failure, NULL);
 }
 
 /* In an orderly rotation the sender has replaced the link before this can happen. */
@@ -403,6 +408,6 @@ void link_in_accept(struct links *links) {
     if (links->incoming_count > PEER_CONNECTIONS_MAX) {
         failure_set(&failure, ERROR_BUSY, "This node has %d connections to its peer port already.",
                     PEER_CONNECTIONS_MAX);
-        refuse(link, &failure);
+        refuse(link, &failure, NULL);
     }
 }

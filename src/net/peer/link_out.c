@@ -135,6 +135,14 @@ static void wait_for_spare(struct link_out *link) {
     link->line = other_line(link);
 }
 
+static void on_refused(void *data, const struct identity *by) {
+    const struct link_line *line = data;
+    const struct links_handler *handler = &line->link->links->handler;
+
+    if (handler->refused)
+        handler->refused(handler->data, by);
+}
+
 static void on_failed(void *data, const struct failure *failure) {
     struct link_line *line = data;
     struct link_out *link = line->link;
@@ -281,6 +289,7 @@ static struct dial *start_dial(struct link_out *link, struct link_line *line) {
         .up = on_up,
         .turn = on_turn,
         .failed = on_failed,
+        .refused = on_refused,
         .distrusted = on_distrusted,
         .data = line,
     };

@@ -28,6 +28,8 @@ struct links_handler {
     void (*misdialled)(void *data, const struct identity *from, const struct peer *expected);
     /* May be NULL. */
     void (*link_failed)(void *data, const struct peer *peer, const struct failure *failure);
+    /* May be NULL. */
+    void (*refused)(void *data, const struct identity *by);
     void (*announced)(void *data, const struct identity *from, struct announce_reply *ret);
     int (*check_welcome)(void *data, const struct identity *from, uint64_t expected,
                          struct failure *failure);

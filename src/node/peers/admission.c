@@ -65,7 +65,6 @@ int admission_check_identity(struct node *node, const struct identity *from,
             failure, ERROR_UNSUPPORTED,
             "Member %s runs an older raftkv that cannot read this cluster's log; upgrade it.",
             from->name);
-    rollback_note_hello(node, from);
     result = copies_check(node, from, failure);
     return result == 0 ? check_against_configuration(node, from, failure) : result;
 }
@@ -121,6 +120,7 @@ int node_admit(struct node *node, const struct identity *from, uint64_t expected
         return failure_set(failure, ERROR_UNAVAILABLE,
                            "%s is still checking whether its data directory is a copy.",
                            node->identity.name);
+    node_meet(node, from);
     if (result == 0)
         result = admission_check_identity(node, from, failure);
     if (result == 0)
@@ -145,6 +145,7 @@ int node_check_welcome(struct node *node, const struct identity *from, uint64_t 
                            "Member %016llx (%s) answered at that address; expected %016llx.",
                            (unsigned long long)from->member_id, from->name,
                            (unsigned long long)expected);
+    node_meet(node, from);
     result = admission_check_identity(node, from, failure);
     if (result == 0)
         remember(node, from);

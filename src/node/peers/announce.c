@@ -170,9 +170,9 @@ static void answered(void *data, const struct announce_reply *announced,
         return;
     }
     note_reply(node, announced->said.code);
-    if (announced->outdated && node->repair_policy != REPAIR_NO) {
-        node->peers->outdated = true;
-        member_abstain(node->member, true);
+    /* A directory that records a removal is never repaired. */
+    if (announced->outdated && node->repair_policy != REPAIR_NO && node->peers->removal.index == 0) {
+        rollback_note_outdated(node, announced);
         return;
     }
     if (announced->copy)
@@ -216,6 +216,10 @@ static void next_address(struct node *node, char *ret) {
         strcpy(ret, announcement->join[turn % announcement->join_count]);
         return;
     }
+    if (node->identity.standing.superseded) {
+        strcpy(ret, witnesses_address(node, turn));
+        return;
+    }
     member_get_view(node->member, &view);
     member_peers(node->member, &members);
     add_known(node, &members);
@@ -252,7 +256,7 @@ void announce_tick(struct node *node) {
         return;
     announcement->next_at = now + PAUSE_MS;
     member_get_view(node->member, &view);
-    if (view.state == MEMBER_LEADER) {
+    if (view.state == MEMBER_LEADER && !node->identity.standing.superseded) {
         announcement->next_at = now + RETRY_MS;
         if (view.serving)
             announce_replies_move(node, &node->identity);

@@ -243,6 +243,7 @@ void node_announced(struct node *node, const struct identity *from, struct annou
     struct member_view view;
 
     *ret = (struct announce_reply){0};
+    node_meet(node, from);
     member_get_view(node->member, &view);
     server = configuration_find(member_configuration(node->member), from->member_id);
     if (repair_replies_answer(node, from, ret)) {
@@ -273,4 +274,9 @@ void node_announced(struct node *node, const struct identity *from, struct annou
                     !member_is_answering(node->member, from->member_id);
     ret->outdated =
         (ret->copy || ret->configuration_index != 0) && repair_replies_is_outdated(node, from);
+    if (ret->outdated) {
+        uint64_t fork = member_compare_log(node->member, &from->standing).fork;
+
+        ret->fork_index = fork == UINT64_MAX ? 0 : fork;
+    }
 }

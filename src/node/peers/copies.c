@@ -144,7 +144,7 @@ int copies_check(struct node *node, const struct identity *from, struct failure 
     if (rollback_contradicts(node, from))
         return failure_set(
             failure, ERROR_ALREADY_EXISTS,
-            "Member %s has writes that the majority lost when it was restored from disk images. "
+            "Member %s has other writes than the majority, because disk images were restored. "
             "Remove the member, and add it again with an empty directory.",
             from->name);
     if (!known || DEFECT(WIPED_UNDER_OLD_ID) || DEFECT(COPY_TAKES_PART))

@@ -12,15 +12,15 @@
 
 enum { ALARM_MS = 10 * 1000 }; /* a member dials again several times within this time */
 
-static void raise_alarm(struct node *node, const char *name, const char *address,
-                        const char *message) {
+void other_cluster_raise(struct node *node, const char *name, const char *address,
+                         const char *message) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_OTHER_CLUSTER);
     struct other_cluster *other = &node->peers->other;
     bool is_new = other->ends_at == 0;
 
     other->ends_at = node->host->now(node->host) + ALARM_MS;
     service_set_alarm(node->service, ALARM_OTHER_CLUSTER, message);
-    if (!is_new)
+    if (!is_new || node->identity.standing.superseded)
         return;
     member_event_at(&event, node->member, name, address);
     journal_with(LOG_ERR, event.fields,
@@ -42,7 +42,7 @@ void other_cluster_note_call(struct node *node, const struct identity *from) {
     node->peers->other.caller_id = from->member_id;
     message = xasprintf("%s at %s still counts this node as a member of cluster %016" PRIx64,
                         from->name, from->peer_address, from->cluster_id);
-    raise_alarm(node, from->name, from->peer_address, message);
+    other_cluster_raise(node, from->name, from->peer_address, message);
 }
 
 void other_cluster_explain(const struct node *node, const struct identity *from,
@@ -58,10 +58,12 @@ void node_link_failed(struct node *node, const struct peer *peer, const struct f
         DEFECT(OTHER_CLUSTER_UNNOTICED))
         return;
     message = xasprintf("%s at %s now belongs to another cluster", peer->name, peer->address);
-    raise_alarm(node, peer->name, peer->address, message);
+    other_cluster_raise(node, peer->name, peer->address, message);
 }
 
 uint64_t other_cluster_deadline(const struct node *node) {
+    if (node->identity.standing.superseded)
+        return UINT64_MAX;
     return node->peers->other.ends_at ?: UINT64_MAX;
 }
 

@@ -9,6 +9,7 @@
 #include "base/complaints.h"
 #include "node/core/core.h"
 #include "node/peers/handshake.h"
+#include "raft/standing.h"
 
 enum {
     KNOWN_MEMBERS_MAX = 256,
@@ -130,6 +131,23 @@ struct rollback {
     struct complaints complaints;
 };
 
+/* Another node of this cluster, as of its last hello, welcome or refusal. */
+struct witness {
+    uint64_t id;
+    char name[MEMBER_NAME_MAX + 1], address[ADDRESS_MAX + 1];
+    bool is_voter;
+    uint64_t met_at, heard_at; /* the first time and the last */
+    struct standing standing;
+};
+
+struct witnesses {
+    size_t count;
+    uint64_t review_at;
+    uint64_t awaited, awaited_since; /* the voter whose log a candidate must have; 0: none */
+    struct complaints complaints;
+    struct witness all[MEMBERS_MAX];
+};
+
 /* Where to dial a member while the configuration has that address for it. */
 struct redirection {
     uint64_t id;
@@ -228,13 +246,15 @@ struct peers {
     struct removal removal;
     struct copies copies;
     struct rollback rollback;
+    struct witnesses witnesses;
     struct relocation relocation;
     struct second_cluster second;
     struct other_cluster other;
     struct last_backup last_backup;
     struct repair_replies repairs;
     struct callers callers;
-    bool outdated; /* the leader has found this data directory out of date */
+    bool outdated;        /* the leader has found this data directory out of date */
+    bool has_lost_writes; /* with that: it may have acknowledged writes that the cluster lacks */
 };
 
 /* admission.c */
@@ -334,12 +354,13 @@ int copies_check(struct node *node, const struct identity *from, struct failure 
 void copies_found(struct node *node, const char *why);
 
 /* rollback.c */
-/* Whether this node contradicts a leader, or is refused as outdated. It must serve nothing. */
+/* Whether this node contradicts a leader, is superseded, or is refused as outdated. It must serve
+ * nothing. */
 bool rollback_is_suspected(const struct node *node);
 /* Updates the standing in this node's identity. */
 void rollback_update(struct node *node);
-/* For each identity of a member of this cluster, and again if its link is admitted. */
-void rollback_note_hello(struct node *node, const struct identity *from);
+/* The leader has replied that this data directory is out of date. */
+void rollback_note_outdated(struct node *node, const struct announce_reply *reply);
 void rollback_note_admitted(struct node *node, const struct identity *from);
 /* Whether to admit an outdated incarnation nevertheless. Otherwise records the refusal. */
 bool rollback_allows(struct node *node, const struct identity *from);
@@ -351,7 +372,18 @@ bool rollback_needs_majority(const struct node *node, const struct identity *fro
 void rollback_tick(struct node *node);
 uint64_t rollback_deadline(const struct node *node);
 
+/* witnesses.c */
+void witnesses_note(struct node *node, const struct identity *from);
+/* Draws the conclusions again, after this node's standing or that of a witness has changed. */
+void witnesses_review(struct node *node);
+void witnesses_tick(struct node *node);
+/* For a superseded node: the address of a witness that is not, selected by `turn`; or "". */
+const char *witnesses_address(const struct node *node, unsigned turn);
+
 /* other_cluster.c */
+/* Raises the alarm for some seconds, or for the rest of the run if this node is superseded. */
+void other_cluster_raise(struct node *node, const char *name, const char *address,
+                         const char *message);
 /* A node has dialled this one by its name or by its member id. */
 void other_cluster_note_call(struct node *node, const struct identity *from);
 /* Adds the reason to the refusal of a link, if that call has raised the alarm. */

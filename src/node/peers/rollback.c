@@ -28,12 +28,31 @@ static bool refuses(const struct standing *standing, uint64_t nonce) {
 
 bool rollback_is_suspected(const struct node *node) {
     return node->peers->rollback.is_refused || node->peers->outdated ||
-           node->identity.standing.contradicted != 0;
+           node->identity.standing.contradicted != 0 || node->identity.standing.superseded;
 }
 
-void rollback_note_hello(struct node *node, const struct identity *from) {
-    if (refuses(&from->standing, node->identity.runs[0]) && !has_leader(node))
+void node_meet(struct node *node, const struct identity *other) {
+    if (other->member_id == node->identity.member_id)
+        return;
+    if (refuses(&other->standing, node->identity.runs[0]) && !has_leader(node))
         node->changed = node->peers->rollback.is_refused = true;
+    if (other->cluster_id == 0 || other->cluster_id != node->identity.cluster_id)
+        return;
+    member_update_standing(node->member, &node->identity.standing);
+    witnesses_note(node, other);
+}
+
+/* A leader does not find the fork if it runs 0.5.0, or if the lineages do not overlap. */
+void rollback_note_outdated(struct node *node, const struct announce_reply *reply) {
+    const struct standing *own = &node->identity.standing;
+
+    node->peers->outdated = true;
+    node->peers->has_lost_writes = reply->fork_index != 0
+                                       ? member_has_writes_from(node->member, reply->fork_index)
+                                       : own->contradicted != 0 || own->superseded;
+    if (DEFECT(WRITES_LOST_SILENTLY))
+        node->peers->has_lost_writes = false;
+    member_abstain(node->member, true);
 }
 
 /* An admitted member stays in the list until there is a leader, so that all voters' surveys have
@@ -41,10 +60,13 @@ void rollback_note_hello(struct node *node, const struct identity *from) {
 void rollback_update(struct node *node) {
     struct rollback *rollback = &node->peers->rollback;
     struct standing *standing = &node->identity.standing;
+    bool was_accepted = standing->accepted;
 
-    member_get_standing(node->member, standing);
+    member_update_standing(node->member, standing);
     if (rollback->is_refused && standing->accepted)
         rollback->is_refused = false;
+    if (standing->accepted != was_accepted)
+        witnesses_review(node);
     for (size_t i = 0; i < MEMBERS_MAX; i++) {
         struct outdated_member *other = &rollback->others[i];
 
@@ -98,6 +120,9 @@ void rollback_note_admitted(struct node *node, const struct identity *from) {
 }
 
 bool rollback_contradicts(const struct node *node, const struct identity *from) {
+    if (from->standing.superseded && member_is_leader(node->member))
+        return from->standing.configuration_index < node->identity.standing.configuration_index ||
+               member_compare_log(node->member, &from->standing).contradicts;
     return from->standing.contradicted != 0 &&
            from->standing.contradicted == member_term_id(node->member);
 }
@@ -116,13 +141,10 @@ static bool is_refused_by_any(const struct survey *survey, uint64_t nonce) {
 }
 
 static bool has_newest_log(const struct survey *survey, const struct standing *standing) {
-    for (size_t i = 0; i < survey->count && !DEFECT(OLDER_IMAGE_ELECTED); i++) {
-        const struct standing *other = &survey->voters[i].standing;
-
-        if (other->last_term > standing->last_term ||
-            (other->last_term == standing->last_term && other->last_index > standing->last_index))
+    for (size_t i = 0; i < survey->count && !DEFECT(OLDER_IMAGE_ELECTED); i++)
+        if (log_position_is_before(standing_last(standing),
+                                   standing_last(&survey->voters[i].standing)))
             return false;
-    }
     return true;
 }
 
@@ -146,6 +168,10 @@ static void add_voter(struct survey *survey, const struct identity *voter) {
         (struct surveyed_voter){voter->member_id, voter->runs[0], voter->standing};
 }
 
+static bool awaits_outdated_voter(const struct node *node) {
+    return node->peers->witnesses.awaited != 0 && find(node, node->peers->witnesses.awaited);
+}
+
 static void conclude(struct node *node, const struct configuration *members) {
     const struct server *self = configuration_find(members, node->identity.member_id);
     struct survey *survey = &node->peers->rollback.survey;
@@ -156,7 +182,7 @@ static void conclude(struct node *node, const struct configuration *members) {
     add_voter(survey, &node->identity);
     for (size_t i = 0; i < survey->count; i++)
         current += !is_refused_by_any(survey, survey->voters[i].nonce);
-    if (current > configuration_voters(members) / 2)
+    if (current > configuration_voters(members) / 2 && !awaits_outdated_voter(node))
         return;
     for (size_t i = 0; i < survey->count; i++) {
         const struct surveyed_voter *voter = &survey->voters[i];
@@ -195,6 +221,7 @@ static void answered(void *data, const struct identity *there, const struct fail
         end_survey(node);
     } else if (there && there->member_id == survey->asked.id &&
                there->cluster_id == node->identity.cluster_id && there->protocol >= PROTOCOL_V8) {
+        node_meet(node, there);
         (void)admission_check_identity(node, there, &ignored); /* it may be outdated too */
         add_voter(survey, there);
         ask_next(node);

@@ -80,6 +80,13 @@ struct repair {
         enum damage found;
     } recheck;
 
+    /* lost_writes.c */
+    struct lost_writes {
+        uint64_t look_at; /* 0: the alarm is not raised; UINT64_MAX: the job runs */
+        struct job job;
+        char *found;
+    } lost;
+
     /* writes.c */
     struct repair_write {
         int (*run)(struct repair *repair);
@@ -152,6 +159,11 @@ void repair_resume_voting(struct node *node);
 void repair_move_files(struct node *node, uint64_t member_id);
 void repair_finish(struct node *node, const struct server_repairs *counted);
 void repair_make_room(struct node *node);
+
+/* lost_writes.c */
+void lost_writes_start(struct node *node);
+void lost_writes_tick(struct node *node);
+bool lost_writes_busy(const struct node *node);
 
 /* report.c */
 /* The repairs in a row, as of now. */

@@ -179,5 +179,6 @@ void repair_start(struct node *node) {
         (void)wanted_repair_remove(repair->path);
         (void)repair_discard(repair->path, REPAIR_STAND_IN_DIRECTORY);
     }
+    lost_writes_start(node);
     repair_report(node);
 }

@@ -112,6 +112,8 @@ void repair_close_member(struct node *node, enum damage damage, uint64_t member_
     repair->wanted.request.member_id = member_id;
     if (damage == DAMAGE_MEMBER) /* see wanted_repair_is_final() */
         repair->wanted.unusable = node->peers->outdated || repair->wanted.granted_at != 0;
+    if (node->peers->has_lost_writes)
+        repair->wanted.diverged_at = node->host->wall_clock(node->host) ?: 1;
     repair->wanted.log_only = false;
     start_write(node, (struct repair_write){.run = write_wanted,
                                             .during = REPAIR_CLOSING,
@@ -157,14 +159,15 @@ void repair_move_files(struct node *node, uint64_t member_id) {
     begun.request.damage = repair->granted;
     begun.request.member_id = keeps_log ? member_id : node->identity.member_id;
     begun.request.count++;
+    begun.diverged_at = repair->wanted.diverged_at;
     repair->wanted =
-        (struct wanted_repair){begun.request, .unusable = true, .granted_at = begun.time};
-    repair_log(
-        node, LOG_NOTICE, MESSAGE_REPAIR_BEGUN,
-        "The repair begins. This node moves its damaged files to %s/" REPAIR_DAMAGED_DIRECTORY
-        ", and %s.",
-        repair->path,
-        keeps_log ? "receives a fresh state" : "becomes a new member of the same name");
+        (struct wanted_repair){begun.request, .unusable = true, .granted_at = begun.time,
+                               .diverged_at = begun.diverged_at};
+    repair_log(node, LOG_NOTICE, MESSAGE_REPAIR_BEGUN,
+               "The repair begins. This node moves its damaged files to %s/%s, and %s.",
+               repair->path,
+               begun.diverged_at != 0 ? REPAIR_DIVERGED_DIRECTORY : REPAIR_DAMAGED_DIRECTORY,
+               keeps_log ? "receives a fresh state" : "becomes a new member of the same name");
     start_write(node, (struct repair_write){.run = set_aside,
                                             .during = REPAIR_SETTING_ASIDE,
                                             .then = REPAIR_RECEIVING,

@@ -51,13 +51,15 @@ struct wanted_repair wanted_repair_read(const char *directory) {
         return (struct wanted_repair){0};
     wanted.has_failed = has_flag(text, "failed");
     wanted.log_only = has_flag(text, "log-only");
+    (void)store_text_get_number(text, "diverged", &wanted.diverged_at);
     return wanted;
 }
 
 int wanted_repair_write(const char *directory, const struct wanted_repair *wanted) {
     _cleanup_free_ char *common = format(&wanted->request, wanted->unusable, wanted->granted_at);
     _cleanup_free_ char *text =
-        xasprintf("%sfailed=%d\nlog-only=%d\n", common, wanted->has_failed, wanted->log_only);
+        xasprintf("%sfailed=%d\nlog-only=%d\ndiverged=%" PRIu64 "\n", common, wanted->has_failed,
+                  wanted->log_only, wanted->diverged_at);
 
     return store_replace_file(directory, REPAIR_WANTED_FILE, text);
 }

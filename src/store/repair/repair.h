@@ -10,6 +10,8 @@
 #include "store/fs/directory.h"
 
 #define REPAIR_DAMAGED_DIRECTORY "damaged"
+/* Has a data directory for each set of files with lost writes. The node never deletes them. */
+#define REPAIR_DIVERGED_DIRECTORY "diverged"
 #define REPAIR_STAND_IN_DIRECTORY "stand-in"
 /* Damage that the next start might not find by itself. */
 #define REPAIR_WANTED_FILE "repair.wanted"
@@ -20,10 +22,11 @@
  * in ms since 1970. */
 struct wanted_repair {
     struct repair_request request;
-    bool unusable;       /* the member cannot run on the damaged files */
-    bool has_failed;     /* they can be opened, but their damage has ended the process */
-    bool log_only;       /* the next start is to run the member without its state */
-    uint64_t granted_at; /* 0: no file has been moved yet */
+    bool unusable;        /* the member cannot run on the damaged files */
+    bool has_failed;      /* they can be opened, but their damage has ended the process */
+    bool log_only;        /* the next start is to run the member without its state */
+    uint64_t granted_at;  /* 0: no file has been moved yet */
+    uint64_t diverged_at; /* not 0: the files have lost writes; their set is named after this */
 };
 
 /* Whether a stored record holds even for intact files: some were moved, or they are out of date. */
@@ -34,7 +37,8 @@ static inline bool wanted_repair_is_final(const struct wanted_repair *wanted) {
 struct last_repair {
     struct repair_request request;
     bool finished;
-    uint64_t time; /* when it began or finished */
+    uint64_t time;        /* when it began or finished */
+    uint64_t diverged_at; /* from the wanted repair; it is not stored here */
 };
 
 static inline bool last_repair_is_unfinished(const struct last_repair *last) {
@@ -71,10 +75,13 @@ enum damage repair_recheck_state(const char *path, uint64_t mark_index);
 /*
  * set_aside.c. Moves the lost parts of an examined directory to REPAIR_DAMAGED_DIRECTORY, gives it
  * the record's member id after DAMAGE_MEMBER, and stores the record as the last repair. After a
- * failure or a crash, the directory wants a repair again.
+ * failure or a crash, the directory wants a repair again. Files with lost writes go to
+ * REPAIR_DIVERGED_DIRECTORY instead.
  */
 int repair_set_aside(const struct directory *directory, const char *name,
                      const struct last_repair *record);
+/* Returns the path of the newest set with lost writes, or NULL. The caller frees it. */
+char *repair_find_diverged(const char *directory);
 /* Creates the directories that a member needs to run without its state. */
 int repair_prepare_log_only(const char *directory);
 /* Removes a subdirectory, if it exists. */

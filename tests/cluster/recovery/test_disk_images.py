@@ -1,6 +1,9 @@
 """Machines are restored from disk images that were taken at different times."""
 
+import re
 import shutil
+import tempfile
+from pathlib import Path
 
 import pytest
 
@@ -156,3 +159,103 @@ def test_if_one_of_these_images_is_lost_the_advice_works(make_cluster):
     assert run(RAFTKVD, f"--config={second.configuration}", "--recover", "--yes", second.name).returncode == 0
     second.start()
     assert read(second) == b"before " + second.name.encode()
+
+
+def restore_beside_the_others(*nodes):
+    for node in nodes:
+        node.kill()
+    for node in nodes:
+        shutil.rmtree(node.data)
+        image_of(node).rename(node.data)
+
+
+def test_restored_members_do_not_outvote_a_running_one(make_cluster):
+    cluster = make_cluster()
+    *restored, survivor = cluster.nodes
+    write(cluster, b"first")
+    for node in restored:
+        take_image_while_running(node)
+        node.stop()
+        node.start()
+        cluster.wait_until_all_have_met()
+    write(cluster, b"later")
+    restore_beside_the_others(*restored)
+    restored[0].start()
+    wait_until("it is refused", lambda: "disk image" in ctl(restored[0], "get", "--stale", "owner").stderr)
+    restored[1].launch()
+    assert_all_have(cluster, b"later")
+    assert "needs a repair" not in survivor.said()
+
+
+def alarms(node):
+    return {alarm.name: alarm.message for alarm in node.status().alarms}
+
+
+def bring_lost_writes_back(cluster, node):
+    message = wait_until("the alarm is raised", lambda: alarms(node).get("writes-lost"))
+    files = re.search(r'"raftkvd --salvage=lost.backup (.*?)"', message)[1]
+    backup = cluster.directory / "lost.backup"
+    says(node, "The repair has finished")
+    assert ctl(node, "health", "--strict").returncode != 0
+    assert run(RAFTKVD, f"--salvage={backup}", files).returncode == 0
+    assert "owner" in ctl(node, "diff", "owner", f"--source={backup}").stdout
+    assert ctl(node, "revert", "owner", f"--source={backup}", "--yes").returncode == 0
+    shutil.rmtree(files)
+    wait_until("the alarm ends", lambda: "writes-lost" not in alarms(node))
+
+
+def test_lost_writes_are_kept_even_from_another_file_system(make_cluster):
+    cluster = make_cluster()
+    device = cluster.directory.stat().st_dev
+    places = [place for place in map(Path, ("/dev/shm", "/var/tmp")) if place.stat().st_dev != device]
+    if not places:
+        pytest.skip("needs a second file system")
+    older, newer = restore_with_one_later_image(cluster)
+    with tempfile.TemporaryDirectory(dir=places[0]) as elsewhere:
+        (newer.data / "state").symlink_to(shutil.move(newer.data / "state", elsewhere))
+        assert_the_majority_prevails(cluster, older, newer)
+        bring_lost_writes_back(cluster, newer)
+        assert_all_have(cluster, b"lost")
+        newer.stop()
+
+
+def restore_to_before_the_growth(make_cluster, size):
+    """The first member leads alone again and takes a write. Then the others start."""
+    cluster = make_cluster(1)
+    [first] = cluster.nodes
+    write(cluster, b"first")
+    take_image_while_running(first)
+    for _ in range(size - 1):
+        node = cluster.make_node()
+        node.start()
+        cluster.add(node)
+    write(cluster, b"grown")
+    wait_until_flushed(node)
+    restore(cluster, [first])
+    first.start()
+    cluster.put(first, b"owner", b"alone")
+    start(*cluster.nodes[1:])
+    says(first, "has a later member list")
+    return cluster
+
+
+def test_a_member_from_before_the_growth_rejoins(make_cluster):
+    cluster = restore_to_before_the_growth(make_cluster, 3)
+    assert_all_have(cluster, b"grown")
+    bring_lost_writes_back(cluster, cluster.nodes[0])
+    assert_all_have(cluster, b"alone")
+
+
+def test_if_it_cannot_rejoin_it_serves_nothing_and_both_hints_work(make_cluster):
+    first, second = restore_to_before_the_growth(make_cluster, 2).nodes
+    for command in ("get", "--stale", "owner"), ("get", "owner"), ("put", "owner", "refused"):
+        assert "disk image" in ctl(first, *command).stderr
+    assert f"raftkvd --recover on {second.name}" in alarms(first)["other-cluster"]
+    second.stop()
+    first.stop()
+    first.start()
+    assert read(first) == b"alone"
+    first.stop()
+    assert run(RAFTKVD, f"--config={second.configuration}", "--recover", "--yes", second.name).returncode == 0
+    second.start()
+    assert read(second) == b"grown"

@@ -230,6 +230,32 @@ static void a_copy_elects_nobody_before_a_leader_has_moved_it(void **state) {
     }
 }
 
+/* Node 3 meets a member that it does not list, with other writes and a later member list. */
+static bool is_stopped_by_stranger(bool others_have_moved) {
+    static const uint8_t term_99_from_30[] = {0, 99, 2, 30, 30};
+    struct identity stranger = *node_identity(world_node(1));
+    struct standing *standing = &stranger.standing;
+
+    stranger.member_id++;
+    strcpy(stranger.peer_address, "192.0.2.9:4712");
+    standing->last_index = standing->commit_index = standing->configuration_index = 100;
+    standing->lineage_size = sizeof term_99_from_30;
+    memcpy(standing->lineage, term_99_from_30, sizeof term_99_from_30);
+    standing->members[standing->member_count++] = UINT64_MAX;
+    for (size_t i = 0; i < 2 && others_have_moved; i++)
+        standing->members[i] ^= 2;
+    node_meet(world_node(3), &stranger);
+    return rollback_is_suspected(world_node(3));
+}
+
+static void a_later_membership_stops_a_member_unless_it_is_of_a_clone(void **state) {
+    (void)state;
+    world_fill(1, 40, 10);
+    assert_true(world_run(world_agrees, 10000));
+    assert_false(is_stopped_by_stranger(true));
+    assert_true(is_stopped_by_stranger(false));
+}
+
 static void fill_known_members(void) {
     struct identity other = {.incarnation = 1, .protocol = PROTOCOL_MAX};
 
@@ -278,6 +304,7 @@ int main(void) {
         TEST(a_member_that_moves_with_its_disk_is_no_copy),
         TEST(an_old_copy_in_the_place_of_the_original_is_refused),
         TEST(a_second_incarnation_is_let_in_when_the_first_has_ended),
+        TEST(a_later_membership_stops_a_member_unless_it_is_of_a_clone),
         TEST(the_leader_tells_a_copy_what_it_is),
         TEST(a_disk_that_was_set_back_within_one_incarnation_is_noticed),
         TEST(a_copy_elects_nobody_before_a_leader_has_moved_it),

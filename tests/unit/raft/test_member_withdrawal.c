@@ -316,7 +316,8 @@ static void L39_followers_get_heartbeats_while_a_change_waits_for_the_disk(void 
     assert_leadership_stays();
 }
 
-static void L7_a_follower_that_lost_confirmed_entries_is_unresponsive_for_that_term(void **state) {
+static void
+L41_a_follower_that_lost_confirmed_entries_gets_them_from_the_same_leader(void **state) {
     uint64_t forgetful = other(1);
 
     (void)state;
@@ -328,10 +329,7 @@ static void L7_a_follower_that_lost_confirmed_entries_is_unresponsive_for_that_t
     world_node(forgetful)->hold_applies = false;
     world_restart(forgetful);
     world_pass(3 * ELECTION_MS);
-    assert_false(member_is_answering(member_of(first), forgetful));
-
-    world_change(first, &change, CHANGE_TRANSFER, world_node(other(2))->identity.name);
-    world_pass(3 * ELECTION_MS);
+    assert_true(member_is_answering(member_of(first), forgetful));
     assert_int_equal(view_of(forgetful).applied_index, view_of(other(2)).applied_index);
 }
 
@@ -377,7 +375,7 @@ int main(void) {
         WITH(two, a_tie_breaker_leads_long_enough_to_remove_its_predecessor),
         WITH(three, a_tie_breaker_with_the_only_complete_log_runs_at_once),
         WITH(three, a_tie_breaker_waits_longer_after_each_failed_transfer),
-        WITH(three, L7_a_follower_that_lost_confirmed_entries_is_unresponsive_for_that_term),
+        WITH(three, L41_a_follower_that_lost_confirmed_entries_gets_them_from_the_same_leader),
         WITH(three, L38_a_leader_is_elected_although_votes_take_longer_than_the_timeout),
         WITH(three, L39_followers_get_heartbeats_while_a_change_waits_for_the_disk),
     };

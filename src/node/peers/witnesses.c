@@ -1,0 +1,215 @@
+/*
+ * witnesses: what follows from the standings of the other nodes of this cluster
+ * (docs/internals/rollbacks.md#witnesses). This member helps to elect no log that lacks the writes
+ * of a reachable voter, and it stops serving if it has continued an earlier membership.
+ */
+#include <string.h>
+
+#include "base/defect.h"
+#include "node/peers/peers.h"
+
+enum {
+    REACHABLE_MS = 10 * 1000, /* a refused node dials again several times within this time */
+    REVIEW_MS = 100,
+};
+
+/* ---- the table ---- */
+
+/* A member at another address has moved, or is a copy; copies.c decides that. */
+static bool may_be_copy(const struct node *node, const struct server *listed,
+                        const struct identity *from) {
+    return listed ? strcmp(listed->peer_address, from->peer_address) != 0
+                  : standing_is_of_clone(&from->standing, &node->identity);
+}
+
+/* Finds or creates it. Returns NULL if the table is full. */
+static struct witness *witness_at(struct node *node, const char *address) {
+    struct witnesses *witnesses = &node->peers->witnesses;
+    struct witness *witness = witnesses->all;
+
+    for (; witness < witnesses->all + witnesses->count; witness++)
+        if (strcmp(witness->address, address) == 0)
+            return witness;
+    if (witnesses->count == MEMBERS_MAX)
+        return NULL;
+    witnesses->count++;
+    witness->met_at = node_now(node);
+    strcpy(witness->address, address);
+    return witness;
+}
+
+void witnesses_note(struct node *node, const struct identity *from) {
+    struct configuration members;
+    const struct server *listed;
+    struct witness *witness;
+
+    member_peers(node->member, &members);
+    listed = configuration_find(&members, from->member_id);
+    witness = may_be_copy(node, listed, from) ? NULL : witness_at(node, from->peer_address);
+    if (!witness)
+        return;
+    witness->id = from->member_id;
+    strcpy(witness->name, from->name);
+    witness->is_voter = standing_is_of_voter(from) || (listed && listed->role == MEMBER_VOTER);
+    witness->heard_at = node_now(node);
+    witness->standing = from->standing;
+    witnesses_review(node);
+}
+
+static bool has_nothing_new(struct node *node, const struct witness *witness) {
+    const struct standing *own = &node->identity.standing;
+
+    return own->accepted && witness->standing.commit_index <= own->commit_index &&
+           !member_compare_log(node->member, &witness->standing).contradicts;
+}
+
+static void prune(struct node *node) {
+    struct witnesses *witnesses = &node->peers->witnesses;
+    struct host *host = node->host;
+
+    for (size_t i = witnesses->count; i-- > 0;) {
+        struct witness *witness = &witnesses->all[i];
+
+        if (host->linked(host, witness->id) || host->hears(host, witness->id))
+            witness->heard_at = node_now(node);
+        if (node_now(node) >= witness->heard_at + REACHABLE_MS || has_nothing_new(node, witness))
+            memmove(witness, &witnesses->all[--witnesses->count], sizeof *witness);
+    }
+}
+
+const char *witnesses_address(const struct node *node, unsigned turn) {
+    const struct witnesses *witnesses = &node->peers->witnesses;
+
+    for (size_t i = 0; i < witnesses->count; i++) {
+        const struct witness *witness = &witnesses->all[(turn + i) % witnesses->count];
+
+        if (!witness->standing.superseded)
+            return witness->address;
+    }
+    return "";
+}
+
+/* ---- newer writes ---- */
+
+/* Between two histories that both have committed entries, the majority decides. */
+static bool is_disputed(const struct witnesses *witnesses, const struct witness *witness) {
+    for (size_t i = 0; i < witnesses->count; i++)
+        if (witnesses->all[i].is_voter && !witnesses->all[i].standing.superseded &&
+            standings_contradict(&witnesses->all[i].standing, &witness->standing))
+            return true;
+    return false;
+}
+
+/* A refused member knows that it has forgotten, so it may have acknowledged any entry. */
+static struct log_position required_by(struct node *node, const struct witness *witness) {
+    const struct log_relation relation = member_compare_log(node->member, &witness->standing);
+
+    if (!witness->is_voter || witness->standing.superseded || relation.contradicts ||
+        relation.fork <= node->identity.standing.commit_index)
+        return (struct log_position){0};
+    return node->peers->rollback.is_refused ? standing_last(&witness->standing)
+                                            : relation.committed;
+}
+
+static void log_wait(struct node *node, const char *name) {
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_ROLLBACK_WAITS);
+    struct member_view view;
+
+    member_get_view(node->member, &view);
+    if (view.leader != 0)
+        return;
+    member_event(&event, node->member, name);
+    complain(&node->peers->witnesses.complaints, node_now(node), &event,
+             "%s has writes that this node lacks, so this node elects no leader without them. "
+             "Start all members. If no leader is elected, stop them all, and use raftkvd --recover "
+             "on %s. To give up those writes instead, stop %s.",
+             name, name, name);
+}
+
+static void require_newest_log(struct node *node) {
+    struct witnesses *witnesses = &node->peers->witnesses;
+    struct log_position required = standing_last(&node->identity.standing);
+    const struct witness *awaited = NULL;
+
+    for (size_t i = 0; i < witnesses->count; i++) {
+        const struct log_position position = required_by(node, &witnesses->all[i]);
+
+        if (log_position_is_before(required, position) &&
+            !is_disputed(witnesses, &witnesses->all[i])) {
+            required = position;
+            awaited = &witnesses->all[i];
+        }
+    }
+    if (!DEFECT(SURVIVOR_OUTVOTED) && !DEFECT(OLDER_IMAGE_ELECTED))
+        member_require_log(node->member, awaited ? required : (struct log_position){0});
+    if (witnesses->awaited == 0)
+        witnesses->awaited_since = node_now(node);
+    witnesses->awaited = awaited ? awaited->id : 0;
+    if (awaited && node_now(node) > witnesses->awaited_since + REACHABLE_MS)
+        log_wait(node, awaited->name);
+}
+
+/* ---- later memberships ---- */
+
+static void supersede(struct node *node, const struct witness *witness) {
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_ROLLBACK_WAITS);
+    _cleanup_free_ char *message = xasprintf(
+        "%s at %s has a later member list, so this node was restored from an older disk image. It "
+        "rejoins when those members have a leader. If they cannot elect one, stop all members, and "
+        "use raftkvd --recover on %s. To keep this node's data instead, stop those members, and "
+        "restart this node",
+        witness->name, witness->address, witness->name);
+
+    member_supersede(node->member);
+    member_update_standing(node->member, &node->identity.standing);
+    other_cluster_raise(node, witness->name, witness->address, message);
+    member_event(&event, node->member, witness->name);
+    journal_with(LOG_ERR, event.fields, "This node has stopped serving: %s.", message);
+}
+
+/* Lineages without a common part cannot be compared. But in a single history, an only voter is
+ * never behind, and no leader stays for long after so many later terms. */
+static bool is_other_history(const struct node *node, const struct witness *witness,
+                             const struct log_relation *relation) {
+    if (relation->contradicts)
+        return true;
+    return relation->is_far_ahead && node->identity.standing.accepted &&
+           relation->committed.term > node->identity.standing.last_term + STANDING_TERMS_MAX / 2 &&
+           (node_is_only_voter(node) ||
+            node_now(node) >= witness->met_at + node->peers->announcement.patience);
+}
+
+static void compare_memberships(struct node *node, const struct witness *witness) {
+    const struct standing *own = &node->identity.standing, *other = &witness->standing;
+    const struct log_relation relation = member_compare_log(node->member, other);
+    _cleanup_free_ char *message = NULL;
+
+    if (own->superseded || other->superseded || !is_other_history(node, witness, &relation) ||
+        standings_have_same_members(own, other) || DEFECT(LATER_MEMBERSHIP_IGNORED))
+        return;
+    if (own->configuration_index < relation.fork) {
+        if (own->configuration_index < other->configuration_index)
+            supersede(node, witness);
+    } else if (other->configuration_index >= relation.fork) {
+        message = xasprintf("%s at %s has other writes and other members since a disk image was "
+                            "restored",
+                            witness->name, witness->address);
+        other_cluster_raise(node, witness->name, witness->address, message);
+    }
+}
+
+void witnesses_review(struct node *node) {
+    struct witnesses *witnesses = &node->peers->witnesses;
+
+    witnesses->review_at = node_now(node) + REVIEW_MS;
+    prune(node);
+    for (size_t i = 0; i < witnesses->count; i++)
+        compare_memberships(node, &witnesses->all[i]);
+    require_newest_log(node);
+}
+
+/* This needs no timer: the scrub wakes a node every second. */
+void witnesses_tick(struct node *node) {
+    if (node->peers->witnesses.count > 0 && node_now(node) >= node->peers->witnesses.review_at)
+        witnesses_review(node);
+}

@@ -1,0 +1,149 @@
+#include "raft/standing.h"
+
+#include <string.h>
+#include <sys/param.h>
+
+#include "base/cleanup.h"
+#include "base/crc32c.h"
+#include "raft/member_internal.h"
+
+/* ---- member lists: a digest has 32 bits for the member, 31 for its address, 1 for its vote ----
+ */
+
+enum { VOTES = 1 };
+
+/* A successor has the name of its predecessor, and the first bits of its id. */
+static uint32_t key_of(uint64_t id, const char *name) {
+    return crc32c((uint32_t)(id >> 48), name, strlen(name));
+}
+
+static uint64_t digest_of(const struct server *server) {
+    uint32_t address = crc32c(0, server->peer_address, strlen(server->peer_address));
+
+    return (uint64_t)key_of(server->id, server->name) << 32 | (uint32_t)(address << 1) |
+           (server_is_to_vote(server) ? VOTES : 0);
+}
+
+/* Returns 0 if the member is not listed. */
+static uint64_t find_digest(const struct standing *standing, uint64_t key) {
+    for (size_t i = 0; i < standing->member_count; i++)
+        if (standing->members[i] >> 32 == key)
+            return standing->members[i];
+    return 0;
+}
+
+bool standings_have_same_members(const struct standing *a, const struct standing *b) {
+    for (size_t i = 0; i < a->member_count; i++) {
+        uint64_t other = find_digest(b, a->members[i] >> 32);
+
+        if (other == 0 || ((other ^ a->members[i]) & VOTES))
+            return false;
+    }
+    return a->member_count == b->member_count;
+}
+
+bool standing_is_of_clone(const struct standing *other, const struct identity *own) {
+    uint32_t self = key_of(own->member_id, own->name);
+    size_t voters = 0, moved = 0;
+
+    for (size_t i = 0; i < own->standing.member_count; i++) {
+        uint64_t here = own->standing.members[i], there = find_digest(other, here >> 32);
+
+        if (!(here & VOTES))
+            continue;
+        voters++;
+        moved += here >> 32 != self && there != 0 && (there | VOTES) != here;
+    }
+    return moved > voters / 2;
+}
+
+bool standing_is_of_voter(const struct identity *node) {
+    return find_digest(&node->standing, key_of(node->member_id, node->name)) & VOTES;
+}
+
+/* ---- the member's own standing ---- */
+
+static void update_lists(struct member *member, struct standing *standing) {
+    const struct lineage_part part = {.last = member->entries.last_index,
+                                      .terms = STANDING_TERMS_MAX};
+    _cleanup_(buffer_deinit) struct buffer encoded = BUFFER_NULL;
+    struct configuration peers;
+
+    lineage_encode(divergence_own(member), part, &encoded);
+    check(encoded.size <= sizeof standing->lineage);
+    memcpy(standing->lineage, encoded.data, encoded.size);
+    standing->lineage_size = (uint32_t)encoded.size;
+    member_peers(member, &peers);
+    standing->member_count = 0;
+    for (size_t i = 0; i < peers.count; i++)
+        if (member_newest_server(member, peers.servers[i].id))
+            standing->members[standing->member_count++] = digest_of(&peers.servers[i]);
+}
+
+/* This runs in each turn of the loop. Within a term, only the indexes of the lineage change. */
+void member_update_standing(struct member *member, struct standing *standing) {
+    uint64_t last_term = member_last_term(member);
+    uint64_t configuration_index = member_newest_configuration_index(member);
+
+    if (last_term != standing->last_term || configuration_index != standing->configuration_index)
+        update_lists(member, standing);
+    standing->last_term = last_term;
+    standing->last_index = member->entries.last_index;
+    standing->commit_index = divergence_own(member)->committed;
+    standing->configuration_index = configuration_index;
+    standing->accepted = member_is_accepted(member);
+    standing->contradicted = member->divergence.contradicted;
+    standing->superseded = member->divergence.superseded;
+}
+
+bool member_log_is_before(const struct member *member, struct log_position position) {
+    return log_position_is_before(
+        (struct log_position){member_last_term(member), member->entries.last_index}, position);
+}
+
+bool member_has_writes_from(struct member *member, uint64_t index) {
+    const struct lineage *own = divergence_own(member);
+    uint64_t barriers = 0;
+
+    for (size_t i = 0; i < own->count; i++)
+        barriers += own->spans[i].first >= index && own->spans[i].id > TERM_ID_NONE;
+    return index <= member->entries.last_index && index + barriers <= member->entries.last_index;
+}
+
+/* ---- comparing logs ---- */
+
+/* An invalid lineage counts as unknown. */
+static struct lineage lineage_of(const struct standing *standing) {
+    struct lineage lineage = {0};
+    struct term_span *last;
+
+    if (lineage_decode((struct bytes){standing->lineage, standing->lineage_size}, &lineage) < 0 ||
+        lineage.count == 0)
+        return lineage;
+    last = &lineage.spans[lineage.count - 1];
+    last->last = MAX(last->first, MIN(standing->last_index, CODEC_NUMBER_LIMIT));
+    lineage.committed = MIN(standing->commit_index, last->last);
+    return lineage;
+}
+
+struct log_relation member_compare_log(struct member *member, const struct standing *other) {
+    _cleanup_(lineage_deinit) struct lineage lineage = lineage_of(other);
+    const struct lineage_fork fork = lineage_compare(divergence_own(member), &lineage);
+    struct log_relation relation = {
+        .fork = fork.index,
+        .contradicts = fork.contradicts,
+        .is_far_ahead = lineage.count > 0 && lineage.spans[0].first > member->entries.last_index,
+    };
+
+    for (size_t i = 0; i < lineage.count && lineage.spans[i].first <= lineage.committed; i++)
+        relation.committed = (struct log_position){lineage.spans[i].term,
+                                                   MIN(lineage.spans[i].last, lineage.committed)};
+    return relation;
+}
+
+bool standings_contradict(const struct standing *a, const struct standing *b) {
+    _cleanup_(lineage_deinit) struct lineage first = lineage_of(a);
+    _cleanup_(lineage_deinit) struct lineage second = lineage_of(b);
+
+    return lineage_compare(&first, &second).contradicts;
+}

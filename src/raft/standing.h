@@ -1,0 +1,48 @@
+/*
+ * standing: what a member's hello says about its log and its member list, and what follows from the
+ * hello of another (docs/internals/rollbacks.md).
+ */
+#pragma once
+
+#include "raft/member.h"
+
+struct log_position {
+    uint64_t term, index;
+};
+
+/* The order in which Raft prefers logs (dissertation, section 3.6.1). */
+static inline bool log_position_is_before(struct log_position a, struct log_position b) {
+    return a.term != b.term ? a.term < b.term : a.index < b.index;
+}
+
+static inline struct log_position standing_last(const struct standing *standing) {
+    return (struct log_position){standing->last_term, standing->last_index};
+}
+
+/* Of another member's log, seen from this one's. */
+struct log_relation {
+    uint64_t fork; /* as in struct lineage_fork */
+    bool contradicts;
+    bool is_far_ahead;             /* all terms that it names begin after the end of this log */
+    struct log_position committed; /* its last entry that is known to be; zero: unknown */
+};
+
+/* Updates all fields except `refused`. The standing must be zeroed, or from the last call. */
+void member_update_standing(struct member *member, struct standing *standing);
+struct log_relation member_compare_log(struct member *member, const struct standing *other);
+bool member_log_is_before(const struct member *member, struct log_position position);
+/* Whether the log has, or had, entries from this index on that do not merely begin a term. */
+bool member_has_writes_from(struct member *member, uint64_t index);
+/* The member helps to elect no log that ends before this position, including its own. */
+void member_require_log(struct member *member, struct log_position position);
+/* For the rest of its run, the member serves nothing and ignores all messages. */
+void member_supersede(struct member *member);
+
+bool standings_contradict(const struct standing *a, const struct standing *b);
+/* Whether both list the same members in the same roles. Repairs and moves make no difference. */
+bool standings_have_same_members(const struct standing *a, const struct standing *b);
+/* Whether `other` lists a majority of the voters of `own` at other addresses, not counting `own`.
+ */
+bool standing_is_of_clone(const struct standing *other, const struct identity *own);
+/* Whether the node is a voter, or is being promoted, by its own list. */
+bool standing_is_of_voter(const struct identity *node);
