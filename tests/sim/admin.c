@@ -7,6 +7,7 @@
 #include "tests/support/as_root.h"
 #include "base/check.h"
 #include "base/memory.h"
+#include "images.h"
 #include "node/parts.h"
 #include "old_disks.h"
 #include "oracle.h"
@@ -90,7 +91,7 @@ static void judge(const struct wished *wished, const Raftkv__V1__Response *respo
     const struct configuration *configuration;
     const struct server *server;
 
-    if (response->body_case != RAFTKV__V1__RESPONSE__BODY_CONFIGURATION)
+    if (response->body_case != RAFTKV__V1__RESPONSE__BODY_CONFIGURATION || images_are_active())
         return;
     configuration = oracle_configuration(response->configuration->configuration_index);
     must(configuration, "a change was answered with index %" PRIu64 ", which is no configuration",
@@ -285,6 +286,11 @@ void admin_start(unsigned voters, bool changes) {
     admin.voters = voters;
     admin.changes = changes;
     world_after(STEP, &admin.happening, step);
+}
+
+void admin_transfer(void) {
+    if (!admin.under_way && admin.formed)
+        ask(WISH_TRANSFER, &machines[chance_between(1, machine_count)]);
 }
 
 bool admin_formed(void) {

@@ -16,6 +16,8 @@ unsigned admin_voters(void);
 /* Only finishes what must be finished: a wiped disk's member is replaced. */
 void admin_stop(void);
 bool admin_settled(void);
+/* Transfers the leadership to any machine, unless another request is in flight. */
+void admin_transfer(void);
 /* The machine has died, and with it the answer to a request. */
 void admin_lose(struct machine *machine);
 /* Whether there is a leader whose configuration has the current address of every member. */

@@ -539,8 +539,11 @@ static void reach(struct happening *happening) {
 }
 
 static void plan_read(struct machine *machine, uint64_t time) {
-    struct waiting *waiting = xcalloc(1, sizeof *waiting);
+    struct waiting *waiting;
 
+    if (all.options.count == 0)
+        return;
+    waiting = xcalloc(1, sizeof *waiting);
     waiting->machine = machine;
     waiting->life = machine->life;
     world_at(time, &waiting->happening, reach);

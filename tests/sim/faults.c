@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "clients.h"
 #include "copies.h"
+#include "images.h"
 #include "machine.h"
 #include "network.h"
 #include "old_disks.h"
@@ -84,7 +85,7 @@ static void restart(struct happening *happening) {
     struct machine *machine = &machines[happening - faults.restarts];
 
     faults.restarting[machine->number] = false;
-    if (machine->node)
+    if (machine->node || images_keep_off(machine))
         return;
     /* Crashes while it recovers. */
     if (!faults.stopped && chance_one_in(8))
@@ -534,7 +535,7 @@ void faults_start(void) {
     if (faults.some)
         choose_odds();
     /* These leave a member to the administrator, who does not know of repairs. */
-    if (outages_are_active())
+    if (outages_are_active() || images_are_active())
         faults.odds[FAULT_WIPE] = faults.odds[FAULT_OLD] = faults.odds[FAULT_COPY] =
             faults.odds[FAULT_MOVE] = faults.odds[FAULT_BOOTSTRAP] = 0;
     network_options.break_one_in = chance_one_in(3) ? chance_between(50, 5000) : 0;

@@ -13,6 +13,7 @@
 #include "copies.h"
 #include "faults.h"
 #include "holds.h"
+#include "images.h"
 #include "model_times.h"
 #include "network.h"
 #include "old_disks.h"
@@ -577,6 +578,7 @@ void machine_start(struct machine *machine) {
     note_disk_trouble(machine);
     record("%s starts: member %016" PRIx64 ", run %" PRIu64, machine->name,
            node_identity(machine->node)->member_id, node_identity(machine->node)->incarnation);
+    images_started(machine);
     if (!machine->second_cluster)
         oracle_started(machine);
     machine_turn(machine);
@@ -601,6 +603,10 @@ void machine_turn(struct machine *machine) {
          machine->name);
     if (node_exit(machine->node) == NODE_EXIT_REOPEN) {
         machine_crash(machine, "it must be opened again");
+        return;
+    }
+    if (images_are_active()) {
+        images_look(machine);
         return;
     }
     if (old_disks_found(machine)) {

@@ -17,6 +17,7 @@
 #include "defects.h"
 #include "faults.h"
 #include "figures.h"
+#include "images.h"
 #include "seed.h"
 #include "world.h"
 
@@ -25,7 +26,7 @@ static struct {
     unsigned minutes; /* of real time; 0: all seeds */
     unsigned jobs;
     unsigned seconds; /* of virtual time with faults */
-    bool trace, quiet;
+    bool trace, quiet, images;
     const char *faults;
     const char *defect;
     bool first_failure; /* ends there, and that is the success */
@@ -70,6 +71,8 @@ static void print_failed(uint64_t seed) {
            options.defect ? "-defects" : "", seed, options.seconds);
     if (options.faults)
         printf(" --faults=%s", options.faults);
+    if (options.images)
+        printf(" --images");
     if (options.defect)
         printf(" --defect=%s", options.defect);
     printf("\n");
@@ -139,7 +142,7 @@ static int run_all(void) {
 
 static _Noreturn void usage(FILE *file, int status) {
     fputs("raftkv-sim [--seed=N | --seeds=A..B] [--minutes=M] [--seconds=S] [--jobs=J] [--trace] "
-          "[--quiet] [--faults=KIND,...] [--defect=NAME] [--until-found]\n"
+          "[--quiet] [--faults=KIND,...] [--images] [--defect=NAME] [--until-found]\n"
           "Kinds of faults: ",
           file);
     faults_print_kinds(file);
@@ -183,6 +186,10 @@ static void take_option(int option) {
             usage(stderr, 2);
         options.faults = optarg;
         break;
+    case 'i':
+        options.images = true;
+        images_force();
+        break;
     case 'f':
         options.first_failure = true;
         break;
@@ -200,7 +207,8 @@ int main(int argc, char **argv) {
         {"jobs", required_argument, NULL, 'j'},    {"trace", no_argument, NULL, 't'},
         {"quiet", no_argument, NULL, 'q'},         {"defect", required_argument, NULL, 'x'},
         {"faults", required_argument, NULL, 'k'},  {"until-found", no_argument, NULL, 'f'},
-        {"help", no_argument, NULL, 'h'},          {0},
+        {"help", no_argument, NULL, 'h'},          {"images", no_argument, NULL, 'i'},
+        {0},
     };
     int option;
 

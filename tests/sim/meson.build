@@ -11,8 +11,10 @@ sim_library_sources = files(
   'disk.c',
   'faults.c',
   'figures.c',
+  'images.c',
   'impairments.c',
   'last_backups.c',
+  'ledger.c',
   'history.c',
   'holds.c',
   'linearizability.c',
@@ -32,9 +34,11 @@ sim_library_sources = files(
   'rot.c',
   'scrapes.c',
   'second_clusters.c',
+  'serving.c',
   'sessions.c',
   'strays.c',
   'streams.c',
+  'trickles.c',
   'verifier.c',
   'watch_answers.c',
   'watchers.c',
@@ -59,7 +63,7 @@ foreach name : [
   'kv/access/access_write', 'kv/write/delete_range', 'kv/mvcc/gaps', 'kv/mvcc/interests', 'kv/core/range', 'kv/mvcc/times',
   'kv/apply', 'kv/invitation_records', 'kv/transaction/compare', 'kv/transaction/transaction', 'kv/write/write',
   'net/frame',
-  'node/peers/last_backup', 'node/peers/other_cluster', 'node/peers/rollback', 'raft/divergence', 'raft/lineage',
+  'node/peers/last_backup', 'node/peers/other_cluster', 'node/peers/rollback', 'node/peers/witnesses', 'raft/divergence', 'raft/lineage',
   'node/core/random_id', 'node/forming/agreement', 'node/forming/formation', 'node/forming/restored',
   'node/messages', 'node/peers/admission', 'node/peers/copies', 'node/peers/incarnations',
   'node/peers/second_cluster', 'node/storage/compaction', 'node/storage/history', 'node/storage/storage', 'node/transfer/snapshot_streams',
@@ -191,6 +195,16 @@ foreach defect, how : {
   'last-backup-not-shared': ['10'],
   # A restarted member forgets the latest incarnations of the others. Symptom: a member takes part with the disk of an earlier one.
   'runs-forgotten': ['100', '--faults=old'],
+  # A follower makes up a heartbeat from a part of a message. Symptom: it takes its new leader for a second one in that term.
+  'heartbeat-made-up': ['600', '--images'],
+  # Restored members vote without regard to the others' logs. Symptom: a leader lacks a write that a reachable voter has.
+  'survivor-outvoted': ['1000', '--images', '--seconds=20', '--faults=crash,stop'],
+  # A restored member ignores a later member list. Symptom: it serves in a second cluster.
+  'later-membership-ignored': ['400', '--images'],
+  # A leader never lowers a match index (L41). Symptom: a follower that was reverted with its memory does not serve.
+  'reverted-follower-stuck': ['600', '--images'],
+  # A repair treats lost writes like damaged files. Symptom: a member gives up a write without the alarm.
+  'writes-lost-silently': ['400', '--images'],
   # Metrics wait for the log and state lanes without a limit. Symptom: a scrape is not answered in time.
   'scrape-waits-for-disk': ['30', '--faults=slow'],
   # A leader keeps leading with a slow or hanging disk. Symptom: writes do not resume in time.
@@ -365,6 +379,7 @@ test_repairs = executable(
   objects: lib_defects.extract_objects(
     '../../src/node/peers/repair_replies.c',
     '../../src/node/peers/rollback.c',
+    '../../src/node/peers/witnesses.c',
     '../../src/raft/divergence.c',
     '../../src/raft/lineage.c',
     '../../src/node/repair/start.c',

@@ -32,6 +32,7 @@ struct message {
     uint64_t leaves; /* bulk: when it stops counting as backlog, if it has not arrived */
     uint64_t behind; /* urgent: the number of bulk messages that must arrive first */
     bool damaged;
+    bool trickles; /* its time may still be brought forward */
     uint8_t *data;
     size_t size;
 };
@@ -97,6 +98,7 @@ static uint64_t blocked_since[MACHINES_MAX + 1][MACHINES_MAX + 1];
 static struct path {
     uint64_t bandwidth, distance; /* see network_narrow() */
     uint64_t sent;
+    uint64_t trickle; /* see network_trickle() */
 } paths[MACHINES_MAX + 1][MACHINES_MAX + 1];
 static struct connection *connections;
 static uint64_t connection_count, last_epoch;
@@ -289,6 +291,8 @@ static void on_welcome(struct happening *happening) {
         world_at(link->machine->paused_until, happening, on_welcome);
         return;
     }
+    if (connection->failure.code != ERROR_OK && connection->identity.member_id != 0)
+        node_meet(link->machine->node, &connection->identity);
     if (connection->failure.code == ERROR_OK && !connection->admitted)
         failure_set(&connection->failure, ERROR_UNAVAILABLE, "The link broke.");
     if (connection->failure.code == ERROR_OK)
@@ -474,7 +478,9 @@ static void schedule_pump(struct stream *stream) {
     if (stream->pumping || !stream->first)
         return;
     stream->pumping = true;
-    world_at(MIN(stream->first->time, MAX(stream->first->begins, world_now() + PART_EVERY)),
+    world_at(stream->first->trickles
+                 ? MIN(stream->first->time, world_now() + PART_EVERY)
+                 : MIN(stream->first->time, MAX(stream->first->begins, world_now() + PART_EVERY)),
              &stream->happening, pump);
 }
 
@@ -492,6 +498,10 @@ static void pump(struct happening *happening) {
         /* It is repeated until somebody gives up. */
         stream->pumping = true;
         world_after(chance_between(5 * MS, 50 * MS), &stream->happening, pump);
+        return;
+    }
+    if (message->trickles && world_now() < MIN(message->begins, message->time)) {
+        schedule_pump(stream);
         return;
     }
     if (world_now() < message->time && message->begins != UINT64_MAX) {
@@ -530,9 +540,12 @@ static void pump(struct happening *happening) {
 static void plan(struct connection *connection, struct message *message, bool urgent) {
     struct path *path = &paths[connection->from->number][connection->to->number];
     uint64_t now = world_now(), duration, kernel, end;
-    bool is_unlimited = connection->from->number == network_options.large_window_of;
+    uint64_t bandwidth = path->trickle ?: path->bandwidth;
+    bool is_unlimited =
+        path->trickle != 0 || connection->from->number == network_options.large_window_of;
 
     path->sent += message->size;
+    message->trickles = path->trickle != 0;
     message->begins = message->leaves = UINT64_MAX;
     if (urgent) {
         message->behind = connection->streams[0].arrived;
@@ -540,12 +553,12 @@ static void plan(struct connection *connection, struct message *message, bool ur
              m = m->next)
             message->behind++;
     }
-    if (path->bandwidth == 0) {
+    if (bandwidth == 0) {
         message->time = now + delay() + message->size / 100; /* 100 MB/s */
         return;
     }
-    duration = message->size * SECOND / path->bandwidth;
-    kernel = (is_unlimited ? LINK_BULK_MAX : KERNEL_BYTES) * (uint64_t)SECOND / path->bandwidth;
+    duration = message->size * SECOND / bandwidth;
+    kernel = (is_unlimited ? LINK_BULK_MAX : KERNEL_BYTES) * (uint64_t)SECOND / bandwidth;
     connection->busy_until = MAX(connection->busy_until, now) + duration;
     end = urgent ? MIN(connection->busy_until, now + kernel + duration) : connection->busy_until;
     message->leaves = end - MIN(end, kernel);
@@ -915,6 +928,20 @@ void network_heal(void) {
 void network_narrow(unsigned from, unsigned to, uint64_t bandwidth, uint64_t distance) {
     paths[from][to].bandwidth = bandwidth;
     paths[from][to].distance = distance;
+}
+
+static void hasten(struct connection *connection) {
+    connection->busy_until = world_now();
+    for (size_t i = 0; i < 2; i++)
+        for (struct message *m = connection->streams[i].first; m; m = m->next)
+            m->time = MIN(m->time, world_now());
+}
+
+void network_trickle(unsigned from, unsigned to, uint64_t bandwidth) {
+    paths[from][to].trickle = bandwidth;
+    for (struct connection *c = connections; c && bandwidth == 0; c = c->next)
+        if (c->from->number == from && c->to && c->to->number == to)
+            hasten(c);
 }
 
 void network_widen_all(void) {

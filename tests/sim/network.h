@@ -30,6 +30,9 @@ void network_heal(void);
 /* One direction gets a bandwidth in bytes per second, and a further delay in microseconds. As in
  * src/net/peer, urgent messages wait only for a short piece of a bulk one. Bandwidth 0 ends both. */
 void network_narrow(unsigned from, unsigned to, uint64_t bandwidth, uint64_t distance);
+/* One direction suddenly gets this bandwidth: nothing overtakes, and bulk messages arrive in parts.
+ * 0 ends that, also for the messages in flight. */
+void network_trickle(unsigned from, unsigned to, uint64_t bandwidth);
 void network_widen_all(void);
 /* Bytes of the messages that were sent in one direction. */
 uint64_t network_sent(unsigned from, unsigned to);

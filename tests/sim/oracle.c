@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "bounds.h"
+#include "images.h"
 #include "model_history.h"
 #include "model_times.h"
 #include "node/parts.h"
@@ -704,6 +705,8 @@ void oracle_fatal(struct machine *machine, const char *reason) {
 }
 
 void oracle_refused(const struct machine *from, const struct machine *to, const char *reason) {
+    if (images_count() > 0 && strcmp(reason, "its term has another leader") == 0)
+        return;
     /* A joiner has said hello before it belonged to a cluster; the next hello says better. */
     must(strcmp(reason, "the sender belongs to no cluster") == 0,
          "%s calls a message from %s a breach of the protocol: %s", to->name, from->name, reason);

@@ -14,8 +14,10 @@
 #include "clients.h"
 #include "copies.h"
 #include "faults.h"
+#include "images.h"
 #include "impairments.h"
 #include "last_backups.h"
+#include "ledger.h"
 #include "holds.h"
 #include "machine.h"
 #include "model_times.h"
@@ -25,11 +27,13 @@
 #include "outages.h"
 #include "rights.h"
 #include "rot.h"
+#include "serving.h"
 #include "sessions.h"
 #include "store/log/log.h"
 #include "store/fs/hooks.h"
 #include "strays.h"
 #include "streams.h"
+#include "trickles.h"
 #include "verifier.h"
 #include "watchers.h"
 
@@ -124,6 +128,12 @@ static void coarsen(struct machine *machine) {
         machine->snapshot_chunk_bytes = MAX(machine->snapshot_chunk_bytes, 1024);
 }
 
+static void allow_repairs(struct machine *machine) {
+    machine->repair = REPAIR_YES;
+    machine->never_scrubs = true;
+    coarsen(machine);
+}
+
 static void begin(uint64_t seed) {
     /* Values; then the files of the log have to be too. */
     bool large = chance_one_in(4) && !faults_want_cuts();
@@ -181,15 +191,20 @@ static void begin(uint64_t seed) {
             coarsen(&machines[i]);
         machines[i].joins = joins;
         machines[i].allow_join = allow_join;
+        if (images_are_active())
+            allow_repairs(&machines[i]);
     }
-    outages_start(seed);
+    if (!images_are_active())
+        outages_start(seed);
     for (unsigned i = 1; i <= machine_count; i++)
         machine_start(&machines[i]);
-    admin_start(first_voters(), !chance_one_in(4));
-    if (chance_one_in(2))
+    admin_start(first_voters(), !chance_one_in(images_are_active() ? 2 : 4));
+    if (chance_one_in(2) && !images_are_active())
         must(run_while(not_formed, 60 * (uint64_t)SECOND), "the members can't be added");
-    clients_start(&clients);
-    watchers_start(&clients.requests);
+    if (!images_are_active()) {
+        clients_start(&clients);
+        watchers_start(&clients.requests);
+    }
     faults_start();
 }
 
@@ -212,6 +227,7 @@ static void converge(uint64_t seed) {
     const uint64_t limit = SETTLE_S * (uint64_t)SECOND;
 
     faults_stop();
+    trickles_stop();
     admin_stop();
     rights_stop();
     verifier_stop();
@@ -227,6 +243,7 @@ static void converge(uint64_t seed) {
     must(run_while(not_written, limit), "no write succeeds after all faults have stopped");
     must(run_while(verifier_urls_missing, limit), "a member does not publish its etcd URL");
     must(run_while(disagree, limit), "the nodes do not come to the same state");
+    serving_check(limit);
     must(run_while(bursts_leave_work, limit), "a leader still counts writes that have ended");
     archiver_stop();
     must(run_while(archiver_behind, limit), "an archive does not get the last changes");
@@ -256,7 +273,7 @@ static void gather(struct figures *ret) {
                 [FIGURE_EVENTS] = world_event_count(),
                 [FIGURE_MESSAGES] = network->messages,
                 [FIGURE_ENTRIES] = oracle_committed(),
-                [FIGURE_ACKNOWLEDGED] = clients->acknowledged,
+                [FIGURE_ACKNOWLEDGED] = clients->acknowledged + ledger_count(),
                 [FIGURE_REFUSED] = clients->refused,
                 [FIGURE_UNKNOWN] = clients->unknown,
                 [FIGURE_READS] = clients->reads,
@@ -279,7 +296,7 @@ static void gather(struct figures *ret) {
                 [FIGURE_WIPES] = admin_figures()->wiped,
                 [FIGURE_MOVES] = faults->moves,
                 [FIGURE_COPIES] = copies_count(),
-                [FIGURE_OLD_DISKS] = old_disks_count(),
+                [FIGURE_OLD_DISKS] = old_disks_count() + images_count(),
                 [FIGURE_STOPS] = faults->stops,
                 [FIGURE_CUTS] = oracle->cuts,
                 [FIGURE_INSTALLS] = oracle->installs,
@@ -295,15 +312,7 @@ static void gather(struct figures *ret) {
     }
 }
 
-void seed_run(uint64_t seed, unsigned seconds, bool trace, struct figures *ret) {
-    uint64_t begun;
-
-    world_init(seed, trace);
-    begun = world_now();
-    journal_set_sink(journal_line, NULL, "console");
-    signal(SIGABRT, on_signal);
-    signal(SIGSEGV, on_signal);
-    store_hooks_init();
+static void run_with_one_history(uint64_t seed, unsigned seconds) {
     verifier_start(seed);
     rot_start(seed);
     begin(seed);
@@ -314,6 +323,34 @@ void seed_run(uint64_t seed, unsigned seconds, bool trace, struct figures *ret) 
     bursts_start(seed);
     run_until(world_now() + seconds * (uint64_t)SECOND);
     converge(seed);
+}
+
+static void run_with_images(uint64_t seed, unsigned seconds) {
+    oracle_stop();
+    images_start();
+    begin(seed);
+    run_until(world_now() + seconds * (uint64_t)SECOND);
+    faults_stop();
+    trickles_stop();
+    admin_stop();
+    images_converge(SETTLE_S * (uint64_t)SECOND);
+}
+
+void seed_run(uint64_t seed, unsigned seconds, bool trace, struct figures *ret) {
+    uint64_t begun;
+
+    world_init(seed, trace);
+    begun = world_now();
+    journal_set_sink(journal_line, NULL, "console");
+    signal(SIGABRT, on_signal);
+    signal(SIGSEGV, on_signal);
+    store_hooks_init();
+    images_choose(seed);
+    trickles_start(seed);
+    if (images_are_active())
+        run_with_images(seed, seconds);
+    else
+        run_with_one_history(seed, seconds);
     gather(ret);
     ret->count[FIGURE_SECONDS] = (world_now() - begun) / SECOND;
 }

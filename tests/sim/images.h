@@ -1,0 +1,23 @@
+/*
+ * images: in a tenth of the seeds, images of any machines are taken at any time, and any of them
+ * are restored later, among the other faults and the admin's changes. Members repair themselves.
+ * The oracle and its clients know only one history, so the ledger takes their place.
+ */
+#pragma once
+
+#include "machine.h"
+
+/* Gives every seed images. */
+void images_force(void);
+void images_choose(uint64_t seed);
+bool images_are_active(void);
+void images_start(void);
+/* The machine's node has just been opened. */
+void images_started(struct machine *machine);
+/* Whether the machine is still being restored, or its node has exited with advice. */
+bool images_keep_off(const struct machine *machine);
+/* An event is over that touched the machine. It may be switched off. */
+void images_look(struct machine *machine);
+/* After the faults: every member has to serve within this time, or to say what it waits for. */
+void images_converge(uint64_t limit);
+unsigned long images_count(void);
