@@ -21,7 +21,7 @@ typedef Raftkv__V1__ClientMachine Machine;
 
 struct renewing_user {
     const char *name;
-    int64_t valid_from; /* certificates that were first issued earlier are revoked or expired */
+    int64_t valid_from; /* the certificate of an earlier invitation is revoked or replaced */
     bool is_certified;
     /* From the latest responses: */
     bool has_new, presents_old;
@@ -61,9 +61,10 @@ static void add_user(struct rotate_users *users, char *name, const struct rotati
                      X509_CRL *crl) {
     const struct identity identity = {CERTIFICATE_USER, .name = name};
     int64_t revoked_at = crl ? crl_name_revoked_at(crl, &identity) : 0;
+    int64_t signed_at = certificate_terms(rotation->old, 0).first_issued;
 
-    users->list[users->count++] = (struct renewing_user){
-        .name = name, .valid_from = MAX(revoked_at + 1, authority_extended_at(rotation->old))};
+    users->list[users->count++] =
+        (struct renewing_user){.name = name, .valid_from = MAX(revoked_at + 1, signed_at)};
     word_list_add(&users->renewing, ", ", name);
 }
 
