@@ -252,7 +252,7 @@ def test_a_control_plane_moves_from_etcd_with_its_resource_versions(plane, progr
         settings = plane.get(f"{CONFIG_MAPS}/settings")
         plane.server.kill()
 
-        [block] = blocks(section("docs/guide/move-from-etcd.md", "## Move the data"), "console")
+        [block] = blocks(section("docs/reference/backup-etcd.md", "## Move the data"), "console")
         tools = {"raftkvctl": [RAFTKVCTL], "raftkvd": [RAFTKVD, f"--config={first.configuration}"]}
         for _, command, _ in commands(block):
             name, *words = command.replace("http://192.0.2.1:2379", etcd.url).split()

@@ -21,7 +21,7 @@ from lib.documented import raftkvd
 from lib.real_etcd import RealEtcd
 from lib.waiting import LIMIT, wait_until
 
-GUIDE = "docs/guide/move-from-etcd.md"
+GUIDE = "docs/reference/backup-etcd.md"
 ALL = {"key": b"\0", "range_end": b"\0"}
 MIB = 2**20
 PASSWORD = "correct-horse"
