@@ -247,7 +247,7 @@ static void start(struct server *server, __typeof__(server->behave) behave, cons
 }
 
 /* The transport must be gone already, or the thread waits for its next request. */
-static void stop(struct server *server) {
+static void stop_server(struct server *server) {
     shutdown(server->listener, SHUT_RDWR);
     pthread_join(server->thread, NULL);
     close(server->listener);
@@ -259,7 +259,7 @@ static void make_dead_address(char *address) {
 
     start(&server, answer, NULL);
     strcpy(address, server.address);
-    stop(&server);
+    stop_server(&server);
 }
 
 /* The outcome of one request over a transport to these endpoints. */
@@ -309,7 +309,7 @@ static void an_endpoint_that_refuses_is_passed_over(void **state) {
     make_dead_address(dead);
     start(&good, answer, NULL);
     outcome = ask(true, TIMEOUT_MS, dead, good.address);
-    stop(&good);
+    stop_server(&good);
     assert_int_equal(outcome.result, 0);
     assert_int_equal(outcome.revision, 42);
 }
@@ -340,8 +340,8 @@ static void a_write_without_an_answer_is_never_sent_again(void **state) {
         start(&bad, no_answers[i], NULL);
         start(&good, answer, NULL);
         outcome = ask(true, TIMEOUT_MS, bad.address, good.address);
-        stop(&bad);
-        stop(&good);
+        stop_server(&bad);
+        stop_server(&good);
         assert_int_equal(outcome.result, ERROR_UNAVAILABLE);
         assert_true(outcome.failure.outcome_unknown);
         assert_int_equal(bad.requests, 1);
@@ -379,8 +379,8 @@ static void a_write_that_may_come_twice_is_sent_until_it_is_answered(void **stat
         start(&bad, no_answers[i], NULL);
         start(&good, answer, NULL);
         outcome = ask_again(TIMEOUT_MS, bad.address, good.address);
-        stop(&bad);
-        stop(&good);
+        stop_server(&bad);
+        stop_server(&good);
         assert_int_equal(outcome.result, 0);
         assert_int_equal(outcome.revision, 42);
         assert_int_equal(bad.requests, 1);
@@ -397,7 +397,7 @@ a_write_that_was_never_answered_has_an_unknown_outcome_whatever_came_last(void *
     make_dead_address(dead);
     start(&bad, hang_up, NULL);
     outcome = ask_again(500, bad.address, dead);
-    stop(&bad);
+    stop_server(&bad);
     assert_int_equal(outcome.result, ERROR_UNAVAILABLE);
     assert_true(outcome.failure.outcome_unknown);
     assert_true(bad.requests > 1);
@@ -412,8 +412,8 @@ static void a_read_without_an_answer_goes_to_the_next_endpoint(void **state) {
         start(&bad, no_answers[i], NULL);
         start(&good, answer, NULL);
         outcome = ask(false, TIMEOUT_MS, bad.address, good.address);
-        stop(&bad);
-        stop(&good);
+        stop_server(&bad);
+        stop_server(&good);
         assert_int_equal(outcome.result, 0);
         assert_int_equal(good.requests, 1);
     }
@@ -427,8 +427,8 @@ static void a_silent_node_makes_a_write_time_out_with_an_unknown_outcome(void **
     start(&silent, say_nothing, NULL);
     start(&good, answer, NULL);
     outcome = ask(true, 2000, silent.address, good.address);
-    stop(&silent);
-    stop(&good);
+    stop_server(&silent);
+    stop_server(&good);
     assert_int_equal(outcome.result, ERROR_TIMEOUT);
     assert_true(outcome.failure.outcome_unknown);
     assert_int_equal(good.requests, 0);
@@ -442,8 +442,8 @@ static void a_read_that_meets_a_silent_node_goes_to_the_next_endpoint(void **sta
     start(&silent, say_nothing, NULL);
     start(&good, answer, NULL);
     outcome = ask(false, TIMEOUT_MS, silent.address, good.address);
-    stop(&silent);
-    stop(&good);
+    stop_server(&silent);
+    stop_server(&good);
     assert_int_equal(outcome.result, 0);
     assert_int_equal(good.requests, 1);
 }
@@ -457,7 +457,7 @@ static void a_slow_node_is_waited_for(void **state) {
     make_dead_address(dead);
     start(&slow, answer_when_doubted, NULL);
     outcome = ask(false, TIMEOUT_MS, slow.address, dead);
-    stop(&slow);
+    stop_server(&slow);
     assert_int_equal(outcome.result, 0);
     assert_int_equal(slow.requests, 1);
 }
@@ -483,7 +483,7 @@ static void a_machine_that_is_off_does_not_use_up_the_time(void **state) {
     snprintf(off, sizeof off, "127.0.0.1:%u", ntohs(address.sin_port));
     start(&good, answer, NULL);
     outcome = ask(true, TIMEOUT_MS, off, good.address);
-    stop(&good);
+    stop_server(&good);
     for (size_t i = 0; i < 4; i++)
         close(clients[i]);
     close(full);
@@ -499,8 +499,8 @@ static void a_redirect_is_followed_to_a_node_that_was_not_named(void **state) {
     start(&leader, answer, NULL);
     start(&follower, redirect, leader.address);
     outcome = ask(true, TIMEOUT_MS, follower.address, NULL);
-    stop(&follower);
-    stop(&leader);
+    stop_server(&follower);
+    stop_server(&leader);
     assert_int_equal(outcome.result, 0);
     assert_int_equal(outcome.revision, 42);
     assert_int_equal(follower.requests, 1);
@@ -516,8 +516,8 @@ static void redirects_in_a_circle_end_at_the_deadline(void **state) {
     first.leader = second.address;
     outcome =
         ask(true, 2500, first.address, NULL); /* of which nobody waits for the last half a second */
-    stop(&first);
-    stop(&second);
+    stop_server(&first);
+    stop_server(&second);
     assert_int_equal(outcome.error, ERROR_NOT_LEADER);
     assert_in_range(first.requests + second.requests, 2, 50);
 }
@@ -529,7 +529,7 @@ static void a_busy_node_is_asked_again(void **state) {
     (void)state;
     start(&busy, be_busy_once, NULL);
     outcome = ask(true, TIMEOUT_MS, busy.address, NULL);
-    stop(&busy);
+    stop_server(&busy);
     assert_int_equal(outcome.result, 0);
     assert_int_equal(outcome.revision, 42);
 }
@@ -542,8 +542,8 @@ static void a_write_that_meets_a_node_which_stops_goes_to_the_next_endpoint(void
     start(&stopping, say_goodbye, NULL);
     start(&good, answer, NULL);
     outcome = ask(true, TIMEOUT_MS, stopping.address, good.address);
-    stop(&stopping);
-    stop(&good);
+    stop_server(&stopping);
+    stop_server(&good);
     assert_int_equal(outcome.result, 0);
     assert_int_equal(outcome.revision, 42);
     assert_int_equal(stopping.requests, 1);
@@ -556,7 +556,7 @@ static void of_a_node_that_stops_it_is_known_that_nothing_happened(void **state)
     (void)state;
     start(&stopping, say_goodbye, NULL);
     outcome = ask(true, TIMEOUT_MS, stopping.address, NULL);
-    stop(&stopping);
+    stop_server(&stopping);
     assert_true(outcome.result < 0);
     assert_false(outcome.failure.outcome_unknown);
 }
@@ -568,7 +568,7 @@ static void no_leader_is_reported_once_the_time_is_over(void **state) {
     (void)state;
     start(&lost, know_no_leader, NULL);
     outcome = ask(true, 2000, lost.address, NULL);
-    stop(&lost);
+    stop_server(&lost);
     assert_int_equal(outcome.error, ERROR_NO_LEADER);
     assert_in_range(lost.requests, 2, 20);
 }
@@ -579,7 +579,7 @@ static void a_node_that_has_used_all_its_time_is_not_asked_again(void **state) {
     (void)state;
     start(&lost, wait_for_a_leader, NULL);
     ask(true, 1000, lost.address, NULL);
-    stop(&lost);
+    stop_server(&lost);
     assert_int_equal(lost.requests, 1);
 }
 
@@ -591,8 +591,8 @@ static void any_other_error_is_final(void **state) {
     start(&bad, have_a_defect, NULL);
     start(&good, answer, NULL);
     outcome = ask(true, TIMEOUT_MS, bad.address, good.address);
-    stop(&bad);
-    stop(&good);
+    stop_server(&bad);
+    stop_server(&good);
     assert_int_equal(outcome.result, 0);
     assert_int_equal(outcome.error, ERROR_INTERNAL);
     assert_int_equal(good.requests, 0);

@@ -16,7 +16,7 @@ static bool change_is_done(void) {
     return change.done;
 }
 
-static int stop(void **state) {
+static int tear_down(void **state) {
     (void)state;
     world_stop();
     change = (struct world_change){0};
@@ -530,7 +530,7 @@ static void L25_a_member_that_receives_a_second_change_keeps_the_first(void **st
     assert_true(had_both_changes);
 }
 
-#define TEST(test) cmocka_unit_test_teardown(test, stop)
+#define TEST(test) cmocka_unit_test_teardown(test, tear_down)
 
 int main(void) {
     const struct CMUnitTest tests[] = {

@@ -11,7 +11,7 @@
 static struct world_change change;
 static uint64_t silent;
 
-static int stop(void **state) {
+static int tear_down(void **state) {
     (void)state;
     world_stop();
     change = (struct world_change){0};
@@ -70,7 +70,7 @@ static void another_voter_takes_over_when_the_first_one_is_lost(void **state) {
     assert_true(change.succeeded);
 }
 
-#define TEST(test) cmocka_unit_test_setup_teardown(test, world_setup_three, stop)
+#define TEST(test) cmocka_unit_test_setup_teardown(test, world_setup_three, tear_down)
 
 int main(void) {
     const struct CMUnitTest tests[] = {
