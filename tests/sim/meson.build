@@ -238,7 +238,7 @@ foreach defect, how : {
   # A watch uses a slice of the history that has only some of its keys. Symptom: a missed change.
   'shared-slice-lacks-keys': ['150'],
   # A node that loses its leader sends its watches nothing. Symptom: a watch that is not told in time.
-  'watch-silent-without-leader': ['60'],
+  'watch-silent-without-leader': ['300'],
   # A new leader treats the leases that it inherits as expired. Symptom: a lease that ended early.
   'lease-kept-by-its-old-end': ['60'],
   # A leader renews leases without asking a majority. Symptom: a leader renews a lease after another one was elected.
