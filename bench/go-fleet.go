@@ -51,17 +51,21 @@ func (m *member) lock(client *clientv3.Client, ttl int) {
 	}()
 }
 
-func (m *member) follow(changes clientv3.WatchChan) {
+// follow starts the watch again when it ends, as it may when a member stops.
+func (m *member) follow(client *clientv3.Client, changes clientv3.WatchChan, revision int64) {
 	m.counter.Store(0)
-	for response := range changes {
-		for _, event := range must(response.Events, response.Err()) {
-			if counter := int64(len(event.Kv.Value)); counter > m.counter.Load() {
-				m.lostEvents.Add(counter - m.counter.Load() - 1)
-				m.counter.Store(counter)
+	for {
+		for response := range changes {
+			for _, event := range response.Events {
+				revision = event.Kv.ModRevision
+				if counter := int64(len(event.Kv.Value)); counter > m.counter.Load() {
+					m.lostEvents.Add(counter - m.counter.Load() - 1)
+					m.counter.Store(counter)
+				}
 			}
 		}
+		changes = client.Watch(context.Background(), "counter", clientv3.WithPrefix(), clientv3.WithRev(revision+1))
 	}
-	log.Fatal("a watch has ended")
 }
 
 func main() {
@@ -74,12 +78,12 @@ func main() {
 			starting <- true
 			client := fleet[i].connect(lists[i%len(lists)])
 			changes := client.Watch(context.Background(), "counter", clientv3.WithPrefix(), clientv3.WithCreatedNotify())
-			<-changes
+			created := <-changes
 			if i < locks {
 				fleet[i].lock(client, ttl)
 			}
 			<-starting
-			fleet[i].follow(changes)
+			fleet[i].follow(client, changes, created.Header.Revision)
 		}(i)
 	}
 	output := bufio.NewWriter(os.Stdout)
