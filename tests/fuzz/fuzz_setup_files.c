@@ -35,15 +35,14 @@ static void take_replaced(const char *directory) {
 }
 
 static void take_marker(const char *directory) {
-    const struct command command = {.name = "join"};
-    const struct arguments arguments = {.command = &command};
-    struct task task = {.arguments = &arguments, .name = (char[]){"nodeA"}};
+    struct task task = {.command = SETUP_JOIN, .name = (char[]){"nodeA"}};
     _cleanup_(marker_deinit) struct marker marker = {0};
 
     if (marker_load(&task, directory, &marker) != 0)
         check(task.failure.message[0]);
     else
-        check(marker.is_resumed == (marker.key && marker.notes));
+        check((marker.left_by == SETUP_JOIN) == (marker.key && marker.notes));
+    free(task.subjects[HAZARD_UNFINISHED]);
 }
 
 static void take_addresses(const char *directory, const char *name,
