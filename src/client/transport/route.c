@@ -36,6 +36,14 @@ static void export_path(const char *variable, const char *path, const char *word
         setenv(variable, strcmp(path, word) == 0 ? word : absolute, true);
 }
 
+/* A pipe has no real path, and the child could not read it again. */
+static void export_config(const char *config) {
+    _cleanup_free_ char *real = config ? realpath(config, NULL) : NULL;
+
+    if (config)
+        export_path("RAFTKV_CONFIG", real ? config : CONFIG_NONE, CONFIG_NONE);
+}
+
 static void export_tls(const struct tls_choice *tls) {
     /* Under its earlier name, a child can override the key with either. */
     const char *key_variable =
@@ -79,7 +87,7 @@ static void export_endpoints(const char *endpoints) {
 void route_export(const struct route *route) {
     if (route->bus)
         return;
-    export_path("RAFTKV_CONFIG", route->config, CONFIG_NONE);
+    export_config(route->config);
     export_tls(&route->login.tls);
     /* Without a certificate in a file, the child may prefer D-Bus. */
     if (!route->is_local || !route->login.certify)
