@@ -23,6 +23,7 @@ struct client_request {
     LIST_ENTRY(client_request) entry; /* of session->requests */
     struct client_session *session;   /* NULL: the client is gone */
     struct call *call;                /* NULL while service_handle_for() runs */
+    Raftkv__V1__Request__BodyCase body;
 };
 
 struct guest {
@@ -103,6 +104,18 @@ static void reject_at_once(struct client_session *session, enum error_code code,
     client_session_close(session);
 }
 
+static bool has_write_in_flight(const struct client_session *session) {
+    const struct client_request *request;
+
+    LIST_FOREACH(request, &session->requests, entry) {
+        const struct request_kind *kind = request_kind(request->body);
+
+        if (kind && (kind->flags & REQUEST_WRITES))
+            return true;
+    }
+    return false;
+}
+
 void client_session_turn_away(struct port_slot *slot) {
     struct client_session *session = container_of(slot, struct client_session, slot);
     const struct port *port = &session->sessions->port;
@@ -111,6 +124,11 @@ void client_session_turn_away(struct port_slot *slot) {
     if (session->ended) {
         if (slot->admission == PORT_OVERRUN)
             client_session_close(session);
+        return;
+    }
+    /* Clients take Busy to mean that their last request had no effect, and repeat it. */
+    if (has_write_in_flight(session)) {
+        client_session_close(session);
         return;
     }
     snprintf(text, sizeof text, "This node has reached its limit of %u client connections%s.%s",
@@ -309,7 +327,7 @@ static void handle(struct client_session *session, Raftkv__V1__Request *message)
     struct client_request *request = xmalloc(sizeof *request);
     struct call *call;
 
-    *request = (struct client_request){.session = session};
+    *request = (struct client_request){.session = session, .body = message->body_case};
     LIST_INSERT_HEAD(&session->requests, request, entry);
     session->in_flight++;
     call = service_handle_for(service, message,

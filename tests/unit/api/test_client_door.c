@@ -15,6 +15,7 @@
 #include "base/journal.h"
 #include "base/limits.h"
 #include "api/native/client_door_private.h"
+#include "proto/requests.h"
 #include "service/auth/callers.h"
 #include "service/core/clients.h"
 #include "service/watch/watcher.h"
@@ -32,6 +33,7 @@ struct call {
 
 struct service {
     bool hold; /* answers wait for answer_held() */
+    bool knows_no_user;
     size_t value_size;
     size_t handled;
     size_t cancelled;
@@ -108,7 +110,7 @@ const char *callers_account(const struct service *service, const struct asker *a
 }
 
 const char *callers_claimant(const struct service *service, const struct asker *asker) {
-    return callers_account(service, asker);
+    return service->knows_no_user ? NULL : callers_account(service, asker);
 }
 
 bool callers_administer(const struct service *service, const struct asker *asker) {
@@ -833,6 +835,25 @@ static void one_connection_too_many_is_told_busy(void **state) {
     wire_close(&wires[1]);
 }
 
+/* Clients would repeat the write after Busy. */
+static void a_connection_with_a_write_in_flight_is_not_told_busy(void **state) {
+    struct world *world = *state;
+    Raftkv__V1__PutRequest put = RAFTKV__V1__PUT_REQUEST__INIT;
+    struct wire wires[10], *last = &wires[9];
+
+    close_door(world);
+    open_door(world, 10, 10);
+    world->service.hold = world->service.knows_no_user = true;
+    for (size_t i = 0; i < 10; i++)
+        connect_wire(world, &wires[i]);
+    assert_true(wire_send_message(last, &REQUEST_OF(PUT, put, &put, .id = 1)->base));
+    await_count(world, &world->service.holding, 1);
+    wire_await_end(last);
+    assert_int_equal(last->received.size, 0);
+    for (size_t i = 0; i < 10; i++)
+        wire_close(&wires[i]);
+}
+
 static void two_thousand_idle_connections_cost_little(void **state) {
     enum { COUNT = 2000 };
     struct world *world = *state;
@@ -937,6 +958,7 @@ int main(void) {
         TEST(a_client_that_has_stopped_reading_is_closed_when_others_need_the_room),
         TEST(a_client_that_does_not_read_its_watches_gets_no_more_until_it_does),
         TEST(one_connection_too_many_is_told_busy),
+        TEST(a_connection_with_a_write_in_flight_is_not_told_busy),
         TEST(two_thousand_idle_connections_cost_little),
         TEST(an_address_that_cannot_be_listened_on_is_named),
         TEST(names_and_wildcards_can_be_listened_on),
