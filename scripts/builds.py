@@ -119,7 +119,9 @@ def build(name: str, *targets: str) -> Path:
             command = ["meson", "setup", str(directory), str(REPOSITORY), *options]
             subprocess.run(command, env={**os.environ, **settings}, check=True)
             record.write_text(wanted)
-        status = subprocess.run(["ninja", "-C", str(directory), f"-j{cores()}", *targets]).returncode
+        # ccache tells locales apart, and the packages are built in this one.
+        command = ["env", "LC_ALL=C.UTF-8", "ninja", "-C", str(directory), f"-j{cores()}", *targets]
+        status = subprocess.run(command).returncode
     if status:
         raise subprocess.CalledProcessError(status, f"ninja -C {name}")
     return directory
