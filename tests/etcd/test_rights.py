@@ -79,7 +79,7 @@ def is_allowed(client, method, fields):
         return not reason
     except EtcdError as error:
         code, text = error.args
-        if text.endswith(REFUSALS) or (code == UNIMPLEMENTED and "raftkvctl" in text):
+        if text.endswith(REFUSALS) or (code == UNIMPLEMENTED and "to downgrade" in text):
             return False
         assert re.search("(name|member) not found|already exists|not leader|compacted", text), (method, text)
         return True
