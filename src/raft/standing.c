@@ -57,8 +57,16 @@ bool standing_is_of_clone(const struct standing *other, const struct identity *o
     return moved > voters / 2;
 }
 
-bool standing_is_of_voter(const struct identity *node) {
-    return find_digest(&node->standing, key_of(node->member_id, node->name)) & VOTES;
+bool standing_lists_voter(const struct standing *standing, uint64_t id, const char *name) {
+    return find_digest(standing, key_of(id, name)) & VOTES;
+}
+
+size_t standing_voters(const struct standing *standing) {
+    size_t voters = 0;
+
+    for (size_t i = 0; i < standing->member_count; i++)
+        voters += standing->members[i] & VOTES;
+    return voters;
 }
 
 /* ---- the member's own standing ---- */

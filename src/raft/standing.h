@@ -44,5 +44,6 @@ bool standings_have_same_members(const struct standing *a, const struct standing
 /* Whether `other` lists a majority of the voters of `own` at other addresses, not counting `own`.
  */
 bool standing_is_of_clone(const struct standing *other, const struct identity *own);
-/* Whether the node is a voter, or is being promoted, by its own list. */
-bool standing_is_of_voter(const struct identity *node);
+/* For both, a member that is being promoted counts as a voter. */
+bool standing_lists_voter(const struct standing *standing, uint64_t id, const char *name);
+size_t standing_voters(const struct standing *standing);

@@ -228,6 +228,10 @@ static void next_address(struct node *node, char *ret) {
         strcpy(ret, relocation->hints[turn % relocation->hint_count]);
         return;
     }
+    if (members.count == 0) {
+        strcpy(ret, witnesses_address(node, turn));
+        return;
+    }
     turn %= (unsigned)members.count + 1;
     server = turn == 0 ? configuration_find(&members, view.leader) : &members.servers[turn - 1];
     if (server && server->id != view.id)

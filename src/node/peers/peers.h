@@ -218,7 +218,7 @@ struct repair_replies {
     struct failure failure;   /* of the last replacement */
 };
 
-/* The nodes that keep dialling this empty node as a member of its name. */
+/* The nodes that keep dialling this empty node as a member of its name, or refuse it. */
 struct callers {
     char addresses[MEMBERS_MAX][ADDRESS_MAX + 1];
     size_t count;
@@ -366,6 +366,8 @@ void rollback_note_admitted(struct node *node, const struct identity *from);
 bool rollback_allows(struct node *node, const struct identity *from);
 /* Whether this node leads, and the other one reports that its log contradicts this one's. */
 bool rollback_contradicts(const struct node *node, const struct identity *from);
+/* Whether this node refuses that incarnation as outdated. */
+bool rollback_refuses(const struct node *node, const struct identity *from);
 /* Whether a majority may have been rolled back with that node, or without it. The leader must then
  * confirm its leadership before it tells the node to give up its data. */
 bool rollback_needs_majority(const struct node *node, const struct identity *from);

@@ -406,7 +406,7 @@ bool repair_replies_answer(struct node *node, const struct identity *from,
     else if (!view.serving)
         ret->said.code = ERROR_NOT_LEADER;
     else if (is_member && !from->repair.stands_in && from->cluster_id == 0 &&
-             server->id == from->member_id)
+             server->id == from->member_id && !rollback_refuses(node, from))
         announce_reply_set(ret, ERROR_BUSY, "%s is being added.", from->name);
     else if (is_member)
         decide(node, server, from, ret);

@@ -34,8 +34,10 @@ bool rollback_is_suspected(const struct node *node) {
 void node_meet(struct node *node, const struct identity *other) {
     if (other->member_id == node->identity.member_id)
         return;
-    if (refuses(&other->standing, node->identity.runs[0]) && !has_leader(node))
+    if (refuses(&other->standing, node->identity.runs[0]) && !has_leader(node)) {
         node->changed = node->peers->rollback.is_refused = true;
+        second_cluster_note_caller(node, other);
+    }
     if (other->cluster_id == 0 || other->cluster_id != node->identity.cluster_id)
         return;
     member_update_standing(node->member, &node->identity.standing);
@@ -127,8 +129,12 @@ bool rollback_contradicts(const struct node *node, const struct identity *from) 
            from->standing.contradicted == member_term_id(node->member);
 }
 
+bool rollback_refuses(const struct node *node, const struct identity *from) {
+    return refuses(&node->identity.standing, from->runs[0]);
+}
+
 bool rollback_needs_majority(const struct node *node, const struct identity *from) {
-    return rollback_contradicts(node, from) || refuses(&node->identity.standing, from->runs[0]);
+    return rollback_contradicts(node, from) || rollback_refuses(node, from);
 }
 
 /* ---- the survey of all voters ---- */
@@ -172,17 +178,40 @@ static bool awaits_outdated_voter(const struct node *node) {
     return node->peers->witnesses.awaited != 0 && find(node, node->peers->witnesses.awaited);
 }
 
+/* Whether the voters of a newest log are exactly those in the survey, which includes this node. */
+static bool has_missed_promotion(const struct survey *survey, const struct configuration *members) {
+    for (size_t i = 0; i < survey->count; i++) {
+        const struct standing *standing = &survey->voters[i].standing;
+        bool matches =
+            has_newest_log(survey, standing) && standing_voters(standing) == survey->count;
+
+        for (size_t k = 0; k < survey->count && matches; k++) {
+            uint64_t id = survey->voters[k].id;
+
+            matches = standing_lists_voter(standing, id, configuration_name_of(members, id));
+        }
+        if (matches)
+            return true;
+    }
+    return false;
+}
+
 static void conclude(struct node *node, const struct configuration *members) {
     const struct server *self = configuration_find(members, node->identity.member_id);
     struct survey *survey = &node->peers->rollback.survey;
-    size_t current = 0;
+    size_t current = 0, voters = configuration_voters(members);
 
-    if (!self || self->role != MEMBER_VOTER || DEFECT(IMAGES_REFUSE_EACH_OTHER))
+    if (!self || DEFECT(IMAGES_REFUSE_EACH_OTHER))
         return;
     add_voter(survey, &node->identity);
+    if (self->role != MEMBER_VOTER) {
+        if (!has_missed_promotion(survey, members))
+            return;
+        voters++;
+    }
     for (size_t i = 0; i < survey->count; i++)
         current += !is_refused_by_any(survey, survey->voters[i].nonce);
-    if (current > configuration_voters(members) / 2 && !awaits_outdated_voter(node))
+    if (current > voters / 2 && !awaits_outdated_voter(node))
         return;
     for (size_t i = 0; i < survey->count; i++) {
         const struct surveyed_voter *voter = &survey->voters[i];

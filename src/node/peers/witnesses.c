@@ -50,7 +50,8 @@ void witnesses_note(struct node *node, const struct identity *from) {
         return;
     witness->id = from->member_id;
     strcpy(witness->name, from->name);
-    witness->is_voter = standing_is_of_voter(from) || (listed && listed->role == MEMBER_VOTER);
+    witness->is_voter = standing_lists_voter(&from->standing, from->member_id, from->name) ||
+                        (listed && listed->role == MEMBER_VOTER);
     witness->heard_at = node_now(node);
     witness->standing = from->standing;
     witnesses_review(node);

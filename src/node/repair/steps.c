@@ -20,12 +20,26 @@ static bool has_lost_directory(const struct node *node) {
            !last_repair_is_unfinished(&node->repair->last);
 }
 
+/* After a restore of images, the others may refuse an empty successor, or expect another id in its
+ * place. A follower that lags does the latter too, so the leader gets time to send entries. */
+static bool is_abandoned_successor(const struct node *node) {
+    const struct announcement *announcement = &node->peers->announcement;
+
+    return node->repair_policy != REPAIR_NO && node->identity.cluster_id == 0 &&
+           last_repair_is_unfinished(&node->repair->last) &&
+           (node->peers->rollback.is_refused || second_cluster_expected_by(node) != 0) &&
+           node_now(node) >= announcement->begun + announcement->patience;
+}
+
 static enum damage find_damage(const struct node *node, const char **ret_cause) {
     const struct scrub_status *scrub = &node->storage->scrubbing.status;
 
-    if (node->peers->outdated || has_lost_directory(node)) {
-        *ret_cause =
-            node->peers->outdated ? "the data directory is out of date" : CAUSE_EMPTY_DIRECTORY;
+    if (node->peers->outdated || is_abandoned_successor(node)) {
+        *ret_cause = "the data directory is out of date";
+        return DAMAGE_MEMBER;
+    }
+    if (has_lost_directory(node)) {
+        *ret_cause = CAUSE_EMPTY_DIRECTORY;
         return DAMAGE_MEMBER;
     }
     if (node->repair_policy == REPAIR_NO || node->identity.cluster_id == 0)
