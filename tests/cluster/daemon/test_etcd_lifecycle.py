@@ -172,7 +172,9 @@ def test_go_clients_write_elsewhere_while_a_restarted_member_reaches_no_peer(clu
     def write_is_repeated():
         return "there is no connection available" in etcdctl([alone, serving], "put", "key", "new").stderr
 
-    alone, *_ = form(cluster)
+    form(cluster)
+    alone = cluster.followers()[0]  # a leader's log could end with its successor's uncommitted entry
+    etcdctl([alone], "put", "key", "old")
     cluster.wait_until_all_are_equal()
     alone.stop()
     cluster.kill_all_at_once()
