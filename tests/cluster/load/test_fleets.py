@@ -106,9 +106,9 @@ def test_one_port_may_use_most_of_the_descriptors(make_node):
     with ExitStack() as stack:
         for _ in range(70):
             connection = stack.enter_context(socket.create_connection(("127.0.0.1", port), LIMIT))
-            connection.sendall(b"GET /version HTTP/1.1\r\nHost: node\r\n\r\n")
+            connection.sendall(b"POST /v3/lease/leases HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n{}")
             assert connection.recv(4096).startswith(b"HTTP/1.1 200")
-        for _ in range(10):
+        for _ in range(5):  # the other half of what is left is reserved for other users
             stack.enter_context(node.client()).status()
         with pytest.raises(Refused, match="BUSY"), node.client() as client:
             client.status()
