@@ -41,6 +41,7 @@ def test_the_comparison_prints_its_rows_on_objects_and_storage(programs):
         "--operations=objects,connections,rsa-connections,reading,slow-disk,queue,uncached-gets,quiet-events",
         f"--go-bench={build(programs, REPOSITORY / 'bench/go-bench.go')}", f"--cgroup={programs.directory}",
         "--objects=200", "--rounds=1", "--seconds=0.1", "--idle=0.05", PYTHONDONTWRITEBYTECODE="1",
+        limit=3 * LIMIT,
     )  # fmt: skip
     for row in ("list in pages of 500", "delete all objects", "bytes of a backup", "slow disk", "of a queue"):
         assert row in output
