@@ -234,10 +234,11 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
         REFUSES(ROTATE, "To get a key, run \"raftkvctl -o json certificate show "
                         "/etc/raftkv/NAME/tls.crt\" on that machine.")),
     ROW(DIFFERENT_CRLS, "different-crls", COMPARE_FAILED,
-        "The members have different CRLs, so a revoked user may get a certificate of the new CA.",
+        "The members have different CRLs, or one runs 0.5.0 and does not report its CRL. A revoked "
+        "user may get a certificate of the new CA.",
         NEEDS_FORCE(ROTATE,
                     "See \"raftkvctl health\". Copy the latest /etc/raftkv/authority/ca.crl to "
-                    "each member and reload the nodes, or use --force.")),
+                    "each member and reload the nodes, upgrade those with 0.5.0, or use --force.")),
     ROW(USERS_BEHIND, "users-behind", TIMEOUT,
         "Still waiting for these users: {}. Without the old CA, their machines are locked out.",
         NEEDS_FORCE(ROTATE, "Both CAs remain valid. Run \"raftkvctl certificate renew\" there, "
@@ -249,7 +250,8 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
         WARNS(ROTATE)),
     ROW(UNSEEN_MACHINES, "unseen-machines", UNSUPPORTED,
         "A member runs release 0.5.0, which does not tell the machines of a user apart. One "
-        "without raftkv-renew@.service may be locked out.",
+        "without raftkv-renew@.service may be locked out. A revocation that only this member knows "
+        "is lost.",
         WARNS(ROTATE)),
     ROW(LOCKED_OUT, "locked-out", PERMISSION_DENIED,
         "These users must be invited again, except for root on a member: {}.", WARNS(ROTATE)),

@@ -293,15 +293,18 @@ void rotate_compare_revocations(struct rotate *rotate) {
     _cleanup_(response_free) Response *own =
         rotate_has_switched(rotate) ? NULL : contact_status(&rotate->node, &self, true);
     const char *first = NULL;
-    bool differ = false;
+    bool differ = false, has_old_member = false;
 
     for (size_t i = 0; own && i < own->status->n_members; i++) {
         const char *summary = own->status->members[i]->revocations;
 
+        has_old_member |= !*summary && own->status->members[i]->answers;
         if (!*summary)
             continue;
         first = first ?: summary;
         differ |= strcmp(first, summary) != 0;
     }
+    /* 0.5.0 does not report its CRL, so nothing shows that it knows of the revocations. */
+    differ |= has_old_member && first && strcmp(first, "none") != 0;
     rotate->node.survey.rotation.crls_differ = differ;
 }
