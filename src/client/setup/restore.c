@@ -310,7 +310,8 @@ void restore_begin(const struct restore *restore) {
     warning(STAY_OFF);
     if (restore->node->survey.current_ca == EVIDENCE_FOR)
         notice("hint: The CA matches the backup. A later rotation would be undone; then repeat "
-               "\"raftkvctl certificate rotate\".");
+               "\"raftkvctl certificate rotate\". Backups hold no CRL, so also repeat each "
+               "revocation made since this copy of the CA was saved.");
     task_report(task, "Checked %s: %" PRIu64 " keys at revision %" PRIu64 ".",
                 task->arguments->restore, restore->summary.records,
                 restore->summary.header.snapshot.index);
