@@ -227,6 +227,7 @@ def test_a_unit_that_cannot_be_a_singleton_is_refused_with_the_reason(machines):
         "enabled": 'Run "systemctl disable enabled.service"',
         "other": "Use the name enabled.service",
         "once": "Set RemainAfterExit=yes",
+        "getty@": "is a template",
         "some.target": "Use a service, timer",
     }.items():
         host.fails("systemctl", "start", f"raftkv-singleton@{instance}.service")

@@ -14,6 +14,8 @@ int prepare_manager(struct invocation *invocation, struct manager *manager) {
 
     if (!*instance || name[strspn(name, NAME_CHARACTERS)] || strlen(name) >= UNIT_NAME_SIZE)
         return fail_usage(invocation, "\"%s\" is not the name of a unit.", instance);
+    if (strstr(name, "@."))
+        return fail_usage(invocation, "%s is a template. Name one of its instances.", name);
     if (unit_name_has_suffix(instance, ".target .mount .automount .swap .slice .scope .device "))
         return fail_usage(
             invocation,
