@@ -247,6 +247,8 @@ def test_a_running_unit_is_taken_over_and_given_back(machines):
         "it has a token",
         lambda: "RAFTKV_LOCK_TOKEN=" in host.run("cat", f"/proc/{host.show(unit.unit, 'MainPID')}/environ"),
     )
+    assert "Removed" in host.run("sh", "-c", f"systemctl revert {unit.unit} 2>&1")
+    wait_until("it keeps its token", lambda: ".env" in host.show(unit.unit, "EnvironmentFiles"))
     host.run("systemctl", "stop", unit.supervisor)
     assert "Assertion failed" in host.fails("systemctl", "start", unit.unit).output
     host.run("systemctl", "start", unit.supervisor)

@@ -12,6 +12,8 @@
 
 enum { LOCK_TRIES = 20, LOCK_PAUSE_US = 100000 };
 
+#define DROP_IN_DIRECTORY "/run/systemd/system/%s.d"
+
 static char *path_of(const char *unit, const char *suffix) {
     return xasprintf(RUN_DIRECTORY "/%s.%s", unit, suffix);
 }
@@ -95,8 +97,14 @@ bool deadlines_load(const char *unit, struct deadlines *ret) {
     return true;
 }
 
+bool drop_in_exists(const char *target) {
+    _cleanup_free_ char *path = xasprintf(DROP_IN_DIRECTORY "/" DROP_IN_NAME, target);
+
+    return path_exists(path);
+}
+
 int drop_in_write(const char *unit, const char *target) {
-    _cleanup_free_ char *directory = xasprintf("/run/systemd/system/%s.d", target);
+    _cleanup_free_ char *directory = xasprintf(DROP_IN_DIRECTORY, target);
     _cleanup_free_ char *path = xasprintf("%s/" DROP_IN_NAME, directory);
     _cleanup_free_ char *service =
         xasprintf("\n[Service]\nEnvironmentFile=-" RUN_DIRECTORY "/%s.env\n", unit);

@@ -41,3 +41,4 @@ bool deadlines_load(const char *unit, struct deadlines *ret);
 
 /* Makes `target`, which is the unit or the one that it triggers, use the unit's files. */
 int drop_in_write(const char *unit, const char *target);
+bool drop_in_exists(const char *target);

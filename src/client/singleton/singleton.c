@@ -93,10 +93,22 @@ static void find_session(struct singleton *s) {
         s->reviewed = 0;
 }
 
+/* "systemctl revert" deletes them, and with them the unit's fencing token. */
+static void restore_drop_ins(struct singleton *s) {
+    for (size_t i = 0; i < s->manager->count; i++) {
+        const char *name = s->manager->units[i].name;
+
+        if (!drop_in_exists(name) && drop_in_write(s->unit, name) == 0)
+            manager_call(s->manager, "Reload", "");
+    }
+}
+
 static void review(struct singleton *s) {
     struct manager *manager = s->manager;
     _cleanup_free_ char *gaps = NULL;
 
+    if (manager->reloaded_at > 0)
+        restore_drop_ins(s);
     if (manager->reloaded_at > 0 &&
         loop_now() >= manager->reloaded_at + REREAD_MS + (uint64_t)getpid() * 97 % REREAD_MS) {
         manager->reloaded_at = 0;
