@@ -104,11 +104,11 @@ def test_one_port_may_use_most_of_the_descriptors(make_node):
     node = make_node(bootstrap=True, settings=[f"ListenEtcd=127.0.0.1:{port}"])
     node.start(wrapper=["prlimit", "--nofile=592"])  # 80 are left for clients
     with ExitStack() as stack:
-        for _ in range(70):
+        for _ in range(63):  # the port has 70, and keeps a tenth for other users
             connection = stack.enter_context(socket.create_connection(("127.0.0.1", port), LIMIT))
             connection.sendall(b"POST /v3/lease/leases HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n{}")
             assert connection.recv(4096).startswith(b"HTTP/1.1 200")
-        for _ in range(5):  # the other half of what is left is reserved for other users
+        for _ in range(10):  # of 17, with the same reserve
             stack.enter_context(node.client()).status()
         with pytest.raises(Refused, match="BUSY"), node.client() as client:
             client.status()
