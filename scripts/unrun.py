@@ -7,9 +7,9 @@ from pathlib import Path
 
 REPOSITORY = Path(__file__).resolve().parent.parent
 # A test may be skipped by every suite only for what the machine lacks, with a reason that starts so.
-MACHINE_LACKS = "needs "
+MACHINE_LACKS = ("needs ",)
 # CI installs all that it can, so it may lack only these features of a kernel.
-CI_MAY_LACK = ("needs btrfs", "needs IPv6", "needs a network namespace with IPv6")
+CI_MAY_LACK: tuple[str, ...] = ("needs btrfs", "needs IPv6", "needs a network namespace with IPv6")
 
 
 def is_strict() -> bool:
