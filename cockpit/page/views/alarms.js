@@ -7,7 +7,8 @@ const ADVICE = {
     "certificate-ends": "A certificate has expired or expires soon. Renew it, or if it is the CA's, replace the CA.",
     "data-differs": "This member's data differs from that of the others. Run raftkvctl verify.",
     "disk-slow": "The disk is slow or hangs. Check the storage, and the kernel log.",
-    "file-damaged": "A file in the data directory is damaged or missing. If another voter is intact, replace the member unless it repairs itself. Otherwise back it up or salvage it.",
+    "file-damaged": "A file in the data directory is damaged or missing. If another voter is intact, " +
+        "replace the member unless it repairs itself. Otherwise back it up or salvage it.",
     "no-space": "The disk is full. Free some space, or delete keys.",
     "quota-reached": "The data has reached its quota. Delete keys, or raise QuotaBytes=.",
     "quota-near": "The data is close to its quota. Delete keys, or raise QuotaBytes=.",
