@@ -23,8 +23,8 @@ executable(
   include_directories: include_directories('../../../src/library'),
 )
 
-# For test_wrong_clocks.py.
-shared_module('wrong-clock', 'wrong_clock.c', name_prefix: '')
+# For test_wrong_clocks.py and others. Programs without sanitizers, such as strace, load it too.
+shared_module('wrong-clock', 'wrong_clock.c', name_prefix: '', c_args: '-fno-sanitize=all')
 
 # For test_http.py and test_rpc.py.
 shared_module('queue-option', 'queue_option.c', name_prefix: '')
