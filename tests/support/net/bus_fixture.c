@@ -266,6 +266,8 @@ sd_bus *connect_client(struct fixture *f) {
     assert_true(sd_bus_new(&client) >= 0);
     assert_true(sd_bus_set_address(client, f->address) >= 0);
     assert_true(sd_bus_set_bus_client(client, true) >= 0);
+    /* Under ASan, sd-bus copies a large message at each read. run_until() limits the time. */
+    assert_true(sd_bus_set_method_call_timeout(client, UINT64_MAX) >= 0);
     assert_true(sd_bus_start(client) >= 0);
     return client;
 }
@@ -340,7 +342,7 @@ static struct pollfd pollfd_of(sd_bus *client) {
 }
 
 void run_until(struct fixture *f, sd_bus *other, bool (*done)(void *data), void *data) {
-    uint64_t end = now_us() + 90 * 1000000;
+    uint64_t end = now_us() + 600 * UINT64_C(1000000);
 
     for (;;) {
         uint64_t deadline = process_client(f->client);
@@ -354,7 +356,7 @@ void run_until(struct fixture *f, sd_bus *other, bool (*done)(void *data), void 
         if (done(data))
             return;
         if (now > end)
-            fail_msg("it did not happen within 90 s");
+            fail_msg("it did not happen within ten minutes");
         if (other_deadline < deadline)
             deadline = other_deadline;
         if (bus_deadline(f->bus) < deadline)
