@@ -74,7 +74,7 @@ work again within 3 s of a failure. That assumes the default election timeout, a
 longer if the nodes are busy, as when thousands of clients connect at once.
 
 A client has one list of endpoints: those that it was given, and the members of their cluster, which it learns while it is in use.
-*raftkv_client_set_follow_members*() turns the learning off. It dials the given ones in order and the others in random order, and uses
+*raftkv_client_set_follow_members*() turns the learning off. The client dials the given endpoints in order and the others in random order, and uses
 the node that answers first. A node of another cluster is used only if its address was given and all others have failed, as after a
 restore. If all attempts fail, the most specific error is reported, such as a TLS error rather than a refused connection.
 
@@ -89,7 +89,7 @@ When a client that follows the members moves to another cluster, its watches fai
 
 If a request is unanswered for 0.5 s, or a watch is silent for 1.5 s, the node has 1 s to confirm its leader. Otherwise the client
 moves to a node that can. A write without a session cannot move with it, and fails soon afterwards with Timeout and _outcome_unknown_.
-A large request on a slow link stays for as long as it keeps arriving; through a proxy, that needs a node of version 0.6.0 or later.
+The client does not leave a node that is still receiving its large request. Through a proxy, that needs a node of 0.6.0 or later.
 
 For a program that must also start after the original machines are gone, pass NULL as the endpoints. The list then has 127.0.0.1:4711,
 followed by the addresses that *raftkvctl*(1) keeps current in _client.conf_ or _members_, next to the client's _ca.crt_; see
@@ -148,8 +148,8 @@ if (raftkv_mirror_wait(rooms, -1) == 0)
 		printf("%.*s\\n", (int)item->key.size, (const char *)item->key.data);
 ```
 
-While the node has no leader, changes may be delayed. *raftkv_answer_no_leader*() and *raftkv_mirror_no_leader*() report this, and
-also that a watch or mirror that has started has had no node for 5 s.
+While the node has no leader, changes may be delayed. *raftkv_answer_no_leader*() and *raftkv_mirror_no_leader*() report this. They
+also do so when a running watch or mirror has reached no node for 5 s.
 
 *raftkv_pending_request_progress*() makes a watch report at once up to which revision it is complete.
 

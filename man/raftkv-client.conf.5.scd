@@ -41,9 +41,9 @@ to a node named _client_, and *raftkvctl* does not read it as its own.
 	only commands that keep running do that, such as *lock*, *watch* and *archive*.
 
 	In a file from *raftkvctl join*, this line follows the members. It is rewritten by _raftkv-renew@.service_ within seconds, and
-	after each successful command of the file's owner, if one of its endpoints is the address of a member. Their order
-	is random, so that clients spread over the members. Former ones, as recorded in the comment "# Members:", are removed. If you have
-	changed the order, or added an address such as a tunnel or a load balancer, that stays, and new members are appended.
+	after each successful command of the file's owner, if one of its endpoints is the address of a member. The members
+	are listed in random order, so that clients spread over them. Former members, as recorded in the comment "# Members:", are removed.
+	If you change the order, or add an address such as a tunnel or a load balancer, your change stays and new members are appended.
 	To stop these updates, remove the first line of the file.
 
 *User*=

@@ -169,7 +169,8 @@ and TTLs, and users their roles. Authentication stays on or off. Earlier revisio
 Passwords cannot be converted. Warnings name the users who need a new one, and whatever else etcd cannot hold or needs a setting
 for. Every administrator gets the role _root_.
 
-_FILE_ is created with mode 0600, or replaced with a notice, only when the snapshot is complete. A damaged backup is refused. The conversion needs
+_FILE_ is created with mode 0600, or replaced, only when the snapshot is complete. The command reports a replacement.
+A damaged backup is refused. The conversion needs
 temporary room for the data, in *$TMPDIR* or else next to _FILE_. It shows its progress if standard error is a terminal.
 
 *--root-password-file*=_PATH_

@@ -139,7 +139,7 @@ Changes require a restart, unless the description of the key mentions a reload (
 *MaxConnections*=
 	The maximum number of concurrent client connections. The etcd port may have as many again. If the limit of open files
 	is too low for that, the two ports share it, and each may take seven eighths. One user can take 95% of the connections,
-	or 90% of a small number; the rest is reserved for other users and administrators.
+	or about 90% if the limit is low; the rest is reserved for other users and administrators.
 	Takes a whole number from 1 to 100000. Default: _15000_.
 	Changes take effect on reload.
 
@@ -292,7 +292,8 @@ To change a member's addresses, see *Members* in *raftkv*(7).
 	The maximum total size of the current keys and values, without their history; 0 sets no limit. A write that would grow the
 	data beyond it fails with NoSpace. The alarm _quota-near_ is raised at 80%. With _EtcdLifecycle_=yes, the quota is not
 	enforced while the data is already larger. The leader's setting decides about writes, so use the same value on all nodes.
-	Locks and elections have a reserve of 1/32 of the quota, from 16K to 16M. It comes on top, except with _EtcdLifecycle_=yes.
+	Locks and elections have a reserve of 1/32 of the quota, from 16K to 16M. It is added to the quota, or with
+	_EtcdLifecycle_=yes taken out of it.
 	Takes a size from 0 to 1T. Default: _0_.
 	Changes take effect on reload.
 

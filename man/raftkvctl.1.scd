@@ -49,8 +49,8 @@ _~/.local/state/raftkv/default-endpoint_ (or below _$XDG\_STATE\_HOME_) records 
 If that node requires TLS and you lack the files for it, or your certificate has expired, *raftkvctl* acts as with *--bus=system*: anyone can see the status, and
 root can do everything. This does not apply to *lock* and *elect*, or if a user or a TLS directory is set.
 
-On a node from *init* or *join*, root needs no certificate of its own. Where D-Bus will not do, it connects as the user admin with a
-certificate in memory: to named endpoints that are members, with *--user*=, for commands that keep running, and while the local node is
+On a node from *init* or *join*, root needs no certificate of its own. It signs one for the user admin in memory whenever
+it cannot use D-Bus: if you name members as endpoints or give *--user*=, if the command keeps running, or if the local node is
 down, hangs or has no leader. The other members are in _/etc/raftkv/NAME/members_, which *join* writes and root's commands keep current.
 TLS files that you choose, and _RAFTKV\_TLS=no_, turn this off.
 
@@ -739,8 +739,8 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 
 	_UNIT_ is a service, or a timer, path or socket unit, whose service is then covered too. *systemctl status* shows "active here"
 	or "standby; active on _HOST_". A drop-in in _/run/systemd/system_ gives the service the variables of *lock*, and keeps it
-	from being started on a standby. For an enabled singleton, _raftkv-singleton-generator_ does the latter from the start of the
-	boot. A warning in the status and the journal names what the lock does not cover.
+	from being started on a standby. For an enabled singleton, _raftkv-singleton-generator_ blocks the unit from early
+	boot on. A warning in the status and the journal names what the lock does not cover.
 
 	The unit is stopped after two thirds of the time to live without a renewal, and killed after five sixths. While the lease is
 	renewed, a stop takes as long as the unit needs. If the unit fails or ends, the next machine takes over. *singleton* waits
@@ -765,18 +765,18 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 	gets a paragraph instead.
 
 	A member with _Leadership=avoid_ is named below the table on a terminal, and has _"avoids\_leadership": true_ in
-	JSON. With *--bus*=, this is known only for the contacted node.
+	JSON.
 
 	On a terminal, a line shows the first revision, age and size of the history. In JSON, these are
-	_compacted\_revision_, _history\_milliseconds_ and _history\_bytes_. With *--bus*=, they are 0 for all other
-	members.
+	_compacted\_revision_, _history\_milliseconds_ and _history\_bytes_.
 
 	In JSON, the object _health_ has the _state_ (_healthy_, _degraded_, _unavailable_ if writes fail, or
-	_unknown_ if the node is no current member or has too few answers), the number of _tolerated\_failures_ of voters, and the _problems_. Finished repairs
-	and different quotas are
-	listed as _warnings_, and do not change the state. In a pipe, the problems
-	go to standard error if the state is unavailable or unknown. The exit status is still 0. Over TCP, *status* also warns about
+	_unknown_ if the node is no current member or has too few answers), the number of _tolerated\_failures_ of voters, and the _problems_.
+	Finished repairs and differing values of _QuotaBytes_= are listed as _warnings_, and do not change the state. In a pipe, the problems
+	go to standard error if the state is unavailable or unknown. The exit status is still 0. *status* also warns about
 	members that other machines can reach without TLS; in JSON they have _"unprotected": true_.
+
+	Over D-Bus, a node older than 0.6.0 reports only some of these fields.
 
 *health*
 	Exits with 0 if a majority of the voters confirms the leader. Otherwise exits with 15 (NoLeader) or 17 (Timeout), or with 1 if
@@ -1248,8 +1248,8 @@ An operation's members are _key_, _value_, and its options with "-" replaced by 
 
 These variables override *raftkv-client.conf*(5).
 
-*leave*, *recover* and *certificate rotate* act on this machine. They refuse a variable that selects another cluster, and *leave* also
-one that selects another node or user, unless *--name*= (or for *leave*, *--directory*=) names the target. *init* and *join* use only
+*leave*, *recover* and *certificate rotate* act on this machine. They refuse to run if a variable selects another cluster. *leave* also
+refuses if one selects another node or user. To proceed, name the target with *--name*= or, for *leave*, *--directory*=. *init* and *join* use only
 _$RAFTKV\_TLS_.
 
 _RAFTKV_ENDPOINTS_
