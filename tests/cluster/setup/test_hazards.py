@@ -7,7 +7,7 @@ import shutil
 import pytest
 
 from documents import REPOSITORY
-from lib.cluster import run
+from lib.cluster import BUILD, run
 from lib.machines import Network, form_cluster, refusal, set_up, write
 from lib.small_disks import needs_mounts
 from lib.waiting import LIMIT, wait_until
@@ -135,8 +135,26 @@ def test_a_backup_knows_its_ca_its_ports_and_the_lifetime(network, directory):
     words = restore("new", "new")
     assert warned(first, *words) == set()
     first.launch(first.name)
-    assert any("The CA is unchanged" in step for step in first.ok(*words)["steps"])
+    assert any("Unless it was replaced later" in step for step in first.ok(*words)["steps"])  # as it was
     assert (first.etc / "db-1.conf").read_text() == settings
+
+
+def test_a_restore_with_an_expired_ca_gives_advice_that_works(network, directory):
+    [first] = form_cluster(network, 1)
+    first.ok("put", "key", "value")
+    first.ok("backup", directory / "backup")
+    stop(first)
+    clock = write(directory / "clock", 3660 * 86400)
+    first.enter = [
+        *first.enter, "env", f"LD_PRELOAD={BUILD / 'tests/lib/programs/wrong-clock.so'}",
+        f"WRONG_CLOCK={clock}", "ASAN_OPTIONS=exitcode=99:verify_asan_link_order=0",
+    ]  # fmt: skip
+    restore = ["init", f"--restore={directory}/backup", "--force"]
+    assert "move /etc/raftkv/authority aside" in first.ctl(*restore).stderr
+    saved = shutil.move(first.etc / "authority", directory / "saved")
+    assert "leave out --authority=" in first.ctl(*restore, f"--authority={saved}").stderr
+    set_up(first, *restore)
+    assert first.ok("get", "key")["value"] == "value"
 
 
 @pytest.fixture
