@@ -1249,7 +1249,7 @@ An operation's members are _key_, _value_, and its options with "-" replaced by 
 These variables override *raftkv-client.conf*(5).
 
 *leave*, *recover* and *certificate rotate* act on this machine. They refuse to run if a variable selects another cluster. *leave* also
-refuses if one selects another node or user. To proceed, name the target with *--name*= or, for *leave*, *--directory*=. *init* and *join* use only
+refuses if one selects another node or another user's files. To proceed, name the target with *--name*= or, for *leave*, *--directory*=. *init* and *join* use only
 _$RAFTKV\_TLS_.
 
 _RAFTKV_ENDPOINTS_

@@ -116,7 +116,7 @@ static const char *selects_other_user(const struct arguments *arguments, bool ha
         return NULL;
     if (is_of_other_user(certificate ?: tls->certificate))
         return certificate ? "RAFTKV_TLS" : TLS_VARIABLE_CERTIFICATE;
-    return arguments->user && strcmp(arguments->user, ADMINISTRATOR) != 0 ? "RAFTKV_USER" : NULL;
+    return NULL;
 }
 
 int own_target_check(struct invocation *invocation, const struct arguments *arguments) {

@@ -83,7 +83,7 @@ def test_a_member_leaves_after_asking_and_can_join_again(network, first, with_bu
     assert names(first) == ["db-1"] and remains(machine) == []
     assert machine.ctl("leave", "--yes").returncode == NOT_FOUND
     former = write(machine.etc / "authority.former-2026/ca.key")
-    left = join(first, machine).ctl("leave", "--yes")
+    left = join(first, machine).ctl("leave", "--yes", RAFTKV_USER="bob")
     assert left.returncode == 0 and "authority.former-2026 still holds" in left.stderr and former.exists()
 
 

@@ -167,7 +167,7 @@ def test_join_saves_the_members_in_an_order_that_varies(machines):
         ("leave", f"RAFTKV_CONFIG={SHOP}/client.conf", True),
         ("leave", f"RAFTKV_TLS={SHOP}", True),
         ("leave", f"RAFTKV_CERT={SHOP}/tls.crt", True),
-        ("leave", "RAFTKV_USER=bob", True),
+        ("leave", "RAFTKV_USER=bob", False),
         ("leave", f"RAFTKV_ENDPOINTS={ONE}", True),
         ("leave", f"RAFTKV_ENDPOINTS={ONE},two.example:4711", False),
         ("leave", "RAFTKV_ENDPOINTS=localhost:4711 RAFTKV_CONFIG=none RAFTKV_TLS=no", False),
