@@ -204,7 +204,7 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
                            "SigningDirectory= there, and restart it. If you have saved that "
                            "directory, use --force.")),
     ROW(UNCONFIRMED_CA_KEY, "unconfirmed-ca-key", COMPARE_FAILED,
-        "No member could be asked whether it has the CA's key, so this may be the last copy.",
+        "No other member is known to have the CA's key, so this may be the last copy.",
         WARNS(LEAVE)),
     ROW(FORMER_DATA, "former-data", ALREADY_EXISTS,
         "--force also deletes {}, which may be the last copy of earlier data.", OF_FORCE(LEAVE)),

@@ -9,6 +9,7 @@
 enum {
     POLL_INTERVAL_US = 100 * 1000,
     SLOW_POLL_INTERVAL_US = 500 * 1000,
+    REASON_MAX = 230, /* a refusal needs room for its advice */
 };
 
 #define FOR_EACH_MEMBER(member, rotate)                              \
@@ -97,7 +98,10 @@ static void give_up(struct rotate *rotate, struct participant *member, const cha
     struct rotation_survey *survey = &rotate->node.survey.rotation;
     const char *name = member->contact.name;
     bool is_down = !is_self(rotate, member) && !is_linked(rotate, name);
+    int length = (int)strnlen(reason, REASON_MAX);
 
+    if (length > 0 && reason[length - 1] == '.')
+        length--;
     member->is_left_out = true;
     if (survey->authority == ROTATED_CA_EXTENDED && member->contact.is_running &&
         !member->contact.key_id.text[0])
@@ -105,7 +109,7 @@ static void give_up(struct rotate *rotate, struct participant *member, const cha
     else
         found(rotate, is_down ? &survey->has_down_member : &survey->has_stuck_member,
               is_down ? HAZARD_MEMBER_DOWN : HAZARD_MEMBER_STUCK,
-              "Still waiting for member %s. %.230s", name, reason);
+              "Still waiting for member %s. %.*s.", name, length, reason);
 }
 
 /* Repeats the request until it has had its effect, or the member is left out. */

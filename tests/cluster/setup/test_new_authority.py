@@ -145,7 +145,8 @@ def test_it_waits_for_members_and_users_and_can_go_on_without_them(network):
 
     third.stop(third.name)
     person.ok("whoami")
-    assert "waiting for member db-3" in refusal(first.ctl(*ROTATE, "--timeout=3"), TIMEOUT)
+    message = refusal(first.ctl(*ROTATE, "--timeout=3"), TIMEOUT)
+    assert "waiting for member db-3" in message and ". A member that misses" in message
     steps = first.ok(*ROTATE, "--timeout=3", "--force")["steps"]
     assert "Removed db-3" in steps[0] and steps[-2].endswith(": admin, absent.")
     assert person.ok("whoami")["user"] == "person"
