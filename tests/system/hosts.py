@@ -175,15 +175,19 @@ class Host:
 
     # Units and the journal
 
+    def cgroup_of(self, unit):
+        """Unlike Path.rglob(), os.walk() skips the cgroups of other units that vanish meanwhile."""
+        tree = os.walk(CGROUPS / self.work.name / self.name)
+        [group] = (Path(parent, unit) for parent, children, _ in tree if unit in children)
+        return group
+
     def main_process(self, unit):
         """The id of a unit's only process, as it is outside of the host."""
-        [group] = (CGROUPS / self.work.name / self.name).rglob(unit)
-        return int((group / "cgroup.procs").read_text())
+        return int((self.cgroup_of(unit) / "cgroup.procs").read_text())
 
     def freeze(self, unit, frozen=True):
         """Freezes or thaws the cgroup of a unit, without systemd's knowledge."""
-        [group] = (CGROUPS / self.work.name / self.name).rglob(unit)
-        (group / "cgroup.freeze").write_text(str(int(frozen)))
+        (self.cgroup_of(unit) / "cgroup.freeze").write_text(str(int(frozen)))
 
     def show(self, unit, name):
         return self.run("systemctl", "show", "--property", name, "--value", unit).strip()

@@ -295,17 +295,17 @@ def test_an_enabled_singleton_keeps_its_unit_from_starting_before_it_has_ever_ru
 
 @pytest.mark.parametrize("number", [0, 1], ids=["this release", "latest release"])
 def test_the_kill_spares_what_undoes_something_and_nothing_else(machines, number):
-    """Each undoing command goes on only when the workers are dead. The D-Bus daemon may hang meanwhile."""
+    """Each undoing command goes on only when its worker is dead. The D-Bus daemon may hang meanwhile."""
     host = machines[number]
-    host.run("cp", "/bin/sleep", "/bin/worker")
-    host.write("/run/undo", "while pgrep -x worker; do sleep 0.2; done; sleep 0.5; touch /run/$1.undone")
-    work, undo = "sh -c '(trap \"\" TERM; exec worker 999) & %s'", "sh /run/undo %N"
+    host.write("/run/undo", "while pgrep -x $1-worker; do sleep 0.2; done; sleep 0.5; touch /run/$1.undone")
+    work, undo = "sh -c '(trap \"\" TERM; exec %%N-worker 999) & %s'", "sh /run/undo %N"
     services = {
         "orphan": f"ExecStart={work % 'wait'}\nExecStopPost={undo}",
-        "stuck": f"ExecStart=env -i /bin/worker 999\nExecStop=sleep 999\nExecStopPost=env -i {undo}",
+        "stuck": f"ExecStart=env -i /bin/%N-worker 999\nExecStop=sleep 999\nExecStopPost=env -i {undo}",
         "script": f"Type=oneshot\nRemainAfterExit=yes\nExecStart={work % 'exit'}\nExecStop={undo}",
     }
     for name in services:
+        host.run("cp", "/bin/sleep", f"/bin/{name}-worker")
         once = "[Service]\nRestart=no\nWatchdogSec=0\n"
         host.write(f"{UNITS}/raftkv-singleton@{name}.service.d/once.conf", once)
     start_services(host, services)
