@@ -387,6 +387,30 @@ def test_a_unit_that_is_down_is_not_called_active(machines):
     wait_until("all are up", lambda: [s["state"] for s in overview(host).values()] == ["active"] * 3)
 
 
+def test_a_unit_that_stops_for_lack_of_room_in_run_says_so_and_comes_back(machines):
+    host, directory = machines[0], "/run/raftkv-singleton"
+    host.run("mount", "--mkdir", "--types=tmpfs", "--options=size=1m", "tmpfs", directory)
+    try:
+        start_services(host, {"cramped": "ExecStart=sleep infinity"})
+
+        def is_reported():
+            host.run("rm", "--force", f"{directory}/filler")
+            wait_for_status(host, "cramped", "active here")
+            wait_until("it stops", lambda: fill() and status(host, "cramped") != "active here")
+            return re.search("new deadlines.*No space left", host.journal("--unit=raftkv-singleton@cramped"))
+
+        def fill():
+            """A renewal that was in progress frees the room of the previous file."""
+            return host.fails("sh", "-c", f"cat /dev/zero >> {directory}/filler")
+
+        wait_until("the journal gives the reason", is_reported)  # the lease may be lost for another one
+        host.run("rm", f"{directory}/filler")
+        wait_for_status(host, "cramped", "active here")
+    finally:
+        host.run("systemctl", "stop", "raftkv-singleton@cramped")
+        host.run("umount", "--lazy", directory)
+
+
 def cost(host):
     """The CPU seconds of the supervisors, the guards and systemd, and the megabytes of the first two."""
     pids = host.run("pgrep", "-f", "raftkvctl singleton").split()

@@ -22,10 +22,11 @@ int prepare_manager(struct invocation *invocation, struct manager *manager) {
             "%s cannot be stopped by a deadline. Use a service, timer, path or socket unit.",
             instance);
     if (geteuid() != 0 || !getenv("NOTIFY_SOCKET"))
-        return fail_usage(invocation,
-                          "singleton runs only in its own unit, as root. Use \"systemctl enable "
-                          "--now raftkv-singleton@%s.service\".",
-                          instance);
+        return fail_usage(
+            invocation,
+            "To list the singletons, use \"raftkvctl singleton\" without an argument. "
+            "To run %s as one, use \"systemctl enable --now raftkv-singleton@%s.service\" as root.",
+            name, instance);
     manager_init(manager, name);
     return 0;
 }

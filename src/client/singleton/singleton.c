@@ -37,6 +37,7 @@ struct singleton {
 
     bool is_holding;
     struct deadlines deadlines; /* as published */
+    bool cannot_publish;
     struct activity activity;
     struct fence fence;
 
@@ -61,6 +62,12 @@ static int publish(struct singleton *s) {
 
     if (r == 0)
         s->deadlines = next;
+    else if (s->is_holding && !s->cannot_publish)
+        log_event(LOG_WARNING,
+                  "Cannot write the new deadlines to " RUN_DIRECTORY ": %s. "
+                  "If this lasts, %s is stopped.",
+                  strerror(-r), s->unit);
+    s->cannot_publish = r != 0;
     return r;
 }
 

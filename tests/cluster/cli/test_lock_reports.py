@@ -56,6 +56,8 @@ def test_the_overview_lists_singletons_and_no_other_locks(cluster):
     for words in ["--guard"], ["--ttl=5"], ["--output=json", "web"]:
         result = run(RAFTKVCTL, "singleton", *words)
         assert result.returncode == 2 and words[0].split("=")[0] in result.stderr
+    result = run(RAFTKVCTL, "singleton", "list")
+    assert result.returncode == 2 and '"raftkvctl singleton" without an argument' in result.stderr
 
 
 def test_revert_names_the_locks_that_it_would_break_and_how_to_spare_them(cluster):
