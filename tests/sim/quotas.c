@@ -14,8 +14,24 @@ enum { VOTERS = 3, KEYS = 16, QUOTA_MAX = 6000, ROUNDS = 4 };
 enum { LOCKS = 24, LOCK_SIZE = 4000, TTL_MS = 3600 * 1000 };
 
 static uint64_t sent, refused, size_max = QUOTA_MAX;
+static bool takes_locks;
+
+/* A new leader with a smaller quota may find the data beyond its reserve, and start another. */
+static void allow_one_reserve_per_leader(void) {
+    static uint64_t term;
+    struct member_view view;
+
+    if (!takes_locks || !oracle_leader())
+        return;
+    member_get_view(oracle_leader()->node->member, &view);
+    if (view.term > term) {
+        term = view.term;
+        size_max += LOCK_RESERVE_MIN;
+    }
+}
 
 void scenario_check(void) {
+    allow_one_reserve_per_leader();
     for (const struct machine *machine = machines + 1; machine <= machines + VOTERS; machine++)
         must(!machine->node || state_get_room(machine->node->state).live_bytes <= size_max,
              "the data of %s exceeds every limit", machine->name);
@@ -107,8 +123,7 @@ void scenario_run(void) {
     scenario_wait_for(has_refused, 60, "no put is refused");
     for (unsigned round = 0; round < ROUNDS; round++)
         run_round(put_some);
-    /* A leader with a smaller quota may find the data beyond its own reserve. */
-    size_max = 2 * LOCK_RESERVE_MIN;
+    takes_locks = true;
     scenario_wait_for(locks_exceed_the_quota, 60, "no lock is granted");
     for (unsigned round = 0; round < ROUNDS / 2; round++)
         run_round(put_and_lock);

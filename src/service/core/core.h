@@ -35,7 +35,8 @@ struct service {
     struct tenants tenants;
     struct quotas quotas;
     uint64_t data_quota; /* see service_set_data_quota() */
-    bool data_quota_includes_reserve;
+    bool data_quota_includes_reserve, data_quota_is_known;
+    uint64_t reserve_start; /* applies if it is above the quota; see data_limit.c */
     const struct identity *identity;
     const struct service_node *node;
     const struct signer *signer; /* NULL: this node cannot sign; a reload replaces it */

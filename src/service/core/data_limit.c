@@ -1,3 +1,11 @@
+/*
+ * The reserve starts at the quota, or at the end of the data if that is larger. The size alone
+ * cannot tell such data from locks in the reserve, so the start is remembered. It rises only:
+ *
+ * - when the quota is lowered;
+ * - on a new leader, to the size of the keys without a lease, which cannot be locks;
+ * - if the data is beyond the reserve, where this leader's limit cannot have let it grow.
+ */
 #include "service/core/data_limit.h"
 
 #include <sys/param.h>
@@ -7,9 +15,22 @@
 
 enum { INNER_RESERVE_DIVISOR = 8 }; /* a reserve within a tiny quota must leave room for data */
 
+static uint64_t data_size(const struct service *service) {
+    return state_get_room(service->state).live_bytes;
+}
+
 void service_set_data_quota(struct service *service, uint64_t bytes, bool includes_reserve) {
+    if (service->data_quota_is_known && bytes > 0 && bytes < (service->data_quota ?: UINT64_MAX))
+        service->reserve_start = data_size(service);
     service->data_quota = bytes;
     service->data_quota_includes_reserve = includes_reserve;
+    service->data_quota_is_known = true;
+}
+
+void data_limit_take_leased_bytes(struct service *service, uint64_t bytes) {
+    uint64_t size = service->data_quota > 0 ? data_size(service) : 0;
+
+    service->reserve_start = MAX(service->reserve_start, size - MIN(bytes, size));
 }
 
 static uint64_t reserve_size(const struct service *service) {
@@ -19,20 +40,19 @@ static uint64_t reserve_size(const struct service *service) {
     return service->data_quota_includes_reserve ? MIN(size, quota / INNER_RESERVE_DIVISOR) : size;
 }
 
-/* The data is beyond the reserve if the quota was lowered. Locks then get the space up to the next
- * multiple of the reserve: a limit that does not move as they use it, nor with a restart. */
-static uint64_t reserve_end(const struct service *service, uint64_t reserve) {
-    uint64_t size = state_get_room(service->state).live_bytes, quota = service->data_quota;
+static uint64_t reserve_end(struct service *service, uint64_t reserve) {
+    uint64_t size = data_size(service), quota = service->data_quota;
 
     if (service->data_quota_includes_reserve || DEFECT(QUOTA_REFUSES_LOCKS))
         return quota;
-    if (DEFECT(LOCK_RESERVE_GROWS))
-        return size + reserve;
-    return size <= quota + reserve ? quota + reserve : roundup(size, reserve);
+    if (size < service->reserve_start || size > MAX(service->reserve_start, quota) + reserve ||
+        DEFECT(LOCK_RESERVE_GROWS))
+        service->reserve_start = size;
+    return MAX(service->reserve_start, quota) + reserve;
 }
 
 uint64_t data_limit_of(const struct call *call) {
-    const struct service *service = call->service;
+    struct service *service = call->service;
     enum lock_write kind =
         call->handler->lock_write ? call->handler->lock_write(call->request) : LOCK_WRITE_NO;
     uint64_t reserve = reserve_size(service);

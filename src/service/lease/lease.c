@@ -12,6 +12,7 @@
  */
 #include "metrics/statistics.h"
 #include "proto/transactions.h"
+#include "service/core/data_limit.h"
 #include "service/lease/holders.h"
 #include "service/lease/lease.h"
 
@@ -192,8 +193,12 @@ static void take_page(struct service *service, const struct leases_page *page) {
     leases_count_time(service);
     if (!leases->known)
         leases->time = leases->resumed_at = page->clock;
-    for (size_t i = 0; i < page->count; i++)
+    if (page->from == 0)
+        leases->read_bytes = 0;
+    for (size_t i = 0; i < page->count; i++) {
         find_or_inherit(service, &page->leases[i])->unrenewable = page->unrenewable[i];
+        leases->read_bytes += page->leases[i].bytes;
+    }
     if (page->more || leases->outdated) {
         leases->read_from = page->more ? page->leases[page->count - 1].id + 1 : 0;
         leases->outdated &= page->more;
@@ -201,6 +206,8 @@ static void take_page(struct service *service, const struct leases_page *page) {
     }
     if (page->more)
         return;
+    if (!leases->known)
+        data_limit_take_leased_bytes(service, leases->read_bytes);
     leases->known = true;
     checkpoints_advance(service);
     LIST_DRAIN (struct call, call, &leases->unready, link)

@@ -61,6 +61,7 @@ struct leases {
 
     bool known;               /* all leases have been read from the state */
     uint64_t read_from;       /* the first id of the next page */
+    uint64_t read_bytes;      /* of the keys of the leases in the pages so far */
     struct leases_page *page; /* being read, or NULL */
     bool outdated;            /* users or roles have changed since the first page was read */
 

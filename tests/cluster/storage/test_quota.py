@@ -137,10 +137,42 @@ def test_a_reload_stops_a_client_and_lets_it_go_on(make_cluster):
         fill(client, 0, 5)
         reload(1000, "quota-reached")
         assert_is_full(client)
-        assert 0 < take_all(client, b"lock/%d/%d") < RESERVE
+        assert take_all(client, b"lock/%d/%d") == RESERVE
         client.put(b"00", b"shorter")
         reload(0, "")
         fill(client, 5, 6)
+
+
+@pytest.mark.parametrize("quota", [1000, 3 * RESERVE])
+@pytest.mark.parametrize("leased", [False, True])
+def test_data_above_a_lowered_quota_leaves_the_whole_reserve(make_cluster, quota, leased):
+    cluster = make_cluster(1)
+    node = cluster.leader()
+    with node.client() as client:
+        lease = client.call("grant_lease", ttl_ms=3600000).lease if leased else 0
+        client.put(b"k", bytes(4 * RESERVE - 1), lease=lease)
+    node.settings = ["[Raft]", f"QuotaBytes={quota}"]
+    node.write_configuration()
+
+    def restart():
+        node.stop()
+        node.start()
+        with node.client() as client:
+            client.call("leases")  # waits until the leader has read them
+
+    def take_reserve():
+        with node.client() as client:
+            return [take_all(client, pattern) for pattern in (b"%d/%d/leader", b"lock/%d/%d")]
+
+    if leased and quota > RESERVE:
+        node.send_signal(SIGHUP)  # after a restart, this data would count as locks
+    else:
+        restart()
+    wait_for_alarm(cluster, "quota-reached")
+    assert take_reserve() == [RESERVE // 2] * 2
+    if not leased:
+        restart()
+    assert take_reserve() == [0, 0]
 
 
 def test_the_flag_of_etcd_spares_data_that_is_already_larger(make_cluster):
