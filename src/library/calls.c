@@ -432,10 +432,20 @@ static const struct connection *silent_trial(const struct raftkv_client *client)
     return NULL;
 }
 
+/* An endpoint that has no address because its lookup has not ended, or NULL. */
+static const struct endpoint *silent_lookup(const struct raftkv_client *client) {
+    CANDIDATES_EACH(candidate, client) {
+        if (candidate->endpoint->lookup && !candidate_is_resolved(candidate))
+            return candidate->endpoint;
+    }
+    return NULL;
+}
+
 /* Fails the call with a timeout, or with the error of its last try. */
 static void expire(struct raftkv_pending *call) {
     const struct raftkv_client *client = call->client;
     const struct connection *trial = client->current ? NULL : silent_trial(client);
+    const struct endpoint *unresolved = client->current ? NULL : silent_lookup(client);
     struct failure failure = {0};
 
     if (call_is_sent(call)) {
@@ -451,6 +461,8 @@ static void expire(struct raftkv_pending *call) {
         call->reached_node = true;
     } else if (client->unreachable.code) {
         failure = client->unreachable;
+    } else if (unresolved) {
+        failure_set(&failure, ERROR_TIMEOUT, "%s: Name resolution timed out.", unresolved->address);
     } else {
         failure_set(&failure, ERROR_TIMEOUT, "The request could not be sent in time.");
     }

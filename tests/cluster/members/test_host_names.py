@@ -103,3 +103,8 @@ def test_the_timeout_of_backup_etcd_ends_a_lookup_that_hangs(machine, directory)
     words = ["--timeout=1", "backup-etcd", "http://unanswered.example:2379", directory / "backup"]
     result = run(*machine.enter, RAFTKVCTL, *words)
     assert result.returncode != 0 and "the lookup of its name timed out" in result.stderr
+
+
+def test_a_short_timeout_names_the_lookup_that_hangs(machine):
+    result = run(*machine.enter, RAFTKVCTL, "--endpoints=unanswered.example:4711", "--timeout=1", "get", "k")
+    assert result.returncode != 0 and "Name resolution timed out" in result.stderr
