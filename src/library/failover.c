@@ -243,6 +243,9 @@ void client_lost(struct connection *connection, const struct failure *failure, b
         call_lost(call, failure, untouched);
     while ((call = TAILQ_FIRST(&connection->output)))
         call_lost(call, failure, true);
+    /* Answers that precede a login do not show that the node serves this user. */
+    if (connection->logs_in)
+        connection->has_answered = false;
     client_release(connection);
     if (was_current)
         client->unreachable = *failure;

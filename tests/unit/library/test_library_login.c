@@ -1,6 +1,7 @@
 /* When libraftkv sends a password, and what happens to requests while it logs in. */
 #include <string.h>
 #include <sys/socket.h>
+#include <time.h>
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -136,6 +137,25 @@ static void status_overtakes_a_slow_login_and_a_get_does_not(void **state) {
     drop(RECEIVE(stand, STATUS));
 }
 
+static void a_node_that_ends_each_login_is_dialled_with_backoff(void **state) {
+    struct stand *stand = *state;
+    struct timespec from, to;
+    int code;
+
+    clock_gettime(CLOCK_MONOTONIC, &from);
+    raftkv_client_set_timeout(stand->client, 60000);
+    start_get(stand, SECRET, &code);
+    for (int i = 0; i < 5; i++) {
+        accept_passwords(stand);
+        receive_login(stand, SECRET);
+        answer_error(stand, 0, CODE(BUSY), false);
+        disconnect(stand);
+    }
+    clock_gettime(CLOCK_MONOTONIC, &to);
+    /* 50, 100, 200 and 400 ms, less a quarter for jitter */
+    assert_true((to.tv_sec - from.tv_sec) * 1000 + (to.tv_nsec - from.tv_nsec) / 1000000 >= 550);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         WITH_NODE(a_node_that_refuses_plain_passwords_gets_none),
@@ -143,6 +163,7 @@ int main(void) {
         WITH_NODE(a_refused_new_password_is_not_sent_and_fails_alone),
         WITH_NODE(a_password_is_tried_without_and_with_its_byte_order_mark),
         WITH_NODE(status_overtakes_a_slow_login_and_a_get_does_not),
+        WITH_NODE(a_node_that_ends_each_login_is_dialled_with_backoff),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
