@@ -15,6 +15,7 @@
 
 enum {
     DEAD_AFTER_S = 120,
+    REFUSAL_DELAY_MAX_MS = 500,
     GRACE_MS = 5000, /* for the requests in flight of a client that is no longer trusted */
     TURN_WATCH_KEYS_MAX = 2048, /* indexed for one connection before others get their turn */
 };
@@ -24,6 +25,7 @@ struct client_request {
     struct client_session *session;   /* NULL: the client is gone */
     struct call *call;                /* NULL while service_handle_for() runs */
     Raftkv__V1__Request__BodyCase body;
+    uint32_t timeout_ms; /* 0: the default */
 };
 
 struct guest {
@@ -31,6 +33,23 @@ struct guest {
     struct client_session *session;
     struct deadline deadline; /* active until it has sent its request */
 };
+
+/* Whether libraftkv sends this request before it has logged in. None of them has an effect. */
+static bool precedes_login(Raftkv__V1__Request__BodyCase body) {
+    return body == RAFTKV__V1__REQUEST__BODY_MEMBERS ||
+           body == RAFTKV__V1__REQUEST__BODY_VERIFY_LEADER ||
+           body == RAFTKV__V1__REQUEST__BODY_AUTHENTICATE;
+}
+
+static bool nothing_happened(const struct client_session *session) {
+    const struct client_request *request;
+
+    LIST_FOREACH(request, &session->requests, entry) {
+        if (!port_slot_is_refused(&session->slot) || !precedes_login(request->body))
+            return false;
+    }
+    return true;
+}
 
 /* The message must stay as long as the error. */
 static Raftkv__V1__Error rejection(const struct client_session *session, enum error_code code,
@@ -40,7 +59,7 @@ static Raftkv__V1__Error rejection(const struct client_session *session, enum er
     raftkv__v1__error__init(&error);
     error.code = (Raftkv__V1__ErrorCode)code;
     error.message = without_const(message);
-    error.nothing_happened = session->in_flight == 0;
+    error.nothing_happened = nothing_happened(session);
     return error;
 }
 
@@ -64,6 +83,7 @@ static void end(struct client_session *session) {
         return;
     session->ended = true;
     deadline_stop(&session->grace);
+    deadline_stop(&session->refusal);
     if (session->guest)
         deadline_stop(&session->guest->deadline);
     LIST_REMOVE(session, entry);
@@ -134,7 +154,7 @@ void client_session_turn_away(struct port_slot *slot) {
     snprintf(text, sizeof text, "This node has reached its limit of %u client connections%s.%s",
              port->max_connections,
              port->connections < port->max_connections ? ", except for those reserved for others" : "",
-             session->in_flight == 0 ? " Nothing happened." : "");
+             nothing_happened(session) ? " Nothing happened." : "");
     if (slot->admission == PORT_OVERRUN)
         reject_at_once(session, ERROR_BUSY, text);
     else
@@ -234,7 +254,8 @@ static void on_flow_resumed(struct flow *flow) {
 
 /* A client that has read all its responses may always send requests: most responses are small. */
 static bool has_too_much(struct client_session *session) {
-    return session->grace.active || session->in_flight >= session->sessions->max_in_flight ||
+    return session->grace.active || session->refusal.active ||
+           session->in_flight >= session->sessions->max_in_flight ||
            flow_is_backed_up(&session->flow) || session->watch_keys >= TURN_WATCH_KEYS_MAX ||
            (connection_pending(&session->connection) > 0 && !has_room(session, CLIENT_OUTPUT_MAX));
 }
@@ -278,17 +299,42 @@ static void take_user(struct client_session *session,
         watcher_set_asker(session->watcher, &session->asker);
 }
 
-/* Returns false if the session has been turned away. */
-static bool claim_slot(struct client_session *session) {
+/* Whether a login may yet replace the user of the certificate. */
+static bool may_log_in(const struct client_session *session, Raftkv__V1__Request__BodyCase body) {
+    const struct client_request *request;
+
+    if (!session->asker.user[0] || session->asker.password_revision != 0)
+        return false;
+    LIST_FOREACH(request, &session->requests, entry) {
+        if (request->body == RAFTKV__V1__REQUEST__BODY_AUTHENTICATE)
+            return true;
+    }
+    return precedes_login(body);
+}
+
+/* Returns false if the session must be turned away. */
+static bool claim_slot(struct client_session *session, Raftkv__V1__Request__BodyCase body) {
     const struct service *service = session->sessions->service;
 
-    if (session->slot.admission != PORT_CANDIDATE || session->guest ||
-        port_claim(&session->sessions->port, &session->slot,
-                   (struct port_claimant){callers_claimant(service, &session->asker),
-                                          callers_administer(service, &session->asker)}))
-        return true;
-    client_session_turn_away(&session->slot);
-    return false;
+    return session->slot.admission != PORT_CANDIDATE || session->guest ||
+           may_log_in(session, body) ||
+           port_claim(&session->sessions->port, &session->slot,
+                      (struct port_claimant){callers_claimant(service, &session->asker),
+                                             callers_administer(service, &session->asker)});
+}
+
+static void on_refusal_due(struct deadline *deadline) {
+    client_session_turn_away(&container_of(deadline, struct client_session, refusal)->slot);
+}
+
+/* libraftkv 0.5.0 reconnects at once if any request before its login was answered. The delay leaves
+ * a client time to try other nodes. */
+static void turn_away_later(struct client_session *session, uint32_t timeout_ms) {
+    uint32_t delay = MIN((timeout_ms ?: UINT32_MAX) / 4, REFUSAL_DELAY_MAX_MS);
+
+    session->refusal.passed = on_refusal_due;
+    deadline_start(session->connection.network, &session->refusal, delay);
+    connection_pause(&session->connection);
 }
 
 static void on_reply(void *data, const Raftkv__V1__Response *response) {
@@ -297,14 +343,16 @@ static void on_reply(void *data, const Raftkv__V1__Response *response) {
 
     if (session) {
         struct client_sessions *all = session->sessions;
+        bool logged_in = response->body_case == RAFTKV__V1__RESPONSE__BODY_AUTHENTICATE;
 
         LIST_REMOVE(request, entry);
         session->in_flight--;
-        if (response->body_case == RAFTKV__V1__RESPONSE__BODY_AUTHENTICATE) {
+        if (logged_in)
             take_user(session, response->authenticate);
-            claim_slot(session); /* after a refusal, nothing more is sent */
-        }
-        connection_send(&session->connection, &response->base);
+        if (logged_in && !claim_slot(session, request->body))
+            turn_away_later(session, request->timeout_ms);
+        else
+            connection_send(&session->connection, &response->base);
         backpressure_enforce(&all->port.backpressure);
         if (session->guest && !session->ended)
             dismiss_guest(session);
@@ -327,7 +375,8 @@ static void handle(struct client_session *session, Raftkv__V1__Request *message)
     struct client_request *request = xmalloc(sizeof *request);
     struct call *call;
 
-    *request = (struct client_request){.session = session, .body = message->body_case};
+    *request = (struct client_request){
+        .session = session, .body = message->body_case, .timeout_ms = message->timeout_ms};
     LIST_INSERT_HEAD(&session->requests, request, entry);
     session->in_flight++;
     call = service_handle_for(service, message,
@@ -408,7 +457,8 @@ static void on_frame(struct connection *connection, const uint8_t *data, size_t 
     }
     if (!session->identified)
         identify(session);
-    if (!claim_slot(session)) {
+    if (!claim_slot(session, ((Raftkv__V1__Request *)message)->body_case)) {
+        client_session_turn_away(&session->slot);
         protobuf_c_message_free_unpacked(message, NULL);
         return;
     }

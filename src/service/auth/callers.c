@@ -14,7 +14,8 @@ const char *callers_account(const struct service *service, const struct asker *a
 }
 
 const char *callers_claimant(const struct service *service, const struct asker *asker) {
-    if (kv_access_is_open(service->access) && asker->user[0] && asker->password_revision == 0)
+    if (kv_access_is_open(service->access) && asker->user[0] &&
+        asker->password_revision != PASSWORD_UNVERIFIED)
         return asker->user;
     return callers_account(service, asker);
 }

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "metrics/statistics.h"
 #include "service/core/clients.h"
@@ -17,7 +18,8 @@ enum {
     READ_BYTES_PER_WORK = 128,
 };
 
-enum { BUCKET_SIZE = 8 }; /* places in the table that one name can have */
+enum { REQUESTS_BEFORE_LOGIN = 3 }; /* at most, from libraftkv */
+enum { BUCKET_SIZE = 8 };           /* places in the table that one name can have */
 
 /* ---- periods ---- */
 
@@ -158,6 +160,22 @@ static inline struct load_counts *add_work(struct service *service, struct servi
     return &user->periods[0];
 }
 
+/* Takes the cost of a new connection back from its address or certificate, and returns it. */
+static uint64_t refund_setup(const struct service_client *client, uint64_t now) {
+    uint64_t cost, refunded = 0;
+
+    if (!load_of_client(client) || now >= client->opened + LOAD_PERIOD_MS)
+        return 0;
+    cost = CONNECTION_WORK + MIN(client->requests - 1, REQUESTS_BEFORE_LOGIN) * REQUEST_WORK;
+    for (size_t i = 0; i < 2; i++) {
+        uint64_t part = MIN(cost - refunded, client->load->periods[i].work);
+
+        client->load->periods[i].work -= part;
+        refunded += part;
+    }
+    return refunded;
+}
+
 /* ---- counting ---- */
 
 static bool is_refusal(enum error_code code) {
@@ -166,13 +184,14 @@ static bool is_refusal(enum error_code code) {
 }
 
 /* The node that received the request has counted it, but cannot know of unusual work. */
-static void count_forwarded(const struct call *call, uint64_t work, uint64_t now) {
+static void count_forwarded(const struct call *call, const char *name, uint64_t work,
+                            uint64_t now) {
     const struct asker *asker = &call->caller.asker;
     struct user_load *user;
 
-    if (work <= WRITE_WORK || !(name_of(asker)[0] || asker->machine || asker->account > 0))
+    if (work <= WRITE_WORK || !(name[0] || asker->machine || asker->account > 0))
         return;
-    user = look_up(call->service, NULL, asker, name_of(asker), now);
+    user = look_up(call->service, NULL, asker, name, now);
     user->periods[0].work += work;
     user->periods[0].read_bytes += call->cost.read_bytes;
 }
@@ -180,17 +199,17 @@ static void count_forwarded(const struct call *call, uint64_t work, uint64_t now
 void load_count_call(const struct call *call, const Raftkv__V1__Response *response, uint64_t now) {
     uint64_t work = call->cost.work + call->cost.read_bytes / READ_BYTES_PER_WORK;
     uint64_t received = call->bytes - sizeof *call;
+    bool logged_in = response && response->body_case == RAFTKV__V1__RESPONSE__BODY_AUTHENTICATE;
+    const char *name = logged_in ? response->authenticate->user : name_of(&call->caller.asker);
     struct load_counts *counts;
-    const char *name;
 
     if (!call->caller.client) {
         if (call->from)
-            count_forwarded(call, work, now);
+            count_forwarded(call, name, work, now);
         return;
     }
-    name = response && response->body_case == RAFTKV__V1__RESPONSE__BODY_AUTHENTICATE
-               ? response->authenticate->user
-               : name_of(&call->caller.asker);
+    if (logged_in)
+        work += refund_setup(call->caller.client, now);
     work += call->writes ? WRITE_WORK + received / RECEIVED_BYTES_PER_WORK : REQUEST_WORK;
     counts = add_work(call->service, call->caller.client, &call->caller.asker, name, work, now);
     counts->requests++;

@@ -2,8 +2,9 @@
 
 import json
 import socket
+import time
 from contextlib import ExitStack, closing
-from http.client import HTTPConnection
+from http.client import HTTPConnection, HTTPSConnection
 
 import pytest
 from h2.errors import ErrorCodes
@@ -13,6 +14,7 @@ from lib.certificates import client_context
 from lib.client import Client, Refused
 from lib.cluster import RAFTKVCTL, free_port, run
 from lib.http_clients import Http2, field, framed
+from lib.releases import build_release
 from lib.waiting import LIMIT, PATIENT, wait_until
 from lib.watching import Watch
 
@@ -66,6 +68,56 @@ def test_leaked_connections_leave_room_for_other_users_and_the_administrator(mak
     for client in held[1]:
         client.close()
     wait_until("their slots are free again", lambda: log_in(stack, node, "fourth"))
+
+
+@pytest.mark.parametrize("release", [None, "8426d4df"])
+def test_a_client_whose_user_is_refused_reconnects_slowly(make_cluster, directory, stack, release):
+    program = build_release(release) / "src/client/raftkvctl" if release else RAFTKVCTL
+    node = make_cluster(1, ["MaxConnections=20"]).leader()
+    admin = create_users(stack, node, ["culprit"])
+    wait_until("no other connection is left", lambda: admin.call("clients").total == 1)
+    leak(lambda: log_in(stack, node, "culprit"))
+    password = directory / "password"
+    password.touch(0o600)
+    password.write_text(TOKEN)
+    options = [f"--endpoints={node.client_address}", "--user=culprit", f"--password-file={password}"]
+
+    def logins():
+        return sum(row.requests for row in admin.call("clients").users if row.user == "culprit")
+
+    before, started = logins(), time.monotonic()
+    assert run(program, *options, "--timeout=2", "put", "key", "value").returncode != 0
+    assert logins() - before <= 2 + 10 * (time.monotonic() - started)
+
+
+def test_the_login_counts_rather_than_a_shared_certificate(secured, authority, directory, stack):
+    port = free_port()
+    secured.cluster.settings = ["MaxConnections=20", f"ListenEtcd=127.0.0.1:{port}"]
+    secured.start(1)
+    node = secured.cluster.leader()
+    create_users(stack, node, ["host", "culprit", "victim"])
+    shared = client_context(authority.sign(directory / "host", "host", "clientAuth"))
+
+    def connect(user):
+        client = stack.enter_context(Client(node.client_port, tls=shared))
+        client.call("members")
+        client.call("verify_leader")
+        client.call("authenticate", user=user, password=TOKEN)
+
+    def etcd_serves(user):
+        connection = HTTPSConnection("127.0.0.1", port, timeout=LIMIT, context=shared)
+        stack.callback(connection.close)
+        connection.request("POST", "/v3/auth/authenticate", json.dumps(dict(name=user, password=TOKEN)))
+        headers = dict(Authorization=json.load(connection.getresponse())["token"])
+        connection.request("POST", "/v3/kv/range", json.dumps(dict(key="YQ==")), headers)
+        return "header" in json.load(connection.getresponse())
+
+    leak(lambda: connect("culprit"))
+    assert "Refusing new clients of culprit" in node.said()
+    assert not all(etcd_serves("culprit") for _ in range(20))
+    for user in "victim", "admin":
+        connect(user)
+        assert etcd_serves(user)
 
 
 def test_silent_connections_do_not_take_the_reserve(make_cluster, stack):
@@ -198,6 +250,25 @@ def test_clients_shows_closed_connections_and_refused_writes(make_cluster):
         assert listed()["missing_members"] == [follower.name]
     finally:
         follower.resume()
+
+
+def test_a_connection_is_charged_to_the_user_who_logs_in(make_cluster, stack):
+    cluster = make_cluster(2, PATIENT)
+    admin = create_users(stack, cluster.leader(), ["culprit"])
+    admin.call("set_user", user=dict(name="slow"), password="not a token")
+    follower = cluster.followers()[0]
+
+    def cost(user):
+        answer = wait_until("all report", lambda: not (r := admin.call("clients")).missing_members and r)
+        return sum(row.cost_microseconds for row in answer.users if row.user == user)
+
+    before = cost("127.0.0.1")
+    for user, password in [("slow", "not a token")] + [("culprit", TOKEN)] * 30:
+        with follower.client() as client:
+            with pytest.raises(Refused, match="UNAUTHENTICATED"):
+                client.call("authenticate", user="", password=TOKEN)
+            client.call("authenticate", user=user, password=password)
+    assert cost("127.0.0.1") - before < cost("culprit") / 4
 
 
 def test_an_etcd_client_without_a_user_is_counted_by_its_address(make_cluster):

@@ -184,6 +184,9 @@ static const char *identify(struct rpc_call *rpc) {
 static struct port_claimant claimant(struct rpc_call *rpc) {
     const struct etcd_call *call = rpc_data(rpc);
 
+    /* The user of the login counts, not that of the certificate. It comes with the next call. */
+    if (call->asker.user[0] && rpc_method(rpc)->request == &etcd__authenticate_request__descriptor)
+        return (struct port_claimant){0};
     return (struct port_claimant){callers_claimant(call->etcd->service, &call->asker),
                                   callers_administer(call->etcd->service, &call->asker)};
 }
