@@ -66,7 +66,7 @@ static void count_since_mark(struct node *node, const struct log_recovery *recov
 
 static int open_member(struct node *node, const struct node_options *options,
                        const struct log_recovery *recovery, struct failure *failure) {
-    _cleanup_(buffer_deinit) struct buffer lineage = lineage_file_read(node);
+    _cleanup_(buffer_deinit) struct buffer lineage = BUFFER_NULL;
     struct member_options member = {
         .host = node->host,
         .effects = &node->effects,
@@ -79,7 +79,6 @@ static int open_member(struct node *node, const struct node_options *options,
         .mark = recovery->mark,
         .removed_index = node->directory.removed_index,
         .first_index = recovery->first_index,
-        .lineage = buffer_bytes(&lineage),
         .entries = recovery->entries,
         .entry_count = recovery->last_index + 1 - recovery->first_index,
         .log_only = node->repair->phase == REPAIR_VOTING,
@@ -87,6 +86,10 @@ static int open_member(struct node *node, const struct node_options *options,
     uint64_t term, vote, applied_term;
     int result;
 
+    if (!member.log_only)
+        (void)lineage_file_read(node->directory.path, node->identity.cluster_id,
+                                node->identity.member_id, &lineage);
+    member.lineage = buffer_bytes(member.log_only ? &node->repair->holdings.committed : &lineage);
     state_applied(node->state, &member.applied_index, &applied_term);
     state_configuration(node->state, &member.configuration_index, &member.configuration,
                         &member.configuration_size);

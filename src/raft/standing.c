@@ -32,14 +32,27 @@ static uint64_t find_digest(const struct standing *standing, uint64_t key) {
     return 0;
 }
 
-bool standings_have_same_members(const struct standing *a, const struct standing *b) {
+/* Returns SIZE_MAX if the members differ. */
+static size_t count_other_roles(const struct standing *a, const struct standing *b) {
+    size_t count = 0;
+
     for (size_t i = 0; i < a->member_count; i++) {
         uint64_t other = find_digest(b, a->members[i] >> 32);
 
-        if (other == 0 || ((other ^ a->members[i]) & VOTES))
-            return false;
+        if (other == 0)
+            return SIZE_MAX;
+        count += (other ^ a->members[i]) & VOTES;
     }
-    return a->member_count == b->member_count;
+    return a->member_count == b->member_count ? count : SIZE_MAX;
+}
+
+bool standings_have_same_members(const struct standing *a, const struct standing *b) {
+    return count_other_roles(a, b) == 0;
+}
+
+bool standings_differ_by_demotion(const struct standing *earlier, const struct standing *later) {
+    return count_other_roles(earlier, later) == 1 &&
+           standing_voters(later) < standing_voters(earlier);
 }
 
 bool standing_is_of_clone(const struct standing *other, const struct identity *own) {
@@ -71,16 +84,29 @@ size_t standing_voters(const struct standing *standing) {
 
 /* ---- the member's own standing ---- */
 
-static void update_lists(struct member *member, struct standing *standing) {
-    const struct lineage_part part = {.last = member->entries.last_index,
-                                      .terms = STANDING_TERMS_MAX};
+static void set_lineage(struct standing *standing, const struct lineage *lineage, uint64_t last) {
+    const struct lineage_part part = {.last = last, .terms = STANDING_TERMS_MAX};
     _cleanup_(buffer_deinit) struct buffer encoded = BUFFER_NULL;
-    struct configuration peers;
 
-    lineage_encode(divergence_own(member), part, &encoded);
+    lineage_encode(lineage, part, &encoded);
     check(encoded.size <= sizeof standing->lineage);
     memcpy(standing->lineage, encoded.data, encoded.size);
     standing->lineage_size = (uint32_t)encoded.size;
+}
+
+void standing_of_lineage(const struct lineage *lineage, struct standing *ret) {
+    *ret = (struct standing){.commit_index = lineage->committed};
+    if (lineage->count == 0)
+        return;
+    ret->last_term = lineage->spans[lineage->count - 1].term;
+    ret->last_index = lineage->spans[lineage->count - 1].last;
+    set_lineage(ret, lineage, ret->last_index);
+}
+
+static void update_lists(struct member *member, struct standing *standing) {
+    struct configuration peers;
+
+    set_lineage(standing, divergence_own(member), member->entries.last_index);
     member_peers(member, &peers);
     standing->member_count = 0;
     for (size_t i = 0; i < peers.count; i++)

@@ -4,6 +4,7 @@
  */
 #pragma once
 
+#include "raft/lineage.h"
 #include "raft/member.h"
 
 struct log_position {
@@ -38,9 +39,13 @@ void member_require_log(struct member *member, struct log_position position);
 /* For the rest of its run, the member serves nothing and ignores all messages. */
 void member_supersede(struct member *member);
 
+/* For a log that is closed. The standing lists no members. */
+void standing_of_lineage(const struct lineage *lineage, struct standing *ret);
 bool standings_contradict(const struct standing *a, const struct standing *b);
 /* Whether both list the same members in the same roles. Repairs and moves make no difference. */
 bool standings_have_same_members(const struct standing *a, const struct standing *b);
+/* Whether the lists differ only in one voter that `later` has demoted. */
+bool standings_differ_by_demotion(const struct standing *earlier, const struct standing *later);
 /* Whether `other` lists a majority of the voters of `own` at other addresses, not counting `own`.
  */
 bool standing_is_of_clone(const struct standing *other, const struct identity *own);

@@ -150,6 +150,14 @@ static void note_reply(struct node *node, enum error_code code) {
     node->peers->announcement.was_heard = true;
 }
 
+static void stop_as_copy(struct node *node, const struct announce_reply *reply) {
+    _cleanup_free_ char *advice = rollback_advise_salvage(node, node->directory.path);
+    _cleanup_free_ char *warning =
+        xasprintf("%s Keep the old directory: %s.", reply->said.message, advice);
+
+    copies_found(node, rollback_has_lost_writes(node, reply) ? warning : reply->said.message);
+}
+
 static void answered(void *data, const struct announce_reply *announced,
                      const struct failure *failure) {
     struct node *node = data;
@@ -176,7 +184,7 @@ static void answered(void *data, const struct announce_reply *announced,
         return;
     }
     if (announced->copy)
-        copies_found(node, announced->said.message);
+        stop_as_copy(node, announced);
     if (announced->configuration_index != 0)
         member_expel(node->member, announced->configuration_index);
     if (announced->leader_address[0] && !announcement->followed) {

@@ -143,7 +143,8 @@ struct witness {
 struct witnesses {
     size_t count;
     uint64_t review_at;
-    uint64_t awaited, awaited_since; /* the voter whose log a candidate must have; 0: none */
+    uint64_t awaited, awaited_since;   /* the voter whose log a candidate must have; 0: none */
+    char blocker[MEMBER_NAME_MAX + 1]; /* its name, once a majority has waited for long */
     struct complaints complaints;
     struct witness all[MEMBERS_MAX];
 };
@@ -371,6 +372,10 @@ bool rollback_refuses(const struct node *node, const struct identity *from);
 /* Whether a majority may have been rolled back with that node, or without it. The leader must then
  * confirm its leadership before it tells the node to give up its data. */
 bool rollback_needs_majority(const struct node *node, const struct identity *from);
+/* Whether a member that the leader refuses may have acknowledged writes that the cluster lacks. */
+bool rollback_has_lost_writes(struct node *node, const struct announce_reply *reply);
+/* Says how to bring back such writes from a data directory. The caller frees the text. */
+char *rollback_advise_salvage(const struct node *node, const char *directory);
 void rollback_tick(struct node *node);
 uint64_t rollback_deadline(const struct node *node);
 
@@ -378,6 +383,8 @@ uint64_t rollback_deadline(const struct node *node);
 void witnesses_note(struct node *node, const struct identity *from);
 /* Draws the conclusions again, after this node's standing or that of a witness has changed. */
 void witnesses_review(struct node *node);
+/* Advises on a wait for the log of this voter. The caller frees the text. */
+char *witnesses_describe_wait(const char *name);
 void witnesses_tick(struct node *node);
 /* For a superseded node: the address of a witness that is not, selected by `turn`; or "". */
 const char *witnesses_address(const struct node *node, unsigned turn);

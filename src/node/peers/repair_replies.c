@@ -339,14 +339,26 @@ static void propose(struct node *node, const struct server *server, const struct
 
 /* ---- the reply ---- */
 
-static enum damage damage_to_repair(const struct server *server, const struct identity *from) {
-    return from->repair.member_id == server->id ? from->repair.damage : DAMAGE_MEMBER;
+/* A stand-in has the standing of the files that it is going to replace. */
+static void compare_files(struct node *node, const struct identity *from,
+                          struct announce_reply *ret) {
+    const struct log_relation relation = member_compare_log(node->member, &from->standing);
+
+    ret->outdated = relation.contradicts;
+    ret->fork_index = relation.fork == UINT64_MAX ? 0 : relation.fork;
+}
+
+/* A log of another history cannot be continued, even if it is intact. */
+static enum damage damage_to_repair(const struct server *server, const struct identity *from,
+                                    const struct announce_reply *reply) {
+    return from->repair.member_id == server->id && !reply->outdated ? from->repair.damage
+                                                                    : DAMAGE_MEMBER;
 }
 
 static void proceed(struct node *node, const struct server *server, const struct identity *from,
                     struct announce_reply *ret) {
     struct repair_replies *replies = &node->peers->repairs;
-    enum damage damage = damage_to_repair(server, from);
+    enum damage damage = damage_to_repair(server, from, ret);
     bool has_asked = replies->stand_in == from->member_id;
 
     strcpy(replies->turn, server->name);
@@ -367,10 +379,12 @@ static void decide(struct node *node, const struct server *server, const struct 
                    struct announce_reply *ret) {
     announce_reply_set(ret, ERROR_OK, "The leader is preparing the repair.");
     ret->repair_id = server->id;
+    if (from->repair.stands_in && !DEFECT(WRITES_LOST_SILENTLY))
+        compare_files(node, from, ret);
     if (from->repair.stands_in && server->id == from->member_id)
         ret->repair = DAMAGE_MEMBER;
     else if (check_count(node, server, from, &ret->said) == 0 &&
-             check_majority(node, server, damage_to_repair(server, from), &ret->said) == 0 &&
+             check_majority(node, server, damage_to_repair(server, from, ret), &ret->said) == 0 &&
              check_turn(node, server, &ret->said) == 0)
         proceed(node, server, from, ret);
 }

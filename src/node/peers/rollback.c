@@ -31,6 +31,13 @@ bool rollback_is_suspected(const struct node *node) {
            node->identity.standing.contradicted != 0 || node->identity.standing.superseded;
 }
 
+/* A stand-in speaks for its member if that can still vote with its log. */
+static uint64_t witnessed_cluster(const struct identity *other) {
+    return other->repair.stands_in && other->repair.damage == DAMAGE_STATE
+               ? other->repair.cluster_id
+               : other->cluster_id;
+}
+
 void node_meet(struct node *node, const struct identity *other) {
     if (other->member_id == node->identity.member_id)
         return;
@@ -38,22 +45,31 @@ void node_meet(struct node *node, const struct identity *other) {
         node->changed = node->peers->rollback.is_refused = true;
         second_cluster_note_caller(node, other);
     }
-    if (other->cluster_id == 0 || other->cluster_id != node->identity.cluster_id)
+    if (node->identity.cluster_id == 0 || witnessed_cluster(other) != node->identity.cluster_id)
         return;
     member_update_standing(node->member, &node->identity.standing);
     witnesses_note(node, other);
 }
 
 /* A leader does not find the fork if it runs 0.5.0, or if the lineages do not overlap. */
-void rollback_note_outdated(struct node *node, const struct announce_reply *reply) {
+bool rollback_has_lost_writes(struct node *node, const struct announce_reply *reply) {
     const struct standing *own = &node->identity.standing;
 
+    return reply->fork_index != 0 ? member_has_writes_from(node->member, reply->fork_index)
+                                  : own->contradicted != 0 || own->superseded;
+}
+
+char *rollback_advise_salvage(const struct node *node, const char *directory) {
+    return xasprintf("%s may have acknowledged writes that the cluster lacks. To bring them back, "
+                     "run \"raftkvd --salvage=lost.backup %s\" there, then \"raftkvctl diff "
+                     "--source=lost.backup --match='*'\", and \"raftkvctl revert "
+                     "--source=lost.backup KEY\" for each key that you want",
+                     node->identity.name, directory);
+}
+
+void rollback_note_outdated(struct node *node, const struct announce_reply *reply) {
     node->peers->outdated = true;
-    node->peers->has_lost_writes = reply->fork_index != 0
-                                       ? member_has_writes_from(node->member, reply->fork_index)
-                                       : own->contradicted != 0 || own->superseded;
-    if (DEFECT(WRITES_LOST_SILENTLY))
-        node->peers->has_lost_writes = false;
+    node->peers->has_lost_writes = rollback_has_lost_writes(node, reply);
     member_abstain(node->member, true);
 }
 
@@ -64,7 +80,8 @@ void rollback_update(struct node *node) {
     struct standing *standing = &node->identity.standing;
     bool was_accepted = standing->accepted;
 
-    member_update_standing(node->member, standing);
+    if (!node->identity.repair.stands_in) /* that has the standing of the closed files */
+        member_update_standing(node->member, standing);
     if (rollback->is_refused && standing->accepted)
         rollback->is_refused = false;
     if (standing->accepted != was_accepted)

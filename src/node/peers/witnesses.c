@@ -39,18 +39,19 @@ static struct witness *witness_at(struct node *node, const char *address) {
 }
 
 void witnesses_note(struct node *node, const struct identity *from) {
+    uint64_t id = from->repair.stands_in ? from->repair.member_id : from->member_id;
     struct configuration members;
     const struct server *listed;
     struct witness *witness;
 
     member_peers(node->member, &members);
-    listed = configuration_find(&members, from->member_id);
+    listed = configuration_find(&members, id);
     witness = may_be_copy(node, listed, from) ? NULL : witness_at(node, from->peer_address);
     if (!witness)
         return;
-    witness->id = from->member_id;
+    witness->id = id;
     strcpy(witness->name, from->name);
-    witness->is_voter = standing_lists_voter(&from->standing, from->member_id, from->name) ||
+    witness->is_voter = standing_lists_voter(&from->standing, id, from->name) ||
                         (listed && listed->role == MEMBER_VOTER);
     witness->heard_at = node_now(node);
     witness->standing = from->standing;
@@ -112,19 +113,41 @@ static struct log_position required_by(struct node *node, const struct witness *
                                             : relation.committed;
 }
 
-static void log_wait(struct node *node, const char *name) {
+char *witnesses_describe_wait(const char *name) {
+    return xasprintf("%s has writes that this node lacks, so this node elects no leader without "
+                     "them. Start all members. If no leader is elected, stop them all, and use "
+                     "raftkvd --recover on %s, or --salvage if it is damaged. To give up those "
+                     "writes instead, stop %s, and replace it",
+                     name, name, name);
+}
+
+/* Otherwise this member merely lags, and too few voters run. */
+static bool majority_lacks(const struct node *node, struct log_position required) {
+    const struct witnesses *witnesses = &node->peers->witnesses;
+    const struct identity *own = &node->identity;
+    size_t count = standing_lists_voter(&own->standing, own->member_id, own->name);
+
+    for (size_t i = 0; i < witnesses->count; i++) {
+        const struct witness *witness = &witnesses->all[i];
+
+        count += standing_lists_voter(&own->standing, witness->id, witness->name) &&
+                 log_position_is_before(standing_last(&witness->standing), required);
+    }
+    return count > standing_voters(&own->standing) / 2;
+}
+
+static void report_wait(struct node *node, const char *name, struct log_position required) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_ROLLBACK_WAITS);
+    _cleanup_free_ char *message = witnesses_describe_wait(name);
     struct member_view view;
 
     member_get_view(node->member, &view);
     if (view.leader != 0)
         return;
+    if (majority_lacks(node, required))
+        strcpy(node->peers->witnesses.blocker, name);
     member_event(&event, node->member, name);
-    complain(&node->peers->witnesses.complaints, node_now(node), &event,
-             "%s has writes that this node lacks, so this node elects no leader without them. "
-             "Start all members. If no leader is elected, stop them all, and use raftkvd --recover "
-             "on %s. To give up those writes instead, stop %s.",
-             name, name, name);
+    complain(&node->peers->witnesses.complaints, node_now(node), &event, "%s.", message);
 }
 
 static void require_newest_log(struct node *node) {
@@ -146,8 +169,9 @@ static void require_newest_log(struct node *node) {
     if (witnesses->awaited == 0)
         witnesses->awaited_since = node_now(node);
     witnesses->awaited = awaited ? awaited->id : 0;
+    witnesses->blocker[0] = '\0';
     if (awaited && node_now(node) > witnesses->awaited_since + REACHABLE_MS)
-        log_wait(node, awaited->name);
+        report_wait(node, awaited->name, required);
 }
 
 /* ---- later memberships ---- */
@@ -155,10 +179,10 @@ static void require_newest_log(struct node *node) {
 static void supersede(struct node *node, const struct witness *witness) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_ROLLBACK_WAITS);
     _cleanup_free_ char *message = xasprintf(
-        "%s at %s has a later member list, so this node was restored from an older disk image. It "
-        "rejoins when those members have a leader. If they cannot elect one, stop all members, and "
-        "use raftkvd --recover on %s. To keep this node's data instead, stop those members, and "
-        "restart this node",
+        "%s at %s has a later member list and other writes, because disk images were restored. "
+        "This node rejoins when those members have a leader. If they cannot elect one, stop all "
+        "members, and keep one side: start only this node's side again, or use raftkvd --recover "
+        "on %s. First save the writes of the other side there, with " SALVAGE_COMMAND,
         witness->name, witness->address, witness->name);
 
     member_supersede(node->member);
@@ -189,7 +213,9 @@ static void compare_memberships(struct node *node, const struct witness *witness
         standings_have_same_members(own, other) || DEFECT(LATER_MEMBERSHIP_IGNORED))
         return;
     if (own->configuration_index < relation.fork) {
-        if (own->configuration_index < other->configuration_index)
+        /* After one demotion, all majorities overlap, and either side can repair the other. */
+        if (own->configuration_index < other->configuration_index &&
+            !standings_differ_by_demotion(own, other))
             supersede(node, witness);
     } else if (other->configuration_index >= relation.fork) {
         message = xasprintf("%s at %s has other writes and other members since a disk image was "

@@ -46,11 +46,23 @@ static void note_no_leader(struct node *node) {
             "If a majority is lost, stop all members, and use raftkvd --recover or --salvage.");
 }
 
+static bool waits_for_reads(struct repair *repair) {
+    if (!lost_writes_are_unknown(repair))
+        return false;
+    failure_set(&repair->answer, ERROR_UNAVAILABLE,
+                "Waiting until the files can be read, in case only they have some writes. To give "
+                "them up, remove this member, and add it again with an empty data directory.");
+    return true;
+}
+
 static void take_consent(struct node *node, const struct announce_reply *reply) {
     if (node->repair->phase != REPAIR_STANDING_IN) {
         repair_close_member(node, reply->repair, reply->repair_id);
         return;
     }
+    lost_writes_judge(node, reply);
+    if (waits_for_reads(node->repair))
+        return;
     node->repair->granted = reply->repair;
     repair_move_files(node, reply->repair_id);
 }
@@ -105,6 +117,8 @@ void repair_ask(struct node *node) {
     char address[ADDRESS_MAX + 1];
 
     check(repair_is_pending(repair) && repair->awaits == REPAIR_AWAITS_NOTHING);
+    if (waits_for_reads(repair))
+        return;
     refresh_request(node);
     repair->redirected = repair->leader[0] != '\0';
     strcpy(address, repair->redirected ? repair->leader : next_address(node));

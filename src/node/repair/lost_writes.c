@@ -1,15 +1,34 @@
-/* The alarm writes-lost. It lasts as long as the files that a repair has kept for it. */
+/* Decides whether a repair must keep the old files, and raises writes-lost while they exist. */
 #include "base/message_ids.h"
+#include "node/peers/peers.h"
 #include "node/repair/repair.h"
 
 enum { LOOK_MS = 1000 };
 
+bool lost_writes_are_unknown(const struct repair *repair) {
+    return repair->phase == REPAIR_STANDING_IN && repair->holdings.is_unknown &&
+           repair->wanted.granted_at == 0 && repair->wanted.diverged_at == 0;
+}
+
+void lost_writes_judge(struct node *node, const struct announce_reply *grant) {
+    struct wanted_repair *wanted = &node->repair->wanted;
+    struct holdings *holdings = &node->repair->holdings;
+
+    if (wanted->granted_at != 0 && wanted->diverged_at != 0)
+        return; /* some of the files are there already */
+    if (holdings->last_write < grant->fork_index)
+        wanted->diverged_at = 0;
+    else if (grant->outdated)
+        wanted->diverged_at = node->host->wall_clock(node->host) ?: 1;
+    else if (grant->fork_index != 0)
+        holdings->is_unknown = holdings->has_read_error;
+}
+
 static char *describe(const struct node *node, const char *set) {
-    return xasprintf("disk images were restored, and %s may have acknowledged writes that the "
-                     "cluster lacks. To bring them back, run \"raftkvd --salvage=lost.backup %s\" "
-                     "on %s, then \"raftkvctl diff\" and \"raftkvctl revert\" with "
-                     "--source=lost.backup. Delete that directory to end this alarm",
-                     set, set, node->identity.name);
+    _cleanup_free_ char *advice = rollback_advise_salvage(node, set);
+
+    return xasprintf("disk images were restored, and %s. Delete that directory to end this alarm",
+                     advice);
 }
 
 static void set_alarm(struct node *node, const char *set) {

@@ -13,9 +13,15 @@ enum {
     PAUSE_PER_COST = 10, /* a failing disk may take seconds for each attempt */
 };
 
+static bool lacks_holdings(const struct repair *repair) {
+    return repair->phase == REPAIR_STANDING_IN && repair->holdings.has_read_error;
+}
+
 static void recheck_work(struct job *job) {
     struct repair *repair = container_of(job, struct repair, recheck.job);
 
+    if (lacks_holdings(repair))
+        holdings_read(&repair->holdings, &repair->damaged, repair->wanted.request.member_id);
     repair->recheck.found = repair->phase == REPAIR_VOTING
                                 ? repair_recheck_state(repair->path, repair->recheck.mark_index)
                                 : repair_recheck(repair->path);
@@ -31,6 +37,8 @@ static void recheck_done(struct job *job) {
 
     repair->awaits = REPAIR_AWAITS_NOTHING;
     recheck->next_at = now + MIN(pause, REPAIR_STAND_IN_MS);
+    if (repair->phase == REPAIR_STANDING_IN)
+        node->identity.standing = repair->holdings.standing;
     if (recheck->found >= assumed) {
         recheck->has_seen_error = true;
         return;
@@ -49,7 +57,8 @@ static void recheck_done(struct job *job) {
 bool repair_recheck_is_due(const struct node *node) {
     const struct repair *repair = node->repair;
 
-    return repair->stand_in_path && (repair->wanted.unusable || repair->wanted.has_failed) &&
+    return repair->stand_in_path &&
+           (repair->wanted.unusable || repair->wanted.has_failed || lacks_holdings(repair)) &&
            repair->answer.code != ERROR_OK && node_now(node) >= repair->recheck.next_at;
 }
 

@@ -41,6 +41,15 @@ enum repair_wait {
     REPAIR_AWAITS_REOPENING, /* the phase is that of the node that will be opened */
 };
 
+/* What the closed files of a member hold, as far as they can be read. */
+struct holdings {
+    struct standing standing;
+    struct buffer committed; /* the encoded lineage of the entries that are known to be */
+    uint64_t last_write;     /* no later entry is a client's; UINT64_MAX: the log is damaged */
+    bool has_read_error;     /* so more may be committed */
+    bool is_unknown;         /* that error hides whether the cluster has all of their writes */
+};
+
 /* The request for a repair is in the node's identity. */
 struct repair {
     struct node *node;
@@ -59,6 +68,7 @@ struct repair {
     struct directory damaged; /* holds the lock */
     char *stand_in_path;      /* in the phase VOTING, it holds the empty state */
     bool cannot_vote;         /* that phase was tried */
+    struct holdings holdings; /* belongs to the job of a recheck while that runs */
 
     /* asking.c */
     uint64_t found_at;
@@ -160,7 +170,15 @@ void repair_move_files(struct node *node, uint64_t member_id);
 void repair_finish(struct node *node, const struct server_repairs *counted);
 void repair_make_room(struct node *node);
 
+/* holdings.c. For an examined directory; `member_id` is 0 if it is unknown. */
+void holdings_read(struct holdings *holdings, const struct directory *directory,
+                   uint64_t member_id);
+
 /* lost_writes.c */
+/* Whether a stand-in has to wait until its files can be read. */
+bool lost_writes_are_unknown(const struct repair *repair);
+/* Decides from the leader's grant whether the files must be kept. */
+void lost_writes_judge(struct node *node, const struct announce_reply *grant);
 void lost_writes_start(struct node *node);
 void lost_writes_tick(struct node *node);
 bool lost_writes_busy(const struct node *node);

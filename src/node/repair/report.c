@@ -6,6 +6,7 @@
 
 #include "base/message_ids.h"
 #include "metrics/statistics.h"
+#include "node/peers/peers.h"
 #include "node/repair/repair.h"
 #include "node/storage/storage.h"
 #include "node/transfer/transfer.h"
@@ -79,6 +80,10 @@ static enum alarm describe(struct node *node, char **ret) {
 
     if (repair_is_pending(repair))
         return describe_wait(node, ret);
+    if (node->peers->witnesses.blocker[0]) {
+        *ret = witnesses_describe_wait(node->peers->witnesses.blocker);
+        return ALARM_REPAIR_BLOCKED;
+    }
     if (repair_is_receiving(repair) && node->storage->space.alarm) {
         *ret = xasprintf("%s. Waiting for disk space in %s.", cause, repair->path);
         return ALARM_REPAIR_BLOCKED;

@@ -22,6 +22,7 @@ void repair_free(struct repair *repair) {
     if (repair->stand_in_path)
         (void)repair_discard(repair->path, REPAIR_STAND_IN_DIRECTORY);
     directory_deinit(&repair->damaged);
+    buffer_deinit(&repair->holdings.committed);
     free(repair->stand_in_path);
     free(repair->path);
     free(repair);
@@ -43,6 +44,7 @@ static struct repair *prepare_stand_in(const struct node_options *options,
     }
     repair->stand_in_path = xasprintf("%s/" REPAIR_STAND_IN_DIRECTORY, repair->path);
     repair->wanted = wanted;
+    holdings_read(&repair->holdings, &repair->damaged, wanted.request.member_id);
     if (wanted.log_only &&
         (wanted.request.damage != DAMAGE_STATE || repair_prepare_log_only(repair->path) < 0)) {
         repair->wanted.log_only = false;
@@ -116,6 +118,7 @@ void repair_attach(struct node *node, struct repair *repair, struct node_options
     repair->phase = repair_phase_at_start(&repair->wanted, &repair->last);
     node->identity.repair = repair->wanted.request;
     if (repair->phase == REPAIR_STANDING_IN) {
+        node->identity.standing = repair->holdings.standing;
         options->data_directory = repair->stand_in_path;
         options->log_file_size = STAND_IN_LOG_FILE_SIZE;
         if (repair->damaged.name[0])

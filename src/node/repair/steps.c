@@ -215,7 +215,7 @@ void repair_tick(struct node *node) {
         advance_voter(node);
     else
         advance_member(node);
-    if (node_is_in_repair(node) || node->repair->has_alarm)
+    if (node_is_in_repair(node) || node->repair->has_alarm || node->peers->witnesses.blocker[0])
         repair_report(node);
 }
 

@@ -22,24 +22,35 @@ struct lineage_write {
 };
 
 /* A file that is left from before a recovery or a repair describes another log. */
-static char *format_header(const struct node *node) {
-    return xasprintf("cluster=%016" PRIx64 "\nmember=%016" PRIx64 "\nterms=",
-                     node->identity.cluster_id, node->identity.member_id);
+static char *format_header(uint64_t cluster_id, uint64_t member_id) {
+    return xasprintf("cluster=%016" PRIx64 "\nmember=%016" PRIx64 "\nterms=", cluster_id,
+                     member_id);
 }
 
-struct buffer lineage_file_read(const struct node *node) {
-    _cleanup_free_ char *header = format_header(node), *text = NULL;
-    struct buffer lineage = BUFFER_NULL;
+static uint64_t stored_id(const char *text, const char *key) {
+    char digits[17];
+
+    return store_text_get(text, key, digits, sizeof digits) < 0 ? 0 : strtoull(digits, NULL, 16);
+}
+
+int lineage_file_read(const char *directory, uint64_t cluster_id, uint64_t member_id,
+                      struct buffer *ret) {
+    _cleanup_free_ char *header = NULL, *text = NULL;
+    int r = store_read_file(directory, LINEAGE_FILE, &text);
     struct bytes encoded;
 
-    if (store_read_file(node->directory.path, LINEAGE_FILE, &text) < 0 ||
-        strncmp(text, header, strlen(header)) != 0)
-        return lineage;
+    if (r < 0)
+        return r;
+    header = format_header(cluster_id ?: stored_id(text, "cluster"),
+                           member_id ?: stored_id(text, "member"));
+    if (strncmp(text, header, strlen(header)) != 0)
+        return -ENOENT;
     encoded = text_bytes(text + strlen(header));
-    if (!base64_decode_strict(encoded, buffer_reserve(&lineage, base64_decoded_max(encoded.size)),
-                              &lineage.size))
-        lineage.size = 0;
-    return lineage;
+    if (base64_decode_strict(encoded, buffer_reserve(ret, base64_decoded_max(encoded.size)),
+                             &ret->size))
+        return 0;
+    ret->size = 0;
+    return -EBADMSG;
 }
 
 static void write_work(struct job *job) {
@@ -80,7 +91,8 @@ static void start_write(struct node *node, char *text) {
 }
 
 void lineage_file_save(void *data, struct bytes lineage) {
-    _cleanup_free_ char *header = format_header(data);
+    const struct identity *own = &((struct node *)data)->identity;
+    _cleanup_free_ char *header = format_header(own->cluster_id, own->member_id);
     _cleanup_free_ char *encoded = xcalloc(1, base64_encoded_size(lineage.size) + 1);
 
     base64_encode(lineage, encoded);

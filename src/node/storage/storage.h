@@ -240,8 +240,9 @@ bool compaction_busy(const struct node *node);
 void compaction_deinit(struct node *node);
 
 /* lineage_file.c */
-/* The caller frees the result. It is empty if the file is missing or unusable. */
-struct buffer lineage_file_read(const struct node *node);
+/* An id of 0 matches any. After a negative errno, the buffer is still empty. */
+int lineage_file_read(const char *directory, uint64_t cluster_id, uint64_t member_id,
+                      struct buffer *ret);
 /* Implements member_effects.save_lineage(). */
 void lineage_file_save(void *data, struct bytes lineage);
 void lineage_file_tick(struct node *node);
