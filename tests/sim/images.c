@@ -9,6 +9,7 @@
 #include "node/parts.h"
 #include "raft/member_internal.h"
 #include "serving.h"
+#include "survivors.h"
 
 enum { STEP = 500 * MS, STABLE_STEPS = 6, OFF_MAX = 8 * SECOND };
 
@@ -239,19 +240,9 @@ static bool settles(uint64_t limit, bool at_limit, unsigned steps) {
     return true;
 }
 
-void images_converge(uint64_t limit) {
+static void check_outcome(uint64_t limit) {
     bool is_settled;
 
-    images.stopped = true;
-    /* A later crash or election would free a member that is stuck, so a restore is often last. */
-    if (images.count == 0 || chance_one_in(3)) {
-        pass(5 * SECOND);
-        if (chance_one_in(4))
-            take_any();
-        pass(10 * SECOND);
-        restore_any();
-        pass(OFF_MAX);
-    }
     ledger_stop();
     is_settled = settles(limit, false, STABLE_STEPS) || settles(limit, true, 1);
     for (unsigned i = 1; i <= machine_count; i++)
@@ -263,6 +254,50 @@ void images_converge(uint64_t limit) {
             check_state(&machines[i]);
             ledger_check(&machines[i]);
         }
+}
+
+/* Without the restore, this is an ordinary repair, which must raise no alarm. */
+static void harm_survivor(struct machine *survivor, uint64_t limit) {
+    bool restores = !chance_one_in(5);
+
+    pass(2 * SECOND); /* the ledger's last pause ends */
+    ledger_start();
+    for (unsigned i = 1; i <= machine_count; i++)
+        take(&machines[i]);
+    pass(chance_between(SECOND, 5 * SECOND));
+    if (serving_obstacle(survivor))
+        return;
+    compaction_start(survivor->node);
+    pass(SECOND);
+    if (serving_obstacle(survivor))
+        return;
+    for (unsigned i = 1; i <= machine_count && restores; i++)
+        if (&machines[i] != survivor && lists(survivor, &machines[i]))
+            restore(&machines[i], false);
+    survivors_harm(survivor);
+    pass(OFF_MAX);
+    check_outcome(limit);
+    must(restores || !serving_has_alarm(survivor, ALARM_WRITES_LOST), "%s raises a false alarm",
+         survivor->name);
+}
+
+void images_converge(uint64_t limit) {
+    struct machine *survivor;
+
+    images.stopped = true;
+    /* A later crash or election would free a member that is stuck, so a restore is often last. */
+    if (images.count == 0 || chance_one_in(3)) {
+        pass(5 * SECOND);
+        if (chance_one_in(4))
+            take_any();
+        pass(10 * SECOND);
+        restore_any();
+        pass(OFF_MAX);
+    }
+    check_outcome(limit);
+    survivor = find_fault(false) || member_lists_differ() ? NULL : survivors_choose();
+    if (survivor)
+        harm_survivor(survivor, limit);
 }
 
 /* ---- the seed ---- */

@@ -34,6 +34,7 @@ struct holder {
 static struct {
     bool active, stopped;
     struct write *last;
+    const struct write *must_survive;
     uint64_t keys, count, pause;
     struct holder holders[MACHINES_MAX + 1];
     struct happening writing, watching;
@@ -151,11 +152,10 @@ static void check_election(const struct machine *leader) {
 
 /* ---- holders ---- */
 
-static const struct write *newest_applied(const struct machine *machine) {
+static const struct write *newest_until(const struct machine *machine, uint64_t revision) {
     const struct write *write = ledger.last;
 
-    while (write &&
-           (write->revision > machine->node->member->applied_index || !holds(machine, write)))
+    while (write && (write->revision > revision || !holds(machine, write)))
         write = write->earlier;
     return write;
 }
@@ -176,7 +176,7 @@ void ledger_look(const struct machine *machine) {
          "%s overwrites revision %" PRIu64, machine->name, holder->newest->revision);
     if (holder->applied != member->applied_index) {
         holder->applied = member->applied_index;
-        holder->newest = newest_applied(machine);
+        holder->newest = newest_until(machine, member->applied_index);
     }
     if (machine->node->peers->outdated && holder->newest)
         holder->given_up = holder->newest;
@@ -192,6 +192,13 @@ void ledger_forget(const struct machine *machine) {
     ledger.holders[machine->number] = (struct holder){0};
     for (unsigned i = 1; i <= machine_count; i++)
         ledger.holders[i].given_up = NULL;
+}
+
+void ledger_entrust(const struct machine *machine, uint64_t revision, bool must_survive) {
+    const struct write *write = newest_until(machine, revision);
+
+    ledger.holders[machine->number].given_up = write;
+    ledger.must_survive = must_survive ? write : NULL;
 }
 
 static void note_code(void *data, const Raftkv__V1__Response *response) {
@@ -219,15 +226,18 @@ void ledger_check(struct machine *machine) {
 
     must(!lacks(machine, holder->newest), "%s does not find a write that it has applied",
          machine->name);
+    must(!lacks(machine, ledger.must_survive), "a voter with an intact log was outvoted");
     must(!lacks(machine, holder->given_up) || serving_has_alarm(machine, ALARM_WRITES_LOST),
          "%s has silently given up revision %" PRIu64, machine->name, holder->given_up->revision);
 }
 
 void ledger_start(void) {
+    if (!ledger.active)
+        world_after(MS, &ledger.watching, watch_links);
     ledger.active = true;
+    ledger.stopped = false;
     ledger.pause = chance_between(300 * MS, 2 * SECOND);
     world_after(MS, &ledger.writing, write_to_leaders);
-    world_after(MS, &ledger.watching, watch_links);
 }
 
 void ledger_stop(void) {

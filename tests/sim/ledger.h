@@ -9,6 +9,8 @@
 
 void ledger_start(void);
 void ledger_stop(void);
+/* The machine's writes up to this revision may only be lost with an alarm, or not at all. */
+void ledger_entrust(const struct machine *machine, uint64_t revision, bool must_survive);
 /* An event is over that touched the machine. */
 void ledger_look(const struct machine *machine);
 /* The machine's disk was replaced, so it owes nothing. */

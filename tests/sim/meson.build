@@ -8,6 +8,7 @@ sim_library_sources = files(
   'calls.c',
   'clients.c',
   'copies.c',
+  'damage.c',
   'disk.c',
   'faults.c',
   'figures.c',
@@ -38,6 +39,7 @@ sim_library_sources = files(
   'sessions.c',
   'strays.c',
   'streams.c',
+  'survivors.c',
   'trickles.c',
   'verifier.c',
   'watch_answers.c',
@@ -207,7 +209,7 @@ foreach defect, how : {
   'later-membership-ignored': ['400', '--images'],
   # A leader never lowers a match index (L41). Symptom: a follower that was reverted with its memory does not serve.
   'reverted-follower-stuck': ['600', '--images'],
-  # A repair treats lost writes like damaged files. Symptom: a member gives up a write without the alarm.
+  # A leader grants a repair without comparing the damaged files with its log. Symptom: a member gives up a write without the alarm.
   'writes-lost-silently': ['400', '--images'],
   # Metrics wait for the log and state lanes without a limit. Symptom: a scrape is not answered in time.
   'scrape-waits-for-disk': ['30', '--faults=slow'],
@@ -379,7 +381,7 @@ test(
 
 test_repairs = executable(
   'test_repairs',
-  ['repairs.c', 'needed_voters.c', 'rollbacks.c', 'damage.c'],
+  ['repairs.c', 'needed_voters.c', 'rollbacks.c'],
   objects: lib_defects.extract_objects(
     '../../src/node/peers/repair_replies.c',
     '../../src/node/peers/rollback.c',

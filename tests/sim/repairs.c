@@ -25,6 +25,7 @@ static struct patient {
     uint64_t life, passes; /* of its scrub, when it was last damaged or started */
     uint64_t id, applied;  /* the most that this member is known to have stored */
     bool rolled_back;
+    bool was_restored; /* at any time */
 } patients[MACHINES_MAX + 1];
 
 static struct machine *subject; /* of the special case */
@@ -63,6 +64,8 @@ void scenario_check(void) {
         must(view.last_index >= patient->applied || (patient->rolled_back && view.leader == 0),
              "%s can vote, but has forgotten entry %" PRIu64, machines[i].name, patient->applied);
         patient->applied = MAX(patient->applied, view.applied_index);
+        must(!machines[i].node->repair->lost.look_at || patient->was_restored,
+             "%s raises writes-lost after an ordinary repair", machines[i].name);
     }
 }
 
@@ -341,6 +344,7 @@ static void disk_is_rolled_back(void) {
     machine_crash(subject, "the image is put back");
     disk_copy(subject->disk, image);
     patients[subject->number].rolled_back = subject->damaged = true;
+    patients[subject->number].was_restored = true;
     await_repairs();
     must(patients[subject->number].id != id, "%s runs on an old disk", subject->name);
 }

@@ -1,6 +1,7 @@
 """Machines are restored from disk images that were taken at different times."""
 
 import re
+import shlex
 import shutil
 import tempfile
 from pathlib import Path
@@ -8,8 +9,9 @@ from pathlib import Path
 import pytest
 
 from lib.cluster import RAFTKVD, run
-from lib.damage import wait_until_flushed
+from lib.damage import FINISHED, lose_keys, lose_log, wait_until_flushed
 from lib.etcd_command import Member, initial_cluster
+from lib.faults import FAILING_DISK, needs_preload
 from lib.releases import WITH_REPAIRS, build_release
 from lib.scraping import ctl
 from lib.secured import says
@@ -120,11 +122,12 @@ def test_without_repairs_it_exits_with_advice_that_works(make_cluster):
     newer.launch()
     assert newer.wait_for_exit() == EXIT_STATUS_COPY
     assert "Remove the member, and add it again with an empty directory" in newer.said()
+    follow_salvage_advice(cluster, older[0], newer.said())
     cluster.change("remove_server", name=newer.name)
     newer.wipe()
     newer.start()
     cluster.add(newer)
-    assert_all_have(cluster, b"restored")
+    assert_all_have(cluster, b"lost")
 
 
 def restore_images_of_stopped_members(cluster):
@@ -191,16 +194,21 @@ def alarms(node):
     return {alarm.name: alarm.message for alarm in node.status().alarms}
 
 
+def follow_salvage_advice(cluster, node, message):
+    """Runs the commands as they are printed, and returns the directory that they name."""
+    message = message.replace("lost.backup", str(cluster.directory / "lost.backup")).replace("KEY", "owner")
+    salvage, diff, revert = map(shlex.split, re.findall(r'"raftkv\w+ ([^"]*lost.backup[^"]*)"', message))
+    assert "Saved" in run(RAFTKVD, *salvage).stdout
+    assert "owner" in ctl(node, *diff).stdout
+    assert ctl(node, *revert, "--yes").returncode == 0
+    return salvage[-1]
+
+
 def bring_lost_writes_back(cluster, node):
     message = wait_until("the alarm is raised", lambda: alarms(node).get("writes-lost"))
-    files = re.search(r'"raftkvd --salvage=lost.backup (.*?)"', message)[1]
-    backup = cluster.directory / "lost.backup"
-    says(node, "The repair has finished")
+    says(node, FINISHED)
     assert ctl(node, "health", "--strict").returncode != 0
-    assert run(RAFTKVD, f"--salvage={backup}", files).returncode == 0
-    assert "owner" in ctl(node, "diff", "owner", f"--source={backup}").stdout
-    assert ctl(node, "revert", "owner", f"--source={backup}", "--yes").returncode == 0
-    shutil.rmtree(files)
+    shutil.rmtree(follow_salvage_advice(cluster, node, message))
     wait_until("the alarm ends", lambda: "writes-lost" not in alarms(node))
 
 
@@ -217,6 +225,70 @@ def test_lost_writes_are_kept_even_from_another_file_system(make_cluster):
         bring_lost_writes_back(cluster, newer)
         assert_all_have(cluster, b"lost")
         newer.stop()
+
+
+def lose_identity(node):
+    (node.data / "identity").write_text("junk")
+
+
+@pytest.mark.parametrize("damage", [lose_keys, lose_log, lose_identity])
+def test_a_repair_of_damage_keeps_lost_writes_too(make_cluster, damage):
+    cluster = make_cluster()
+    older, newer = restore_with_one_later_image(cluster)
+    start(*older)
+    write(cluster, b"restored", 20)
+    damage(newer)
+    newer.launch()
+    bring_lost_writes_back(cluster, newer)
+    assert_all_have(cluster, b"lost")
+    assert not (newer.data / "damaged").exists()
+
+
+@needs_preload
+def test_files_that_cannot_be_read_are_not_replaced(make_cluster):
+    cluster = make_cluster()
+    older, newer = restore_with_one_later_image(cluster)
+    start(*older)
+    write(cluster, b"restored")
+    switch = cluster.directory / "outage"
+    switch.touch()
+    newer.launch(LD_PRELOAD=FAILING_DISK, UNREADABLE_LOG=switch, UNREADABLE_MANIFEST=switch)
+    says(newer, "Waiting until the files can be read")
+    switch.unlink()
+    bring_lost_writes_back(cluster, newer)
+    assert_all_have(cluster, b"lost")
+
+
+def test_a_voter_with_a_damaged_state_is_not_outvoted(make_cluster):
+    cluster = make_cluster()
+    older, newer = restore_with_one_later_image(cluster)
+    lose_keys(newer)
+    start(newer)
+    start(*older)
+    says(newer, FINISHED)
+    assert_all_have(cluster, b"lost")
+    assert "writes-lost" not in alarms(newer)
+
+
+def test_a_demoted_member_whose_writes_were_given_up_does_not_stop_the_others(make_cluster):
+    cluster = make_cluster()
+    write(cluster, b"first")
+    demoted = cluster.followers()[0]
+    voters = [node for node in cluster.nodes if node is not demoted]
+    for node in voters:
+        take_image_while_running(node)
+    assert ctl(voters[0], "demote-voter", demoted.name).returncode == 0
+    write(cluster, b"lost")
+    restore_beside_the_others(*voters)
+    start(*voters)
+    assert f"stop {demoted.name}" in wait_until("it advises", lambda: alarms(voters[0]).get("repair-blocked"))
+    demoted.stop()
+    write(cluster, b"meanwhile")
+    wait_until("the alarm ends", lambda: "repair-blocked" not in alarms(voters[0]))
+    demoted.launch()
+    assert_all_have(cluster, b"meanwhile")
+    bring_lost_writes_back(cluster, demoted)
+    assert not any("stopped serving" in node.said() for node in voters)
 
 
 def restore_to_before_the_growth(make_cluster, size):
