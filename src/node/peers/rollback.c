@@ -213,10 +213,28 @@ static bool has_missed_promotion(const struct survey *survey, const struct confi
     return false;
 }
 
+/* A voter whose removal is in the log is still asked, but its vote no longer counts here. */
+static bool can_elect_without_refused(const struct node *node, const struct configuration *members,
+                                      size_t voters) {
+    const struct survey *survey = &node->peers->rollback.survey;
+    size_t current = 0, leaving = 0;
+
+    for (size_t i = 0; i < survey->count; i++) {
+        const struct server *server = configuration_find(members, survey->voters[i].id);
+
+        if (!server || is_refused_by_any(survey, survey->voters[i].nonce))
+            continue;
+        current++;
+        leaving += server->role == MEMBER_VOTER &&
+                   !standing_lists_voter(&node->identity.standing, server->id, server->name);
+    }
+    return current - leaving > (voters - leaving) / 2;
+}
+
 static void conclude(struct node *node, const struct configuration *members) {
     const struct server *self = configuration_find(members, node->identity.member_id);
     struct survey *survey = &node->peers->rollback.survey;
-    size_t current = 0, voters = configuration_voters(members);
+    size_t voters = configuration_voters(members);
 
     if (!self || DEFECT(IMAGES_REFUSE_EACH_OTHER))
         return;
@@ -226,9 +244,7 @@ static void conclude(struct node *node, const struct configuration *members) {
             return;
         voters++;
     }
-    for (size_t i = 0; i < survey->count; i++)
-        current += !is_refused_by_any(survey, survey->voters[i].nonce);
-    if (current > voters / 2 && !awaits_outdated_voter(node))
+    if (can_elect_without_refused(node, members, voters) && !awaits_outdated_voter(node))
         return;
     for (size_t i = 0; i < survey->count; i++) {
         const struct surveyed_voter *voter = &survey->voters[i];
