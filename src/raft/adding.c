@@ -12,6 +12,7 @@
 
 #include "base/address.h"
 #include "base/defect.h"
+#include "proto/health.h"
 #include "raft/member_internal.h"
 
 /* ---- awaiting the promotion ---- */
@@ -81,6 +82,12 @@ static int check_free(const struct configuration *configuration, const struct se
     return 0;
 }
 
+/* If the file becomes readable again, the node returns under an id that has no relation to this. */
+static bool stands_in_without_identity(const struct repair_request *repair) {
+    return repair->stands_in && repair->cluster_id == 0 &&
+           strcmp(repair->cause, CAUSE_EMPTY_DIRECTORY) != 0;
+}
+
 static int check_identity(const struct member *member, const struct change *change,
                           const struct identity *identity, struct failure *failure) {
     if (identity->member_id == member->id)
@@ -101,6 +108,12 @@ static int check_identity(const struct member *member, const struct change *chan
                            "The node %s at %s belongs to another cluster (%016llx).",
                            identity->name, change->peer_address,
                            (unsigned long long)identity->cluster_id);
+    if (stands_in_without_identity(&identity->repair) &&
+        !configuration_find_name(&member->committed, identity->name))
+        return failure_set(failure, ERROR_UNAVAILABLE,
+                           "The node %s at %s has a damaged or unreadable data directory. Fix its "
+                           "storage, or start it with an empty directory.",
+                           identity->name, change->peer_address);
     return 0;
 }
 

@@ -5,6 +5,7 @@ import pytest
 from lib.client import Refused
 from lib.damage import FINISHED, largest, lose_keys, wait_until_flushed
 from lib.faults import FAILING_DISK, alarms, needs_preload, restart_with_fault
+from lib.scraping import ctl
 from lib.secured import says
 from lib.waiting import wait_until
 
@@ -87,3 +88,21 @@ def test_the_alarm_of_a_running_member_ends_with_the_errors(make_cluster):
     switch.unlink()
     assert_recovers(cluster)
     assert not node.status().not_ready
+
+
+def test_a_node_that_cannot_read_its_identity_is_not_added(make_cluster):
+    cluster = with_value(make_cluster())
+    node, member = cluster.followers()
+    node.stop()
+    cluster.change("remove_server", name=node.name)
+    (node.data / "identity").unlink()
+    node.launch()
+    node.wait_until_it_answers()
+    add = ("member", "add", node.name, node.peer_address)
+    wait_until("it is refused", lambda: "unreadable data directory" in ctl(member, *add).stderr)
+    node.stop()
+    node.wipe()
+    node.start()
+    cluster.add(node)
+    cluster.wait_until_all_are_equal()
+    assert_recovers(cluster)
