@@ -128,6 +128,8 @@ static void report(struct invocation *invocation, const struct issuer *issuer,
                                                        : look_up(invocation->arguments, holder));
     notice("To apply the revocation, copy %s %s and reload the nodes.", path,
            shared ? "to the same place on each node's machine" : "next to the ca.crt of each node");
+    if (shared)
+        notice("For a node without SigningDirectory=, copy it next to the node's ca.crt instead.");
 }
 
 int certificate_revoke(struct certificate_task *task) {

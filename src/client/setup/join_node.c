@@ -132,10 +132,11 @@ static int write_files(struct new_node *node, const struct invitation_token *tok
     explicit_bzero(received->authority_key, strlen(received->authority_key));
     if (r == 0)
         r = save_members(node, token, received);
-    if (r != 0 || node->survey.has_file)
+    if (r != 0)
         return r;
-    node_addresses_inherit(node->task, &node->addresses, find_etcd_port(received),
-                           received->metrics_port);
+    if (!node->survey.has_file)
+        node_addresses_inherit(node->task, &node->addresses, find_etcd_port(received),
+                               received->metrics_port);
     return new_node_configure(node, received->certificate_lifetime_ms);
 }
 

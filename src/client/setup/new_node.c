@@ -250,6 +250,10 @@ int new_node_configure(struct new_node *node, uint64_t lifetime_ms) {
     struct task *task = node->task;
     int r;
 
+    if (node->survey.has_file && !node->options.renews_certificate)
+        warning("Node %s does not use the CA in %s, so it cannot invite or renew, and ignores the "
+                "CRL there. Set SigningDirectory= in %s, and restart the node.",
+                task->name, authority_directory(task->arguments), node->file);
     if (node->survey.has_file)
         return 0;
     if (lifetime_ms != 0 && lifetime_ms / 1000 != CERTIFICATE_LIFETIME_DEFAULT)

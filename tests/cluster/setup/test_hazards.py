@@ -203,6 +203,17 @@ def test_the_last_key_of_the_ca_is_deleted_only_by_force(network):
     assert warned(first, "leave", "--yes", "--force") == {"last-ca-key", "former-data"}
 
 
+def test_a_restore_says_if_the_node_does_not_use_the_ca(network, directory):
+    [machine] = form_cluster(network, 1)
+    machine.ok("backup", directory / "backup")
+    stop(machine)
+    file = machine.etc / f"{machine.name}.conf"
+    file.write_text(re.sub("SigningDirectory=.*\n", "", file.read_text()))
+    result = machine.ctl("init", f"--restore={directory}/backup", "--force")
+    assert result.returncode == 0 and "ignores the CRL there. Set SigningDirectory=" in result.stderr
+    assert "without SigningDirectory=" in machine.ctl("certificate", "revoke", "user", "admin").stderr
+
+
 def test_the_comments_in_the_file_of_a_node_do_not_matter(network, directory):
     first, second = form_cluster(network, 2)
     for machine in first, second:

@@ -262,8 +262,10 @@ class Administrator:
             if is_confirmed and each is relatives[-1] and each in self.members[1:] and self.observe():
                 is_hidden = each.runs and each.admits(client) and each.ask("health", "--strict")
                 require(not is_hidden, "missing CRL unreported", each.name)
-            directory = each.authority if each.ca_key else each.etc / each.name
-            if directory.exists():
+            directories = [each.authority]
+            if "without SigningDirectory=" in command.result.stderr or not each.ca_key:
+                directories += [each.etc / each.name] * ("SigningDirectory=" not in text_of(each.file))
+            for directory in (directory for directory in directories if directory.exists()):
                 (directory / "ca.crl").write_text(crl)
             if each.runs:
                 each.start()
