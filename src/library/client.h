@@ -221,7 +221,6 @@ struct raftkv_client {
     struct endpoint *preferred; /* to be dialed at once, or NULL */
     uint64_t attempts;          /* so far */
     uint64_t attempt_at;        /* none starts before this */
-    uint64_t lost_at;           /* when the last node closed its connection; 0: it did not */
     uint64_t recovered_at;      /* when a silent node last turned out to be only busy; 0: never */
     uint32_t jitter_percent;    /* of the delay before the next attempt */
     bool seeks_leader;          /* the current or last node could not confirm one */
@@ -452,7 +451,7 @@ int client_note_errno(struct raftkv_client *client, int r);
 
 /* Takes ownership of the descriptor. On failure, closes it and returns NULL. */
 struct connection *connection_new(struct raftkv_client *client, int fd, const char *address,
-                                  struct failure *failure);
+                                  bool can_wait, struct failure *failure);
 void connection_free(struct connection *connection);
 /* Has the kernel end the connection within seconds if the other machine stops acknowledging. */
 void connection_probe_machine(const struct connection *connection, bool enabled);

@@ -349,12 +349,12 @@ void connection_probe_machine(const struct connection *connection, bool enabled)
 }
 
 struct connection *connection_new(struct raftkv_client *client, int fd, const char *address,
-                                  struct failure *failure) {
+                                  bool can_wait, struct failure *failure) {
     struct connection *connection = xcalloc(1, sizeof *connection);
     int r;
 
     connection->source = (struct source){.fd = fd, .ready = on_ready};
-    r = secure_begin(&connection->tls, &client->files, address, failure);
+    r = secure_begin(&connection->tls, &client->files, address, can_wait, failure);
     if (r == 0 && loop_add(&client->loop, &connection->source, EPOLLIN) < 0)
         r = failure_set(failure, ERROR_UNAVAILABLE,
                         "%s: The connection cannot be added to the epoll set.", address);

@@ -249,10 +249,8 @@ void client_lost(struct connection *connection, const struct failure *failure, b
     client_release(connection);
     if (was_current)
         client->unreachable = *failure;
-    if (was_current && connection->has_answered) {
-        client->lost_at = loop_now();
+    if (was_current && connection->has_answered)
         candidates_shuffle(connection);
-    }
     if (connection_is_attempt(connection) || (was_current && !connection->has_answered))
         note_unanswered(connection, failure);
     connection->on_trial = false;

@@ -16,13 +16,12 @@ struct delay {
 };
 
 static const struct {
-    uint32_t after_loss; /* lets the clients with calls and leases into the nodes' queues first */
     struct delay other_address;
     struct delay same_address; /* a load balancer may choose another node each time */
 } paces[] = {
-    [PACE_PATIENT] = {100, {1000, 4, 8000}, {1500, 5, 30000}},
-    [PACE_NORMAL] = {0, {250, 2, 500}, {400, 2, 4000}},
-    [PACE_URGENT] = {0, {50, 1, 50}, {250, 1, 250}},
+    [PACE_PATIENT] = {{1000, 4, 8000}, {1500, 5, 30000}},
+    [PACE_NORMAL] = {{250, 2, 500}, {400, 2, 4000}},
+    [PACE_URGENT] = {{50, 1, 50}, {250, 1, 250}},
 };
 
 /* This joins the same queue, and helps only if something in between has lost the connection. */
@@ -66,10 +65,10 @@ uint64_t pace_next_attempt(const struct raftkv_client *client, enum pace pace) {
     const struct delay delay = paces[pace].other_address;
     struct unanswered dials = {0}, accepted = {0};
     const struct connection *connection;
-    uint64_t due = after(client, client->lost_at, paces[pace].after_loss);
+    uint64_t due = 0;
 
     if (client->seeks_leader && pace != PACE_URGENT)
-        due = MAX(due, after(client, client->recovered_at, AFTER_RECOVERY_MS));
+        due = after(client, client->recovered_at, AFTER_RECOVERY_MS);
     CANDIDATES_EACH(candidate, client) {
         add_dials(&dials, candidate);
     }

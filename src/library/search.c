@@ -77,7 +77,8 @@ static void on_dialled(struct dial *dial, int result) {
     if (result < 0)
         failure_set(&failure, ERROR_UNAVAILABLE, "%s: %s.", endpoint->address, strerror(-result));
     else
-        connection = connection_new(endpoint->client, result, endpoint->address, &failure);
+        connection = connection_new(endpoint->client, result, endpoint->address,
+                                    find_demand(endpoint->client) == DEMAND_WATCHES, &failure);
     if (!connection) {
         candidate_stop_dials(candidate); /* their timeouts would count against later calls */
         client_dial_failed(candidate, result < 0 ? STAGE_DIAL : STAGE_TLS, &failure);

@@ -95,9 +95,10 @@ static int load_if_changed(struct secure_files *files, struct failure *failure) 
     return load(&files->parsed, files, failure);
 }
 
-int secure_begin(struct tls **ret, struct secure_files *files, const char *address,
+int secure_begin(struct tls **ret, struct secure_files *files, const char *address, bool can_wait,
                  struct failure *failure) {
     char host[ADDRESS_MAX + 1];
+    const struct tls_options options = {.role = TLS_DIALS_HOST, .host = host, .can_wait = can_wait};
     unsigned port;
     int r = load_if_changed(files, failure);
 
@@ -105,7 +106,7 @@ int secure_begin(struct tls **ret, struct secure_files *files, const char *addre
     if (r != 0 || !files->parsed)
         return r;
     check(address_split(address, host, &port) == 0);
-    *ret = tls_new(files->parsed, &(struct tls_options){.role = TLS_DIALS_HOST, .host = host});
+    *ret = tls_new(files->parsed, &options);
     return 0;
 }
 

@@ -27,7 +27,7 @@ void secure_files_deinit(struct secure_files *files);
 
 /* Starts TLS with this address. The files are read each time, so that changes apply to the next
  * connection. *ret is NULL if TLS is not configured. Returns 0 or an error about the files. */
-int secure_begin(struct tls **ret, struct secure_files *files, const char *address,
+int secure_begin(struct tls **ret, struct secure_files *files, const char *address, bool can_wait,
                  struct failure *failure);
 
 /* Sends earlier output, then encrypts all pieces. The handshake must be complete. Returns the total

@@ -32,7 +32,7 @@ void trials_stop(struct raftkv_client *client) {
 
     client->seeks_leader = false;
     client->preferred = NULL;
-    client->attempt_at = client->refresh_at = client->lost_at = 0;
+    client->attempt_at = client->refresh_at = 0;
     CANDIDATES_EACH(candidate, client) {
         candidate_stop_dials(candidate);
     }

@@ -43,6 +43,8 @@ struct handshakes {
 
     /* Those with input that waits for the task: for their first step, and for a later one. */
     TAILQ_HEAD(handshake_queue, secure) starting, continuing;
+    struct handshake_queue patient; /* like `starting`, for clients that can wait */
+    unsigned slices;
     struct turn_task task;
     uint64_t yield_until; /* of uv_hrtime(): other work goes first until then */
     unsigned quiet_turns; /* consecutive turns of the loop without such work */

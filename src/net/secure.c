@@ -13,6 +13,7 @@ enum {
     SLICE_NS = 5 * 1000 * 1000, /* time for handshakes in one turn of the loop */
     SLOW_MS = 1000,             /* a younger handshake is never evicted */
     QUIET_TURNS = 2,            /* the responses to one turn's input are written in the next */
+    PATIENT_SLICES = 8,         /* one of so many has a step for a client that can wait */
 };
 
 #define NEEDS_TLS "the connection is plain, and this port requires TLS"
@@ -156,6 +157,8 @@ static void run_slice(struct handshakes *handshakes) {
 
     run_queue(&handshakes->continuing, start + SLICE_NS);
     run_queue(&handshakes->starting, start + SLICE_NS);
+    if (uv_hrtime() < start + SLICE_NS || ++handshakes->slices % PATIENT_SLICES == 0)
+        run_queue(&handshakes->patient, start + SLICE_NS);
     end = uv_hrtime();
     handshakes->yield_until = end + (end - start);
     handshakes->quiet_turns = 0;
@@ -168,12 +171,13 @@ static void on_handshake_turn(struct turn_task *task) {
     handshakes->has_yielded = must_yield(network);
     if (!handshakes->has_yielded)
         run_slice(handshakes);
-    if (!TAILQ_EMPTY(&handshakes->starting) || !TAILQ_EMPTY(&handshakes->continuing))
+    if (!TAILQ_EMPTY(&handshakes->starting) || !TAILQ_EMPTY(&handshakes->continuing) ||
+        !TAILQ_EMPTY(&handshakes->patient))
         network_at_turn_end(network, task);
 }
 
 /* Returns whether the input belongs to an incoming handshake, and has to wait for a slice. */
-static bool defer_step(struct connection *c) {
+static bool defer_step(struct connection *c, const uint8_t *data, size_t size) {
     struct handshakes *handshakes = &c->network->handshakes;
     struct secure *secure = &c->secure;
 
@@ -181,9 +185,13 @@ static bool defer_step(struct connection *c) {
         return true;
     if (!secure->counted || secure->has_turn)
         return false;
-    if (!secure->tls)
+    if (secure->tls) {
+        secure->queue = &handshakes->continuing;
+    } else {
         stop_counting(c); /* the time in the queue is not the other side's fault */
-    secure->queue = secure->tls ? &handshakes->continuing : &handshakes->starting;
+        secure->queue =
+            tls_hello_can_wait(data, size) ? &handshakes->patient : &handshakes->starting;
+    }
     TAILQ_INSERT_TAIL(secure->queue, secure, queue_entry);
     network_at_turn_end(c->network, &handshakes->task);
     return true;
@@ -193,6 +201,7 @@ void secure_network_init(struct network *network, size_t handshakes_max) {
     TAILQ_INIT(&network->handshakes.under_way);
     TAILQ_INIT(&network->handshakes.starting);
     TAILQ_INIT(&network->handshakes.continuing);
+    TAILQ_INIT(&network->handshakes.patient);
     network->handshakes.task.run = on_handshake_turn;
     network->handshakes.max = handshakes_max;
     network->handshakes.deadline.passed = on_deadline;
@@ -283,7 +292,7 @@ enum secure_result secure_receive(struct connection *c, const uint8_t **data, si
     if (secure->state == SECURE_PLAIN)
         return SECURE_DATA;
     secure->answered = secure->answered || tls_begins_with(**data);
-    if (defer_step(c)) {
+    if (defer_step(c, *data, *size)) {
         buffer_append(&secure->waiting, *data, *size);
         return SECURE_NOTHING;
     }

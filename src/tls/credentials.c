@@ -114,6 +114,7 @@ SSL_CTX *tls_context_new(void) {
     SSL_CTX_set_max_cert_list(context, CHAIN_BYTES_MAX);
     SSL_CTX_set_cert_verify_callback(context, tls_verify_handshake, NULL);
     SSL_CTX_set_alpn_select_cb(context, tls_select_protocol, NULL);
+    tls_add_extensions(context);
     return context;
 }
 

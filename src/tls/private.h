@@ -52,6 +52,8 @@ int tls_verify_handshake(X509_STORE_CTX *context, void *unused);
 /* The ALPN callback of every context. */
 int tls_select_protocol(SSL *ssl, const unsigned char **ret, unsigned char *ret_size,
                         const unsigned char *offered, unsigned offered_size, void *unused);
+/* Registers raftkv's own extension of the ClientHello. */
+void tls_add_extensions(SSL_CTX *context);
 
 struct tls_failure {
     const char *reason; /* NULL: none */

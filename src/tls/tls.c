@@ -22,6 +22,7 @@ struct tls {
     SSL *ssl;
     enum tls_role role;
     bool http;
+    bool can_wait;
     bool admits_guests;
     bool admitted_guest; /* no certificate is verified, even if a second hello lacks the protocol */
     uint8_t fingerprint[TLS_FINGERPRINT_SIZE]; /* for TLS_DIALS_AS_GUEST */
@@ -199,6 +200,38 @@ int tls_select_protocol(SSL *ssl, const unsigned char **ret, unsigned char *ret_
     return SSL_TLSEXT_ERR_OK;
 }
 
+/* ---- handshakes that can wait ---- */
+
+/* An extension of the ClientHello, from the range for private use. Other servers ignore it. */
+enum { CAN_WAIT_EXTENSION = 0xff72 };
+static const unsigned char can_wait_text[] = "raftkv-can-wait";
+
+static int add_can_wait(SSL *ssl, unsigned type, unsigned context, const unsigned char **ret,
+                        size_t *ret_size, X509 *certificate, size_t index, int *ret_alert,
+                        void *unused) {
+    const struct tls *tls = SSL_get_app_data(ssl);
+
+    (void)type;
+    (void)context;
+    (void)certificate;
+    (void)index;
+    (void)unused;
+    *ret = can_wait_text;
+    *ret_size = sizeof can_wait_text - 1;
+    *ret_alert = SSL_AD_INTERNAL_ERROR;
+    return tls && tls->can_wait;
+}
+
+void tls_add_extensions(SSL_CTX *context) {
+    check(SSL_CTX_add_custom_ext(context, CAN_WAIT_EXTENSION, SSL_EXT_CLIENT_HELLO, add_can_wait,
+                                 NULL, NULL, NULL, NULL) == 1);
+}
+
+/* It needs no parser, because a wrong answer changes only that client's place in the queue. */
+bool tls_hello_can_wait(const uint8_t *data, size_t size) {
+    return memmem(data, size, can_wait_text, sizeof can_wait_text - 1) != NULL;
+}
+
 /* ---- creating and freeing ---- */
 
 static int verify_mode(const struct tls_options *options) {
@@ -235,6 +268,7 @@ struct tls *tls_new(const struct tls_credentials *credentials, const struct tls_
     tls->admits_guests = options->admits_guests;
     if (options->role == TLS_DIALS_AS_GUEST)
         check(SSL_set_alpn_protos(tls->ssl, guest_protocol, sizeof guest_protocol - 1) == 0);
+    tls->can_wait = options->can_wait;
     tls->http = options->http;
     if (options->http && !tls->checks.like_etcd)
         check(SSL_set_min_proto_version(tls->ssl, TLS1_2_VERSION) == 1);

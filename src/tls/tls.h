@@ -33,6 +33,7 @@ struct tls_options {
     const char *host; /* for TLS_DIALS_HOST and _ETCD: a name or an address, without a port */
     bool http; /* for TLS_ACCEPTS_CLIENT: negotiates HTTP by ALPN, and also accepts TLS 1.2 */
     bool admits_guests; /* for TLS_ACCEPTS_CLIENT: see tls_is_guest() */
+    bool can_wait;      /* for TLS_DIALS_HOST: see tls_hello_can_wait() */
 };
 
 enum { TLS_FINGERPRINT_SIZE = 32 };
@@ -99,3 +100,5 @@ const char *tls_recheck(struct tls *tls, const struct tls_credentials *credentia
 /* Whether a TLS stream can start with this byte. A raftkv frame never does, because its length
  * would exceed all limits. */
 bool tls_begins_with(uint8_t first);
+/* Whether the first bytes from a client say that other handshakes may go before its own. */
+bool tls_hello_can_wait(const uint8_t *data, size_t size);

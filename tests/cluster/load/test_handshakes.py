@@ -1,11 +1,13 @@
 """A node with a queue of TLS handshakes. The tests decide when each of its signatures completes."""
 
+import select
 import socket
 from contextlib import ExitStack
 
 import pytest
 
-from lib.cluster import BUILD, free_port
+from lib.cluster import BUILD, RAFTKVCTL, environment, free_port
+from lib.processes import start_process
 from lib.secured import client_hello
 from lib.waiting import LIMIT, wait_until
 
@@ -28,9 +30,9 @@ class Crowd(ExitStack):
         self.callback(self.allowed.unlink)
         self.begun.touch()
 
-    def connect(self):
+    def connect(self, hello=None):
         connection = self.enter_context(socket.create_connection(("127.0.0.1", self.port), LIMIT))
-        connection.sendall(client_hello(self.node.tls))
+        connection.sendall(hello or client_hello(self.node.tls))
         return connection
 
     def allow(self, count):
@@ -70,3 +72,37 @@ def test_no_signature_is_spent_on_a_client_that_has_gone(crowd):
     last = crowd.connect()
     crowd.allow(100)
     assert last.recv(1) and crowd.signatures() == 3
+
+
+def hello_of_a_watcher(secured, directory):
+    """What raftkvctl sends to its next endpoint when it has lost its node."""
+    output, node = directory / "watch", secured.make_node(bootstrap=True)
+    node.start()
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        server.settimeout(LIMIT)
+        endpoints = f"--endpoints=127.0.0.1:{node.client_port},127.0.0.1:{server.getsockname()[1]}"
+        command = [RAFTKVCTL, endpoints, "watch", "key"]
+        watch = start_process(command, output, environment(RAFTKV_TLS=str(secured.user)))
+        try:
+            with node.client() as client:
+                wait_until("it watches", lambda: client.put(b"key", b"seen") and "seen" in output.read_text())
+            while select.select([server], [], [], 0)[0]:
+                server.accept()[0].close()
+            node.stop()
+            with server.accept()[0] as connection:
+                return connection.recv(65536)
+        finally:
+            watch.kill()
+            watch.wait(LIMIT)
+
+
+def test_watchers_let_others_go_first_but_do_not_starve(secured, directory):
+    hello = hello_of_a_watcher(secured, directory)
+    with Crowd(secured, directory, "native") as crowd:
+        crowd.connect()
+        crowd.wait_for_signature(1)
+        others, watchers = zip(*[(crowd.connect(), crowd.connect(hello)) for _ in range(60)])
+        crowd.allow(50)
+        crowd.wait_for_signature(51)
+        served = [len(select.select(group, [], [], 0)[0]) for group in (watchers, others)]
+        assert 1 < served[0] < 15 and served[1] > 30
