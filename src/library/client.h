@@ -180,6 +180,7 @@ struct connection {
     bool probing;      /* for its exact version */
     struct buffer input;
     uint64_t heard;         /* when data last arrived, or a full socket drained */
+    uint64_t received;      /* bytes in all */
     uint64_t receipt_at;    /* of the last receipt; 0: a large request was answered since */
     uint64_t served_at;     /* when a call that needs a leader last succeeded */
     uint64_t checked_at;    /* when the last leader check ended */
@@ -256,6 +257,7 @@ struct raftkv_client {
     void (*after_callback)(struct raftkv_client *client, uint64_t started);
     struct raftkv_client *spare; /* see spare.c; usually NULL */
     uint64_t spare_at;           /* when it may run again */
+    uint64_t backlog_ms;         /* spent in callbacks since a renewal became overdue */
     const void *awaited;         /* by client_wait_until(); NULL once a callback has freed it */
 
     struct secure_files files;

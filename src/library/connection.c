@@ -298,6 +298,7 @@ bool connection_receive(struct connection *connection) {
 
     if (n > 0) {
         connection->heard = loop_now();
+        connection->received += (uint64_t)n;
         take_frames(connection);
     } else if (n == -EPROTO && connection->tls) {
         connection->stage = STAGE_TLS;

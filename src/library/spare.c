@@ -6,9 +6,12 @@
  * renewal is repeated through a spare client. That client never calls the program, so it can run
  * between any two callbacks.
  */
+#include <sys/param.h>
+
 #include "library/client.h"
 
 enum { INTERVAL_MS = 5, WAIT_MAX_MS = 250 };
+enum { BACKLOG_MS = 50, BACKLOG_BYTES = 16 * 1024 };
 
 /* NULL: out of file descriptors. */
 static struct raftkv_client *spare_new(const struct raftkv_client *client) {
@@ -32,14 +35,24 @@ bool spare_is_due(struct raftkv_client *client) {
     if (now < client->spare_at)
         return false;
     client->spare_at = now + INTERVAL_MS;
-    return sessions_any_overdue(client, now);
+    if (sessions_any_overdue(client, now))
+        return true;
+    client->backlog_ms = 0;
+    return false;
+}
+
+/* A renewal is also overdue after a slow change of nodes. More handshakes would not help then. */
+static bool may_have_backlog(const struct raftkv_client *client) {
+    return client->backlog_ms >= BACKLOG_MS ||
+           (client->current && client->current->received >= BACKLOG_BYTES);
 }
 
 void spare_run(struct raftkv_client *client, uint64_t callback_started) {
     uint64_t now = loop_now(), wait = (now - callback_started) / 4;
     uint64_t until = now + (wait < WAIT_MAX_MS ? wait : WAIT_MAX_MS);
 
-    if (!client->spare)
+    client->backlog_ms += MAX(now - callback_started, INTERVAL_MS);
+    if (!client->spare && may_have_backlog(client))
         client->spare = spare_new(client);
     if (!client->spare)
         return;
