@@ -3,11 +3,10 @@
 import calendar
 import re
 import signal
-import subprocess
 import time
 
 from lib.cluster import RAFTKVCTL, assert_no_complaint, environment
-from lib.processes import die_with_the_tests
+from lib.processes import start_child
 from lib.waiting import LIMIT, wait_until
 
 
@@ -28,9 +27,7 @@ class Archiver:
     def start(self, *options, program=RAFTKVCTL, **variables):
         command = [program, "archive", *self.options, *options, self.place]
         with self.log.open("w") as log:
-            self.process = subprocess.Popen(
-                command, stdout=log, stderr=log, env=environment(**variables), preexec_fn=die_with_the_tests
-            )
+            self.process = start_child(command, stdout=log, stderr=log, env=environment(**variables))
 
     def said(self):
         return self.log.read_text()

@@ -6,7 +6,7 @@ import shutil
 import subprocess
 
 from lib.cluster import environment, make_directory, run
-from lib.processes import die_with_the_tests
+from lib.processes import start_child
 from lib.waiting import LIMIT, wait_until
 
 OBJECT = "/org/raftkv1"
@@ -41,9 +41,8 @@ class Bus:
 
     def launch(self):
         configuration = self.directory / "bus.conf"
-        self.process = subprocess.Popen(
+        self.process = start_child(
             ["dbus-daemon", f"--config-file={configuration}", "--nofork", "--nopidfile"],
-            preexec_fn=die_with_the_tests,
         )
         wait_until("the bus answers", lambda: self.busctl("list").returncode == 0)
 
@@ -103,11 +102,10 @@ class Bus:
 
     def start(self, *arguments):
         """Starts busctl without waiting for its end."""
-        return subprocess.Popen(
+        return start_child(
             ["busctl", f"--address={self.address}", *arguments],
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
             text=True,
             env=environment(),
-            preexec_fn=die_with_the_tests,
         )

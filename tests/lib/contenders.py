@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 from documents import REPOSITORY
 from lib.cluster import RAFTKVCTL, Cluster, Node, environment, free_port
-from lib.processes import die_with_the_tests
+from lib.processes import start_child
 from lib.proxy import Proxy
 from lib.waiting import LIMIT, wait_until
 
@@ -84,10 +84,10 @@ class Contenders:
             first = number % len(way)
             endpoints = ",".join(proxy.address for proxy in way[first:] + way[:first])
             with (directory / "said").open("a") as said:
-                self.processes.append(subprocess.Popen(
+                self.processes.append(start_child(
                     ["sh", "program", str(number)], stdin=subprocess.DEVNULL, stdout=said, stderr=said,
                     env=environment(PATH=path, RAFTKV_ENDPOINTS=endpoints, TTL=str(TTL)), cwd=directory,
-                    start_new_session=True, preexec_fn=die_with_the_tests,
+                    start_new_session=True,
                 ))  # fmt: skip
 
     def __enter__(self) -> "Contenders":

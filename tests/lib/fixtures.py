@@ -2,7 +2,6 @@
 
 RAFTKV_BUILD names the build directory whose programs are tested; scripts/test sets it."""
 
-import os
 import shutil
 import signal
 from contextlib import ExitStack
@@ -16,9 +15,6 @@ from lib.cluster import RAFTKV_BENCH, RAFTKVCTL, RAFTKVD, Cluster, Node, make_di
 from lib.secured import Secured
 from lib.small_disks import Disk, own_mounts
 from lib.waiting import PATIENT
-
-# gRPC's handlers for fork() can deadlock with its threads. The tests fork only to execute a program.
-os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"
 
 _open_clusters = []
 JOURNAL_LINES = 40

@@ -3,7 +3,6 @@
 import http.client
 import json
 import socket
-import subprocess
 from contextlib import ExitStack
 
 import h2.config
@@ -11,7 +10,7 @@ import h2.connection
 import h2.events
 
 from lib.cluster import BUILD, environment, free_port
-from lib.processes import die_with_the_tests
+from lib.processes import start_child
 from lib.waiting import LIMIT, wait_until
 
 MIB = 1024 * 1024
@@ -84,10 +83,9 @@ class Server(ExitStack):
         self.port = free_port()
         self.address = f"127.0.0.1:{self.port}"
         words = [f"{name}={value}" for name, value in settings.items()]
-        self.process = subprocess.Popen(
+        self.process = start_child(
             [BUILD / "tests/lib/programs/rpc-server", self.address, *words],
             env=environment() | dict(variables),
-            preexec_fn=die_with_the_tests,
         )
         self.callback(self.stop)
         wait_until("the server answers", self.counts)

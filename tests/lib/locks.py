@@ -6,7 +6,7 @@ from signal import SIGTERM
 from typing import Any
 
 from lib.cluster import RAFTKVCTL, Cluster, assert_no_complaint, environment, run
-from lib.processes import die_with_the_tests
+from lib.processes import start_child
 from lib.waiting import LIMIT, wait_until
 
 
@@ -16,9 +16,9 @@ class Program:
     def __init__(self, directory: Path, name: str, *words: Any, **variables: str) -> None:
         self.output = directory / name
         with self.output.open("w") as output:
-            self.process = subprocess.Popen(
+            self.process = start_child(
                 [str(word) for word in words], stdin=subprocess.DEVNULL, stdout=output, stderr=output,
-                env=environment(**variables), cwd=directory, preexec_fn=die_with_the_tests,
+                env=environment(**variables), cwd=directory,
             )  # fmt: skip
 
     def __enter__(self) -> "Program":

@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from lib.bus import Bus
 from lib.client import Client
 from lib.cluster import RAFTKVCTL, RAFTKVD, assert_no_complaint, environment, run
-from lib.processes import die_with_the_tests, start_process
+from lib.processes import start_child, start_process
 from lib.rights import require_namespaces
 from lib.terminal import Terminal
 from lib.waiting import LIMIT, PATIENT, wait_until
@@ -32,9 +32,8 @@ class Namespaces:
         require_namespaces()
         script += "; echo ready; exec cat"
         command = ["unshare", *NAMESPACES, "--propagation=private", "sh", "-ec", script]
-        self.holder = subprocess.Popen(
+        self.holder = start_child(
             [*command, *arguments], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-            preexec_fn=die_with_the_tests,
         )  # fmt: skip
         assert self.holder.stdout.readline() == "ready\n"
         self.enter = ["nsenter", f"--target={self.holder.pid}", *NAMESPACES]

@@ -2,9 +2,9 @@
 that runs the machine: raftkv@.service as it is installed, but for what a test has to decide itself."""
 
 import contextlib
-import ctypes
 import os
 import shlex
+import shutil
 import subprocess
 import time
 import uuid
@@ -15,7 +15,7 @@ import pytest
 
 AS_UNITS = "RAFTKV_AS_UNITS" in os.environ
 
-_libc = ctypes.CDLL(None, use_errno=True)
+_ENV, _SETPRIV = shutil.which("env"), shutil.which("setpriv")  # a child may get another PATH
 
 # What each node is told comes from a script of its name. The tests own the directories, so the nodes
 # are root, though without capabilities; and nobody but the tests starts them again. systemd forgets how a
@@ -36,9 +36,13 @@ ReadWritePaths={writable}
 """
 
 
-def die_with_the_tests():
-    PR_SET_PDEATHSIG = 1
-    _libc.prctl(PR_SET_PDEATHSIG, SIGKILL)
+def start_child(command, env=None, **options):
+    """Like subprocess.Popen, for a process that is killed when the tests end.
+
+    With preexec_fn, Python would use fork() instead of vfork(), and gRPC's handler for that can hang."""
+    variables = dict(os.environ if env is None else env)
+    preload = [_ENV, f"LD_PRELOAD={variables.pop('LD_PRELOAD')}"] if "LD_PRELOAD" in variables else []
+    return subprocess.Popen([_SETPRIV, "--pdeathsig=KILL", *preload, *command], env=variables, **options)
 
 
 def start_process(command, output, environment, wrapper=()):
@@ -50,9 +54,7 @@ def start_process(command, output, environment, wrapper=()):
     if AS_UNITS:
         return _Unit(words, output, environment)
     with output.open("ab") as file:
-        return subprocess.Popen(
-            words, stdin=subprocess.DEVNULL, stdout=file, stderr=file, env=environment, preexec_fn=die_with_the_tests
-        )
+        return start_child(words, stdin=subprocess.DEVNULL, stdout=file, stderr=file, env=environment)
 
 
 def _systemctl(*words):

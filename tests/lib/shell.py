@@ -4,7 +4,7 @@ import os
 import subprocess
 
 from lib.cluster import RAFTKVCTL, RAFTKVD, environment
-from lib.processes import die_with_the_tests
+from lib.processes import start_child
 from lib.waiting import LIMIT, wait_until
 
 
@@ -22,9 +22,9 @@ class Shell:
 
     def __enter__(self):
         with self.output.open("w") as output:
-            self.process = subprocess.Popen(
+            self.process = start_child(
                 ["bash", "--norc", "-s"], stdin=subprocess.PIPE, stdout=output, stderr=output, text=True,
-                cwd=self.directory, env=self.variables, preexec_fn=die_with_the_tests,
+                cwd=self.directory, env=self.variables,
             )  # fmt: skip
         self.run(self.before)
         return self

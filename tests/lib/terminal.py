@@ -3,10 +3,9 @@
 import os
 import pty
 import re
-import subprocess
 
 from lib.cluster import assert_no_complaint, environment
-from lib.processes import die_with_the_tests
+from lib.processes import start_child
 from lib.waiting import LIMIT, wait_until
 
 
@@ -19,8 +18,8 @@ class Terminal:
 
     def __enter__(self):
         self.ours, theirs = pty.openpty()
-        self.process = subprocess.Popen(
-            self.command, stdin=theirs, stdout=theirs, stderr=theirs, env=environment(), preexec_fn=die_with_the_tests
+        self.process = start_child(
+            self.command, stdin=theirs, stdout=theirs, stderr=theirs, env=environment()
         )
         os.close(theirs)
         os.set_blocking(self.ours, False)

@@ -9,7 +9,7 @@ import pytest
 from lib.bus import Bus
 from lib.cluster import RAFTKVCTL, RAFTKVD, environment, free_port, run
 from lib.machines import write
-from lib.processes import die_with_the_tests, start_process
+from lib.processes import start_child, start_process
 from lib.small_disks import needs_mounts
 from lib.waiting import LIMIT, wait_until
 
@@ -116,9 +116,9 @@ class Machine:
         (directory / "lib/raftkv").mkdir(parents=True)
         script = 'ip link set lo up && mount --bind "$0/etc" /etc && mount --bind "$0/lib" /var/lib'
         script += " && echo ready && exec cat"
-        self.holder = subprocess.Popen(
+        self.holder = start_child(
             ["unshare", "--net", "--mount", "--propagation=private", "sh", "-c", script, directory],
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, preexec_fn=die_with_the_tests,
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
         )  # fmt: skip
         assert self.holder.stdout.readline() == "ready\n"
         self.enter = ["nsenter", f"--target={self.holder.pid}", "--net", "--mount"]

@@ -230,9 +230,9 @@ def test_empty_values_of_etcd_may_fill_whole_batches(cluster, ctl):
 def unfinished_import(endpoint, text, number):
     """An import whose input stays open, and which does not ignore the given signal."""
     with subprocess.Popen(
-        [RAFTKVCTL, f"--endpoints={endpoint}", "--timeout=1h", "import", "-"],
+        ["env", f"--default-signal={number:d}",
+         RAFTKVCTL, f"--endpoints={endpoint}", "--timeout=1h", "import", "-"],
         stdin=subprocess.PIPE, stderr=subprocess.PIPE, text=True, env=environment(),
-        preexec_fn=lambda: signal.signal(number, signal.SIG_DFL),
     ) as process:  # fmt: skip
         try:
             process.stdin.write(text)

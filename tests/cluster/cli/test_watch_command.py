@@ -11,7 +11,7 @@ import pytest
 from lib.cluster import RAFTKVCTL, assert_no_complaint, environment, free_port, run
 from lib.fake_node import FakeNode
 from lib.locks import Program
-from lib.processes import die_with_the_tests
+from lib.processes import start_child
 from lib.protocol import raftkv
 from lib.waiting import LIMIT, wait_until
 
@@ -25,9 +25,8 @@ class Watching:
 
     def __enter__(self):
         with self.output.open("w") as output, self.errors.open("w") as errors:
-            self.process = subprocess.Popen(
+            self.process = start_child(
                 self.command, stdin=subprocess.DEVNULL, stdout=output, stderr=errors, env=environment(),
-                preexec_fn=die_with_the_tests,
             )  # fmt: skip
         return self
 

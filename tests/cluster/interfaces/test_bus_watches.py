@@ -1,10 +1,9 @@
 """raftkvctl watch over D-Bus, with real nodes."""
 
 import json
-import subprocess
 
 from lib.cluster import RAFTKVCTL, environment
-from lib.processes import die_with_the_tests
+from lib.processes import start_child
 from lib.waiting import LIMIT, wait_until
 
 
@@ -18,9 +17,7 @@ class Watching:
 
     def __enter__(self):
         with self.output.open("w") as output:
-            self.process = subprocess.Popen(
-                self.command, stdout=output, env=environment(), preexec_fn=die_with_the_tests
-            )
+            self.process = start_child(self.command, stdout=output, env=environment())
         return self
 
     def lines(self, count):

@@ -12,7 +12,7 @@ import pytest
 from lib.certificates import HOSTS
 from lib.client_network import ClientNetwork
 from lib.cluster import BUILD, assert_no_complaint, environment
-from lib.processes import die_with_the_tests
+from lib.processes import start_child
 from lib.waiting import wait_until
 
 RESIDENT = BUILD / "tests/lib/programs/library-resident"
@@ -38,10 +38,10 @@ class World:
         self.output = self.cluster.directory / "resident"
         endpoint = f"{self.records()[0][0]}:{self.network.port}"
         with self.output.open("w") as output:
-            self.process = subprocess.Popen(
+            self.process = start_child(
                 [RESIDENT, endpoint, str(ttl_ms), self.network.hosts_file, "shop", PASSWORD],
                 stdin=subprocess.PIPE, stdout=output, stderr=output, text=True,
-                env=environment(RAFTKV_TLS=str(secured.user)), preexec_fn=die_with_the_tests,
+                env=environment(RAFTKV_TLS=str(secured.user)),
             )  # fmt: skip
         stack.callback(stack.enter_context(self.process).kill)
         self.expect(lock="held", watch="current")

@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from lib.cluster import RAFTKVCTL, run
-from lib.processes import die_with_the_tests
+from lib.processes import start_child
 from lib.waiting import wait_until
 
 pytestmark = pytest.mark.skipif(os.getuid() != 0, reason="needs root for a network namespace")
@@ -42,11 +42,10 @@ class Machine:
         # The resolver's timeout is longer than any test waits.
         servers = "nameserver 127.0.0.9\n" * 3
         (directory / "resolv.conf").write_text(f"{servers}options timeout:30 attempts:5\n")
-        self.process = subprocess.Popen(
+        self.process = start_child(
             ["unshare", "--mount", "--net", sys.executable, "-c", MACHINE, str(directory)],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
-            preexec_fn=die_with_the_tests,
         )
         if self.process.stdout.readline() != b"ready\n":
             pytest.skip("needs a network namespace with IPv6")

@@ -4,8 +4,6 @@ import fcntl
 import json
 import os
 import re
-import resource
-import signal
 import time
 
 from documents import REPOSITORY
@@ -16,8 +14,8 @@ from lib.secured import ask
 UNIT = (REPOSITORY / "systemd/raftkv-backup@.service.in").read_text()
 
 
-def run_unit(node, directory, keep, *options, **keywords):
-    command = re.search(r"^ExecStart=(.*)", UNIT, re.MULTILINE)[1]
+def run_unit(node, directory, keep, *options, wrapper=(), **keywords):
+    command = re.search(r"^ExecStart=(.*)", UNIT, re.MULTILINE)[1].split()
     for old, new in {
         "@BINDIR@": RAFTKVCTL.parent,
         "=system": f"={node.bus.address}",
@@ -25,8 +23,8 @@ def run_unit(node, directory, keep, *options, **keywords):
         "${KEEP}": keep,
         "${DIRECTORY}": directory,
     }.items():
-        command = command.replace(old, str(new))
-    return run(*command.split(), *options, **keywords)
+        command = [word.replace(old, str(new)) for word in command]
+    return run(*wrapper, *command, *options, **keywords)
 
 
 def contents(directory):
@@ -61,11 +59,6 @@ def test_only_leftovers_and_backups_of_this_cluster_are_removed(make_cluster, di
     assert run(RAFTKVCTL, "check", directory / new).returncode == 0
 
 
-def limit_file_size():
-    signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
-    resource.setrlimit(resource.RLIMIT_FSIZE, (1000, 1000))
-
-
 def test_a_failed_or_stale_backup_fails_and_changes_nothing(make_cluster, directory):
     cluster = make_cluster(2)
     node, other = cluster.nodes
@@ -81,7 +74,7 @@ def test_a_failed_or_stale_backup_fails_and_changes_nothing(make_cluster, direct
 
     assert_fails("--keep must be a positive integer", 0)
     assert_fails("--stale cannot be used with --keep", 1, "--stale")
-    assert_fails("File too large", 1, preexec_fn=limit_file_size)
+    assert_fails("File too large", 1, wrapper=["env", "--ignore-signal=XFSZ", "prlimit", "--fsize=1000"])
     lock = os.open(directory, os.O_RDONLY)
     fcntl.flock(lock, fcntl.LOCK_EX)
     assert_fails("Another backup", 1)

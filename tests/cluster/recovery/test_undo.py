@@ -19,7 +19,7 @@ from documents import blocks, commands, section
 from lib import figures
 from lib.backup_file import make_backup
 from lib.cluster import RAFTKVCTL, assert_no_complaint, environment, run
-from lib.processes import die_with_the_tests
+from lib.processes import start_child
 from lib.protocol import raftkv, snapshot
 from lib.waiting import LIMIT, SANITIZED, wait_until
 
@@ -42,9 +42,9 @@ class Ctl:
     def asking(self, *words):
         """A revert that waits at its question."""
         keyboard, terminal = pty.openpty()
-        with subprocess.Popen(
+        with start_child(
             [RAFTKVCTL, *self.where, "revert", *words], stdin=terminal, stdout=subprocess.PIPE, bufsize=0,
-            stderr=subprocess.PIPE, env=environment(), preexec_fn=die_with_the_tests,
+            stderr=subprocess.PIPE, env=environment(),
         ) as process:  # fmt: skip
             try:
                 yield Question(process, keyboard)
