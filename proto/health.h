@@ -35,6 +35,9 @@ bool health_lacks_space(const Raftkv__V1__StatusResponse *status);
 
 /* How the alarm of a repair begins if the node has no data at all. */
 #define CAUSE_EMPTY_DIRECTORY "the data directory is empty"
+/* In the alarm repair-blocked of an intact member that waits for another one, after that one's
+ * name. */
+#define HAS_LATER_WRITES "has writes that this node lacks"
 
 /* The reason in `not_ready` of a member that runs with a damaged file of keys or values. */
 #define HEALTH_KEYS_UNREADABLE "some keys cannot be read, because a file is damaged"

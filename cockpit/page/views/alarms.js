@@ -17,7 +17,7 @@ const ADVICE = {
     "other-cluster":
         "Members from before a recovery or restore are running. Stop the cluster that you do not want to keep.",
     overloaded: "Clients ask for more large reads than this member can serve. Run raftkvctl clients.",
-    "repair-blocked": "This member is damaged, and its repair cannot go on. Run raftkvctl status.",
+    "repair-blocked": "A repair cannot go on, or this member waits for another one's writes. Run raftkvctl status.",
     repaired: "This member has repaired itself. Check its disk, its memory and the kernel log.",
     repairing: "This member is getting its data from the others. No action is needed.",
     "writes-lost": "Disk images were restored, and this member has kept later writes. Run raftkvctl health.",

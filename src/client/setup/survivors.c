@@ -60,19 +60,25 @@ bool survivors_is_this_node(const struct new_node *node, const char *name, const
 
 /* ---- one member ---- */
 
+static bool alarm_says(const MemberStatus *member, const char *text) {
+    for (size_t i = 0; i < member->n_alarms; i++)
+        if (strstr(member->alarms[i]->message, text))
+            return true;
+    return false;
+}
+
 static bool is_damaged(const MemberStatus *member) {
     return health_has_alarm(member, ALARM_DATA_DIFFERS) ||
            health_has_alarm(member, ALARM_FILE_DAMAGED) ||
            health_has_alarm(member, ALARM_REPAIRING) ||
-           health_has_alarm(member, ALARM_REPAIR_BLOCKED);
+           (health_has_alarm(member, ALARM_REPAIR_BLOCKED) &&
+            !alarm_says(member, HAS_LATER_WRITES));
 }
 
 /* A stand-in reports neither the cluster nor the log of the damaged member. */
 static bool hides_log(const MemberStatus *member) {
-    for (size_t i = 0; i < member->n_alarms; i++)
-        if (strstr(member->alarms[i]->message, CAUSE_EMPTY_DIRECTORY))
-            return false;
-    return member->cluster_id == 0 && is_damaged(member);
+    return member->cluster_id == 0 && is_damaged(member) &&
+           !alarm_says(member, CAUSE_EMPTY_DIRECTORY);
 }
 
 /* As in an election (dissertation, section 3.6.1). Older members report no term. */

@@ -7,6 +7,7 @@
 
 #include "base/defect.h"
 #include "node/peers/peers.h"
+#include "proto/health.h"
 
 enum {
     REACHABLE_MS = 10 * 1000, /* a refused node dials again several times within this time */
@@ -114,7 +115,7 @@ static struct log_position required_by(struct node *node, const struct witness *
 }
 
 char *witnesses_describe_wait(const char *name) {
-    return xasprintf("%s has writes that this node lacks, so this node elects no leader without "
+    return xasprintf("%s " HAS_LATER_WRITES ", so this node elects no leader without "
                      "them. Start all members. If no leader is elected, stop them all, and use "
                      "raftkvd --recover on %s, or --salvage if it is damaged. To give up those "
                      "writes instead, stop %s, and replace it",
