@@ -7,6 +7,7 @@
 #include "api/rpc/limits.h"
 #include "base/base64.h"
 #include "base/check.h"
+#include "base/json_piece.h"
 #include "base/utf8.h"
 
 struct decoder {
@@ -237,18 +238,19 @@ int json_to_message(const ProtobufCMessageDescriptor *type, struct bytes text, s
     struct json_tokener *tokener = json_tokener_new_ex(RPC_JSON_DEPTH_MAX + 1);
     struct decoder decoder = {.arena = arena, .failure = failure};
     struct json_object *object;
+    size_t end = 0;
     int r;
 
     check(tokener);
-    json_tokener_set_flags(tokener, JSON_TOKENER_STRICT);
-    object = json_tokener_parse_ex(tokener, (const char *)text.data, (int)text.size);
+    do {
+        object = json_parse_piece(tokener, JSON_TOKENER_STRICT, text.data + end, text.size - end);
+        end += json_tokener_get_parse_end(tokener);
+    } while (end < text.size && json_tokener_get_error(tokener) == json_tokener_continue);
     /* json-c takes NUL for the end of the text, and may then return an inner value. */
-    if (json_object_is_type(object, json_type_object) &&
-        json_tokener_get_parse_end(tokener) == text.size)
+    if (json_object_is_type(object, json_type_object) && end == text.size)
         r = decode_message(&decoder, type, object, ret);
     else
-        r = failure_set(failure, ERROR_INVALID_ARGUMENT, "Invalid JSON at byte %zu: %s.",
-                        json_tokener_get_parse_end(tokener),
+        r = failure_set(failure, ERROR_INVALID_ARGUMENT, "Invalid JSON at byte %zu: %s.", end,
                         object ? "unexpected NUL"
                                : json_tokener_error_desc(json_tokener_get_error(tokener)));
     json_object_put(object);

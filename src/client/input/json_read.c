@@ -5,11 +5,15 @@
 #include <string.h>
 
 #include "base/base64.h"
+#include "base/json_piece.h"
 #include "base/limits.h"
 #include "base/utf8.h"
 
 /* One value may be a key and a value, each byte of which takes up to six characters ("\u001f"). */
 #define VALUE_TEXT_MAX (6 * (size_t)(VALUE_SIZE_MAX + KEY_SIZE_MAX) + 4096)
+
+/* json_parse_piece() scans all that it is given, even if the value ends much earlier. */
+enum { PIECE_SIZE = 256 };
 
 static void free_tokener(struct json_tokener **tokener) {
     json_tokener_free(*tokener);
@@ -62,19 +66,19 @@ static int read_value(struct source *source, struct json_object **ret, struct fa
 
     if (!tokener)
         return -ENOMEM;
-    json_tokener_set_flags(tokener, JSON_TOKENER_STRICT | JSON_TOKENER_ALLOW_TRAILING_CHARS);
     while (read <= VALUE_TEXT_MAX) {
         int byte = source_peek(source);
         enum json_tokener_error error;
         struct json_object *value;
-        size_t used;
+        size_t left = source->buffer.size - source->at, used;
 
         if (byte == SOURCE_BROKEN)
             return -source->error;
         if (byte == SOURCE_END)
             return fail_at(failure, place, "The input ends in the middle of this JSON value.");
-        value = json_tokener_parse_ex(tokener, (const char *)source->buffer.data + source->at,
-                                      (int)(source->buffer.size - source->at));
+        value = json_parse_piece(tokener, JSON_TOKENER_STRICT | JSON_TOKENER_ALLOW_TRAILING_CHARS,
+                                 source->buffer.data + source->at,
+                                 left < PIECE_SIZE ? left : PIECE_SIZE);
         error = json_tokener_get_error(tokener);
         used = json_tokener_get_parse_end(tokener);
         count_in_text(&count, source->buffer.data + source->at, used);

@@ -231,7 +231,7 @@ def test_input_is_utf_8_with_or_without_a_byte_order_mark(ctl, tmp_path):
 
 def test_bytes_of_any_kind_are_imported_as_they_were_listed(cluster, ctl, tmp_path):
     texts = {f"import/{number:03}": str(number) for number in range(300)}
-    texts |= {"import/\n\\\"": "\t", "import/ü": ""}
+    texts |= {"import/\n\\\"": "\t", "import/ü": "", "import/mixed": "😀'é\"ü\\\n" * 300}
     done(ctl("import", "-", input=listed(*[{"key": key, "value": value} for key, value in texts.items()])))
     expected = {key.encode(): value.encode() for key, value in texts.items()}
     expected |= {b"import/\xff\0": bytes(range(256)), b"import/large": b"\xfe" * (1 << 20)}

@@ -108,6 +108,19 @@ static void members_may_be_camel_case_null_or_unknown(void **state) {
     assert_decodes("{'key':1}", "JSON strings need double quotes.");
 }
 
+static void only_strings_may_have_characters_outside_ascii(void **state) {
+    static const char *const invalid[] = {"{`x`:é}", "{`x`:1é}", "{`x`:`é`,}", "{`é`:/**/1}"};
+
+    (void)state;
+    assert_decodes("{`é`:`ü\\`'é\\\\`,`lease`:1}", "{`lease`:`1`}");
+    for (size_t i = 0; i < sizeof invalid / sizeof *invalid; i++) {
+        _cleanup_(buffer_deinit) struct buffer output = decode(invalid[i]);
+
+        buffer_append(&output, "", 1);
+        assert_non_null(strstr((char *)output.data, "Invalid JSON"));
+    }
+}
+
 static void strings_are_always_valid(void **state) {
     struct buffer output = BUFFER_NULL;
 
@@ -143,6 +156,7 @@ int main(void) {
         cmocka_unit_test(bytes_are_base64_in_any_variant),
         cmocka_unit_test(enums_are_names_or_numbers),
         cmocka_unit_test(members_may_be_camel_case_null_or_unknown),
+        cmocka_unit_test(only_strings_may_have_characters_outside_ascii),
         cmocka_unit_test(strings_are_always_valid),
         cmocka_unit_test(pieces_share_one_array),
     };
