@@ -56,12 +56,26 @@ static const char *certificate_source(const struct tls_files *files) {
     return files->certificate ?: "the generated certificate";
 }
 
+/* Not every version of OpenSSL checks this when it loads a certificate. Nobody relies on the
+ * signature of a root. */
+static bool has_weak_hash(const SSL_CTX *context, X509 *certificate) {
+    enum { BITS_OF_LEVEL_1 = 80 };
+    int bits;
+
+    return SSL_CTX_get_security_level(context) > 0 &&
+           !(X509_get_extension_flags(certificate) & EXFLAG_SS) &&
+           X509_get_signature_info(certificate, NULL, NULL, &bits, NULL) == 1 &&
+           bits < BITS_OF_LEVEL_1;
+}
+
 static int use_chain(SSL_CTX *context, const struct tls_contents *contents,
                      const struct tls_files *files, struct failure *failure) {
     for (int i = 0; i < sk_X509_num(contents->chain); i++) {
         X509 *certificate = sk_X509_value(contents->chain, i);
         const char *reason = files->policy ? NULL : find_damage(certificate);
 
+        if (!reason && has_weak_hash(context, certificate))
+            reason = TLS_WEAK_HASH;
         if (!reason && (i == 0 ? SSL_CTX_use_certificate(context, certificate)
                                : SSL_CTX_add1_chain_cert(context, certificate)) != 1)
             reason = tls_explain_unusable();

@@ -66,3 +66,4 @@ struct tls_failure tls_explain(SSL *ssl, enum tls_role role);
 const char *tls_explain_certificate(long error, enum tls_role role);
 /* Why OpenSSL has just refused one of our own certificates; clears its queue of errors. */
 const char *tls_explain_unusable(void);
+#define TLS_WEAK_HASH "it relies on a signature with a weak hash, such as SHA-1"

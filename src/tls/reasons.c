@@ -136,7 +136,7 @@ const char *tls_explain_unusable(void) {
     ERR_clear_error();
     switch (ERR_GET_LIB(error) == ERR_LIB_SSL ? ERR_GET_REASON(error) : 0) {
     case SSL_R_CA_MD_TOO_WEAK:
-        return "it relies on a signature with a weak hash, such as SHA-1";
+        return TLS_WEAK_HASH;
     case SSL_R_EE_KEY_TOO_SMALL:
     case SSL_R_CA_KEY_TOO_SMALL:
         return "it relies on a key that is too short";
