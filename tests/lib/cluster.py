@@ -30,6 +30,20 @@ COMPLAINTS = ("Sanitizer", "runtime error:", "Broken invariant", "corrupted", "d
 WITHOUT_LEAKS = {"ASAN_OPTIONS": "exitcode=99:detect_leaks=0"}
 
 
+def preloading(library):
+    """The variables that make a program load this library first."""
+    if " " in str(library):  # where the loader would split the path
+        return {"LD_PRELOAD": Path(library).name, "LD_LIBRARY_PATH": Path(library).parent}
+    return {"LD_PRELOAD": library}
+
+
+def with_wrong_clock(file):
+    """The words before a command whose clock is ahead by the number of seconds in the file."""
+    variables = preloading(BUILD / "tests/lib/programs/wrong-clock.so")
+    variables |= {"WRONG_CLOCK": file, "ASAN_OPTIONS": "exitcode=99:verify_asan_link_order=0"}
+    return ["env", *(f"{name}={value}" for name, value in variables.items())]
+
+
 def environment(**additions):
     """For the programs under test: without what would lead them to the machine's services."""
     kept = {k: v for k, v in os.environ.items() if not k.startswith(("RAFTKV", "DBUS_", "NOTIFY"))}
@@ -39,8 +53,8 @@ def environment(**additions):
     kept["LC_ALL"] = "C.UTF-8"
     kept["RAFTKV_TLS"] = "no"
     kept["RAFTKV_CONFIG"] = "none"
-    if " " in str(library := additions.get("LD_PRELOAD")):  # where the loader would split the path
-        additions |= {"LD_PRELOAD": Path(library).name, "LD_LIBRARY_PATH": Path(library).parent}
+    if "LD_PRELOAD" in additions:
+        additions |= preloading(additions["LD_PRELOAD"])
     return {**kept, **additions}
 
 

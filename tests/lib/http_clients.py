@@ -85,7 +85,7 @@ class Server(ExitStack):
         words = [f"{name}={value}" for name, value in settings.items()]
         self.process = start_child(
             [BUILD / "tests/lib/programs/rpc-server", self.address, *words],
-            env=environment() | dict(variables),
+            env=environment(**dict(variables)),
         )
         self.callback(self.stop)
         wait_until("the server answers", self.counts)

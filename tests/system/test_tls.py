@@ -109,13 +109,13 @@ def test_who_does_not_belong_is_refused_with_the_cause(machines, tmp_path):
 
 
 def end_certificate(host, files, directory):
-    """Has the CA sign a certificate for the key in these files that expired yesterday."""
+    """Has the CA sign a certificate for the key in these files that expires at once."""
     authority = "/etc/raftkv/authority"
     for place, name in [(authority, "ca.crt"), (authority, "ca.key"), (files, "tls.key")]:
         (directory / name).write_text(host.run("cat", f"{place}/{name}"))
     command = (
         "openssl req -new -key tls.key -subj /CN=late -addext extendedKeyUsage=clientAuth"
-        " | openssl x509 -req -copy_extensions copy -CA ca.crt -CAkey ca.key -days -1"
+        " | openssl x509 -req -copy_extensions copy -CA ca.crt -CAkey ca.key -days 0"
     )
     host.write(f"{files}/tls.crt", subprocess.check_output(["sh", "-c", command], cwd=directory, text=True))
 

@@ -172,7 +172,9 @@ class Shell(Program):
         self.screen = ""
         os.set_blocking(self.master, False)
         start = "exec env --default-signal setsid --ctty bash --norc --noediting -i <> $0 >&0 2>&0"
-        variables = {"LOCK": " ".join(map(str, lock)), "HISTFILE": "", "PS1": "[$?]", "LC_ALL": "C"}
+        variables = {"HISTFILE": "", "PS1": "[$?]", "LC_ALL": "C"}
+        variables["LOCK"] = " ".join([lock[0].name, *lock[1:]])
+        variables["PATH"] = f"{lock[0].parent}:{os.environ['PATH']}"  # $LOCK is split at spaces
         super().__init__(directory, "shell", "sh", "-c", start, os.ttyname(self.slave), **variables)
         self.type("", "[0]")
 

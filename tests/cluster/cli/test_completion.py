@@ -51,7 +51,8 @@ class Bash(Completer):
         split = [part for word in words for part in re.split(r"([=:])", word) if part or word == ""]
         line = " ".join(shlex.quote(word) for word in split)
         script, function = COMPLETIONS[words[0]] / f"{words[0]}.bash", "_" + words[0].replace("-", "_")
-        command = f"compopt() {{ :; }}; . {script}; COMP_WORDS=({line}); COMP_CWORD={len(split) - 1}; {function}; "
+        command = f"compopt() {{ :; }}; . {shlex.quote(str(script))}; "
+        command += f"COMP_WORDS=({line}); COMP_CWORD={len(split) - 1}; {function}; "
         result = run("bash", "-c", command + 'printf "%s\\n" "${COMPREPLY[@]}"', variables=self.variables)
         assert result.returncode == 0 and not result.stderr, result.stderr
         return result.stdout.split()
@@ -70,7 +71,8 @@ class Zsh(Completer):
         line = " ".join(words)
         script, answer = self.directory / "complete.zsh", self.directory / "answer"
         dump, folder = self.directory / "dump", COMPLETIONS[words[0]]
-        script.write_text(ZSH.format(completions=folder, dump=dump, line=shlex.quote(line), answer=answer))
+        values = dict(completions=folder, dump=dump, line=line, answer=answer)
+        script.write_text(ZSH.format(**{name: shlex.quote(str(value)) for name, value in values.items()}))
         # The leak check stops its process, and waits forever if a SIGCONT from the shell cancels that.
         variables = {**self.variables, **WITHOUT_LEAKS}
         ours, theirs = pty.openpty()
@@ -80,7 +82,7 @@ class Zsh(Completer):
             os.close(theirs)
             reader = threading.Thread(target=drain, args=[ours])
             reader.start()
-            os.write(ours, f"source {script}\n".encode())
+            os.write(ours, f"source {shlex.quote(str(script))}\n".encode())
             try:
                 process.wait(LIMIT)
             except subprocess.TimeoutExpired:

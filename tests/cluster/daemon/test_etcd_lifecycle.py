@@ -9,11 +9,12 @@ from contextlib import suppress
 from signal import SIGHUP
 
 import pytest
+from h2.events import DataReceived
 
 from lib.certificates import Authority
 from lib.cluster import RAFTKVCTL, run
 from lib.etcd_command import READY, Member, initial_cluster
-from lib.http_clients import answers_http2
+from lib.http_clients import Http2, answers_http2
 from lib.proxy import Proxy
 from lib.real_etcd import PROGRAM as REAL_ETCD
 from lib.waiting import LIMIT, wait_until
@@ -184,7 +185,11 @@ def test_go_clients_write_elsewhere_while_a_restarted_member_reaches_no_peer(clu
     alone.start()
     wait_until("a write has met that member", write_is_repeated)
     assert "no leader" in etcdctl([alone], "endpoint", "status").stdout
-    assert alone.name in etcdctl([alone], "member", "list").stdout
+    # The request of etcdctl 3.4. Later versions ask for a linearizable list, which needs a leader.
+    with socket.create_connection(alone.client_address.split(":"), LIMIT) as connection:
+        client = Http2(connection)
+        stream = client.start("/etcdserverpb.Cluster/MemberList", headers=[("client-api-version", "3.4")])
+        assert alone.name.encode() in client.wait(DataReceived, stream).data
 
 
 def test_a_member_that_a_recovery_has_left_behind_answers_no_client_of_etcd(cluster):

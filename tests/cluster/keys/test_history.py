@@ -234,6 +234,7 @@ def test_a_transaction_reads_the_first_revisions_and_writes_with_a_member_down(m
     cluster.wait_until_all_are_equal()
 
 
+@needs_mounts
 def test_a_lack_of_inodes_is_named_and_leaves_the_history_alone(make_node):
     node = make_node(bootstrap=True)
     with own_disk(node) as disk:

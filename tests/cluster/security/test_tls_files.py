@@ -55,7 +55,7 @@ def test_bad_files_get_one_message_and_the_node_keeps_working(node, secured, aut
         signer = ["-CA", authority.certificate, "-CAkey", authority.key]
         request, copy = directory / "request", ["-copy_extensions", "copy"]
         openssl("x509", "-x509toreq", "-in", own, "-key", files / "tls.key", *copy, "-out", request)
-        openssl("x509", "-req", "-in", request, *copy, *signer, "-days", -1, "-out", own)
+        openssl("x509", "-req", "-in", request, *copy, *signer, "-days", 0, "-out", own)
 
     for cause, status, spoil in (
         ("such as SHA-1", 78, lambda: append(own, weak.certificate.read_text())),

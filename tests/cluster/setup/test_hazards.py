@@ -7,7 +7,7 @@ import shutil
 import pytest
 
 from documents import REPOSITORY
-from lib.cluster import BUILD, run
+from lib.cluster import run, with_wrong_clock
 from lib.machines import Network, form_cluster, refusal, set_up, write
 from lib.small_disks import needs_mounts
 from lib.waiting import LIMIT, wait_until
@@ -145,10 +145,7 @@ def test_a_restore_with_an_expired_ca_gives_advice_that_works(network, directory
     first.ok("backup", directory / "backup")
     stop(first)
     clock = write(directory / "clock", 3660 * 86400)
-    first.enter = [
-        *first.enter, "env", f"LD_PRELOAD={BUILD / 'tests/lib/programs/wrong-clock.so'}",
-        f"WRONG_CLOCK={clock}", "ASAN_OPTIONS=exitcode=99:verify_asan_link_order=0",
-    ]  # fmt: skip
+    first.enter = [*first.enter, *with_wrong_clock(clock)]
     restore = ["init", f"--restore={directory}/backup", "--force"]
     assert "move /etc/raftkv/authority aside" in first.ctl(*restore).stderr
     saved = shutil.move(first.etc / "authority", directory / "saved")

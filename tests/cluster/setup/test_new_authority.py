@@ -12,14 +12,14 @@ import pytest
 
 from lib.certificates import client_context, openssl
 from lib.client import Refused
-from lib.cluster import environment
+from lib.cluster import environment, with_wrong_clock
 from lib.machines import Network, add_user, form_cluster, killed_at, refusal, set_up, write
 from lib.processes import start_process
 from lib.protocol import raftkv
 from lib.releases import build_release
 from lib.small_disks import needs_mounts
 from lib.tokens import proof_of
-from lib.waiting import BUILD, LIMIT, wait_until
+from lib.waiting import LIMIT, wait_until
 
 pytestmark = needs_mounts
 
@@ -444,10 +444,9 @@ def test_root_on_the_members_replaces_an_expired_ca(network, directory):
     shop.ok("put", "app/key", "kept")
     expired = client_context(files_of(shop))
     expired.check_hostname, expired.verify_mode = False, ssl.CERT_NONE
-    clock, sanitizer = directory / "clock", "ASAN_OPTIONS=exitcode=99:verify_asan_link_order=0"
+    clock = directory / "clock"
     for machine in *members, shop:
-        library = f"LD_PRELOAD={BUILD / 'tests/lib/programs/wrong-clock.so'}"
-        machine.enter = [*machine.enter, "env", library, f"WRONG_CLOCK={clock}", sanitizer]
+        machine.enter = [*machine.enter, *with_wrong_clock(clock)]
     for days, problem in (3640, "expires soon"), (3660, "has expired"):
         write(clock, days * 86400)
         for member in members:

@@ -177,7 +177,7 @@ def test_root_is_not_locked_out_by_an_expired_certificate(first, tmp_path):
     own = shutil.copytree(first.home / ".config/raftkv", tmp_path / ".config/raftkv")
     signer = ["-CA", first.etc / "authority/ca.crt", "-CAkey", first.etc / "authority/ca.key"]
     openssl("req", "-new", "-key", own / "tls.key", "-subj", "/CN=admin", "-out", own / "request")
-    openssl("x509", "-req", "-in", own / "request", *signer, "-days", -1, "-out", own / "tls.crt")
+    openssl("x509", "-req", "-in", own / "request", *signer, "-days", 0, "-out", own / "tls.crt")
     assert "expired" in first.ctl("whoami", RAFTKV_TLS=str(own)).stderr
     assert first.ok("whoami", HOME=str(tmp_path))["administers"]
 
