@@ -100,7 +100,7 @@ def test_a_lost_quorum_is_recovered(cluster, programs):
     play.parent.mkdir(parents=True)
     play.write_text("{{ bin_dir }}/etcdctl snapshot restore")
     programs.run("sh", "-c", edit)
-    command = play.read_text().replace("/usr/bin/raftkv-etcd", str(RAFTKV_ETCD)).split()
+    command = [RAFTKV_ETCD if word == "/usr/bin/raftkv-etcd" else word for word in play.read_text().split()]
     programs.run(
         *command, "snapshot.db", "--name", survivor.name, "--initial-cluster", cluster.initial_cluster,
         "--initial-cluster-token", cluster.token, "--initial-advertise-peer-urls", survivor.peer_url,

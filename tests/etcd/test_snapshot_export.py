@@ -3,6 +3,7 @@
 import json
 import os
 import random
+import shlex
 import struct
 import time
 from contextlib import contextmanager
@@ -78,7 +79,8 @@ def test_the_guide_leads_back_with_revisions_and_leases(make_cluster, connect, p
     last = ours.call("DeleteRange", key=b"gone").header.revision
 
     script = "".join(blocks(section("docs/guide/move-from-etcd.md", "### Export a snapshot"), "sh"))
-    script = script.replace("etcdutl", str(ETCDUTL)).replace("raftkv-etcd", str(RAFTKV_ETCD))
+    script = script.replace("etcdutl", shlex.quote(str(ETCDUTL)))
+    script = script.replace("raftkv-etcd", shlex.quote(str(RAFTKV_ETCD)))
     script = script.replace("https://192.0.2.1:2379", f"http://{node.etcd_address} --dial-timeout=3m")
     script = script.replace("/var/lib/etcd", "etcd").split(" --name=")[0]
     result = run("bash", "-ec", script, cwd=place)
