@@ -3,11 +3,12 @@
 import datetime
 import functools
 import ipaddress
+import ssl
 from types import SimpleNamespace
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec, ed448, ed25519, rsa
+from cryptography.hazmat.primitives.asymmetric import ec, ed448, ed25519
 from cryptography.x509.name import _ASN1Type
 from cryptography.x509.oid import ExtendedKeyUsageOID as Usage, NameOID
 
@@ -42,7 +43,8 @@ def name_of(*common_names, kind=None):
 
 @functools.cache
 def rsa_key(bits):
-    return rsa.generate_private_key(65537, bits)
+    """Newer versions of cryptography load keys below 1024 bits, but do not generate them."""
+    return serialization.load_pem_private_key(openssl("genrsa", bits), None)
 
 
 def issue(subject, issuer, *extensions, key=None, days=(-1, 9), issuer_name=None):
@@ -149,12 +151,13 @@ def issuers(table):
     table.simple("CA without basic constraints", ca=ca, refusal=no_ca)
     table.simple("CA without keyCertSign", ca=table.ca(key_usage("digital_signature")), refusal=no_ca)
     ca = table.ca()
-    key, certificate = table.directory / "old.key", table.directory / "old.crt"
+    key = table.directory / "old.key"
     key.write_bytes(key_pem(ca))
-    openssl("req", "-new", "-key", key, "-subj", "/CN=Version 1", "-out", certificate)
-    openssl("x509", "-req", "-in", certificate, "-key", key, "-out", certificate.with_suffix(".pem"))
-    ca.pem = certificate.with_suffix(".pem").read_bytes()
-    ca.name = x509.load_pem_x509_certificate(ca.pem).subject
+    version_1 = "-x509v1" if ssl.OPENSSL_VERSION_INFO >= (3, 2) else "-x509"
+    ca.pem = openssl("req", "-new", version_1, "-config", "/dev/null", "-key", key, "-subj", "/CN=Version 1")
+    certificate = x509.load_pem_x509_certificate(ca.pem)
+    assert certificate.version == x509.Version.v1
+    ca.name = certificate.subject
     table.simple("CA of version 1", ca=ca)
 
 

@@ -10,7 +10,7 @@ NODE_HOSTS = "DNS:localhost,IP:127.0.0.1,IP:::1"  # that raftkv puts into every 
 
 
 def openssl(*words):
-    subprocess.run(["openssl", *map(str, words)], check=True, capture_output=True)
+    return subprocess.run(["openssl", *map(str, words)], check=True, capture_output=True).stdout
 
 
 def _make(certificate, key, name, days, issuer, extensions, curve="P-256", options=()):
