@@ -1,6 +1,7 @@
 """The memory of a node with many agents that have a client certificate, a role and ten watches each."""
 
 import resource
+import ssl
 from contextlib import ExitStack
 
 import hpack
@@ -109,6 +110,8 @@ def fleet(secured):
 
 # In KiB. Python's key exchange and the CA that it sends take about 9 KiB more than a client in Go.
 BUDGETS = [(NativeAgent, 39), (GrpcAgent, 63), (GrpcAgentWithTenStreams, 87)]
+# OpenSSL 3.5 adds ML-KEM to the key exchange, and keeps the client's expanded key with the connection.
+ML_KEM_KEY = 7 if ssl.OPENSSL_VERSION_INFO >= (3, 5) else 0
 
 
 @pytest.mark.skipif(SANITIZED, reason="sanitizers need much memory")
@@ -120,4 +123,4 @@ def test_the_memory_for_each_agent(fleet, kind, budget, count):
         pytest.skip("needs a higher limit of open files")
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     before = fleet.grow(kind, 100)
-    assert (fleet.grow(kind, count) - before) / count / 1024 < budget
+    assert (fleet.grow(kind, count) - before) / count / 1024 < budget + ML_KEM_KEY
