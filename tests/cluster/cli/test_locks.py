@@ -100,7 +100,7 @@ def test_a_lock_ends_as_its_command_does(cluster: Cluster, directory: Path) -> N
     assert status("no such command") == 127 and status("/") == 126
     assert not queue(cluster, "locks/ends/")
     script = "trap 'echo told; exit 9' INT; echo ready; while :; do sleep 0.02; done"
-    words = [RAFTKVCTL, endpoints(cluster), "lock", "ends", "--", "sh", "-c", script]
+    words = [RAFTKVCTL, endpoints(cluster), "lock", "ends", "--ttl=60", "--", "sh", "-c", script]
     with Program(directory, "told", *words) as program:
         program.lines(1)
         late = ctl(cluster, "lock", "ends", "--timeout=3", "--", "true")
