@@ -17,7 +17,7 @@ from lib.fake_member import checked_frame
 from lib.processes import AS_UNITS
 from lib.protocol import peer
 from lib.secured import ask, client_hello, reload, says, serial_number
-from lib.waiting import LIMIT, wait_until
+from lib.waiting import LIMIT, PATIENT, wait_until
 from lib.writers import Writers, assert_nothing_is_lost
 
 USER = BUILD / "tests/lib/programs/library-user"
@@ -282,6 +282,7 @@ def test_a_cluster_takes_over_new_certificates_without_losing_a_connection(secur
 
 
 def test_the_authority_is_replaced_under_load(secured, authority, directory):
+    secured.cluster.settings = PATIENT  # an election would leave writes with an unknown outcome
     secured.start(3)
     cluster, new = secured.cluster, Authority(directory, "new")
     old_user = authority.sign(directory / "old", "old", "clientAuth")
