@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "base/without_const.h"
 #include "net/caller.h"
+#include "proto/before_login.h"
 #include "proto/receipts.h"
 #include "proto/requests.h"
 #include "service/auth/callers.h"
@@ -33,13 +34,6 @@ struct guest {
     struct client_session *session;
     struct deadline deadline; /* active until it has sent its request */
 };
-
-/* Whether libraftkv sends this request before it has logged in. None of them has an effect. */
-static bool precedes_login(Raftkv__V1__Request__BodyCase body) {
-    return body == RAFTKV__V1__REQUEST__BODY_MEMBERS ||
-           body == RAFTKV__V1__REQUEST__BODY_VERIFY_LEADER ||
-           body == RAFTKV__V1__REQUEST__BODY_AUTHENTICATE;
-}
 
 static bool nothing_happened(const struct client_session *session) {
     const struct client_request *request;

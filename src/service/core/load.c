@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "metrics/statistics.h"
+#include "proto/before_login.h"
 #include "service/core/clients.h"
 #include "service/core/core.h"
 
@@ -18,8 +19,7 @@ enum {
     READ_BYTES_PER_WORK = 128,
 };
 
-enum { REQUESTS_BEFORE_LOGIN = 3 }; /* at most, from libraftkv */
-enum { BUCKET_SIZE = 8 };           /* places in the table that one name can have */
+enum { BUCKET_SIZE = 8 }; /* places in the table that one name can have */
 
 /* ---- periods ---- */
 
