@@ -1,6 +1,7 @@
 """Waiting for conditions, with a bound. Nothing here, and no test, waits for a fixed time."""
 
 import os
+import select
 import time
 from pathlib import Path
 
@@ -24,6 +25,15 @@ PATIENT = ("[Raft]", "ElectionTimeoutSec=5s")
 
 class GaveUp(AssertionError):
     pass
+
+
+def readable(sockets):
+    """Those that have input or an error now. select() would fail above descriptor 1,023."""
+    poll = select.poll()
+    for each in sockets:
+        poll.register(each, select.POLLIN)
+    ready = dict(poll.poll(0))
+    return [each for each in sockets if each.fileno() in ready]
 
 
 def wait_until(what, condition, limit=LIMIT, interval=None):

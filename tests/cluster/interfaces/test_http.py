@@ -2,7 +2,6 @@
 
 import json
 import re
-import select
 import socket
 import subprocess
 from contextlib import suppress
@@ -14,7 +13,7 @@ from h2.events import ConnectionTerminated, DataReceived, PingAckReceived, Strea
 from hyperframe.frame import Frame, GoAwayFrame, HeadersFrame, RstStreamFrame
 
 from lib.http_clients import MIB, Http2, Server, field, framed, read_to_end
-from lib.waiting import BUILD, LIMIT, wait_until
+from lib.waiting import BUILD, LIMIT, readable, wait_until
 
 LAST = b"GET /counts HTTP/1.1\r\nConnection: close\r\n\r\n"
 
@@ -37,10 +36,6 @@ def refusal(connection):
     """The HTTP status and the gRPC code in the JSON body."""
     head, _, body = read_to_end(connection).partition(b"\r\n\r\n")
     return int(head.split()[1]), json.loads(body)["code"]
-
-
-def readable(connections):
-    return select.select(connections, [], [], 0)[0]
 
 
 def frames(connection):

@@ -1,6 +1,5 @@
 """A node with a queue of TLS handshakes. The tests decide when each of its signatures completes."""
 
-import select
 import socket
 from contextlib import ExitStack
 
@@ -9,7 +8,7 @@ import pytest
 from lib.cluster import BUILD, RAFTKVCTL, environment, free_port
 from lib.processes import start_process
 from lib.secured import client_hello
-from lib.waiting import LIMIT, wait_until
+from lib.waiting import LIMIT, readable, wait_until
 
 
 class Crowd(ExitStack):
@@ -86,7 +85,7 @@ def hello_of_a_watcher(secured, directory):
         try:
             with node.client() as client:
                 wait_until("it watches", lambda: client.put(b"key", b"seen") and "seen" in output.read_text())
-            while select.select([server], [], [], 0)[0]:
+            while readable([server]):
                 server.accept()[0].close()
             node.stop()
             with server.accept()[0] as connection:
@@ -104,5 +103,5 @@ def test_watchers_let_others_go_first_but_do_not_starve(secured, directory):
         others, watchers = zip(*[(crowd.connect(), crowd.connect(hello)) for _ in range(60)])
         crowd.allow(50)
         crowd.wait_for_signature(51)
-        served = [len(select.select(group, [], [], 0)[0]) for group in (watchers, others)]
+        served = [len(readable(group)) for group in (watchers, others)]
         assert 1 < served[0] < 15 and served[1] > 30

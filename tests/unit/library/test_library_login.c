@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "base/clock.h"
 #include "base/memory.h"
 #include "base/utf8.h"
 #include "tests/support/net/library_node.h"
@@ -139,10 +140,9 @@ static void status_overtakes_a_slow_login_and_a_get_does_not(void **state) {
 
 static void a_node_that_ends_each_login_is_dialled_with_backoff(void **state) {
     struct stand *stand = *state;
-    struct timespec from, to;
+    uint64_t start = clock_ms(CLOCK_MONOTONIC);
     int code;
 
-    clock_gettime(CLOCK_MONOTONIC, &from);
     raftkv_client_set_timeout(stand->client, 60000);
     start_get(stand, SECRET, &code);
     for (int i = 0; i < 5; i++) {
@@ -151,9 +151,8 @@ static void a_node_that_ends_each_login_is_dialled_with_backoff(void **state) {
         answer_error(stand, 0, CODE(BUSY), false);
         disconnect(stand);
     }
-    clock_gettime(CLOCK_MONOTONIC, &to);
     /* 50, 100, 200 and 400 ms, less a quarter for jitter */
-    assert_true((to.tv_sec - from.tv_sec) * 1000 + (to.tv_nsec - from.tv_nsec) / 1000000 >= 550);
+    assert_true(clock_ms(CLOCK_MONOTONIC) - start >= 550);
 }
 
 int main(void) {
