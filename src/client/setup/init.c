@@ -227,10 +227,10 @@ static int set_up(struct new_node *node, const char *own_directory) {
         task_report(task, "Node %s is already set up; nothing was changed.", task->name);
         return 0;
     }
-    if (node->plan.steps & STEP_WRITE_DATA)
+    if (restores) {
         restore_begin(&restore);
-    if (restores)
         restore_inherit_settings(&restore, &lifetime_ms);
+    }
     r = write_files(node, own_directory, lifetime_ms);
     if (r == 0 && (node->plan.steps & STEP_WRITE_DATA))
         r = restore_data(node);

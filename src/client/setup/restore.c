@@ -37,34 +37,29 @@ static bool is_of_other_authority(const char *directory, const X509 *authority) 
            (sk_X509_num(known) > 0 && !(authority && certificates_contain(known, authority)));
 }
 
-static bool has_expired(const char *directory) {
-    _cleanup_(authority_deinit) struct authority authority = {0};
-    struct failure ignored;
-
-    return authority_read(directory, &authority, &ignored) == 0 &&
-           certificate_seconds(X509_get0_notAfter(authority.certificate)) <= time(NULL);
-}
-
 /* Loads the saved CA, or else that of this machine. It stays empty if a new one is needed. */
 static int load_authority(struct task *task, struct authority *authority) {
     const char *saved = task->arguments->saved_authority;
     const char *own = authority_directory(task->arguments);
+    _cleanup_free_ char *path = certificate_path(saved ?: own, FILE_AUTHORITIES);
     int r;
 
     if (!saved && certificate_file_refuse(own, FILE_AUTHORITIES, NULL) == 0)
         return 0;
-    r = authority_load(saved ?: own, authority, &task->failure);
-    if (r == ERROR_INVALID_ARGUMENT && has_expired(saved ?: own))
+    r = authority_read(saved ?: own, authority, &task->failure);
+    if (r == ERROR_NOT_FOUND)
+        return failure_set(&task->failure, ERROR_NOT_FOUND,
+                           "%.300s has no ca.key. --authority= takes a copy of %s from a member.",
+                           saved ?: own, own);
+    if (r != 0)
+        return r;
+    if (certificate_seconds(X509_get0_notAfter(authority->certificate)) <= time(NULL))
         return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
                            "The CA in %.200s has expired. If the clock is right, restore with a "
                            "new CA: leave out --authority=, and move %s aside if it exists. "
                            "Then invite the users again.",
                            saved ?: own, own);
-    if (r != ERROR_NOT_FOUND)
-        return r;
-    return failure_set(&task->failure, ERROR_NOT_FOUND,
-                       "%.300s has no ca.key. --authority= takes a copy of %s from a member.",
-                       saved ?: own, own);
+    return in_file(path, authority_check(authority, &task->failure), &task->failure);
 }
 
 /* ---- the backup ---- */
@@ -321,12 +316,15 @@ void restore_examine_cluster(struct restore *restore, const char *own_directory,
 void restore_begin(const struct restore *restore) {
     struct task *task = restore->node->task;
 
-    warning(STAY_OFF);
+    /* Also in a repeated run, which is the one that reports the CA as unchanged. */
     if (restore->node->survey.current_ca == EVIDENCE_FOR)
-        warning("A backup cannot show whether this CA was replaced later. If it was, its old key "
-                "and certificates work again: run \"raftkvctl certificate rotate --stolen\". "
-                "Backups hold no CRL, so also repeat each revocation made since this copy of the "
-                "CA was saved.");
+        warning("A backup cannot show whether this CA was replaced later. If it was, it locks the "
+                "current users out, and its old key and certificates work again: run \"raftkvctl "
+                "certificate rotate --stolen\". Backups hold no CRL, so also repeat each "
+                "revocation made since this copy of the CA was saved.");
+    if (!(restore->node->plan.steps & STEP_WRITE_DATA))
+        return;
+    warning(STAY_OFF);
     task_report(task, "Checked %s: %" PRIu64 " keys at revision %" PRIu64 ".",
                 task->arguments->restore, restore->summary.records,
                 restore->summary.header.snapshot.index);
@@ -461,13 +459,8 @@ int restore_report(struct new_node *node, const char *own_directory) {
     else if (node->survey.current_ca == EVIDENCE_AGAINST)
         task_report(task, "The CA is not the cluster's latest. " INVITE_AGAIN "%s.",
                     names ?: "none");
-    else if (node->survey.current_ca == EVIDENCE_FOR && task->arguments->saved_authority)
-        task_report(task, "The CA matches the backup. Unless it was replaced later, users keep "
-                          "their certificates.");
-    else if (node->survey.current_ca == EVIDENCE_FOR)
+    else if (node->survey.current_ca != EVIDENCE_NOT_NEEDED)
         task_report(task, "The CA is unchanged, so users keep their certificates.");
-    else if (node->survey.current_ca == EVIDENCE_MISSING)
-        task_report(task, "If this CA is the cluster's latest, users keep their certificates.");
     else if (names)
         task_report(task, "The CA is new. " INVITE_AGAIN "%s.", names);
     return 0;

@@ -18,7 +18,7 @@ void restore_deinit(struct restore *restore);
 int restore_examine_source(struct restore *restore);
 void restore_examine_cluster(struct restore *restore, const char *own_directory,
                              const char *caller);
-/* Reports the backup, once the plan is accepted. */
+/* Reports the backup and what it cannot show, once the plan is accepted. */
 void restore_begin(const struct restore *restore);
 /* For a new NAME.conf: adds the backup's ports, and sets its lifetime if *lifetime_ms is 0. */
 void restore_inherit_settings(const struct restore *restore, uint64_t *lifetime_ms);

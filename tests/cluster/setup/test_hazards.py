@@ -1,6 +1,7 @@
 """The set-up commands at the wrong time or on the wrong machine. tests/unit/client/test_plan.c has all
 combinations; these tests check that the commands find the facts."""
 
+import os
 import re
 import shutil
 
@@ -16,6 +17,7 @@ pytestmark = needs_mounts
 
 USAGE, ALREADY_EXISTS, COMPARE_FAILED, BUSY, UNSUPPORTED = 2, 13, 14, 19, 27
 RECOVER = ["recover", "--yes"]
+SAME_CA = "The CA is unchanged, so users keep their certificates."
 
 
 @pytest.fixture
@@ -114,6 +116,9 @@ def test_a_member_that_has_missed_a_rotation_creates_no_cluster(network, directo
     shutil.rmtree(first.data / first.name)
     assert refused(first, *restore, f"--authority={old}") == {"replaced-ca"}
     assert "replaced-ca" in warned(first, *restore, f"--authority={old}", "--force")
+    first.launch(first.name)
+    steps = " ".join(first.ok(*restore, f"--authority={old}", "--force")["steps"])
+    assert "not the cluster's latest" in steps and SAME_CA not in steps
 
 
 def test_a_backup_knows_its_ca_its_ports_and_the_lifetime(network, directory):
@@ -135,8 +140,25 @@ def test_a_backup_knows_its_ca_its_ports_and_the_lifetime(network, directory):
     words = restore("new", "new")
     assert warned(first, *words) == set()
     first.launch(first.name)
-    assert any("Unless it was replaced later" in step for step in first.ok(*words)["steps"])  # as it was
+    result = first.ctl(*words)
+    assert SAME_CA in result.stdout and "cannot show whether this CA was replaced later" in result.stderr
     assert (first.etc / "db-1.conf").read_text() == settings
+
+
+def test_a_restore_warns_of_what_a_backup_does_not_record(network, directory):
+    [first] = form_cluster(network, 1)
+    stop(first)
+    write(first.etc / "db-1.conf.d/own.conf", "[TLS]", "SigningDirectory=")
+    first.launch(first.name)
+    first.ok("backup", directory / "backup")
+    saved = shutil.copytree(first.etc / "authority", directory / "saved")
+    stop(first)
+    purge(first)
+    restore = ["init", f"--restore={directory}/backup", f"--authority={saved}"]
+    assert warned(first, *restore) == {"unverified-ca", "default-settings"}
+    first.launch(first.name)
+    result = first.ctl(*restore)
+    assert SAME_CA in result.stdout and "warning: [unverified-ca]" in result.stderr
 
 
 def test_a_restore_with_an_expired_ca_gives_advice_that_works(network, directory):
@@ -198,6 +220,18 @@ def test_the_last_key_of_the_ca_is_deleted_only_by_force(network):
     write(first.data / first.name / "former/old/identity")
     assert refused(first, "leave", "--yes", status=COMPARE_FAILED) == {"last-ca-key", "former-data"}
     assert warned(first, "leave", "--yes", "--force") == {"last-ca-key", "former-data"}
+
+
+def test_a_removed_node_that_reaches_nobody_warns_of_the_key_before_it_asks(network):
+    first, second = form_cluster(network, 2)
+    first.ok("member", "remove", second.name)
+    second.nodes[second.name].wait(LIMIT)
+    stop(first)
+    with second.terminal("leave") as terminal:
+        terminal.wait_for(r"(?s)\[unconfirmed-ca-key\].*Continue")
+        os.write(terminal.ours, b"y\n")
+        terminal.wait()
+    assert not (second.etc / "authority").exists()
 
 
 def test_a_restore_says_if_the_node_does_not_use_the_ca(network, directory):
