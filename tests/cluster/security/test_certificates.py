@@ -184,7 +184,7 @@ def moved(command, place):
 
 def test_the_documented_commands_work(tmp_path):
     place = tmp_path / "etc"
-    nearby = 'ssh() { shift; "$@"; }; systemctl() { :; }; set -eo pipefail; '
+    nearby = 'ssh() { shift; "$@"; }; scp() { test -f "$1"; }; systemctl() { :; }; set -eo pipefail; '
     path = f"{RAFTKVCTL.parent}:{os.environ['PATH']}"
     pages = ("reference/manual-certificates.md", "guide/certificates.md")
     text = "".join((REPOSITORY / "docs" / page).read_text() for page in pages)

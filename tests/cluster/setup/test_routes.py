@@ -6,7 +6,7 @@ import signal
 
 import pytest
 
-from documents import REPOSITORY, blocks, examples, form, section
+from documents import REPOSITORY, blocks, commands, examples, form, section
 from lib.cluster import RAFTKVCTL, make_directory, run
 from lib.locks import Program
 from lib.machines import Network, add_user, form_cluster, refusal, write
@@ -236,6 +236,21 @@ def test_root_reads_while_its_node_is_stopped_or_hangs(network):
         machine.nodes[machine.name].send_signal(signal.SIGSTOP)
         machine.ok("get", "key", "--timeout=60")
         machine.nodes[machine.name].send_signal(signal.SIGCONT)
+
+
+def test_the_guides_revocation_reaches_every_member(network):
+    members = first, joined, third = form_cluster(network, 3)
+    user = add_user(network, first, "alice")
+    for host, member in zip(("nodeA", "nodeB", "nodeC"), (joined, first, third)):
+        write(joined.directory / f"{host}.pid", member.nodes[member.name].pid)
+        (joined.directory / host).symlink_to(member.etc)
+    remote = 'set -e; scp() { cp "$1" "${2/:?etc?raftkv}"; }; ssh() { kill -HUP "$(cat "$1.pid")"; }; '
+    [block] = blocks(section("docs/guide/certificates.md", "## Revocation"), "console")
+    for _, command, _ in commands(block):
+        shell(joined, remote + command)
+    for member, endpoint in zip(members, (ONE, TWO, THREE)):
+        whoami = ["whoami", f"--endpoints={endpoint}"]
+        wait_until(f"{member.name} refuses it", lambda: "revoked" in user.ctl(*whoami).stderr)
 
 
 def test_a_user_who_names_endpoints_follows_a_rotation(network):
