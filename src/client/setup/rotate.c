@@ -179,15 +179,18 @@ static int revoke_invitations(struct rotate *rotate) {
     return r;
 }
 
+/* A certificate may have been revoked since the survey. */
+static int check_revocations_again(struct rotate *rotate) {
+    rotate_compare_revocations(rotate);
+    return rotate_check(rotate);
+}
+
 static int run_stages(struct rotate *rotate, struct rotate_users *users) {
     struct task *task = rotate->node.task;
     int r = rotate_reach(rotate, STAGE(TRUST));
 
-    if (r != 0)
-        return r;
-    /* Each member has now loaded the CRL in its files. */
-    rotate_compare_revocations(rotate);
-    r = rotate_check(rotate) ?: rotate_reach(rotate, STAGE(RENEW));
+    if (r == 0)
+        r = check_revocations_again(rotate) ?: rotate_reach(rotate, STAGE(RENEW));
     if (r != 0)
         return r;
     task_report(task, "All members trust the new CA.");
@@ -209,7 +212,8 @@ static int begin(struct rotate *rotate) {
     int r = rotate->node.survey.rotation.origin == ROTATION_NEW ? 0 : create_rotation(rotate);
 
     if (r == 0)
-        r = former_copy_credentials(task, CONFIG_AUTHORITY_DIRECTORY);
+        r = check_revocations_again(rotate)
+                ?: former_copy_credentials(task, CONFIG_AUTHORITY_DIRECTORY);
     for (size_t i = 0; i < rotate->count; i++)
         rotate->members[i].is_done = false;
     if (r == 0)
@@ -249,7 +253,7 @@ static int replace_authority(struct rotate *rotate) {
     if (r == 0 && (plan.steps & STEP_REMOVE_MEMBER))
         r = rotate_remove_left_out(rotate);
     if (r == 0 && (plan.steps & STEP_FINISH_ROTATION))
-        r = run_stages(rotate, &users);
+        r = check_revocations_again(rotate) ?: run_stages(rotate, &users);
     if (r == 0 && (plan.steps & STEP_NEW_ROTATION))
         r = begin(rotate) ?: run_stages(rotate, &users);
     if (r != 0)

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/cluster/signer.h"
+#include "tls/revocations.h"
 
 enum {
     POLL_INTERVAL_US = 100 * 1000,
@@ -129,6 +130,7 @@ static int await(struct rotate *rotate, struct participant *member,
         const Answer *answer = r == 0 ? member->answer->rotate_authority : NULL;
         bool is_late = transport_left(deadline) == 0;
 
+        task->has_changed |= rotation && answer && !has_reached(answer, &rotate->rotation);
         /* A link that stays outdated costs only a reconnection. */
         if (answer && (!rotation || (has_reached(answer, &rotate->rotation) &&
                                      (!answer->links_outdated || is_late))))
@@ -292,23 +294,30 @@ bool rotate_has_switched(const struct rotate *rotate) {
     return false;
 }
 
+/* A stage reloads the TLS files, so the CRL in those counts, and not the one that is in use. */
+static Response *ask_for_revocations(struct rotate *rotate, struct participant *member) {
+    return ask(rotate, member, NULL) == 0 ? contact_status(&rotate->node, &member->contact, false)
+                                          : NULL;
+}
+
 void rotate_compare_revocations(struct rotate *rotate) {
-    struct contact self = contact_of_node(&rotate->node);
-    _cleanup_(response_free) Response *own =
-        rotate_has_switched(rotate) ? NULL : contact_status(&rotate->node, &self, true);
-    const char *first = NULL;
-    bool differ = false, has_old_member = false;
+    bool *differ = &rotate->node.survey.rotation.crls_differ;
+    _cleanup_free_ char *first = NULL;
 
-    for (size_t i = 0; own && i < own->status->n_members; i++) {
-        const char *summary = own->status->members[i]->revocations;
+    *differ = false;
+    if (rotate_has_switched(rotate))
+        return;
+    FOR_EACH_MEMBER(member, rotate) {
+        _cleanup_(response_free) Response *response = ask_for_revocations(rotate, member);
+        const char *summary;
 
-        has_old_member |= !*summary && own->status->members[i]->answers;
-        if (!*summary)
+        if (!response || !response->status->self)
             continue;
-        first = first ?: summary;
-        differ |= strcmp(first, summary) != 0;
+        summary = tls_revocations_stored(response->status->self->revocations);
+        /* 0.5.0 does not report its CRL, so nothing shows that it knows of any revocation. */
+        if (!*summary)
+            summary = "none";
+        first = first ?: xstrdup(summary);
+        *differ |= strcmp(first, summary) != 0;
     }
-    /* 0.5.0 does not report its CRL, so nothing shows that it knows of the revocations. */
-    differ |= has_old_member && first && strcmp(first, "none") != 0;
-    rotate->node.survey.rotation.crls_differ = differ;
 }

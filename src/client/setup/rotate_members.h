@@ -40,7 +40,7 @@ void rotate_refresh(struct rotate *rotate);
 const Answer *participant_answer(const struct participant *member);
 /* Whether a member signs with the new CA, so that the time for users to move is over. */
 bool rotate_has_switched(const struct rotate *rotate);
-/* Adds to the survey whether the members have different CRLs. */
+/* Adds to the survey whether the members have different CRLs in their files. */
 void rotate_compare_revocations(struct rotate *rotate);
 /* Fails if the cluster has a member that has not taken part. */
 int rotate_check_members(struct rotate *rotate);

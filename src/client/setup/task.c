@@ -10,6 +10,8 @@
 #include "client/input/confirmation.h"
 #include "client/output/json.h"
 
+#define STOPPED "The command has stopped partway, and its changes so far remain."
+
 void task_init(struct task *task, struct invocation *invocation, enum setup_command command) {
     *task = (struct task){.invocation = invocation,
                           .arguments = invocation->arguments,
@@ -85,9 +87,8 @@ static char *format_refusal(const struct task *task) {
 
         fprintf(file, "raftkvctl: %s\n", text);
     }
-    fputs(json_object_array_length(task->steps) > 0
-              ? "raftkvctl: The command has stopped after the steps that it has reported."
-              : "raftkvctl: The command was refused, so nothing was changed.",
+    fputs(task->has_changed ? "raftkvctl: " STOPPED
+                            : "raftkvctl: The command was refused, so nothing was changed.",
           file);
     if (firm)
         fputs(" --force does not override:", file);
@@ -131,7 +132,7 @@ int task_end(struct task *task, int r) {
         print_result(task);
     else if (task->refused)
         failure->advice = format_refusal(task);
-    else if (json_object_array_length(task->steps) > 0)
+    else if (task->has_changed)
         failure->advice = xstrdup("raftkvctl: hint: Repeat the command to continue.\n");
     if (task->lock >= 0)
         close(task->lock);
@@ -152,6 +153,7 @@ void task_report(struct task *task, const char *format, ...) {
     va_start(list, format);
     check(vasprintf(&sentence, format, list) >= 0);
     va_end(list);
+    task->has_changed = true;
     json_object_array_add(task->steps, json_object_new_string(sentence));
     if (output->json)
         return;
@@ -162,7 +164,8 @@ void task_report(struct task *task, const char *format, ...) {
 int task_ask(struct task *task) {
     if (task->arguments->yes || confirmation_ask(stderr))
         return 0;
-    failure_set(&task->failure, ERROR_INTERNAL, "Nothing was changed.");
+    failure_set(&task->failure, ERROR_INTERNAL,
+                task->has_changed ? STOPPED : "Nothing was changed.");
     return -ECANCELED;
 }
 

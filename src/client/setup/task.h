@@ -26,6 +26,7 @@ struct task {
     char *subjects[HAZARD_COUNT];
     hazard_set announced;
     hazard_set refused; /* all hazards of the plan, once one of them has stopped the task */
+    bool has_changed;   /* anything; task_report() sets it */
     int lock;
 };
 

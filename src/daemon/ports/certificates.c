@@ -352,10 +352,34 @@ void certificates_watch(struct certificates *certificates, struct service *servi
     _cleanup_free_ char *revocations = tls_summarize_revocations(certificates->sides, SIDES);
 
     certificates->service = service;
+    certificates->previewed = 0;
     service_set_revocations(service, revocations);
     service_set_signer(service, certificates->signer);
     service_set_alarm(service, ALARM_OLD_CA_TRUSTED, old_authority_alarm(certificates));
     check_expiries(&certificates->timer);
+}
+
+int certificates_preview(struct certificates *certificates, const struct options *options,
+                         const char *file, struct failure *failure) {
+    _cleanup_(certificates_release) struct certificates files = {0};
+    _cleanup_free_ char *loaded = NULL, *stored = NULL, *both = NULL;
+    uint32_t stamp = tls_sides_stamp(options, file);
+
+    /* Any client can ask for this. */
+    if (stamp != 0 && stamp == certificates->previewed)
+        return 0;
+    for (enum tls_side side = 0; side < SIDES; side++) {
+        int r = tls_side_load(options, file, side, NULL, &files.sides[side], failure);
+
+        if (r != 0)
+            return r;
+    }
+    loaded = tls_summarize_revocations(certificates->sides, SIDES);
+    stored = tls_summarize_revocations(files.sides, SIDES);
+    both = tls_revocations_format(loaded, stored);
+    service_set_revocations(certificates->service, both);
+    certificates->previewed = stamp;
+    return 0;
 }
 
 int certificates_renew(struct certificates *certificates, struct failure *failure) {

@@ -115,6 +115,22 @@ static int advance(struct rotator *rotator, const Raftkv__V1__Rotation *message,
     return 0;
 }
 
+static const char *preview(struct rotator *rotator) {
+    const struct rotating *rotating = container_of(rotator, struct rotating, rotator);
+    struct renewal *renewal = rotating->renewal;
+    struct failure ignored;
+
+    if (!renewal->host || !renewal->certificates->signer || rotating->job_runs)
+        return NULL;
+    if (certificates_preview(renewal->certificates, renewal->options, rotating->file, &ignored) ==
+        0)
+        return NULL;
+    /* Repeating a stage that has failed halfway may correct the files. */
+    if (rotation_is_unfinished(&renewal->certificates->rotation))
+        return NULL;
+    return "cannot load its TLS files. Reload that node, and see its journal";
+}
+
 static void describe(struct rotator *rotator, Raftkv__V1__RotateAuthorityResponse *response,
                      struct rotation_issuers *ret_issuers) {
     const struct rotating *rotating = container_of(rotator, struct rotating, rotator);
@@ -168,7 +184,7 @@ static const char *find_obstacle(const struct options *options, const char *file
 void rotating_start(struct rotating *rotating, struct ports *ports, struct renewal *renewal,
                     struct host *host, const char *file) {
     *rotating = (struct rotating){
-        .rotator = {.advance = advance, .describe = describe},
+        .rotator = {.advance = advance, .preview = preview, .describe = describe},
         .ports = ports,
         .renewal = renewal,
         .host = host,

@@ -213,3 +213,22 @@ uint32_t tls_side_stamp(const struct options *options, enum tls_side side) {
     owner_act_as_root(false);
     return stamp;
 }
+
+uint32_t tls_sides_stamp(const struct options *options, const char *file) {
+    ARENA_ON_STACK(paths, 1024);
+    uint32_t stamp = 0;
+
+    for (enum tls_side side = 0; side < SIDES; side++) {
+        struct tls_files files = files_of(options, side);
+        struct failure ignored;
+
+        if (side == SIDE_OUTGOING)
+            continue;
+        (void)find_files(options, file, side == SIDE_NODE, &paths, &files, &ignored);
+        stamp = stamp_file(stamp_file(stamp, files.certificate), files.key);
+        stamp = stamp_file(stamp, files.authority);
+        for (size_t i = 0; i < TLS_CRL_FILES_MAX; i++)
+            stamp = stamp_file(stamp, files.crls[i]);
+    }
+    return stamp;
+}

@@ -24,3 +24,5 @@ int tls_side_load(const struct options *options, const char *file, enum tls_side
 /* With EtcdRules=yes, a number that changes with the side's certificate, key and CRL files. On any
  * thread. */
 uint32_t tls_side_stamp(const struct options *options, enum tls_side side);
+/* Under raftkv's rules, a number that changes with any file that tls_side_load() would read. */
+uint32_t tls_sides_stamp(const struct options *options, const char *file);

@@ -432,6 +432,50 @@ def test_a_revocation_during_a_rotation_lasts_and_must_reach_all_members(network
     wait_until("it is healthy", lambda: first.ok("health")["state"] == "healthy")
 
 
+def test_a_crl_that_was_never_loaded_is_found_before_anything_changes(network):
+    members = first, second = form_cluster(network, 2)
+    shop, old = add_user(network, first, "shop"), authority(first)
+
+    def all_files():
+        return {path: path.is_file() and path.read_bytes() for m in members for path in m.etc.rglob("*")}
+
+    def assert_refused(member, reason, status):
+        before = all_files()
+        message = refusal(member.ctl(*ROTATE), status)
+        assert reason in message and "nothing was changed" in message and all_files() == before
+
+    with first.terminal("certificate", "rotate") as terminal:
+        terminal.wait_for("Continue")
+        second.ok("certificate", "revoke", "user", "shop")
+        before = all_files()
+        os.write(terminal.ours, b"y\n")
+        terminal.wait_for(r"(?s)\[different-crls\].*nothing was changed")
+    assert all_files() == before
+    for member in members:
+        assert_refused(member, "[different-crls]", COMPARE_FAILED)
+    assert "db-2: none but after a reload 1 entry" in first.ctl("health", "--strict").stderr
+    write(first.etc / "authority/ca.crl", "damaged")
+    assert_refused(second, "db-1 cannot load its TLS files", UNSUPPORTED)
+
+    # The same files are enough, even if only some members have loaded them.
+    shutil.copy(second.etc / "authority/ca.crl", first.etc / "authority")
+    restart(second)
+    wait_until("both serve", lambda: first.ctl("put", "key", "value").returncode == 0)
+    first.ok(*ROTATE)
+    assert_replaced(members, old)
+    assert_locked_out(shop, first)
+
+
+def test_a_repeated_rotation_that_stops_does_not_deny_its_changes(network):
+    first, second = form_cluster(network, 2)
+    begin_rotation(first)
+    with first.terminal("certificate", "rotate", "--timeout=3") as terminal:
+        terminal.wait_for("Continue")
+        second.stop(second.name)
+        os.write(terminal.ours, b"y\n")
+        terminal.wait_for(r"(?s)Still waiting for member.*its changes so far remain")
+
+
 def test_a_revoked_member_does_not_get_the_new_key(network):
     first, second = form_cluster(network, 2)
     first.ok("certificate", "revoke", "node", second.name)
