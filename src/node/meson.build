@@ -44,6 +44,7 @@ lib_node = static_library(
     'storage/measure.c',
     'storage/merge.c',
     'storage/quota.c',
+    'storage/saved_commit.c',
     'storage/scrubbing.c',
     'storage/slow_disk.c',
     'storage/snapshot_space.c',

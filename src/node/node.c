@@ -77,6 +77,7 @@ static const struct node_part parts[] = {
     {NULL, history_advance, history_deadline, history_busy, history_deinit},
     {storage_tick, storage_resume_apply, storage_deadline, NULL, storage_deinit},
     {lineage_file_tick, NULL, lineage_file_deadline, lineage_file_busy, lineage_file_deinit},
+    {saved_commit_tick, saved_commit_flush, saved_commit_deadline, saved_commit_busy, NULL},
     {streams_advance, NULL, streams_deadline, streams_busy, streams_deinit},
     {backups_tick, NULL, backups_deadline, backups_busy, backups_deinit},
     {staging_advance, NULL, staging_deadline, staging_busy, staging_deinit},

@@ -81,6 +81,7 @@ static int open_member(struct node *node, const struct node_options *options,
         .first_index = recovery->first_index,
         .entries = recovery->entries,
         .entry_count = recovery->last_index + 1 - recovery->first_index,
+        .committed = recovery->committed,
         .log_only = node->repair->phase == REPAIR_VOTING,
     };
     uint64_t term, vote, applied_term;

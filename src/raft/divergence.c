@@ -30,6 +30,7 @@ static struct term_span span_of_mark(const struct log_mark *mark) {
 
 void divergence_load(struct member *member, const struct member_options *options) {
     struct divergence *divergence = &member->divergence;
+    const struct log_position saved = options->committed;
 
     if (options->mark.index > 0 && options->mark.index < options->first_index)
         lineage_add(&divergence->own, span_of_mark(&options->mark));
@@ -38,6 +39,8 @@ void divergence_load(struct member *member, const struct member_options *options
     if (lineage_decode(options->lineage, &divergence->other) == 0 && !DEFECT(LINEAGE_FORGOTTEN))
         lineage_merge(&divergence->own, &divergence->other);
     divergence->saved_term = entries_term(&member->entries, divergence->own.committed);
+    if (saved.term != 0 && entries_term(&member->entries, saved.index) == saved.term)
+        divergence->own.committed = MAX(divergence->own.committed, saved.index);
 }
 
 void divergence_deinit(struct member *member) {

@@ -9,6 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/cluster/log_position.h"
 #include "base/cluster/entry.h"
 #include "base/cluster/mark.h"
 #include "proto/unpack.h"
@@ -70,6 +71,7 @@ struct member_options {
     const struct log_entry *entries;
     size_t entry_count;
     struct bytes lineage;         /* as last saved; may be empty */
+    struct log_position committed; /* member_last_committed() as last saved; may be zero */
     uint64_t removed_index;       /* of the view in an earlier run; 0: none */
     uint64_t applied_index;       /* of the state */
     uint64_t configuration_index; /* applied in the state; 0: none */

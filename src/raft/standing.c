@@ -130,6 +130,13 @@ void member_update_standing(struct member *member, struct standing *standing) {
     standing->superseded = member->divergence.superseded;
 }
 
+struct log_position member_last_committed(struct member *member) {
+    uint64_t known = divergence_own(member)->committed;
+    uint64_t index = MIN(known, member->durable_index);
+
+    return (struct log_position){entries_term(&member->entries, index), index};
+}
+
 bool member_log_is_before(const struct member *member, struct log_position position) {
     return log_position_is_before(
         (struct log_position){member_last_term(member), member->entries.last_index}, position);

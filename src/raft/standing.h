@@ -4,17 +4,9 @@
  */
 #pragma once
 
+#include "base/cluster/log_position.h"
 #include "raft/lineage.h"
 #include "raft/member.h"
-
-struct log_position {
-    uint64_t term, index;
-};
-
-/* The order in which Raft prefers logs (dissertation, section 3.6.1). */
-static inline bool log_position_is_before(struct log_position a, struct log_position b) {
-    return a.term != b.term ? a.term < b.term : a.index < b.index;
-}
 
 static inline struct log_position standing_last(const struct standing *standing) {
     return (struct log_position){standing->last_term, standing->last_index};
@@ -31,6 +23,8 @@ struct log_relation {
 /* Updates all fields except `refused`. The standing must be zeroed, or from the last call. */
 void member_update_standing(struct member *member, struct standing *standing);
 struct log_relation member_compare_log(struct member *member, const struct standing *other);
+/* The last entry on its disk that it knows to be committed. */
+struct log_position member_last_committed(struct member *member);
 bool member_log_is_before(const struct member *member, struct log_position position);
 /* Whether the log has, or had, entries from this index on that do not merely begin a term. */
 bool member_has_writes_from(struct member *member, uint64_t index);

@@ -85,12 +85,12 @@ static void take_floor(const char *where) {
 }
 
 static void take_synced(const char *where) {
-    uint64_t sequence = 1, again;
-    int r = log_synced_read(where, &sequence);
+    struct log_synced synced = {.sequence = 1}, again;
+    int r = log_synced_read(where, &synced);
 
     check(r == 0 || r == -EBADMSG);
-    check(close(log_synced_open(where, sequence)) == 0);
-    check(log_synced_read(where, &again) == 0 && again == sequence);
+    check(close(log_synced_open(where, synced)) == 0);
+    check(log_synced_read(where, &again) == 0 && memcmp(&again, &synced, sizeof synced) == 0);
 }
 
 static void check_same_request(const struct repair_request *a, const struct repair_request *b) {

@@ -47,7 +47,8 @@ static struct tail find_tail(const char *directory, uint32_t file, const struct 
     uint64_t durable = UINT64_MAX;
     struct log_floor floor;
 
-    if (log_floor_read(directory, &floor) < 0 || log_synced_raise_floor(directory, &floor) < 0)
+    if (log_floor_read(directory, &floor) < 0 ||
+        log_synced_raise_floor(directory, &floor, NULL) < 0)
         floor.sequence = UINT64_MAX;
     for (; (hit = memmem(hit, (size_t)(end - hit), record_magic, sizeof record_magic)); hit++) {
         uint32_t offset = (uint32_t)(hit - content->data) - LIBRARY_RECORD_HEADER_SIZE;

@@ -259,6 +259,7 @@ static void check_outcome(uint64_t limit) {
 /* Without the restore, this is an ordinary repair, which must raise no alarm. */
 static void harm_survivor(struct machine *survivor, uint64_t limit) {
     bool restores = !chance_one_in(5);
+    uint64_t applied;
 
     pass(2 * SECOND); /* the ledger's last pause ends */
     ledger_start();
@@ -267,14 +268,16 @@ static void harm_survivor(struct machine *survivor, uint64_t limit) {
     pass(chance_between(SECOND, 5 * SECOND));
     if (serving_obstacle(survivor))
         return;
-    compaction_start(survivor->node);
-    pass(SECOND);
+    if (chance_one_in(2))
+        compaction_start(survivor->node);
+    applied = survivor->node->member->applied_index;
+    pass(2 * SECOND); /* the commit index is synced about once a second */
     if (serving_obstacle(survivor))
         return;
     for (unsigned i = 1; i <= machine_count && restores; i++)
         if (&machines[i] != survivor && lists(survivor, &machines[i]))
             restore(&machines[i], false);
-    survivors_harm(survivor);
+    survivors_harm(survivor, applied);
     pass(OFF_MAX);
     check_outcome(limit);
     must(restores || !serving_has_alarm(survivor, ALARM_WRITES_LOST), "%s raises a false alarm",

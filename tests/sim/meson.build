@@ -212,6 +212,8 @@ foreach defect, how : {
   'reverted-follower-stuck': ['600', '--images'],
   # A leader grants a repair without comparing the damaged files with its log. Symptom: a member gives up a write without the alarm.
   'writes-lost-silently': ['400', '--images'],
+  # After a crash, a member knows only its flushed writes to be committed. Symptom: it is outvoted, or gives up a write without the alarm.
+  'commit-not-saved': ['400', '--images'],
   # Metrics wait for the log and state lanes without a limit. Symptom: a scrape is not answered in time.
   'scrape-waits-for-disk': ['30', '--faults=slow'],
   # A leader keeps leading with a slow or hanging disk. Symptom: writes do not resume in time.

@@ -8,7 +8,7 @@
 #include "store/fs/sync.h"
 #include "store/scrub/inventory.h"
 
-enum harm { HARM_STATE, HARM_LOG, HARM_IDENTITY, HARM_READS, HARM_COUNT };
+enum harm { HARM_NONE, HARM_FILES, HARM_STATE, HARM_LOG, HARM_IDENTITY, HARM_READS, HARM_COUNT };
 
 static struct {
     struct machine *machine;
@@ -47,21 +47,25 @@ static void remove_sorted_files(struct machine *machine, const struct inventory 
     check(store_sync_directory(inventory->state_path) == 0);
 }
 
-void survivors_harm(struct machine *machine) {
+void survivors_harm(struct machine *machine, uint64_t applied) {
     _cleanup_(directory_deinit) struct directory directory = directory_at(machine->directory);
     _cleanup_(inventory_deinit) struct inventory inventory = {.directory = &directory};
     enum harm harm = chance_below(HARM_COUNT);
 
-    /* The state is durable up to the log's mark. */
-    ledger_entrust(machine, machine->node->storage->compaction.stats.index, harm == HARM_STATE);
-    machine_crash(machine, "its disk fails");
-    if (harm == HARM_STATE) {
+    /* Without the log, only the state is left. That is durable up to the log's mark. */
+    ledger_entrust(machine,
+                   harm == HARM_LOG ? machine->node->storage->compaction.stats.index : applied,
+                   harm == HARM_NONE || harm == HARM_FILES || harm == HARM_STATE);
+    machine_crash(machine, "its power or its disk fails");
+    if (harm == HARM_FILES) {
         inventory_load(&inventory);
         remove_sorted_files(machine, &inventory);
     } else if (harm == HARM_READS) {
         begin_outage(machine);
-    } else {
-        damage_remove(machine, harm == HARM_LOG ? "log" : "identity");
+    } else if (harm != HARM_NONE) {
+        damage_remove(machine, harm == HARM_LOG        ? "log"
+                               : harm == HARM_IDENTITY ? "identity"
+                                                       : "state");
     }
     machine_start(machine);
 }

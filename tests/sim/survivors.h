@@ -5,5 +5,6 @@
 
 /* A voter of a cluster that can repair it, or NULL. */
 struct machine *survivors_choose(void);
-/* Crashes it, harms its files, and starts it again. The manifest of its state stays intact. */
-void survivors_harm(struct machine *machine);
+/* Crashes it, may harm its files, and starts it again. It must defend the writes up to `applied`.
+ */
+void survivors_harm(struct machine *machine, uint64_t applied);

@@ -10,6 +10,7 @@
 #include "raft/standing.h"
 #include "store/fs/sync.h"
 #include "store/log/log_salvage.h"
+#include "store/log/log_synced.h"
 #include "store/scrub/inventory.h"
 
 enum { TAIL_ENTRIES = 32 }; /* any entry before them counts as a write */
@@ -18,7 +19,7 @@ static bool may_pass(int error) {
     return error == -EIO || store_error_passes(error);
 }
 
-static void add_applied(struct lineage *lineage, uint64_t term, uint64_t index) {
+static void add_committed(struct lineage *lineage, uint64_t term, uint64_t index) {
     const struct term_span last =
         lineage->count > 0 ? lineage->spans[lineage->count - 1] : (struct term_span){0};
 
@@ -28,19 +29,22 @@ static void add_applied(struct lineage *lineage, uint64_t term, uint64_t index) 
     lineage->committed = index;
 }
 
-/* From the file `lineage` and the state's manifest. Returns false after a read error. */
+/* From `lineage`, the state's manifest and `log/synced`. Returns false after a read error. */
 static bool read_committed(const struct directory *directory, uint64_t member_id,
                            struct lineage *ret) {
     _cleanup_(inventory_deinit) struct inventory inventory = {.directory = directory};
     _cleanup_(buffer_deinit) struct buffer saved = BUFFER_NULL;
+    struct log_position last;
     bool has_error =
         may_pass(lineage_file_read(directory->path, directory->cluster_id, member_id, &saved));
 
     (void)lineage_decode(buffer_bytes(&saved), ret);
     inventory_load(&inventory);
     if (inventory.layout)
-        add_applied(ret, inventory.layout->header.applied_term,
-                    inventory.layout->header.applied_index);
+        add_committed(ret, inventory.layout->header.applied_term,
+                      inventory.layout->header.applied_index);
+    has_error |= may_pass(log_synced_read_committed(directory->log_path, member_id, &last));
+    add_committed(ret, last.term, last.index);
     for (size_t i = 0; i < inventory.count && !inventory.layout; i++)
         has_error |= may_pass(inventory.items[i].error);
     return !has_error;
@@ -64,7 +68,7 @@ static uint64_t read_log(const struct directory *directory, uint64_t member_id,
         return 0;
     first = log->first_index;
     if (log->mark.index < first)
-        add_applied(ret, log->mark.term, log->mark.index);
+        add_committed(ret, log->mark.term, log->mark.index);
     for (uint64_t i = first; i <= log->last_index; i++)
         lineage_add_entry(ret, i, &log->entries[i - first]);
     lineage_merge(ret, committed);

@@ -32,6 +32,7 @@ static int write_log(struct node *node) {
             result = log_store_append(node->log, write->first_index, write->entries, write->count);
         storage->write_put = result == 0 || result == -ENOSPC;
     }
+    log_store_set_committed(node->log, storage->write_committed);
     if (storage->write_put && !DEFECT(ACKNOWLEDGE_BEFORE_FLUSH))
         result = log_store_flush(node->log);
     return result;
@@ -78,6 +79,7 @@ void storage_persist(void *data, const struct member_write *write) {
     struct storage *storage = node->storage;
 
     storage->write = *write;
+    storage->write_committed = saved_commit_take(node);
     storage->write_look.wanted = space_wants_look(node);
     storage->write_put = storage->write_overtaken = false;
     node->host->submit(node->host, LANE_LOG, &storage->persist_job);

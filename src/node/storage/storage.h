@@ -147,11 +147,22 @@ struct lineage_file {
     uint64_t retry_at;
 };
 
+struct saved_commit {
+    struct log_position taken; /* the last that was given to the log lane */
+    uint64_t due_at;           /* 0: there is no later one */
+    bool in_flight;
+
+    struct job job;
+    struct log_position saving;
+    int result;
+};
+
 struct storage {
     struct node *node;
     struct job persist_job, apply_job;
 
     struct member_write write;
+    struct log_position write_committed;
     int write_result;
     struct space_look write_look;
     uint64_t write_microseconds;
@@ -183,6 +194,7 @@ struct storage {
     struct compaction compaction;
     struct install install;
     struct lineage_file lineage;
+    struct saved_commit saved_commit;
     struct space space;
     struct data_quota quota;
     struct slow_disk slow_disk;
@@ -249,6 +261,14 @@ void lineage_file_tick(struct node *node);
 uint64_t lineage_file_deadline(const struct node *node);
 bool lineage_file_busy(const struct node *node);
 void lineage_file_deinit(struct node *node);
+
+/* saved_commit.c */
+/* For a write to the log, which must pass the result to log_store_set_committed(). */
+struct log_position saved_commit_take(struct node *node);
+void saved_commit_tick(struct node *node);
+void saved_commit_flush(struct node *node);
+uint64_t saved_commit_deadline(const struct node *node);
+bool saved_commit_busy(const struct node *node);
 
 /* install.c */
 /* Takes over the complete stage that the stream `number` has brought. */

@@ -243,10 +243,14 @@ int log_put_mark(struct log_store *log, enum record_kind kind, const struct log_
     return end_record(log, kind, position, first);
 }
 
+static struct log_synced synced_of(const struct log_store *log) {
+    return (struct log_synced){log->durable_sequence, log->committed};
+}
+
 /* The file must be durable before a floor requires it. */
 static int open_synced_file(struct log_store *log) {
     if (log->synced_file.fd < 0)
-        log->synced_file.fd = log_synced_open(log->directory, log->durable_sequence);
+        log->synced_file.fd = log_synced_open(log->directory, synced_of(log));
     if (log->synced_file.fd < 0)
         return log->synced_file.fd;
     return log->synced_file.is_required ? 0 : store_sync_directory(log->directory);
@@ -308,19 +312,38 @@ struct position log_store_durable_end(const struct log_store *log) {
     return (struct position){(uint32_t)(end >> 32), (uint32_t)end};
 }
 
+static int write_synced_file(struct log_store *log) {
+    int r = DEFECT(END_NOT_RECORDED) ? 0 : log_synced_write(log->synced_file.fd, synced_of(log));
+
+    if (r == 0)
+        log->synced_file.dirty = true;
+    return r;
+}
+
 /* Records outside the log how far it is durable. Only then may a flush be reported. */
 static int record_end(struct log_store *log) {
     /* A start on a full disk may have failed to write the floor. */
     bool is_ready = log->synced_file.fd >= 0 && log->synced_file.is_required;
-    int r = 0;
+    int r;
 
-    if (log->put_file > log->floor_file || !is_ready)
-        return log_write_floor(log, MAX(log->put_file, log->floor_file), log->first_file);
-    if (!DEFECT(END_NOT_RECORDED))
-        r = log_synced_write(log->synced_file.fd, log->durable_sequence);
-    if (r == 0)
-        log->synced_file.dirty = true;
-    return r;
+    if (log->put_file <= log->floor_file && is_ready)
+        return write_synced_file(log);
+    r = log_write_floor(log, MAX(log->put_file, log->floor_file), log->first_file);
+    if (r < 0)
+        return r;
+    r = write_synced_file(log); /* only for the commit index */
+    return r == -ENOSPC ? 0 : r;
+}
+
+void log_store_set_committed(struct log_store *log, struct log_position committed) {
+    if (log_position_is_before(log->committed, committed) && !DEFECT(COMMIT_NOT_SAVED))
+        log->committed = committed;
+}
+
+int log_store_save_committed(struct log_store *log) {
+    if (log->failed || log->synced_file.fd < 0)
+        return log->failed;
+    return log_keep_failure(log, write_synced_file(log));
 }
 
 void log_store_persist_end(struct log_store *log) {

@@ -16,6 +16,7 @@
 #include <stdint.h>
 
 #include "base/cluster/entry.h"
+#include "base/cluster/log_position.h"
 #include "base/cluster/mark.h"
 #include "base/error.h"
 
@@ -33,6 +34,7 @@ struct log_recovery {
     /* count = last_index - first_index + 1 entries. Commands have no data; the rest is owned here.
      */
     struct log_entry *entries;
+    struct log_position committed; /* see log_store_set_committed(); zero: unknown */
     /* Where a torn tail was cut: 0/0 when the log ended cleanly. */
     uint32_t cut_file, cut_offset;
     char cut_message[256]; /* for the journal; empty when nothing was cut */
@@ -131,6 +133,10 @@ int log_store_remove_dropped(const struct log_store *log);
  * failed fsync does not return (see store_set_sync_failed).
  */
 int log_store_flush(struct log_store *log);
+/* Names a durable entry that is committed. The next flush records it outside the log. */
+void log_store_set_committed(struct log_store *log, struct log_position committed);
+/* Records it now, without a sync. Errors are those of a flush. */
+int log_store_save_committed(struct log_store *log);
 /* On any thread. After this, a start notices the loss of earlier flushes even if the power fails.
  */
 void log_store_persist_end(struct log_store *log);

@@ -72,6 +72,7 @@ struct log_store {
         bool is_required;   /* by the floor on disk */
         _Atomic bool dirty; /* written since its last sync */
     } synced_file;
+    struct log_position committed; /* for that file */
     struct log_pending *pending;
     struct log_pending **pending_end;
     struct log_content content;

@@ -80,7 +80,7 @@ static int judge_floor(struct log_store *log, struct opening *opening, int r,
         return log_damaged(failure, log->directory, opening->floor.file, "contains only zeros");
     if (opening->floor.first < files->first)
         return log_damaged(failure, log->directory, opening->floor.first, "is missing");
-    r = log_synced_raise_floor(log->directory, &opening->floor);
+    r = log_synced_raise_floor(log->directory, &opening->floor, &log->committed);
     return r < 0 ? unreadable(log, LOG_SYNCED_NAME, r, failure) : 0;
 }
 
@@ -390,6 +390,7 @@ static void fill_recovery(struct log_store *log, struct opening *opening,
     recovery->term = content->term;
     recovery->vote = content->vote;
     recovery->mark = log_mark_copy(&content->mark);
+    recovery->committed = log->committed;
     recovery->first_index = content->index.first_index;
     recovery->last_index = content->index.last_index;
     recovery->entries = TAKE(opening->scan.entries);

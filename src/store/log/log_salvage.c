@@ -135,7 +135,7 @@ struct log_salvage log_salvage_read(const char *directory, uint64_t member_id, u
     for (uint32_t file = first; file != 0 && file <= last; file++)
         read_file(&reading, directory, file);
     reading.found.has_end = log_floor_read(directory, &bounds) == 0 &&
-                            log_synced_raise_floor(directory, &bounds) == 0 &&
+                            log_synced_raise_floor(directory, &bounds, NULL) == 0 &&
                             !reading.has_debris && reading.file >= bounds.file &&
                             reading.sequence >= bounds.sequence;
     return reading.found;

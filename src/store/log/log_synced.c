@@ -16,13 +16,27 @@ enum { COPIES = 2 };
 struct copy {
     uint64_t sequence;
     uint32_t checksum;
-    uint8_t zeros[244];
+    uint32_t committed_checksum; /* releases before 0.6.0 write zeros from here on */
+    struct log_position committed;
+    uint8_t zeros[224];
 };
 
 _Static_assert(COPIES * sizeof(struct copy) == 512, "the file is one sector");
 
 static uint32_t checksum_of(const struct copy *copy) {
     return htole32(crc32c(0, &copy->sequence, sizeof copy->sequence));
+}
+
+static uint32_t committed_checksum_of(const struct copy *copy) {
+    return htole32(crc32c(0, &copy->committed, sizeof copy->committed));
+}
+
+static struct log_position find_committed(const struct copy copies[static COPIES]) {
+    for (const struct copy *copy = copies; copy < copies + COPIES; copy++)
+        if (copy->committed_checksum == committed_checksum_of(copy))
+            return (struct log_position){le64toh(copy->committed.term),
+                                         le64toh(copy->committed.index)};
+    return (struct log_position){0};
 }
 
 static int open_file(const char *directory, int flags) {
@@ -32,20 +46,24 @@ static int open_file(const char *directory, int flags) {
     return fd < 0 ? -errno : fd;
 }
 
-int log_synced_write(int fd, uint64_t sequence) {
-    struct copy copies[COPIES] = {{.sequence = htole64(sequence)}};
+int log_synced_write(int fd, struct log_synced synced) {
+    struct copy copies[COPIES] = {{
+        .sequence = htole64(synced.sequence),
+        .committed = {htole64(synced.committed.term), htole64(synced.committed.index)},
+    }};
 
     copies[0].checksum = checksum_of(&copies[0]);
+    copies[0].committed_checksum = committed_checksum_of(&copies[0]);
     copies[1] = copies[0];
     return store_write_at(fd, copies, sizeof copies, 0);
 }
 
-int log_synced_open(const char *directory, uint64_t sequence) {
+int log_synced_open(const char *directory, struct log_synced synced) {
     int r, fd = open_file(directory, O_WRONLY | O_CREAT);
 
     if (fd < 0)
         return fd;
-    r = log_synced_write(fd, sequence);
+    r = log_synced_write(fd, synced);
     if (r < 0) {
         close(fd);
         return r;
@@ -54,7 +72,7 @@ int log_synced_open(const char *directory, uint64_t sequence) {
     return fd;
 }
 
-int log_synced_read(const char *directory, uint64_t *ret_sequence) {
+int log_synced_read(const char *directory, struct log_synced *ret) {
     _cleanup_close_ int fd = open_file(directory, O_RDONLY);
     struct copy copies[COPIES] = {0};
     ssize_t n = fd < 0 ? fd : store_read_at(fd, copies, sizeof copies, 0);
@@ -63,16 +81,30 @@ int log_synced_read(const char *directory, uint64_t *ret_sequence) {
         return (int)n;
     for (size_t i = 0; i < COPIES; i++)
         if (copies[i].checksum == checksum_of(&copies[i])) {
-            *ret_sequence = le64toh(copies[i].sequence);
+            *ret = (struct log_synced){le64toh(copies[i].sequence), find_committed(copies)};
             return 0;
         }
     return -EBADMSG;
 }
 
-int log_synced_raise_floor(const char *directory, struct log_floor *floor) {
-    uint64_t sequence = 0;
-    int r = floor->has_synced ? log_synced_read(directory, &sequence) : 0;
+int log_synced_read_committed(const char *directory, uint64_t member_id, struct log_position *ret) {
+    struct log_synced synced = {0};
+    struct log_floor floor;
+    int r = 0;
 
-    floor->sequence = MAX(floor->sequence, sequence);
+    if (member_id == 0 || log_floor_read(directory, &floor) < 0 || floor.member_id == member_id)
+        r = log_synced_read(directory, &synced);
+    *ret = synced.committed;
+    return r;
+}
+
+int log_synced_raise_floor(const char *directory, struct log_floor *floor,
+                           struct log_position *ret_committed) {
+    struct log_synced synced = {0};
+    int r = floor->has_synced ? log_synced_read(directory, &synced) : 0;
+
+    floor->sequence = MAX(floor->sequence, synced.sequence);
+    if (ret_committed)
+        *ret_committed = synced.committed;
     return r;
 }

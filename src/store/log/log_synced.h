@@ -1,24 +1,35 @@
 /*
  * log_synced: the file that names the last synced record, so that a start can tell a damaged end of
- * the log from a torn write. It is overwritten after each flush that writes no floor, and synced
- * later. So the higher of the two is exact after the process was killed, and may be behind after a
- * power failure, but never ahead.
+ * the log from a torn write. It is overwritten after each flush, and synced later. So with the
+ * floor it is exact after the process was killed, and may be behind after a power failure, but
+ * never ahead.
  *
  * Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage" (FAST 2018), call this a
- * persist record. All functions return a negative errno on failure.
+ * persist record. The file also names the last entry that is known to be committed
+ * (docs/internals/rollbacks.md#the-saved-commit-index). All functions return a negative errno on
+ * failure.
  */
 #pragma once
 
+#include "base/cluster/log_position.h"
 #include "store/log/log_files.h"
 
 #define LOG_SYNCED_NAME "synced"
 
+struct log_synced {
+    uint64_t sequence;
+    struct log_position committed; /* zero: unknown */
+};
+
 /* Creates or overwrites the file, syncs it, and returns its descriptor. */
-int log_synced_open(const char *directory, uint64_t sequence);
+int log_synced_open(const char *directory, struct log_synced synced);
 /* Does not sync. */
-int log_synced_write(int fd, uint64_t sequence);
+int log_synced_write(int fd, struct log_synced synced);
 /* -EBADMSG: the file is damaged. */
-int log_synced_read(const char *directory, uint64_t *ret_sequence);
+int log_synced_read(const char *directory, struct log_synced *ret);
+/* *ret is zero after an error, or if the log is another member's. An id of 0 matches any. */
+int log_synced_read_committed(const char *directory, uint64_t member_id, struct log_position *ret);
 /* Raises the floor's sequence to that in the file, unless the floor is from a release without it.
- */
-int log_synced_raise_floor(const char *directory, struct log_floor *floor);
+ * ret_committed may be NULL. */
+int log_synced_raise_floor(const char *directory, struct log_floor *floor,
+                           struct log_position *ret_committed);

@@ -36,7 +36,7 @@ static int read_metadata(const struct inventory *inventory, const struct item *i
     if (strcmp(item->name, "lock") == 0)
         return check_exists(path, &(struct stat){0});
     if (strcmp(item->name, "log/" LOG_SYNCED_NAME) == 0)
-        return log_synced_read(inventory->directory->log_path, &(uint64_t){0});
+        return log_synced_read(inventory->directory->log_path, &(struct log_synced){0});
     if (!slash || strcmp(slash + 1, MANIFEST_NAME) != 0)
         return store_read_file(inventory->directory->path, item->name, &text);
     r = manifest_read(inventory->state_path, &layout);

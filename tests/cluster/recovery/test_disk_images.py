@@ -244,21 +244,6 @@ def test_a_repair_of_damage_keeps_lost_writes_too(make_cluster, damage):
     assert not (newer.data / "damaged").exists()
 
 
-@needs_preload
-def test_files_that_cannot_be_read_are_not_replaced(make_cluster):
-    cluster = make_cluster()
-    older, newer = restore_with_one_later_image(cluster)
-    start(*older)
-    write(cluster, b"restored")
-    switch = cluster.directory / "outage"
-    switch.touch()
-    newer.launch(LD_PRELOAD=FAILING_DISK, UNREADABLE_LOG=switch, UNREADABLE_MANIFEST=switch)
-    says(newer, "Waiting until the files can be read")
-    switch.unlink()
-    bring_lost_writes_back(cluster, newer)
-    assert_all_have(cluster, b"lost")
-
-
 def test_a_voter_with_a_damaged_state_is_not_outvoted(make_cluster):
     cluster = make_cluster()
     older, newer = restore_with_one_later_image(cluster)
@@ -268,6 +253,83 @@ def test_a_voter_with_a_damaged_state_is_not_outvoted(make_cluster):
     says(newer, FINISHED)
     assert_all_have(cluster, b"lost")
     assert "writes-lost" not in alarms(newer)
+
+
+def crash_after_one_write(cluster):
+    """Only the last member has that write afterwards, in the images' term, and only in its log."""
+    *older, newer = cluster.nodes
+    write(cluster, b"first")
+    for node in older:
+        take_image_while_running(node)
+    write(cluster, b"lost")
+    index, synced = newer.status().commit_index, newer.data / "log/synced"
+    wait_until("the index is saved", lambda: int.from_bytes(synced.read_bytes()[24:32], "little") >= index)
+    restore(cluster, older)
+    return older, newer
+
+
+def lose_nothing(node):
+    pass
+
+
+def lose_manifest(node):
+    [manifest] = node.data.glob("state/*/manifest")
+    manifest.write_text("junk")
+
+
+@pytest.mark.parametrize("damage", [lose_nothing, lose_manifest, lose_identity])
+def test_a_crashed_member_keeps_its_last_write(make_cluster, damage):
+    cluster = make_cluster()
+    older, newer = crash_after_one_write(cluster)
+    start(*older)
+    write(cluster, b"restored")
+    damage(newer)
+    newer.launch()
+    bring_lost_writes_back(cluster, newer)
+    assert_all_have(cluster, b"lost")
+
+
+@pytest.mark.parametrize("damage", [lose_nothing, lose_manifest])
+def test_a_crashed_voter_is_not_outvoted(make_cluster, damage):
+    cluster = make_cluster()
+    older, newer = crash_after_one_write(cluster)
+    damage(newer)
+    start(newer)
+    start(*older)
+    assert_all_have(cluster, b"lost")
+
+
+def return_with_read_errors(cluster, *kinds):
+    older, newer = crash_after_one_write(cluster)
+    start(*older)
+    write(cluster, b"restored")
+    switch = cluster.directory / "outage"
+    switch.touch()
+    newer.launch(LD_PRELOAD=FAILING_DISK, **{f"UNREADABLE_{kind}": switch for kind in kinds})
+    says(newer, "Waiting until the files can be read")
+    return newer, switch
+
+
+@needs_preload
+def test_files_that_cannot_be_read_are_not_replaced(make_cluster):
+    cluster = make_cluster()
+    newer, switch = return_with_read_errors(cluster, "LOG")
+    switch.unlink()
+    bring_lost_writes_back(cluster, newer)
+    assert_all_have(cluster, b"lost")
+
+
+@needs_preload
+def test_if_they_stay_unreadable_the_advice_works(make_cluster):
+    cluster = make_cluster()
+    newer, _ = return_with_read_errors(cluster, "LOG", "MANIFEST")
+    assert "remove this member, and add it again with an empty data directory" in newer.said()
+    cluster.change("remove_server", name=newer.name)
+    newer.stop()
+    newer.wipe()
+    newer.start()
+    cluster.add(newer)
+    assert_all_have(cluster, b"restored")
 
 
 def test_a_demoted_member_whose_writes_were_given_up_does_not_stop_the_others(make_cluster):

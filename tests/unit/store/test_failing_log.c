@@ -451,7 +451,7 @@ static int watch_synced_file(const struct system_call *call) {
 /* With copy-on-write, even an overwrite needs space. */
 static void a_flush_succeeds_once_its_end_is_recorded_and_syncs_once(void **state) {
     struct test_log *test = *state;
-    uint64_t sequence;
+    struct log_synced synced;
 
     test_log_open(test);
     test_write(test, 1, 1, 1, 100);
@@ -461,8 +461,8 @@ static void a_flush_succeeds_once_its_end_is_recorded_and_syncs_once(void **stat
     assert_int_equal(log_store_flush(test->log), -ENOSPC);
     synced_file_error = 0;
     assert_int_equal(log_store_flush(test->log), 0);
-    assert_int_equal(log_synced_read(test->directory, &sequence), 0);
-    assert_int_equal(sequence, 2);
+    assert_int_equal(log_synced_read(test->directory, &synced), 0);
+    assert_int_equal(synced.sequence, 2);
     assert_int_equal(syncs, 1);
     log_store_persist_end(test->log);
     log_store_persist_end(test->log);

@@ -222,11 +222,11 @@ static void a_flipped_byte_in_the_last_flush_after_a_stop_is_refused(void **stat
 
 /* Closes the log, but leaves its small files as they are when the process is killed. */
 static void kill_process(struct test_log *test) {
-    uint64_t sequence;
+    struct log_synced synced;
 
-    assert_int_equal(log_synced_read(test->directory, &sequence), 0);
+    assert_int_equal(log_synced_read(test->directory, &synced), 0);
     crash(test);
-    assert_int_equal(close(log_synced_open(test->directory, sequence)), 0);
+    assert_int_equal(close(log_synced_open(test->directory, synced)), 0);
 }
 
 static void damage_to_the_last_flush_after_a_kill_is_refused(void **state) {
@@ -257,17 +257,46 @@ static void a_lost_vote_is_refused(void **state) {
 }
 
 static void one_copy_of_the_synced_sequence_is_enough(void **state) {
+    const struct log_synced written = {99, {3, 70}};
     struct test_log *test = *state;
-    uint64_t sequence;
+    struct log_synced found;
 
     for (off_t offset = 0; offset < 512; offset += 4) {
-        int fd = log_synced_open(test->directory, 99);
+        int fd = log_synced_open(test->directory, written);
 
         assert_int_equal(pwrite(fd, "torn", 4, offset), 4);
         close(fd);
-        assert_int_equal(log_synced_read(test->directory, &sequence), 0);
-        assert_int_equal(sequence, 99);
+        assert_int_equal(log_synced_read(test->directory, &found), 0);
+        assert_memory_equal(&found, &written, sizeof written);
     }
+}
+
+static uint64_t committed_after_kill(struct test_log *test) {
+    kill_process(test);
+    test_log_open(test);
+    return test->recovery.committed.index;
+}
+
+static void the_commit_index_survives_kills_and_never_falls(void **state) {
+    struct test_log *test = *state;
+    uint64_t id = test->options.member_id;
+    struct log_position found;
+
+    test_log_open(test);
+    test_write(test, 1, 1, 1, 100);
+    assert_int_equal(committed_after_kill(test), 0);
+    log_store_set_committed(test->log, (struct log_position){1, 1});
+    test_write(test, 2, 1, 1, 100);
+    assert_int_equal(committed_after_kill(test), 1);
+    log_store_set_committed(test->log, (struct log_position){1, 2});
+    log_store_set_committed(test->log, (struct log_position){0});
+    assert_int_equal(log_store_save_committed(test->log), 0);
+    assert_int_equal(committed_after_kill(test), 2);
+    assert_int_equal(committed_after_kill(test), 2);
+    assert_int_equal(log_synced_read_committed(test->directory, id, &found), 0);
+    assert_int_equal(found.index, 2);
+    assert_int_equal(log_synced_read_committed(test->directory, id + 1, &found), 0);
+    assert_int_equal(found.index, 0);
 }
 
 static void a_missing_or_damaged_synced_file_is_refused(void **state) {
@@ -294,7 +323,7 @@ static void the_synced_file_is_ignored_after_an_earlier_release(void **state) {
     expect_clean(test, FLUSHED + TAIL);
     test_log_close(test);
     rewind_floor(test, floor);
-    assert_int_equal(close(log_synced_open(test->directory, 9999)), 0);
+    assert_int_equal(close(log_synced_open(test->directory, (struct log_synced){9999, {0}})), 0);
     expect_clean(test, FLUSHED + TAIL);
     kill_process(test);
     expect_clean(test, FLUSHED + TAIL);
@@ -722,6 +751,7 @@ int main(void) {
         TEST(damage_to_the_last_flush_after_a_kill_is_refused),
         TEST(a_lost_vote_is_refused),
         TEST(one_copy_of_the_synced_sequence_is_enough),
+        TEST(the_commit_index_survives_kills_and_never_falls),
         TEST(a_missing_or_damaged_synced_file_is_refused),
         TEST(the_synced_file_is_ignored_after_an_earlier_release),
         TEST(no_damage_anywhere_loses_anything_silently),
