@@ -155,15 +155,30 @@ static void close_rest(struct daemon *daemon) {
     certificates_close(&daemon->certificates);
     uv_close((uv_handle_t *)&daemon->prepare, NULL);
     uv_close((uv_handle_t *)&daemon->check, NULL);
+    uv_close((uv_handle_t *)&daemon->hang_up, NULL);
+    signal(SIGHUP, SIG_IGN);
+    uv_unref((uv_handle_t *)&daemon->terminate);
+    uv_unref((uv_handle_t *)&daemon->interrupt);
+}
+
+static void set_stop_signals(sighandler_t action) {
+    signal(SIGTERM, action);
+    signal(SIGINT, action);
+}
+
+/* libuv drops the signals that it has caught but not delivered, such as one during node_close(). */
+static void close_stop_signals(struct daemon *daemon) {
+    if (daemon->reopens) {
+        set_stop_signals(SIG_DFL);
+        uv_ref((uv_handle_t *)&daemon->terminate);
+        uv_run(&daemon->loop, UV_RUN_NOWAIT);
+    }
     uv_close((uv_handle_t *)&daemon->terminate, NULL);
     uv_close((uv_handle_t *)&daemon->interrupt, NULL);
-    uv_close((uv_handle_t *)&daemon->hang_up, NULL);
     /* Without handles their usual effect is back, which would hide the exit status. */
-    signal(SIGHUP, SIG_IGN);
-    if (daemon->reopens)
-        return;
-    signal(SIGTERM, SIG_IGN);
-    signal(SIGINT, SIG_IGN);
+    if (!daemon->reopens)
+        set_stop_signals(SIG_IGN);
+    check(uv_run(&daemon->loop, UV_RUN_DEFAULT) == 0);
 }
 
 static void advance(struct daemon *daemon) {
@@ -583,6 +598,7 @@ int daemon_run(const struct daemon_start *how) {
         init_handles(&daemon);
         start(&daemon);
         check(uv_run(&daemon.loop, UV_RUN_DEFAULT) == 0);
+        close_stop_signals(&daemon);
         check(uv_loop_close(&daemon.loop) == 0);
     } while (daemon.reopens);
     if (daemon.status == EXIT_SUCCESS)

@@ -296,6 +296,8 @@ def test_a_crashed_voter_is_not_outvoted(make_cluster, damage):
     damage(newer)
     start(newer)
     start(*older)
+    if damage is lose_manifest:
+        says(newer, FINISHED)
     assert_all_have(cluster, b"lost")
 
 

@@ -11,7 +11,7 @@ from lib.client import Refused
 from lib.damage import FINISHED, FRAGILE, PAGE, damage_unnoticed, flip, largest, lose_keys, lose_log
 from lib.damage import wait_until_flushed
 from lib.documented import raftkvd
-from lib.faults import damaged_member_behind_proxy
+from lib.faults import damaged_member_behind_proxy, needs_preload, restart_with_fault
 from lib.releases import FROM_0_3, build_release
 from lib.scraping import ctl, metrics_of, numbers
 from lib.secured import says
@@ -570,3 +570,15 @@ def test_the_only_member_does_not_start(make_cluster, setting):
     lose_keys(node)
     status, said = node.fails_to_start()
     assert status == 1 and "--salvage" in said
+
+
+@needs_preload
+def test_a_member_can_be_stopped_while_it_closes_its_files_for_a_repair(make_cluster):
+    cluster = fill(make_cluster())
+    node = cluster.followers()[-1]
+    restart_with_fault(cluster, node, "STOP_AT_FLOOR").touch()
+    lose_keys(node)
+    node.wait_for_clean_exit()
+    assert "again for the repair" in node.said()
+    node.start()
+    wait_until_repaired(node)

@@ -8,7 +8,7 @@
  * stand-in's.
  *
  * With FAILING_DISK_KILLS="N PATH", the process is killed before its Nth sync or rmdir() below
- * PATH.
+ * PATH. With STOP_AT_FLOOR, it gets one SIGTERM while it syncs log/floor.
  */
 #undef _FILE_OFFSET_BITS
 
@@ -50,11 +50,14 @@ static bool is_affected(const char *path, const char *variable, const char *fold
 
 static int sync_or_fail(const char *name, int fd) {
     int (*next)(int fd) = (int (*)(int))dlsym(RTLD_NEXT, name);
+    static int floors;
     char link[64], path[512] = "";
 
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
     if (readlink(link, path, sizeof path - 1) > 0)
         count_step(path);
+    if (is_affected(path, "STOP_AT_FLOOR", "/log/floor") && ++floors == 1)
+        raise(SIGTERM);
     while (is_affected(path, "HANGING_DISK", "/log/") ||
            is_affected(path, "HANGING_STATE", "/state"))
         usleep(10000);
