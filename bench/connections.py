@@ -5,7 +5,8 @@ from argparse import Namespace
 from contextlib import ExitStack
 
 import go_bench
-from measuring import cell, median, print_head, print_row, record
+from contenders import Columns, Contender, of_kinds
+from measuring import median, print_head, print_row, record
 from objects import profiled
 from sides import BenchSide, EtcdWithTls, RaftkvWithTls, Result, Side
 
@@ -51,11 +52,11 @@ def measure(side: Side) -> Result:
     return result | {"cpu_seconds": side.wait_until_idle() - before}
 
 
-def compare(row: str, names: list[str], options: Namespace) -> None:
+def compare(row: str, chosen: list[Contender], options: Namespace) -> None:
     title, kinds = ALL[row]
     without_keys = Namespace(**vars(options) | {"keys": 0})
     with ExitStack() as running:
-        sides = [running.enter_context(kinds[name](name, without_keys)) for name in names]
+        sides = [running.enter_context(contender.side(without_keys, kinds)) for contender in chosen]
         for side in sides:
             side.wait_until_idle()
         with profiled(sides[-1], row):
@@ -64,17 +65,16 @@ def compare(row: str, names: list[str], options: Namespace) -> None:
         median(list(results), lambda result: 1000 * result["cpu_seconds"] / result["items"])
         for results in zip(*turns)
     ]
-    record(options, row=title, figures=dict(zip(names, times)))
-    print_row(title, *map(cell, [*times, *(time / times[0] for time in times[1:])]))
+    figures = dict(zip((side.title for side in sides), times))
+    record(options, row=title, figures=figures)
+    print_row(title, *Columns(chosen).cells(title, figures))
 
 
 def run(options: Namespace) -> None:
     rows = [row for row in ALL if row in options.operations]
-    names = [name for name in options.sides if name in ("etcd", "raftkv")]
-    if not rows or not names:
+    chosen = of_kinds(options, ("etcd", "raftkv"))
+    if not rows or not chosen:
         return
-    first, *others = names
-    ratios = [f"{name} : {first}" for name in others]
-    print_head("a get on a new connection with mutual TLS", f"CPU ms: {first}", *others, *ratios)
+    print_head("a get on a new connection with mutual TLS", *Columns(chosen).headings("CPU ms: "))
     for row in rows:
-        compare(row, names, options)
+        compare(row, chosen, options)

@@ -6,8 +6,8 @@ from argparse import Namespace
 from concurrent.futures import ThreadPoolExecutor
 
 from etcd_api import EtcdApi, find_leader
-from measuring import attempt, errors, median, throughput
-from scenarios import Rows, rounds, running
+from measuring import attempt, errors, throughput
+from scenarios import Rows, medians, rounds, running
 from sides import BenchSide, Load
 
 CLIENTS, CONNECTIONS = 1024, 64  # so many that requests are still sent during a stall
@@ -15,9 +15,10 @@ WARMUP_SHARE = 0.005
 
 
 def half_of_peak_rate(options: Namespace) -> int:
+    """Of several etcds, the slowest counts, so that none is overloaded."""
     with running(options, options.keys, options.value_size, only=(options.sides[0],)) as sides:
-        (results,) = rounds(sides, Load("put", 64), options).values()
-    return int(median(results, throughput) / 2) or 1
+        peaks = medians(rounds(sides, Load("put", 64), options), throughput)
+    return int(min(peaks.values()) / 2) or 1
 
 
 def steady_puts(side: BenchSide, rate: int) -> dict[str, float]:
@@ -38,6 +39,7 @@ def steady_puts(side: BenchSide, rate: int) -> dict[str, float]:
     side.check_alive()
     print(f"{side.title}: {result}", file=sys.stderr)
     return {
+        "duration, s": seconds,
         "steady puts/s": throughput(result),
         **{f"put latency, {name}, ms": result["latency_ms"][name] for name in ("p50", "p99", "p99.9", "max")},
         "failed puts": errors([result]),
@@ -50,9 +52,9 @@ def latency(options: Namespace) -> Rows:
     """Only one side runs at a time, because the background work of another would delay its puts."""
     rate = options.rate or half_of_peak_rate(options)
     rows: dict[str, dict[str, float]] = {}
-    for name in options.sides:
-        with attempt(name), running(options, options.keys, options.value_size, only=(name,)) as sides:
-            for side in (side for side in sides if side.etcd_endpoints and not side.tls):
+    for contender in options.contenders:
+        with attempt(contender.title), contender.side(options) as side:
+            if isinstance(side, BenchSide) and side.etcd_endpoints and not side.tls:
                 for title, figure in steady_puts(side, rate).items():
-                    rows.setdefault(title, {})[name] = figure
+                    rows.setdefault(title, {})[side.title] = figure
     yield from rows.items()

@@ -9,8 +9,9 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 
 import go_bench
-from measuring import attempt, cell, median, print_head, print_row, record
-from sides import SIDES, WITH_ETCD_PORT, Result, Side
+from contenders import Columns, Contender, of_kinds
+from measuring import attempt, median, print_head, print_row, record
+from sides import WITH_ETCD_PORT, Result, Side
 
 # The reads come first, because they expect the objects as they were loaded.
 READS = {
@@ -54,10 +55,10 @@ def load(side: Side, *how: str, overwrite: bool = True) -> None:
 
 
 @contextmanager
-def loaded(name: str, options: Namespace, *how: str) -> Iterator[Side]:
-    side = SIDES[name](name, Namespace(**vars(options) | {"keys": 0}))
-    side.settings = ["[Raft]", "HistorySec=365d"] if name == "raftkv" else []  # as etcd by default
-    kept = options.keep and options.keep / f"{name}-{options.objects}-{options.object_size}"
+def loaded(contender: Contender, options: Namespace, *how: str) -> Iterator[Side]:
+    side = contender.side(Namespace(**vars(options) | {"keys": 0}))
+    side.settings = [] if contender.etcd else ["[Raft]", "HistorySec=365d"]  # as etcd by default
+    kept = options.keep and options.keep / f"{side.title}-{options.objects}-{options.object_size}"
     side.saved = kept if kept and kept.exists() else None
     with side:
         if not side.saved:
@@ -97,38 +98,37 @@ def profiled(side: Side, work: str) -> Iterator[None]:
             perf.send_signal(signal.SIGINT)
 
 
-def compare_work(sides: list[Side], work: str, rounds: int) -> None:
+def compare_work(sides: list[Side], columns: Columns, work: str, rounds: int) -> None:
     writes = work in WRITES | SMALL_WRITES
     with profiled(sides[-1], work):
         turns = [[measure(side, work, writes) for side in sides] for _ in range(rounds)]
-    cells: list[float] = []
+    cells: list[str] = []
     for unit, row in (("cpu_seconds", ALL[work]), ("seconds", f"{ALL[work]}, elapsed s")):
-        figures = [median(list(results), lambda result: result[unit]) for results in zip(*turns)]
-        record(sides[0].options, row=row, figures=dict(zip((side.title for side in sides), figures)))
-        cells += [*figures, *(figure / figures[0] for figure in figures[1:])]
-    print_row(ALL[work], *map(cell, cells))
+        medians = [median(list(results), lambda result: result[unit]) for results in zip(*turns)]
+        figures = dict(zip((side.title for side in sides), medians))
+        record(sides[0].options, row=row, figures=figures)
+        cells += columns.cells(row, figures)
+    print_row(ALL[work], *cells)
 
 
-def compare(sides: list[Side], works: list[str], rounds: int) -> None:
-    first, *others = (side.title for side in sides)
-    ratios = [f"{name} : {first}" for name in others]
+def compare(sides: list[Side], columns: Columns, works: list[str], rounds: int) -> None:
     data = f"{sides[0].options.objects:,} objects of {sides[0].options.object_size:,} B"
-    print_head(data, f"CPU s: {first}", *others, *ratios, f"elapsed s: {first}", *others, *ratios)
+    print_head(data, *columns.headings("CPU s: "), *columns.headings("elapsed s: "))
     for work in works:
         with attempt(work):
-            compare_work(sides, work, 1 if work == "delete" else rounds)
+            compare_work(sides, columns, work, 1 if work == "delete" else rounds)
 
 
 def run_rows(rows: dict[str, str], options: Namespace, *how: str) -> None:
     works = [work for work in rows if work in options.operations]
-    names = [name for name in options.sides if name in WITH_ETCD_PORT]
-    if not works or not names:
+    chosen = of_kinds(options, WITH_ETCD_PORT)
+    if not works or not chosen:
         return
     with attempt("loading the objects"), ExitStack() as running:
-        sides = [running.enter_context(loaded(name, options, *how)) for name in names]
+        sides = [running.enter_context(loaded(contender, options, *how)) for contender in chosen]
         for side in sides:
             print(f"Processes of {side.title}:", *(each.pid for each in side.processes), file=sys.stderr)
-        compare(sides, works, options.rounds)
+        compare(sides, Columns(chosen), works, options.rounds)
 
 
 def run(options: Namespace) -> None:

@@ -11,6 +11,7 @@ import failover
 import objects
 import rates
 import storage
+from contenders import is_rate, ratio
 from measuring import cell, print_head, print_row
 
 Figures = dict[str, dict[str, float]]  # row -> side -> figure
@@ -18,8 +19,9 @@ Figures = dict[str, dict[str, float]]  # row -> side -> figure
 # Heading -> operation of bench/compare -> the rows that the page shows.
 TABLES = {
     "Values of 256 B": {"small": [*rates.LOADS]},
-    "Ten minutes of puts": {
+    "Puts at a steady rate": {
         "latency": [
+            "duration, s",
             "steady puts/s",
             *(f"put latency, {name}, ms" for name in ("p50", "p99", "p99.9", "max")),
             "failed puts",
@@ -45,46 +47,54 @@ TABLES = {
     "Time without writes": {"failover": [f"{title}, s" for title in failover.FAULTS]},
 }
 OTHER_SIDES = {"raftkv": "own protocol", "zookeeper": "ZooKeeper", "redis": "Redis", "floor": "floor"}
-WITHOUT_RATIO = ("steady puts/s", "failed puts", "snapshots of one node", extremes.LEASE)
+WITHOUT_RATIO = ("duration, s", "steady puts/s", "failed puts", "snapshots of one node", extremes.LEASE)
 
 
-def read(record: Path) -> tuple[dict[str, str], Figures]:
-    facts: dict[str, str] = {}
-    figures: Figures = defaultdict(dict)
-    for entry in map(json.loads, record.read_text().splitlines()):
-        if "row" in entry:
-            figures[entry["row"]] |= entry["figures"]
-        else:
-            facts |= entry
-    return facts, figures
+class Record:
+    """The latest figure of each row and side."""
+
+    def __init__(self, path: Path):
+        self.machine = "nothing was measured"
+        self.programs: list[str] = []
+        self.figures: Figures = defaultdict(dict)
+        for entry in map(json.loads, path.read_text().splitlines()):
+            if "row" in entry:
+                self.figures[entry["row"]] |= entry["figures"]
+            else:
+                self.machine = entry["machine"]
+                self.programs += [name for name in entry["programs"] if name not in self.programs]
+        self.etcds = [name for name in self.programs if name.startswith("etcd ")] or ["etcd"]
+
+    def compared(self, title: str) -> list[float | None]:
+        """Each etcd, and raftkv through its etcd port. Only `small` uses raftkv's own protocol."""
+        row = self.figures[title]
+        raftkv = row.get("raftkv-grpc", None if title in rates.LOADS else row.get("raftkv"))
+        return [*map(row.get, self.etcds), raftkv]
+
+    def ratio(self, title: str) -> float | None:
+        *etcds, raftkv = self.compared(title)
+        return None if title in WITHOUT_RATIO else ratio(title, raftkv, etcds)
 
 
 def rows_of(heading: str) -> list[str]:
     return [title for titles in TABLES[heading].values() for title in titles]
 
 
-def compared(figures: Figures, title: str) -> tuple[float | None, float | None, float | None]:
-    """etcd, raftkv through its etcd port, and their ratio. Only `small` uses raftkv's own protocol."""
-    row = figures[title]
-    etcd = row.get("etcd")
-    raftkv = row.get("raftkv-grpc", None if title in rates.LOADS else row.get("raftkv"))
-    return etcd, raftkv, raftkv / etcd if etcd and raftkv and title not in WITHOUT_RATIO else None
-
-
-def missing(figures: Figures, operations: list[str]) -> list[str]:
+def missing(record: Record, operations: list[str]) -> list[str]:
     titles = [title for table in TABLES.values() for name in operations for title in table.get(name, [])]
-    return [title for title in titles if None in compared(figures, title)[:2]]
+    return [title for title in titles if None in record.compared(title)]
 
 
-def print_tables(facts: dict[str, str], figures: Figures) -> None:
-    versions = ", ".join(f"{name} {version}" for name, version in facts.items() if name != "machine")
-    print(f"{versions}; {facts.get('machine', 'nothing was measured')}.")
+def print_tables(record: Record) -> None:
+    print(f"{', '.join(record.programs)}; {record.machine}.")
+    reference = "best etcd" if len(record.etcds) > 1 else "etcd"
     for heading, table in TABLES.items():
         others = OTHER_SIDES if "small" in table else {}
-        print_head(heading, "etcd", "raftkv", "raftkv : etcd", *others.values())
+        print_head(heading, *record.etcds, "raftkv", f"raftkv : {reference}", *others.values())
         for title in rows_of(heading):
-            print_row(title, *map(cell, [*compared(figures, title), *map(figures[title].get, others)]))
-    print_copies(figures)
+            figures = [*record.compared(title), record.ratio(title), *map(record.figures[title].get, others)]
+            print_row(title, *map(cell, figures))
+    print_copies(record.figures)
 
 
 def print_copies(figures: Figures) -> None:
@@ -94,12 +104,16 @@ def print_copies(figures: Figures) -> None:
         print_row(copy, *map(cell, [small, large, large / small if small and large else None]))
 
 
-def advantages(figures: Figures, heading: str) -> dict[str, float]:
-    """Above 1 if raftkv is better: rates should be high, and everything else low."""
-    ratios = {title: compared(figures, title)[2] for title in rows_of(heading)}
-    return {title: ratio if "/s" in title else 1 / ratio for title, ratio in ratios.items() if ratio}
+def advantages(record: Record, heading: str) -> dict[str, list[float]]:
+    """For each row and etcd, a factor that is above 1 if raftkv is better."""
+    factors = {}
+    for title in filter(record.ratio, rows_of(heading)):
+        *etcds, raftkv = filter(None, record.compared(title))
+        factors[title] = [raftkv / etcd if is_rate(title) else etcd / raftkv for etcd in etcds]
+    return factors
 
 
-def plot(figures: Figures, path: Path) -> None:
-    groups = {heading: factors for heading in TABLES if (factors := advantages(figures, heading))}
-    path.write_text(chart.draw("raftkv's advantage over etcd, as a factor", groups))
+def plot(record: Record, path: Path) -> None:
+    groups = {heading: factors for heading in TABLES if (factors := advantages(record, heading))}
+    rival = "the best etcd in each row" if len(record.etcds) > 1 else "etcd"
+    path.write_text(chart.draw(f"raftkv's advantage over {rival}", record.etcds, groups))

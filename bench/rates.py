@@ -10,7 +10,7 @@ from contextlib import ExitStack
 
 from measuring import attempt, errors, throughput
 from scenarios import Rows
-from sides import SIDES, Load, Side
+from sides import Load, Side
 
 LOADS = {
     "puts/s, 1 client": Load("put", 1),
@@ -37,9 +37,9 @@ def rate(side: Side, load: Load) -> float:
 def small(options: Namespace) -> Rows:
     with ExitStack() as stack:
         sides = []
-        for name in options.sides:
-            with attempt(name):
-                side = stack.enter_context(SIDES[name](name, options))
+        for contender in options.contenders:
+            with attempt(contender.title):
+                side = stack.enter_context(contender.side(options))
                 side.syncs(seconds=0.5)
                 sides.append(side)
         for title, load in LOADS.items():

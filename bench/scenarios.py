@@ -12,13 +12,13 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
+from contenders import Columns, Contender, of_kinds
 from etcd_api import ALL_KEYS, EtcdApi
-from measuring import attempt, cell, errors, measure, median, print_head, print_row, record, throughput
+from measuring import attempt, errors, measure, median, print_head, print_row, record, throughput
 from sides import SIDES, WITH_ETCD_PORT, BenchSide, Load, Result, wait_until
 
 Rows = Iterator[tuple[str, dict[str, float]]]
 Scenario = Callable[[Namespace], Rows]
-WITH_ANY_PORT = (*WITH_ETCD_PORT, "baseline")
 
 
 @contextmanager
@@ -31,7 +31,7 @@ def running(
     launcher: Sequence[str] = (),
 ) -> Iterator[list[BenchSide]]:
     sized = Namespace(**vars(options) | {"keys": keys, "value_size": value_size})
-    sides = [SIDES[name](name, sized, nodes=nodes) for name in options.sides if name in (only or SIDES)]
+    sides = [contender.side(sized, nodes=nodes) for contender in of_kinds(options, only or SIDES)]
     for side in sides:
         side.launcher = [*launcher]
     with ExitStack() as stack:
@@ -70,7 +70,7 @@ def large_values(options: Namespace) -> Rows:
 
 
 def kubernetes(options: Namespace) -> Rows:
-    with running(options, options.keys, 4096, only=("etcd", "raftkv-grpc")) as sides:
+    with running(options, options.keys, 4096, only=("etcd", "raftkv-grpc", "baseline-grpc")) as sides:
         results = rounds(sides, Load("kubernetes", 64), options)
         yield "Kubernetes: updates/s", medians(results, throughput)
         yield "Kubernetes: events/s", medians(results, lambda r: r["events"] / r["seconds"])
@@ -136,15 +136,14 @@ def disk_ratio(side: BenchSide) -> float:
     while done < side.keys:
         more = ["--warmup=0", "--seconds=0.25", f"--seed={next(side.seeds)}"]
         done += side.bench(Load("put", 64), side.endpoints, *more)["operations_in_all"]
-    if side.etcd_endpoints:
-        EtcdApi(side.etcd_endpoints[0]).compact()
+    EtcdApi(side.etcd_endpoints[0]).compact()
     side.wait_until_idle()
     files = (side.directory / "data0" / side.state_directory).rglob("*")
     return float(sum(512 * file.stat().st_blocks for file in files) / (side.keys * side.options.value_size))
 
 
 def space(options: Namespace) -> Rows:
-    with running(options, 100000, 2100, nodes=1, only=WITH_ANY_PORT) as sides:
+    with running(options, 100000, 2100, nodes=1, only=WITH_ETCD_PORT) as sides:
         yield "disk : live data, 2,100 B, compacted", each(sides, disk_ratio)
 
 
@@ -230,15 +229,13 @@ ALL: dict[str, Scenario] = {
 }
 
 
-def run(options: Namespace, known: Mapping[str, Scenario], columns: list[str]) -> None:
+def run(options: Namespace, known: Mapping[str, Scenario], contenders: list[Contender]) -> None:
     chosen = [name for name in options.operations if name in known]
-    first, *others = columns
+    columns = Columns(contenders)
     if chosen:
-        print_head("", *columns, *(f"{name} : {first}" for name in others))
+        print_head("", *columns.headings())
     for operation in chosen:
         with attempt(operation):
             for title, figures in known[operation](options):
                 record(options, row=title, figures=figures)
-                base = figures.get(first)
-                ratios = [figures[name] / base if base and name in figures else None for name in others]
-                print_row(title, *map(cell, [*map(figures.get, columns), *ratios]))
+                print_row(title, *columns.cells(title, figures))

@@ -331,16 +331,16 @@ class Raftkv(BenchSide):
     def start(self) -> None:
         addresses = self.addresses(3 * self.nodes)
         self.native_endpoints, peers = addresses[0::3], addresses[1::3]
-        self.etcd_endpoints = [] if self.baseline else addresses[2::3]
+        self.etcd_endpoints = addresses[2::3]
         self.endpoints = self.etcd_endpoints if self.program == "etcd-bench" else self.native_endpoints
         if self.tls:
             self.make_certificates()
         for i, peer in enumerate(peers):
             (self.directory / f"n{i}.conf").write_text(
                 f"[Node]\nListenClients={self.native_endpoints[i]}\nListenPeers={peer}\n"
+                f"ListenEtcd={self.etcd_endpoints[i]}\n"
                 f"DataDirectory={self.directory}/data{i}\nBootstrap={'yes' if i == 0 else 'no'}\n"
                 + (f"StateCacheBytes={self.cache}\n" if self.cache else "")
-                + (f"ListenEtcd={self.etcd_endpoints[i]}\n" if self.etcd_endpoints else "")
                 + "".join(f"{line}\n" for line in self.settings)
             )
         self.launch()
@@ -397,6 +397,10 @@ class Baseline(Raftkv):
     """Another build of raftkvd, such as an earlier release."""
 
     baseline = True
+
+
+class BaselineWithGrpc(Baseline, RaftkvWithGrpc):
+    pass
 
 
 class ZooKeeper(BenchSide):
@@ -507,8 +511,9 @@ SIDES: dict[str, type[Side]] = {
     "redis": Redis,
     "zookeeper": ZooKeeper,
     "baseline": Baseline,
+    "baseline-grpc": BaselineWithGrpc,
     "raftkv": Raftkv,
     "raftkv-grpc": RaftkvWithGrpc,
     "raftkv-tls": RaftkvWithTls,
 }
-WITH_ETCD_PORT = ("etcd", "raftkv")
+WITH_ETCD_PORT = ("etcd", "raftkv", "baseline")

@@ -9,9 +9,10 @@ from functools import partial
 
 import cgroups
 import objects
+from contenders import Contender, of_kinds
 from measuring import errors, preloading, throughput
 from scenarios import Rows, Scenario, each, running
-from sides import SIDES, WITH_ETCD_PORT, BenchSide, Load, Side
+from sides import WITH_ETCD_PORT, BenchSide, Load, Side
 
 MEMORY_LIMIT = 256 << 20
 UNCACHED_UNITS = ("CPU s", "elapsed s", "bytes read : received")
@@ -96,12 +97,12 @@ def queue(options: Namespace) -> Rows:
         yield "the same without the read", each(sides, partial(written_per_item, work="unread-queue"))
 
 
-def start_with_little_memory(name: str, options: Namespace, stack: ExitStack) -> Side:
+def start_with_little_memory(contender: Contender, options: Namespace, stack: ExitStack) -> Side:
     """Loads without the limit, and restarts: etcd keeps its log since the last snapshot in memory."""
     limit = stack.enter_context(cgroups.memory_limit(options.cgroup or cgroups.own_group()))
-    side = SIDES[name](name, Namespace(**vars(options) | {"keys": 0}), nodes=1)
+    side = contender.side(Namespace(**vars(options) | {"keys": 0}), nodes=1)
     side.launcher = cgroups.launcher(limit)
-    side.settings = ["--snapshot-count=20"] if name == "etcd" else []
+    side.settings = ["--snapshot-count=20"] if contender.etcd else []
     objects.load(stack.enter_context(side), "--in-transactions")
     side.stop(signal.SIGTERM)
     side.start()
@@ -121,8 +122,8 @@ def uncached(options: Namespace, work: str) -> Rows:
     options = resized(options, 160000, 3000)
     with ExitStack() as stack:
         try:
-            names = [name for name in options.sides if name in WITH_ETCD_PORT]
-            sides = [start_with_little_memory(name, options, stack) for name in names]
+            chosen = of_kinds(options, WITH_ETCD_PORT)
+            sides = [start_with_little_memory(contender, options, stack) for contender in chosen]
         except cgroups.Unavailable as error:
             print(f"compare: skipping uncached: {error}; see --cgroup", file=sys.stderr)
             return

@@ -8,6 +8,7 @@ from xml.etree import ElementTree
 
 import pytest
 
+from lib.real_etcd import PROGRAM as ETCD
 from lib.releases import REPOSITORY
 from lib.waiting import BUILD, LIMIT
 
@@ -25,6 +26,30 @@ def column(result, number):
     rows = [line.split("|")[1:] for line in result.stdout.splitlines() if line.startswith("| ")]
     cells = {row[0].strip(): row[number].replace(",", "") for row in rows if len(row) > number}
     return {title: float(cell) for title, cell in cells.items() if re.match(r" \d", cell)}
+
+
+def page_of(programs, entries):
+    (programs.directory / "figures.jsonl").write_text("".join(f"{json.dumps(each)}\n" for each in entries))
+    result = figures(programs, "--parts=none")
+    plot = ElementTree.parse(programs.directory / "performance.svg")
+    return result, [text.text for text in plot.iterfind("{*}text")]
+
+
+def recorded(file):
+    return [entry["figures"] for entry in map(json.loads, file.read_text().splitlines()) if "row" in entry]
+
+
+def script(path, text):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(f"#!/bin/sh\n{text}\n")
+    path.chmod(0o755)
+    return path
+
+
+def noting_starts(path, version, program):
+    """Another version of the program, which adds a line to PATH.starts whenever it is started."""
+    banner = f'[ "$1" != --version ] || exec echo {version}'
+    return script(path, f'{banner}\necho >> "$0.starts"\nETCD_UNSUPPORTED_ARCH=arm64 exec "{program}" "$@"')
 
 
 def test_rates_and_latencies_reach_their_tables(programs):
@@ -66,18 +91,56 @@ def test_a_part_is_stopped_at_the_time_limit(programs):
 
 def test_the_page_is_made_again_from_the_latest_figures(programs):
     entries = [
-        {"machine": "2 CPUs", "etcd": "3.5.30"},
-        {"row": "puts/s, 1 client", "figures": {"etcd": 1000, "raftkv-grpc": 1, "raftkv": 4000}},
+        {"machine": "2 CPUs", "programs": ["etcd 3.5.30"]},
+        {"row": "puts/s, 1 client", "figures": {"etcd 3.5.30": 1000, "raftkv-grpc": 1, "raftkv": 4000}},
         {"row": "puts/s, 1 client", "figures": {"raftkv-grpc": 3000}},
-        {"row": "leases", "figures": {"etcd": 1, "raftkv": 4}},
+        {"row": "leases", "figures": {"etcd 3.5.30": 1, "raftkv": 4}},
     ]
-    (programs.directory / "figures.jsonl").write_text("".join(f"{json.dumps(each)}\n" for each in entries))
-    output = figures(programs, "--parts=none").stdout
+    result, texts = page_of(programs, entries)
+    output = result.stdout
     assert output.startswith("etcd 3.5.30; 2 CPUs.\n")
     assert "| puts/s, 1 client | 1,000 | 3,000 | 3 | 4,000 |" in output and "| leases | 1 | 4 | 4 |" in output
-    plot = ElementTree.parse(programs.directory / "performance.svg")
-    texts = [text.text for text in plot.iterfind("{*}text")]
     assert texts[-5:] == ["puts/s, 1 client", "3.0×", "CPU seconds", "leases", "0.25×"]
+
+
+def test_each_row_is_compared_with_its_best_etcd(programs):
+    old, new = "etcd 3.5.30", "etcd 3.7.1"
+    entries = [
+        {"machine": "2 CPUs", "programs": [old, new]},
+        {"row": "puts/s, 1 client", "figures": {old: 10, new: 20, "raftkv-grpc": 60}},
+        {"row": "gets/s, 1 client", "figures": {old: 30, new: 20, "raftkv-grpc": 60}},
+        {"row": "random gets", "figures": {old: 4, new: 8, "raftkv": 1}},
+        {"row": "leases", "figures": {old: 4, new: 1, "raftkv": 2}},
+        {"machine": "2 CPUs", "programs": [new]},
+        {"row": "a mutex", "figures": {new: 8, "raftkv": 1}},
+    ]
+    result, texts = page_of(programs, entries)
+    assert f"| CPU seconds | {old} | {new} | raftkv | raftkv : best etcd |" in result.stdout
+    assert [*column(result, 4).values()] == [3, 2, 0.25, 2]
+    assert "| a mutex |  | 8 | 1 |  |" in result.stdout and "no figure for a mutex" in result.stderr
+    assert [text for text in texts if text.endswith("×")] == ["3.0×", "2.0×", "4.0×", "0.50×"]
+    assert {f"over {old}", f"over {new}"} < {*texts}
+
+
+@pytest.mark.skipif(not Path(ETCD).exists(), reason="needs etcd")
+def test_each_etcd_and_the_baseline_are_measured(programs):
+    place = programs.directory
+    etcds = [noting_starts(place / f"etcd{minor}", f"3.{minor}.0", ETCD) for minor in (5, 7)]
+    baseline = noting_starts(place / "src/daemon/raftkvd", "0.5.0", BUILD / "src/daemon/raftkvd")
+    sides = ["--sides=etcd,baseline", f"--baseline={place}", *(f"--etcd={etcd}" for etcd in etcds)]
+    result = figures(programs, "--parts=sorted-range", "--objects=200", *sides, *TINY)
+    assert "has failed" not in result.stderr, result.stderr
+    assert [program.with_suffix(".starts").read_text() for program in [*etcds, baseline]] == ["\n"] * 3
+    (row,) = recorded(place / "figures.jsonl")
+    assert f"| {row['baseline'] / min(row['etcd 3.5.0'], row['etcd 3.7.0']):.3g} |\n" in result.stderr
+
+
+def test_a_part_that_varies_gets_the_median_of_three_runs(programs):
+    client = script(programs.directory / "client", 'head -n 1 "$0.results"; sed -i 1d "$0.results"')
+    client.with_suffix(".results").write_text("".join(f'{{"median": {each}}}\n' for each in (9, 2, 1)))
+    result = figures(programs, "--parts=quiet-events", "--sides=raftkv", f"--go-bench={client}", *TINY)
+    assert [*column(result, 2).values()] == [2000], result.stderr
+    assert len(recorded(programs.directory / "quiet-events.jsonl")) == 3
 
 
 @pytest.mark.long
