@@ -239,7 +239,7 @@ const struct metric metric_registry[STATISTIC_COUNT] = {
     GAUGE(ETCD_VERSION, NONE, NULL, NULL, "Always 1; the label is the version of etcd's API",
           "server_version"),
     GAUGE(ETCD_CLUSTER_VERSION, NONE, NULL, NULL,
-          "Always 1; the label is the cluster version in /version", "cluster_version"),
+          "Always 1; the label is the API's major and minor version", "cluster_version"),
     GAUGE(IS_NONVOTER, NONE, NULL, NULL, "1 on a non-voter, otherwise 0"),
     COUNTER(WRITES_FAILED, NONE, NULL, NULL,
             "Writes and transactions of clients that timed out, or had no leader"),

@@ -23,6 +23,12 @@ def series_of(node):
     return scrape(int(node.etcd_address.rpartition(":")[2]))
 
 
+def test_versions_have_the_labels_of_etcd(cluster):
+    series = series_of(cluster.leader())
+    assert series['etcd_server_version{server_version="3.7.1"}'] == 1
+    assert series['etcd_cluster_version{cluster_version="3.7"}'] == 1
+
+
 def test_calls_are_counted_by_method_and_code(cluster, connect):
     def growth(name, labels):
         key = f"grpc_server_{name}{{{labels}}}"

@@ -61,7 +61,7 @@ void etcd_add_statistics(const struct etcd *etcd, struct statistics *statistics)
     statistics->with_etcd_metrics = true;
     statistics_add(statistics, STATISTIC_ETCD_ID, id, 1);
     statistics_add(statistics, STATISTIC_ETCD_VERSION, ETCD_VERSION, 1);
-    statistics_add(statistics, STATISTIC_ETCD_CLUSTER_VERSION, ETCD_CLUSTER_VERSION, 1);
+    statistics_add(statistics, STATISTIC_ETCD_CLUSTER_VERSION, ETCD_MINOR_VERSION, 1);
 }
 
 void etcd_set_peer_tls(struct etcd *etcd, bool peer_tls) {
