@@ -70,7 +70,8 @@ def members(directory):
 @pytest.mark.parametrize("form", ["simple", "table", "json", "fields"])
 def test_the_status_is_that_of_etcdutl(old, form):
     words = ["-w", form, "snapshot", "status", old.file]
-    assert run(RAFTKV_ETCD, *words).stdout == run(ETCDUTL, *words, check=True).stdout
+    borders = str.maketrans("─│┌┬┐├┼┤└┴┘", "-|+++++++++")  # of etcdutl 3.7
+    assert run(RAFTKV_ETCD, *words).stdout == run(ETCDUTL, *words, check=True).stdout.translate(borders)
 
 
 def test_members_form_one_cluster_only_with_the_same_data(old, members, connect):

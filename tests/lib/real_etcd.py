@@ -18,13 +18,14 @@ class RealEtcd:
     def __init__(self, directory, *options, scheme="http"):
         self.etcd_address = f"127.0.0.1:{free_port()}"
         self.url = f"{scheme}://{self.etcd_address}"
+        self.data = directory / "etcd"
         self.journal = directory / "etcd.journal"
         banner = subprocess.check_output([PROGRAM, "--version"], text=True)
         self.version = tuple(map(int, re.search(r"(\d+)\.(\d+)\.(\d+)", banner).groups()))
         peer = f"http://127.0.0.1:{free_port()}"
         self.command = [
             PROGRAM,
-            f"--data-dir={directory / 'etcd'}",
+            f"--data-dir={self.data}",
             f"--listen-client-urls={self.url}",
             f"--advertise-client-urls={self.url}",
             f"--listen-peer-urls={peer}",
@@ -34,6 +35,7 @@ class RealEtcd:
         ]
 
     def __enter__(self):
+        self.is_new = not self.data.exists()
         self.process = start_process(self.command, self.journal, {"ETCD_UNSUPPORTED_ARCH": "arm64"})
         wait_until("etcd serves", self._serves)
         return self
@@ -41,7 +43,7 @@ class RealEtcd:
     def _serves(self):
         said = self.journal.read_text()
         assert self.process.poll() is None, said[-2000:]
-        if self.version >= (3, 6) and "updated storage version" not in said:
+        if self.is_new and self.version >= (3, 6) and "updated storage version" not in said:
             return False  # until then, its files look like those of 3.5
         return re.search("serving (insecure )?client", said) and "enabled capabilities" in said
 
