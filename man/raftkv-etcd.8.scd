@@ -129,7 +129,7 @@ refused at once.
 these are what the *etcdutl* of its version prints.
 
 *--write-out*=simple|table|json|fields, *-w*
-	The format of the status.
+	The format of the status. The table has ASCII borders, unlike that of *etcdutl* 3.7.
 
 *snapshot restore* prepares one member of a new cluster. Run it on each member, with the same file, *--initial-cluster* and
 *--initial-cluster-token*. Stop all members of the old cluster before you start the first new one. The cluster forms once a
