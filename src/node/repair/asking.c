@@ -61,6 +61,8 @@ static void take_consent(struct node *node, const struct announce_reply *reply) 
         return;
     }
     lost_writes_judge(node, reply);
+    if (waits_for_reads(node->repair))
+        return;
     node->repair->granted = reply->repair;
     repair_move_files(node, reply->repair_id);
 }

@@ -29,12 +29,11 @@ static void add_committed(struct lineage *lineage, uint64_t term, uint64_t index
     lineage->committed = index;
 }
 
-/* From `lineage`, the state's manifest and `log/synced`. Returns false after a read error. */
+/* From the file `lineage` and the state's manifest. Returns false after a read error. */
 static bool read_committed(const struct directory *directory, uint64_t member_id,
                            struct lineage *ret) {
     _cleanup_(inventory_deinit) struct inventory inventory = {.directory = directory};
     _cleanup_(buffer_deinit) struct buffer saved = BUFFER_NULL;
-    struct log_position last;
     bool has_error =
         may_pass(lineage_file_read(directory->path, directory->cluster_id, member_id, &saved));
 
@@ -43,21 +42,20 @@ static bool read_committed(const struct directory *directory, uint64_t member_id
     if (inventory.layout)
         add_committed(ret, inventory.layout->header.applied_term,
                       inventory.layout->header.applied_index);
-    has_error |= may_pass(log_synced_read_committed(directory->log_path, member_id, &last));
-    add_committed(ret, last.term, last.index);
     for (size_t i = 0; i < inventory.count && !inventory.layout; i++)
         has_error |= may_pass(inventory.items[i].error);
     return !has_error;
 }
 
 /* Leaves the lineage empty if the log is damaged. Returns the index of its first entry. */
-static uint64_t read_log(const struct directory *directory, uint64_t member_id,
+static uint64_t read_log(const struct directory *directory, uint64_t member_id, bool lacks_synced,
                          const struct lineage *committed, struct lineage *ret) {
     const struct log_store_options options = {
         .directory = directory->log_path,
         .member_id = member_id,
         .incarnation = UINT64_MAX,
         .lacks_state = true,
+        .lacks_synced = lacks_synced,
     };
     struct log_verification verification;
     struct log_recovery *log = &verification.recovery;
@@ -110,14 +108,19 @@ void holdings_read(struct holdings *holdings, const struct directory *directory,
                    uint64_t member_id) {
     _cleanup_(lineage_deinit) struct lineage committed = {0};
     _cleanup_(lineage_deinit) struct lineage log = {0};
+    struct log_position saved;
     uint64_t first;
     bool has_log;
 
-    holdings->has_read_error = !read_committed(directory, member_id, &committed);
+    holdings->lacks_synced =
+        may_pass(log_synced_read_committed(directory->log_path, member_id, &saved));
+    holdings->has_read_error =
+        !read_committed(directory, member_id, &committed) || holdings->lacks_synced;
+    add_committed(&committed, saved.term, saved.index);
     lineage_encode(&committed,
                    (struct lineage_part){.last = UINT64_MAX, .terms = LINEAGE_TERMS_MAX},
                    &holdings->committed);
-    first = read_log(directory, member_id, &committed, &log);
+    first = read_log(directory, member_id, holdings->lacks_synced, &committed, &log);
     has_log = log.count > 0 && log.committed >= committed.committed;
     standing_of_lineage(has_log ? &log : &committed, &holdings->standing);
     holdings->last_write = has_log ? find_last_write(directory->log_path, member_id, first,

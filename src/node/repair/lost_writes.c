@@ -12,7 +12,7 @@ bool lost_writes_are_unknown(const struct repair *repair) {
 
 void lost_writes_judge(struct node *node, const struct announce_reply *grant) {
     struct wanted_repair *wanted = &node->repair->wanted;
-    const struct holdings *holdings = &node->repair->holdings;
+    struct holdings *holdings = &node->repair->holdings;
 
     if (wanted->granted_at != 0 && wanted->diverged_at != 0)
         return; /* some of the files are there already */
@@ -20,6 +20,8 @@ void lost_writes_judge(struct node *node, const struct announce_reply *grant) {
         wanted->diverged_at = 0;
     else if (grant->outdated)
         wanted->diverged_at = node->host->wall_clock(node->host) ?: 1;
+    else if (grant->fork_index != 0)
+        holdings->is_unknown = holdings->lacks_synced;
 }
 
 static char *describe(const struct node *node, const char *set) {

@@ -59,6 +59,7 @@ struct log_store_options {
     const uint8_t *configuration; /* raft's encoding, borrowed; NULL: none */
     size_t configuration_size;
     bool lacks_state;   /* the state was lost, and need not reach the mark */
+    bool lacks_synced;  /* only to verify: that file is ignored, so a damaged end may look torn */
     uint32_t file_size; /* bytes of one log file; 0: the default */
     size_t batch_size;  /* bytes of entries in one record, but at least one entry; 0: the default */
 };

@@ -80,6 +80,8 @@ static int judge_floor(struct log_store *log, struct opening *opening, int r,
         return log_damaged(failure, log->directory, opening->floor.file, "contains only zeros");
     if (opening->floor.first < files->first)
         return log_damaged(failure, log->directory, opening->floor.first, "is missing");
+    if (opening->options->lacks_synced)
+        return 0;
     r = log_synced_raise_floor(log->directory, &opening->floor, &log->committed);
     return r < 0 ? unreadable(log, LOG_SYNCED_NAME, r, failure) : 0;
 }

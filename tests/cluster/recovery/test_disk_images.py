@@ -313,9 +313,10 @@ def return_with_read_errors(cluster, *kinds):
 
 
 @needs_preload
-def test_files_that_cannot_be_read_are_not_replaced(make_cluster):
+@pytest.mark.parametrize("kind", ["LOG", "SYNCED"])
+def test_files_that_cannot_be_read_are_not_replaced(make_cluster, kind):
     cluster = make_cluster()
-    newer, switch = return_with_read_errors(cluster, "LOG")
+    newer, switch = return_with_read_errors(cluster, kind)
     switch.unlink()
     bring_lost_writes_back(cluster, newer)
     assert_all_have(cluster, b"lost")

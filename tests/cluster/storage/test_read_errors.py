@@ -39,6 +39,19 @@ def assert_recovers(cluster):
 
 
 @needs_preload
+@pytest.mark.parametrize("fault", ["UNREADABLE_SYNCED", "UNREADABLE_MANIFEST"])
+def test_one_file_that_stays_unreadable_does_not_block_the_repair(make_cluster, fault):
+    cluster = with_value(make_cluster())
+    node = cluster.followers()[-1]
+    node.kill()
+    node.launch(LD_PRELOAD=FAILING_DISK, **{fault: cluster.directory})
+    wait_until("its files are set aside", (node.data / "damaged").exists)
+    node.kill()  # its new files have the same names
+    node.launch()
+    says(node, FINISHED)
+
+
+@needs_preload
 def test_a_cluster_that_starts_during_read_errors_serves_when_they_end(make_cluster):
     cluster = with_value(make_cluster())
     cluster.kill_all_at_once()

@@ -4,7 +4,7 @@
  * HANGING_DISK names exists, they hang, and with SLOW_DISK each takes 3 s. HANGING_STATE makes
  * syncs of the state's files hang. With COLD_STATE the page cache has nothing, and with
  * HANGING_VALUES it has nothing of the value files, whose reads hang. With UNREADABLE_LOG,
- * UNREADABLE_MANIFEST and UNREADABLE_VALUES, pread() fails with EIO in those files, except in a
+ * UNREADABLE_SYNCED, UNREADABLE_MANIFEST and UNREADABLE_VALUES, pread() fails with EIO in those files, except in a
  * stand-in's.
  *
  * With FAILING_DISK_KILLS="N PATH", the process is killed before its Nth sync or rmdir() below
@@ -87,6 +87,7 @@ ssize_t pread64(int fd, void *data, size_t size, off64_t offset) {
     while (file_is_affected(fd, "HANGING_VALUES", ".values"))
         usleep(10000);
     if (!is_unreadable(fd, "UNREADABLE_LOG", "/log/") &&
+        !is_unreadable(fd, "UNREADABLE_SYNCED", "/log/synced") &&
         !is_unreadable(fd, "UNREADABLE_MANIFEST", "/manifest") &&
         !is_unreadable(fd, "UNREADABLE_VALUES", ".values"))
         return next(fd, data, size, offset);
