@@ -159,11 +159,12 @@ static bool any_member_has(const Raftkv__V1__StatusResponse *status, enum alarm 
     return health_has_alarm(status->self, alarm);
 }
 
-/* A voter that does not answer may have the data. */
+/* A voter that does not answer may have the data. One with repair-blocked lacks some. */
 static bool has_intact_voter(const Raftkv__V1__StatusResponse *status, enum alarm alarm) {
     for (size_t i = 0; i < status->n_members; i++)
         if (status->members[i]->role == RAFTKV__V1__ROLE__ROLE_VOTER &&
-            !health_has_alarm(status->members[i], alarm))
+            !health_has_alarm(status->members[i], alarm) &&
+            !health_has_alarm(status->members[i], ALARM_REPAIR_BLOCKED))
             return true;
     return false;
 }

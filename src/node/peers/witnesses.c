@@ -118,7 +118,7 @@ char *witnesses_describe_wait(const char *name) {
     return xasprintf("%s " HAS_LATER_WRITES ", so this node elects no leader without "
                      "them. Start all members. If no leader is elected, stop them all, and use "
                      "raftkvd --recover on %s, or --salvage if it is damaged. To give up those "
-                     "writes instead, stop %s, and replace it",
+                     "writes instead, stop %s until the others have a leader; it then keeps a copy",
                      name, name, name);
 }
 
@@ -137,12 +137,15 @@ static bool majority_lacks(const struct node *node, struct log_position required
     return count > standing_voters(&own->standing) / 2;
 }
 
+/* A member without a state leads now and then, but cannot pass on what it has compacted. */
 static void report_wait(struct node *node, const char *name, struct log_position required) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_ROLLBACK_WAITS);
     _cleanup_free_ char *message = witnesses_describe_wait(name);
     struct member_view view;
 
     member_get_view(node->member, &view);
+    if (view.leader != node->peers->witnesses.awaited)
+        node->peers->witnesses.blocker[0] = '\0';
     if (view.leader != 0)
         return;
     if (majority_lacks(node, required))
@@ -170,9 +173,10 @@ static void require_newest_log(struct node *node) {
     if (witnesses->awaited == 0)
         witnesses->awaited_since = node_now(node);
     witnesses->awaited = awaited ? awaited->id : 0;
-    witnesses->blocker[0] = '\0';
     if (awaited && node_now(node) > witnesses->awaited_since + REACHABLE_MS)
         report_wait(node, awaited->name, required);
+    else
+        witnesses->blocker[0] = '\0';
 }
 
 /* ---- later memberships ---- */

@@ -335,6 +335,36 @@ def test_if_they_stay_unreadable_the_advice_works(make_cluster):
     assert_all_have(cluster, b"restored")
 
 
+def test_the_others_advise_if_a_damaged_voter_cannot_pass_its_writes_on(make_cluster):
+    cluster = make_cluster(settings=("[Raft]", "TrailingEntries=1"))
+    *older, newer = cluster.nodes
+    write(cluster, b"first")
+    for node in older:
+        take_image_while_running(node)
+    write(cluster, bytes(1_000_000), 10)  # more than one file of the log
+    write(cluster, b"lost")
+    wait_until_flushed(newer)
+    wait_until("the log is compacted", lambda: not (newer.data / "log/log.0000000001").exists())
+    restore(cluster, older)
+    lose_keys(newer)
+    start(newer)
+    start(*older)
+    wait_until("both advise", lambda: all("repair-blocked" in alarms(node) for node in older))
+    term = older[0].status().term
+
+    def has_led_meanwhile():
+        assert f"stop {newer.name} until" in alarms(older[0]).get("repair-blocked", "")
+        return older[0].status().term >= term + 2
+
+    wait_until("the damaged voter has led for a term", has_led_meanwhile)
+    assert "remove it" not in ctl(older[0], "status").stderr
+    newer.stop()
+    write(cluster, b"meanwhile")
+    newer.launch()
+    says(newer, FINISHED)
+    assert "writes-lost" in alarms(newer)
+
+
 def test_a_demoted_member_whose_writes_were_given_up_does_not_stop_the_others(make_cluster):
     cluster = make_cluster()
     write(cluster, b"first")
