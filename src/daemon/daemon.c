@@ -206,6 +206,7 @@ static void told_to_stop(uv_signal_t *handle, int number) {
 
 static void stop_as_removed(struct daemon *daemon) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_NODE_STOPS_AS_REMOVED);
+    _cleanup_free_ char *salvage = node_advise_salvage(daemon->node);
 
     daemon->status = daemon->options->etcd_lifecycle ? EXIT_SUCCESS : EXIT_STATUS_REMOVED;
     member_event(&event, node_member(daemon->node), NULL);
@@ -214,7 +215,10 @@ static void stop_as_removed(struct daemon *daemon) {
                  daemon->options->name, daemon->status,
                  daemon->options->etcd_rules
                      ? "run etcdctl member add, and start it with an empty data directory"
-                     : "start it and run raftkvctl member add");
+                 : salvage ? "start it with an empty data directory, and run raftkvctl member add"
+                           : "start it and run raftkvctl member add");
+    if (salvage)
+        journal(LOG_ERR, "Keep the old directory: %s.", salvage);
     if (daemon->certificates.signer)
         journal(LOG_WARNING,
                 "This machine can still administer the cluster, with the CA's key in %s and any "

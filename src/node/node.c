@@ -29,6 +29,12 @@ enum node_exit node_exit(const struct node *node) {
     return NODE_EXIT_NONE;
 }
 
+char *node_advise_salvage(const struct node *node) {
+    if (!rollback_has_other_history(node))
+        return NULL;
+    return rollback_advise_salvage(node, node->directory.path);
+}
+
 /* The newest configuration says whom to have links with, and where this node should be. */
 static void update_peers(struct node *node) {
     struct configuration configuration;

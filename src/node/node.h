@@ -99,6 +99,8 @@ enum node_exit {
 enum node_exit node_exit(const struct node *node);
 /* Whether it waits for a repair, or has not finished one. */
 bool node_is_in_repair(const struct node *node);
+/* How to bring back writes that only this node may have. NULL unless it contradicts the cluster. */
+char *node_advise_salvage(const struct node *node);
 
 /* The time asked for by host->wake_at() has come. */
 void node_tick(struct node *node);

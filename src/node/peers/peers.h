@@ -358,6 +358,8 @@ void copies_found(struct node *node, const char *why);
 /* Whether this node contradicts a leader, is superseded, or is refused as outdated. It must serve
  * nothing. */
 bool rollback_is_suspected(const struct node *node);
+/* Whether a leader, or a member with a later member list, has contradicted its log. */
+bool rollback_has_other_history(const struct node *node);
 /* Updates the standing in this node's identity. */
 void rollback_update(struct node *node);
 /* The leader has replied that this data directory is out of date. */

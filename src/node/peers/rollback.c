@@ -26,9 +26,13 @@ static bool refuses(const struct standing *standing, uint64_t nonce) {
 
 /* ---- this node ---- */
 
+bool rollback_has_other_history(const struct node *node) {
+    return node->identity.standing.contradicted != 0 || node->identity.standing.superseded;
+}
+
 bool rollback_is_suspected(const struct node *node) {
     return node->peers->rollback.is_refused || node->peers->outdated ||
-           node->identity.standing.contradicted != 0 || node->identity.standing.superseded;
+           rollback_has_other_history(node);
 }
 
 /* A stand-in speaks for its member if that can still vote with its log. */
@@ -53,10 +57,8 @@ void node_meet(struct node *node, const struct identity *other) {
 
 /* A leader does not find the fork if it runs 0.5.0, or if the lineages do not overlap. */
 bool rollback_has_lost_writes(struct node *node, const struct announce_reply *reply) {
-    const struct standing *own = &node->identity.standing;
-
     return reply->fork_index != 0 ? member_has_writes_from(node->member, reply->fork_index)
-                                  : own->contradicted != 0 || own->superseded;
+                                  : rollback_has_other_history(node);
 }
 
 char *rollback_advise_salvage(const struct node *node, const char *directory) {

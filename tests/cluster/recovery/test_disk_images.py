@@ -301,6 +301,21 @@ def test_a_crashed_voter_is_not_outvoted(make_cluster, damage):
     assert_all_have(cluster, b"lost")
 
 
+def test_a_member_that_was_removed_meanwhile_exits_with_advice_that_works(make_cluster):
+    cluster = make_cluster()
+    older, newer = crash_after_one_write(cluster)
+    start(*older)
+    cluster.change("remove_server", name=newer.name)
+    newer.launch()
+    newer.wait_until_it_has_left()
+    assert "start it with an empty data directory" in newer.said()
+    follow_salvage_advice(cluster, older[0], newer.said())
+    newer.wipe()
+    newer.start()
+    cluster.add(newer)
+    assert_all_have(cluster, b"lost")
+
+
 def return_with_read_errors(cluster, *kinds):
     older, newer = crash_after_one_write(cluster)
     start(*older)
