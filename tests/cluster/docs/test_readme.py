@@ -86,6 +86,17 @@ def test_the_first_command_starts_a_node_and_can_be_repeated(directory):
     assert_no_complaint((directory / "build-quickstart/node.log").read_text())
 
 
+def test_the_first_command_keeps_nothing_from_a_mistake(directory):
+    start, ports = f"sh scripts/quickstart --built='{BUILD}'", f"--ports={free_port()},{free_port()}"
+    with quickstart_shell(directory) as shell:
+        assert "from 1 to 65535" in shell.run(f"{start} --ports=99999,2 || true")[-1]
+        without_space = f"(trap '' XFSZ; ulimit -f 0; {start} {ports}) 2>&1 | cat || true"
+        assert "cannot write to" in shell.run(without_space)[-1]
+        assert not (directory / "build-quickstart/node.conf").exists()
+        shell.run(f"{start} {ports}")
+        assert "already running" in shell.run(f"{start} {ports},{free_port()} || true")[-1]
+
+
 def test_three_nodes_without_packages_do_what_is_shown(directory):
     build, start = blocks(section("docs/guide/one-machine.md", "## From source"), "console")
     tour = blocks(section("docs/guide/one-machine.md", "## The tour"), "console")
