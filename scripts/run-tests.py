@@ -3,6 +3,7 @@
 import os
 import re
 import resource
+import signal
 import subprocess
 import sys
 import tempfile
@@ -165,5 +166,6 @@ def main(names: list[str], arguments: list[str]) -> int:
 
 
 if __name__ == "__main__":
+    signal.signal(signal.SIGINT, signal.SIG_DFL)  # Ctrl-C starts no further suite, and prints no traceback
     words = [*sys.argv[1:], "--"]
     sys.exit(main(words[: words.index("--")] or ["short"], words[words.index("--") + 1 : -1]))

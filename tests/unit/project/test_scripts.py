@@ -66,6 +66,12 @@ class Scripts(unittest.TestCase):
         self.assertIn(" meson ", said)
         self.assertRegex(call, r"^sudo --preserve-env=\S*,http_proxy deps build$")
 
+    def test_a_wrong_suite_is_refused_before_anything_is_installed(self):
+        for word in "bogus", "demo", "-k":
+            result = subprocess.run(["sh", REPOSITORY / "scripts/test", word], capture_output=True, text=True)
+            self.assertEqual((result.returncode, result.stdout), (2, ""))
+            self.assertIn(f"unknown suite '{word}'", result.stderr)
+
     def test_it_wants_the_versions_that_the_build_wants(self):
         table = re.search(r"oldest=\((.*?)\)", (REPOSITORY / "scripts/deps").read_text(), re.DOTALL)[1]
         wanted = re.findall(r"'>= ([\d.]+)'", (REPOSITORY / "meson.build").read_text())
