@@ -163,7 +163,7 @@ static ProtobufCMessage *decode_message(struct decoder *decoder,
     if (decoder->levels_left == 0)
         return NULL;
     message = allocate(decoder, type->sizeof_message);
-    type->message_init(message);
+    protobuf_c_message_init(type, message);
     decoder->levels_left--;
     while (plain && rest.size > 0)
         plain = decode_field(decoder, message, &rest, &seen);

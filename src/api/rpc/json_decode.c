@@ -219,7 +219,7 @@ static int decode_message(struct decoder *decoder, const ProtobufCMessageDescrip
     if (++decoder->depth > RPC_DEPTH_MAX)
         return failure_set(decoder->failure, ERROR_INVALID_ARGUMENT,
                            "The request is nested more than %d messages deep.", RPC_DEPTH_MAX);
-    type->message_init(message);
+    protobuf_c_message_init(type, message);
     for (; !json_object_iter_equal(&at, &end); json_object_iter_next(&at)) {
         const ProtobufCFieldDescriptor *field = find_field(type, json_object_iter_peek_name(&at));
         struct json_object *value = json_object_iter_peek_value(&at); /* NULL for null */

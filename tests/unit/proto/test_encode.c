@@ -88,7 +88,7 @@ static ProtobufCMessage *random_message(struct arena *arena, const ProtobufCMess
     };
     ProtobufCMessage *message = arena_take(arena, type->sizeof_message);
 
-    type->message_init(message);
+    protobuf_c_message_init(type, message);
     for (unsigned i = 0; levels > 0 && i < type->n_fields && i < 8; i++)
         set_field(arena, &type->fields[random_below(type->n_fields)], (char *)message, levels);
     message->unknown_fields = unknown;

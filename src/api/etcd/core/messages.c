@@ -7,7 +7,7 @@
 void *etcd_message_new(struct arena *arena, const ProtobufCMessageDescriptor *type) {
     ProtobufCMessage *message = arena_take(arena, type->sizeof_message);
 
-    type->message_init(message);
+    protobuf_c_message_init(type, message);
     return message;
 }
 
