@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <sys/param.h>
 
+#include "base/prefetch.h"
 #include "kv/mvcc/deletes.h"
 #include "kv/mvcc/item.h"
 
@@ -26,6 +27,7 @@ enum {
 };
 
 enum { SAMPLE_INTERVAL = 31 }; /* a prime, because writes often follow a cycle */
+enum { PREFETCHED_EVENTS = 4 };
 
 struct kv_event_key {
     struct bytes key;
@@ -258,8 +260,13 @@ static int load_in_key_order(struct slice *slice, const struct kv_event_key *key
     /* Only a revision that really is large may be split. */
     slice->misjudged = slice->estimated_work > 0 && slice->next.revision == slice->revision;
     for (size_t i = 0; i < slice->events->count && !slice->misjudged; i++) {
-        int r = load_parts(slice, &slice->events->events[keys[i].index], keys[i].parts);
+        const struct kv_event_key *later =
+            &keys[MIN(i + PREFETCHED_EVENTS, slice->events->count - 1)];
+        int r;
 
+        prefetch_bytes(&slice->events->events[later->index], sizeof(struct kv_event));
+        prefetch_bytes(later->key.data, later->key.size);
+        r = load_parts(slice, &slice->events->events[keys[i].index], keys[i].parts);
         if (r != 0)
             return r;
         slice->misjudged = keys[i].parts != 0 && slice->events->bytes > slice->size_max;

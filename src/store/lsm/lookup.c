@@ -2,6 +2,34 @@
 
 void found_row_deinit(struct found_row *found) {
     found->block = block_unref(found->block);
+    found->earlier = block_unref(found->earlier);
+}
+
+/* Takes the reference. Lookups of old versions alternate between a key file and a history file. */
+static void replace_block(struct found_row *found, struct block *block) {
+    if (found->block && found->block->file_number != block->file_number) {
+        block_unref(found->earlier);
+        found->earlier = TAKE(found->block);
+    }
+    block_unref(found->block);
+    found->block = block;
+}
+
+/* Seeks without the index if the key lies within this data block, which may be NULL or of another
+ * file. The cursor can then give its row, but not step. */
+static bool seek_within(struct file_cursor *cursor, struct block *block,
+                        const struct row_key *key) {
+    struct row_key first, last;
+
+    if (!block || block->file_number != cursor->file->number)
+        return false;
+    first = block_key(block, 0);
+    last = block_key(block, block->address.count - 1);
+    if (row_key_compare(key, &last) > 0 || row_key_compare(key, &first) < 0)
+        return false;
+    cursor->blocks[LEVEL_DATA] = block_ref(block);
+    cursor->positions[LEVEL_DATA] = block_search(block, key);
+    return true;
 }
 
 /* The first row with the key's space and bytes, and at least its number. */
@@ -9,11 +37,14 @@ static int find_in_file(struct file_reader *reader, const struct file *file,
                         const struct row_key *key, uint32_t hash, struct found_row *found) {
     struct file_cursor cursor = {.reader = reader, .file = file};
     struct row row;
-    int r = file_may_have(reader, file, hash);
+    int r = 0;
 
-    if (r != 0)
-        return r;
-    r = file_cursor_seek(&cursor, key, false);
+    if (!seek_within(&cursor, found->block, key) && !seek_within(&cursor, found->earlier, key)) {
+        r = file_may_have(reader, file, hash);
+        if (r != 0)
+            return r;
+        r = file_cursor_seek(&cursor, key, false);
+    }
     if (r == 0)
         row.key = file_cursor_key(&cursor);
     if (r == 0 && (row.key.space != key->space || bytes_compare(row.key.bytes, key->bytes) != 0))
@@ -21,8 +52,8 @@ static int find_in_file(struct file_reader *reader, const struct file *file,
     if (r == 0)
         r = file_cursor_row(&cursor, &row);
     if (r == 0) {
-        found_row_deinit(found);
-        *found = (struct found_row){row, TAKE(cursor.blocks[LEVEL_DATA])};
+        found->row = row;
+        replace_block(found, TAKE(cursor.blocks[LEVEL_DATA]));
     }
     file_cursor_deinit(&cursor);
     return r;

@@ -4,10 +4,12 @@
 #include "store/lsm/file/reader.h"
 #include "store/lsm/layout.h"
 
-/* A row with the block that it points into. Zero-initialize it; a lookup replaces its content. */
+/* A row with the block that it points into. Zero-initialize it; a lookup replaces its content.
+ * Lookups in key order are quicker if they use the same one, because they try its blocks first. */
 struct found_row {
     struct row row;
     struct block *block;
+    struct block *earlier; /* of the last row from another file; may be NULL */
 };
 
 void found_row_deinit(struct found_row *found);

@@ -260,6 +260,37 @@ static void located_values_are_read_in_one_pass(void **fixture) {
         assert_memory_equal(memory + i * SIZE, keys[i / 2], KEY_SIZE);
 }
 
+/* As a watch with previous values looks them up. The keys between the stored ones do not exist. */
+static void small_values_that_are_looked_up_in_key_order_are_read_once(void **fixture) {
+    enum { SIZE = 400, KEYS = DATA_SIZE / SIZE, BLOCKS = 2 * DATA_SIZE / 4096 };
+    struct state_stats before, after;
+    struct state *view;
+
+    (void)fixture;
+    load(SIZE);
+    for (uint64_t i = 0; i < KEYS; i++)
+        put(i, SIZE + 1);
+    settle(MERGE_QUIET);
+    view = state_view_open(test.state);
+    assert_int_equal(state_get_stats(test.state, &before), 0);
+    for (unsigned i = 0; i < 2 * KEYS; i++) {
+        uint64_t revision = i % 2 == 0 ? 0 : KEYS;
+        char name[32];
+        struct bytes key = {(const uint8_t *)name, KEY_SIZE};
+        struct state_record record;
+
+        snprintf(name, sizeof name, "k/%010u", i / 2);
+        assert_int_equal(state_get_at(view, key, revision, false, &record), 0);
+        assert_int_equal(record.value_size, SIZE + (revision == 0));
+        assert_memory_equal(record.value, name, KEY_SIZE);
+        key.size++;
+        assert_int_equal(state_get_at(view, key, revision, false, &record), ERROR_NOT_FOUND);
+    }
+    state_view_close(view);
+    assert_int_equal(state_get_stats(test.state, &after), 0);
+    assert_in_range(after.cache_misses - before.cache_misses, BLOCKS, BLOCKS + BLOCKS / 4);
+}
+
 static void values_can_be_requested_from_files_of_format_5(void **fixture) {
     (void)fixture;
     test.protocol = PROTOCOL_V5;
@@ -398,6 +429,7 @@ int main(void) {
         TEST(more_value_files_than_can_be_open_are_combined_once_writes_pause),
         TEST(a_scan_fills_in_the_values_that_are_requested),
         TEST(located_values_are_read_in_one_pass),
+        TEST(small_values_that_are_looked_up_in_key_order_are_read_once),
         TEST(values_can_be_requested_from_files_of_format_5),
         TEST(a_scan_reads_no_values_that_are_not_requested),
         TEST(a_scan_reads_neighbouring_values_together),
