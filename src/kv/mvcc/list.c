@@ -231,6 +231,8 @@ static bool add_to_heap(void *data, const uint8_t *key, size_t key_size,
     if (!kv_list_matches(options, record) ||
         (listing->after.key && !sorts_before(options, &listing->after, &item)))
         return true;
+    if (options->observe)
+        options->observe(options->observer, &item);
     list->bytes_for_all += bytes_to_look_ahead(options, &item);
     if (listing->before.key && !sorts_before(options, &item, &listing->before))
         return true;

@@ -41,6 +41,10 @@ struct kv_list_options {
      * bounds its memory. */
     bool looks_ahead;
     bool keeps_all; /* with looks_ahead: all items are known to fit, so they share their memory */
+    /* A sorted list shows this function every item of its scan, in no particular order, also those
+     * of later pages. May be NULL. */
+    void (*observe)(const void *observer, const struct kv_item *item);
+    const void *observer;
     Raftkv__V1__SortTarget sort;
     uint64_t min_create_revision, max_create_revision, min_modify_revision, max_modify_revision;
 };

@@ -59,6 +59,18 @@ static void measure_list(const struct reading *reading, const struct kv_list *li
         measure_item(reading, &list->items[i]);
 }
 
+static void measure_unsorted(const void *reading, const struct kv_item *item) {
+    if (is_measuring(reading))
+        measure_item(reading, item);
+}
+
+/* If the limit leaves nothing out, the order does not matter for the extent, so the scan for the
+ * first page of a sorted list has measured it. */
+static bool is_measured_unsorted(const struct reading *reading) {
+    return !is_in_key_order(reading->options) && !reading->page->is_last &&
+           reading->page->list.examined <= reading->reader->remaining;
+}
+
 /* ---- the keys after the first page ---- */
 
 static bool visit_rest(void *data, const uint8_t *key, size_t key_size,
@@ -91,30 +103,6 @@ static int scan_rest(struct reading *reading, struct kv_slice *slice) {
     if (!reading->page->list.more || !(reading->options->with_total || is_measuring(reading)))
         return 0;
     return kv_scan(slice, &reading->page->rest, visit_rest, reading);
-}
-
-static bool visit_any(void *data, const uint8_t *key, size_t key_size,
-                      const struct state_record *record) {
-    const struct reading *reading = data;
-    struct kv_item item = item_borrow((struct bytes){key, key_size}, record, false);
-
-    if (kv_list_matches(reading->options, record))
-        measure_item(reading, &item);
-    return true;
-}
-
-/* If the limit leaves nothing out, the order does not matter for the extent. */
-static bool is_measured_unsorted(const struct reading *reading) {
-    return !is_in_key_order(reading->options) && reading->options->behind.size == 0 &&
-           reading->page->list.examined <= reading->reader->remaining;
-}
-
-static int measure_unsorted(struct reading *reading, struct kv_slice *slice) {
-    struct kv_scan *scan = &reading->page->rest;
-
-    scan->range = reading->options->range;
-    scan->headers_only = true;
-    return is_measuring(reading) ? kv_scan(slice, scan, visit_any, reading) : 0;
 }
 
 /* Only sorting shows which items are within the limit. `rest.resume` is the last key so far. */
@@ -151,8 +139,11 @@ static struct kv_list_options page_options(const struct reading *reading) {
 
     options.limit = (uint32_t)MIN(options.limit, reader->remaining);
     options.with_total &= reader->revision == 0 && !is_in_key_order(&options);
-    if (reader->revision == 0)
+    if (reader->revision == 0) {
+        options.observe = measure_unsorted;
+        options.observer = reading;
         return options;
+    }
     options.behind = buffer_bytes(&reader->last);
     /* Small pages save memory, unless each of them costs a scan of the whole range. */
     if (is_in_key_order(&options) || reader->ahead_bytes > 0)
@@ -197,6 +188,8 @@ static int list_page(const struct reading *reading, struct kv_slice *slice) {
     page->is_last = !page->list.more || page->list.count == reading->reader->remaining;
     if (reading->reader->revision != 0 || is_measured_unsorted(reading))
         return 0;
+    page->extent = (struct kv_extent){0};
+    page->measured = 0;
     measure_list(reading, &page->list);
     if (is_in_key_order(&options))
         start_rest(reading->options, page);
@@ -212,10 +205,8 @@ int kv_reader_read(const struct kv_reader *reader, struct kv_slice *slice,
 
     check(!options->count_only && reader->remaining > 0);
     r = page->is_listed ? 0 : list_page(&reading, slice);
-    if (r != 0 || reader->revision != 0)
+    if (r != 0 || reader->revision != 0 || is_measured_unsorted(&reading))
         return r;
-    if (is_measured_unsorted(&reading))
-        return measure_unsorted(&reading, slice);
     return is_in_key_order(options) ? scan_rest(&reading, slice) : sort_rest(&reading, slice);
 }
 

@@ -55,7 +55,8 @@ struct kv_page {
  * describe the first page, without count_only. Returns as kv_list() does.
  *
  * The total and the extent come from one pass over the remaining keys, which reads no values. A
- * list that is not in key order takes one more whenever it has used up the items ahead.
+ * list that is not in key order gets both from the pass for its first page, unless the limit may
+ * omit items. It takes one more whenever it has used up the items ahead.
  */
 int kv_reader_read(const struct kv_reader *reader, struct kv_slice *slice,
                    const struct kv_list_options *options, struct kv_page *page);

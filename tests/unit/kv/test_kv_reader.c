@@ -114,7 +114,7 @@ static void the_total_and_the_extent_take_one_pass_without_values(void **data) {
     assert_true(page.extent.bytes > 5 * sizeof value);
 }
 
-static void a_sorted_list_takes_three_passes_however_many_pages_it_has(void **data) {
+static void a_sorted_list_takes_two_passes_however_many_pages_it_has(void **data) {
     struct kv_fixture *fixture = *data;
     const struct kv_list_options options = {
         .limit = 1,
@@ -135,7 +135,7 @@ static void a_sorted_list_takes_three_passes_however_many_pages_it_has(void **da
         is_last = page.is_last;
         kv_reader_advance(&reader, &page);
     }
-    assert_in_range(slice.keys, KEYS, 3 * KEYS + 1);
+    assert_in_range(slice.keys, KEYS, 2 * KEYS + 1);
     kv_reader_close(&reader);
 }
 
@@ -144,7 +144,7 @@ static void a_sorted_list_takes_three_passes_however_many_pages_it_has(void **da
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(pages_and_extent_match_the_whole_list_despite_writes),
-        TEST(a_sorted_list_takes_three_passes_however_many_pages_it_has),
+        TEST(a_sorted_list_takes_two_passes_however_many_pages_it_has),
         TEST(the_total_and_the_extent_take_one_pass_without_values),
     };
 
