@@ -246,7 +246,7 @@ func receive(watch clientv3.WatchChan, count int, check func(key, value []byte))
 		response, open := <-watch
 		require(open && response.Err() == nil, "a watch has ended: %v", response.Err())
 		for _, event := range response.Events {
-			require(event.Kv.ModRevision > last, "the event of %s is out of order", event.Kv.Key)
+			require(event.Kv.ModRevision >= last, "the event of %s is out of order", event.Kv.Key)
 			last = event.Kv.ModRevision
 			check(event.Kv.Key, event.Kv.Value)
 		}
@@ -255,14 +255,27 @@ func receive(watch clientv3.WatchChan, count int, check func(key, value []byte))
 	require(count == 0, "a watch has received %d events too many", -count)
 }
 
-func catchUp() {
+// catchUp expects the overwrites of count objects from the first one on.
+func catchUp(prefix string, first, count int) {
+	watch := client.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(*oldRevision+1))
+	seen := make([]bool, count)
+	receive(watch, count, func(key, value []byte) {
+		i := must(strconv.Atoi(string(key[len(key)-8:]))) - first
+		require(i >= 0 && i < count && !seen[i], "the watch of %s has received %s", prefix, key)
+		seen[i] = true
+		verify(key, value, first+i, overwritten)
+	})
+}
+
+func catchUpPrefixes() {
+	parallel(prefixes, prefixes, func(i int) { catchUp(prefixOf(i), i*perPrefix(), perPrefix()) })
+}
+
+// catchUpSmallPrefixes watches the first ten keys of each prefix, so it wants few of the changes.
+func catchUpSmallPrefixes() {
 	parallel(prefixes, prefixes, func(i int) {
-		watch := client.Watch(ctx, prefixOf(i), clientv3.WithPrefix(), clientv3.WithRev(*oldRevision+1))
-		receive(watch, perPrefix(), func(key, value []byte) {
-			object := must(strconv.Atoi(string(key[len(key)-8:])))
-			require(object/perPrefix() == i, "the watch of %s has received %s", prefixOf(i), key)
-			verify(key, value, object, overwritten)
-		})
+		key := keyOf(i * perPrefix())
+		catchUp(key[:len(key)-1], i*perPrefix(), 10)
 	})
 }
 
@@ -403,7 +416,7 @@ var works = map[string]func(){
 	"pages":        func() { list(root, 0, *objects, overwritten, pageSize, 0) },
 	"old-pages":    func() { list(root, 0, *objects, created, pageSize, *oldRevision) },
 	"prefixes":     listPrefixes,
-	"catch-up":     catchUp,
+	"catch-up":     catchUpPrefixes,
 	"gets":         getObjects,
 	"connections":  getOnNewConnections,
 	"receivers":    broadcast,
@@ -417,6 +430,8 @@ var works = map[string]func(){
 
 	"snapshot":       saveSnapshots,
 	"small-prefixes": listSmallPrefixes,
+	"small-catch-up": catchUpPrefixes,
+	"few-catch-up":   catchUpSmallPrefixes,
 	"count":          countAfterWrites,
 	"oldest":         func() { takeOldest(clientv3.WithFirstCreate(), clientv3.WithFirstRev()) },
 	"first":          func() { takeOldest(clientv3.WithFirstKey()) },

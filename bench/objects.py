@@ -34,6 +34,8 @@ WRITES = {
 SMALL_READS = {
     "snapshot": "save a snapshot",
     "small-prefixes": "list prefixes of 10 keys",
+    "small-catch-up": "200 watches catch up on small objects",
+    "few-catch-up": "the same with prefixes of 10 keys",
 }
 SMALL_WRITES = {
     "count": "count all keys after a write",
