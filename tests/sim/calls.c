@@ -351,6 +351,7 @@ int remove(const char *path) {
 
 /* Only as store_remove_tree() uses it: depth first, for a visitor that needs just the path. */
 int nftw64(const char *path, __nftw64_func_t visit, int descriptors, int flags) {
+    __nftw_func_t declared = (__nftw_func_t)(void (*)(void))visit; /* the caller has nftw() */
     const struct dirent *entry;
     struct stat status;
     struct disk *disk;
@@ -358,7 +359,7 @@ int nftw64(const char *path, __nftw64_func_t visit, int descriptors, int flags) 
     int result = 0;
 
     if (!disk_path(path, &disk))
-        return nftw(path, (__nftw_func_t)(void (*)(void))visit, descriptors, flags);
+        return nftw(path, declared, descriptors, flags);
     if (stat(path, &status) < 0)
         return -1;
     directory = S_ISDIR(status.st_mode) ? opendir(path) : NULL;
@@ -369,7 +370,7 @@ int nftw64(const char *path, __nftw64_func_t visit, int descriptors, int flags) 
     }
     if (directory)
         closedir(directory);
-    return result ?: visit(path, NULL, 0, NULL);
+    return result ?: declared(path, NULL, 0, NULL);
 }
 
 /* ---- what would differ between two runs ---- */
