@@ -115,20 +115,27 @@ static int advance(struct rotator *rotator, const Raftkv__V1__Rotation *message,
     return 0;
 }
 
-static const char *preview(struct rotator *rotator) {
+static void preview(struct rotator *rotator, Raftkv__V1__RotateAuthorityResponse *response) {
     const struct rotating *rotating = container_of(rotator, struct rotating, rotator);
     struct renewal *renewal = rotating->renewal;
     struct failure ignored;
+    int r;
 
     if (!renewal->host || !renewal->certificates->signer || rotating->job_runs)
-        return NULL;
-    if (certificates_preview(renewal->certificates, renewal->options, rotating->file, &ignored) ==
-        0)
-        return NULL;
+        return;
+    r = response->obstacle[0] ? 0
+                              : certificates_preview(renewal->certificates, renewal->options,
+                                                     rotating->file, &ignored);
     /* Repeating a stage that has failed halfway may correct the files. */
     if (rotation_is_unfinished(&renewal->certificates->rotation))
-        return NULL;
-    return "cannot load its TLS files. Reload that node, and see its journal";
+        return;
+    if (r != 0)
+        response->obstacle =
+            without_const("cannot load its TLS files. Reload that node, and see its journal");
+    if (signer_key_is_missing(renewal->options->signing_directory)) {
+        response->authority.len = 0;
+        response->authority_key = without_const("");
+    }
 }
 
 static void describe(struct rotator *rotator, Raftkv__V1__RotateAuthorityResponse *response,

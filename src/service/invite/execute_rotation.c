@@ -5,7 +5,6 @@
  */
 #include <sys/param.h>
 
-#include "base/without_const.h"
 #include "proto/bytes.h"
 #include "service/auth/rights.h"
 #include "service/core/core.h"
@@ -127,9 +126,9 @@ static void execute_rotation(struct call *call) {
     }
     raftkv__v1__rotate_authority_response__init(&body);
     rotator->describe(rotator, &body, &issuers);
-    /* That is how "certificate rotate" examines a member. A user's machine names its issuer. */
-    if (!request->rotation && request->issuer.len == 0 && !body.obstacle[0])
-        body.obstacle = without_const(rotator->preview(rotator) ?: "");
+    /* That is how raftkvctl examines a member. A user's machine names its issuer. */
+    if (!request->rotation && request->issuer.len == 0)
+        rotator->preview(rotator, &body);
     if (body.renews)
         user = rights_find_user(service->access, &call->caller.asker);
     body.renews = user && !user->administers;

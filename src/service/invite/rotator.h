@@ -18,8 +18,9 @@ struct rotator {
     int (*advance)(struct rotator *rotator, const Raftkv__V1__Rotation *rotation,
                    struct failure *failure);
     /* Reads the TLS files that a stage would reload, without using them, and adds their CRLs to the
-     * node's status. Returns NULL, or a borrowed obstacle if they cannot be loaded. */
-    const char *(*preview)(struct rotator *rotator);
+     * node's status. Corrects the result of describe() if they cannot be loaded, or lack the CA's
+     * key. */
+    void (*preview)(struct rotator *rotator, Raftkv__V1__RotateAuthorityResponse *response);
     /* Fills in all but the users and machines, with borrowed strings. Sets *ret_issuers if there is
      * a rotation. */
     void (*describe)(struct rotator *rotator, Raftkv__V1__RotateAuthorityResponse *response,

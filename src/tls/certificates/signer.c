@@ -1,11 +1,13 @@
 #include "tls/certificates/signer.h"
 
+#include <errno.h>
 #include <fnmatch.h>
 #include <openssl/core_names.h>
 #include <openssl/hmac.h>
 #include <openssl/sha.h>
 #include <stdio.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "base/without_const.h"
@@ -311,4 +313,10 @@ struct signer *signer_free(struct signer *signer) {
     buffer_deinit(&loaded->trusted);
     free(loaded);
     return NULL;
+}
+
+bool signer_key_is_missing(const char *directory) {
+    _cleanup_free_ char *path = certificate_path(directory, FILE_AUTHORITY_KEY);
+
+    return access(path, F_OK) < 0 && errno == ENOENT;
 }

@@ -12,6 +12,8 @@ struct trust;
  * sets the lifetime. Returns 0 or ERROR_INVALID_ARGUMENT. */
 int signer_open(struct signer **ret, const char *directory, const struct trust *trust,
                 struct failure *failure);
+/* Whether the directory certainly lacks the CA's key. */
+bool signer_key_is_missing(const char *directory);
 /* Makes it renew users' certificates of both CAs with the new one. It takes its own references. */
 void signer_set_successor(struct signer *signer, const struct authority *new, X509 *old,
                           const struct trust *trust);

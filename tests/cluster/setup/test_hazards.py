@@ -206,6 +206,8 @@ def test_two_survivors_do_not_both_recover(survivors):
 
 def test_the_last_key_of_the_ca_is_deleted_only_by_force(network):
     first, second = form_cluster(network, 2)
+    (second.etc / "authority/ca.key").unlink()  # the node still has it in memory
+    assert refused(first, "leave", "--yes", status=COMPARE_FAILED) == {"last-ca-key"}
     stop(second)
     file = second.etc / f"{second.name}.conf"
     file.write_text(re.sub("SigningDirectory=.*\n", "", file.read_text()))
