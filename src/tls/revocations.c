@@ -8,8 +8,6 @@
 #include "tls/certificates/crl.h"
 #include "tls/private.h"
 
-#define BEFORE_STORED " but after a reload "
-
 struct revocation {
     uint64_t id; /* a hash of the issuer and the serial number */
     int64_t date;
@@ -79,15 +77,4 @@ char *tls_summarize_revocations(struct tls_credentials *const *sides, size_t cou
     }
     return xasprintf("%zu %s with hash %08" PRIx64, distinct, distinct == 1 ? "entry" : "entries",
                      sum >> 32);
-}
-
-char *tls_revocations_format(const char *loaded, const char *stored) {
-    return strcmp(loaded, stored) == 0 ? xstrdup(loaded)
-                                       : xasprintf("%s" BEFORE_STORED "%s", loaded, stored);
-}
-
-const char *tls_revocations_stored(const char *text) {
-    const char *separator = strstr(text, BEFORE_STORED);
-
-    return separator ? separator + strlen(BEFORE_STORED) : text;
 }

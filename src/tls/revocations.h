@@ -8,9 +8,3 @@
  * is revoked, and not on the files that say so. Elements of `sides` may be NULL.
  */
 char *tls_summarize_revocations(struct tls_credentials *const *sides, size_t count);
-
-/* Returns MemberStatus.revocations (malloc'd) for the summaries of the CRLs that a node has loaded,
- * and of those in its files. */
-char *tls_revocations_format(const char *loaded, const char *stored);
-/* Returns the `stored` part of such a text. */
-const char *tls_revocations_stored(const char *text);

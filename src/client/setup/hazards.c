@@ -236,10 +236,10 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
     ROW(DIFFERENT_CRLS, "different-crls", COMPARE_FAILED,
         "The members have different CRLs, or one runs 0.5.0 and does not report its CRL. A revoked "
         "user may get a certificate of the new CA.",
-        NEEDS_FORCE(ROTATE,
-                    "See \"raftkvctl health\". Repeat all revocations on one member, copy its "
-                    "/etc/raftkv/authority/ca.crl to "
-                    "the others and reload the nodes, upgrade those with 0.5.0, or use --force.")),
+        NEEDS_FORCE(
+            ROTATE,
+            "Repeat all revocations on one member, copy its /etc/raftkv/authority/ca.crl "
+            "to the others and reload the nodes. Upgrade those with 0.5.0, or use --force.")),
     ROW(USERS_BEHIND, "users-behind", TIMEOUT,
         "Still waiting for these users: {}. Without the old CA, their machines are locked out.",
         NEEDS_FORCE(ROTATE, "Both CAs remain valid. Run \"raftkvctl certificate renew\" there, "

@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/cluster/signer.h"
-#include "tls/revocations.h"
 
 enum {
     POLL_INTERVAL_US = 100 * 1000,
@@ -295,11 +294,6 @@ bool rotate_has_switched(const struct rotate *rotate) {
 }
 
 /* A stage reloads the TLS files, so the CRL in those counts, and not the one that is in use. */
-static Response *ask_for_revocations(struct rotate *rotate, struct participant *member) {
-    return ask(rotate, member, NULL) == 0 ? contact_status(&rotate->node, &member->contact, false)
-                                          : NULL;
-}
-
 void rotate_compare_revocations(struct rotate *rotate) {
     bool *differ = &rotate->node.survey.rotation.crls_differ;
     _cleanup_free_ char *first = NULL;
@@ -308,12 +302,11 @@ void rotate_compare_revocations(struct rotate *rotate) {
     if (rotate_has_switched(rotate))
         return;
     FOR_EACH_MEMBER(member, rotate) {
-        _cleanup_(response_free) Response *response = ask_for_revocations(rotate, member);
         const char *summary;
 
-        if (!response || !response->status->self)
+        if (ask(rotate, member, NULL) != 0)
             continue;
-        summary = tls_revocations_stored(response->status->self->revocations);
+        summary = member->answer->rotate_authority->stored_revocations;
         /* 0.5.0 does not report its CRL, so nothing shows that it knows of any revocation. */
         if (!*summary)
             summary = "none";

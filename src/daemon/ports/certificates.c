@@ -348,12 +348,17 @@ static const char *old_authority_alarm(const struct certificates *certificates) 
     return NULL;
 }
 
-void certificates_watch(struct certificates *certificates, struct service *service) {
-    _cleanup_free_ char *revocations = tls_summarize_revocations(certificates->sides, SIDES);
+static void note_revocations(struct certificates *certificates,
+                             struct tls_credentials *const *sides, uint32_t stamp) {
+    free(certificates->stored_revocations);
+    certificates->stored_revocations = tls_summarize_revocations(sides, SIDES);
+    certificates->previewed = stamp;
+}
 
+void certificates_watch(struct certificates *certificates, struct service *service) {
     certificates->service = service;
-    certificates->previewed = 0;
-    service_set_revocations(service, revocations);
+    note_revocations(certificates, certificates->sides, 0);
+    service_set_revocations(service, certificates->stored_revocations);
     service_set_signer(service, certificates->signer);
     service_set_alarm(service, ALARM_OLD_CA_TRUSTED, old_authority_alarm(certificates));
     check_expiries(&certificates->timer);
@@ -362,7 +367,6 @@ void certificates_watch(struct certificates *certificates, struct service *servi
 int certificates_preview(struct certificates *certificates, const struct options *options,
                          const char *file, struct failure *failure) {
     _cleanup_(certificates_release) struct certificates files = {0};
-    _cleanup_free_ char *loaded = NULL, *stored = NULL, *both = NULL;
     uint32_t stamp = tls_sides_stamp(options, file);
 
     /* Any client can ask for this. */
@@ -374,11 +378,7 @@ int certificates_preview(struct certificates *certificates, const struct options
         if (r != 0)
             return r;
     }
-    loaded = tls_summarize_revocations(certificates->sides, SIDES);
-    stored = tls_summarize_revocations(files.sides, SIDES);
-    both = tls_revocations_format(loaded, stored);
-    service_set_revocations(certificates->service, both);
-    certificates->previewed = stamp;
+    note_revocations(certificates, files.sides, stamp);
     return 0;
 }
 
@@ -432,6 +432,7 @@ void certificates_release(struct certificates *certificates) {
     certificates->signer = signer_free(certificates->signer);
     rotation_deinit(&certificates->rotation);
     buffer_deinit(&certificates->renewed);
+    free(TAKE(certificates->stored_revocations));
 }
 
 void certificates_replace(struct certificates *certificates, struct certificates *newer) {

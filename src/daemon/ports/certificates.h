@@ -19,7 +19,8 @@ struct certificates {
     struct rotation rotation;             /* the latest replacement of that CA */
     struct buffer renewed;                /* the node's own certificate, if that is a renewed one */
     bool unsaved;                         /* that is not in the data directory yet */
-    uint32_t previewed; /* the stamp of the files that the status describes; 0: none */
+    char *stored_revocations;             /* the summary of the CRLs in the files, as last read */
+    uint32_t previewed;                   /* the stamp of those files; 0: unknown */
     struct service *service;
     uv_timer_t timer;              /* of the next expiry check */
     int64_t expiries[TLS_CRL + 1]; /* the earliest of each kind, as Unix time; 0: none */
@@ -44,8 +45,7 @@ int certificates_reread(const struct certificates *certificates, const struct op
 void certificates_init(struct certificates *certificates, uv_loop_t *loop);
 /* Gives the service the signer, and starts the daily expiry warnings and the alarm. */
 void certificates_watch(struct certificates *certificates, struct service *service);
-/* Loads the files without using them, and adds to the node's status which CRLs a reload would
- * apply. That lasts until the next certificates_watch(). Returns 0 or ERROR_INVALID_ARGUMENT. */
+/* Updates stored_revocations, without using the files. Returns 0 or ERROR_INVALID_ARGUMENT. */
 int certificates_preview(struct certificates *certificates, const struct options *options,
                          const char *file, struct failure *failure);
 /* Renews the node's certificate for new connections. Returns 0 or a positive error code. */

@@ -118,16 +118,16 @@ static int advance(struct rotator *rotator, const Raftkv__V1__Rotation *message,
 static void preview(struct rotator *rotator, Raftkv__V1__RotateAuthorityResponse *response) {
     const struct rotating *rotating = container_of(rotator, struct rotating, rotator);
     struct renewal *renewal = rotating->renewal;
+    struct certificates *certificates = renewal->certificates;
+    bool can_read = renewal->host && certificates->signer && !rotating->job_runs;
     struct failure ignored;
-    int r;
+    int r = 0;
 
-    if (!renewal->host || !renewal->certificates->signer || rotating->job_runs)
-        return;
-    r = response->obstacle[0] ? 0
-                              : certificates_preview(renewal->certificates, renewal->options,
-                                                     rotating->file, &ignored);
+    if (can_read && !response->obstacle[0])
+        r = certificates_preview(certificates, renewal->options, rotating->file, &ignored);
+    response->stored_revocations = certificates->stored_revocations;
     /* Repeating a stage that has failed halfway may correct the files. */
-    if (rotation_is_unfinished(&renewal->certificates->rotation))
+    if (!can_read || rotation_is_unfinished(&certificates->rotation))
         return;
     if (r != 0)
         response->obstacle =

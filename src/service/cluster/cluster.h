@@ -37,7 +37,7 @@ struct cluster {
     size_t collections;        /* calls that wait for the status of all members */
     char *alarms[ALARM_COUNT]; /* their messages; NULL: not raised */
     bool unprotected;
-    char revocations[96]; /* for MemberStatus */
+    char revocations[48]; /* for MemberStatus */
 };
 
 struct operation;

@@ -17,9 +17,8 @@ struct rotator {
      * or a positive error code, which may be that of the previous attempt. */
     int (*advance)(struct rotator *rotator, const Raftkv__V1__Rotation *rotation,
                    struct failure *failure);
-    /* Reads the TLS files that a stage would reload, without using them, and adds their CRLs to the
-     * node's status. Corrects the result of describe() if they cannot be loaded, or lack the CA's
-     * key. */
+    /* Reads the TLS files that a stage would reload, without using them. Adds their CRLs to the
+     * result of describe(), and corrects it if they cannot be loaded or lack the CA's key. */
     void (*preview)(struct rotator *rotator, Raftkv__V1__RotateAuthorityResponse *response);
     /* Fills in all but the users and machines, with borrowed strings. Sets *ret_issuers if there is
      * a rotation. */

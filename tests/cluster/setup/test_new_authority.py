@@ -453,7 +453,6 @@ def test_a_crl_that_was_never_loaded_is_found_before_anything_changes(network):
     assert all_files() == before
     for member in members:
         assert_refused(member, "[different-crls]", COMPARE_FAILED)
-    assert "db-2: none but after a reload 1 entry" in first.ctl("health", "--strict").stderr
     write(first.etc / "authority/ca.crl", "damaged")
     assert_refused(second, "db-1 cannot load its TLS files", UNSUPPORTED)
 
