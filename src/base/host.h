@@ -114,8 +114,10 @@ struct announce_reply {
     /* The repair that the leader grants, and the member that it lists under the node's name. */
     enum damage repair;
     uint64_t repair_id;
-    bool outdated; /* the node is at the member's address, with an older data directory */
-    uint64_t fork_index; /* with that: where its log differs from the leader's; 0: unknown */
+    /* The node is at the member's address, with an older data directory. In a grant: its files
+     * contradict the leader's log. */
+    bool outdated;
+    uint64_t fork_index; /* in both cases: where its log differs from the leader's; 0: unknown */
 };
 
 /* The answer to host->announce: failure is NULL and `announced` set, or the other way round. Called
