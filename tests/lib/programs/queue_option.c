@@ -3,9 +3,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-void nghttp2_option_set_max_outbound_queue_size(void *option, size_t size);
+struct nghttp2_option;
 
-void nghttp2_option_set_max_outbound_queue_size(void *option, size_t size) {
+void nghttp2_option_set_max_outbound_queue_size(struct nghttp2_option *option, size_t size);
+
+void nghttp2_option_set_max_outbound_queue_size(struct nghttp2_option *option, size_t size) {
     FILE *file = fopen(getenv("QUEUE_OPTION_FILE"), "we");
 
     (void)option;
