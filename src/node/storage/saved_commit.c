@@ -56,6 +56,11 @@ void saved_commit_tick(struct node *node) {
 
     if (node_now(node) < saved_commit_deadline(node))
         return;
+    /* Even an overwrite may have to wait for such a disk, and the next flush with it. */
+    if (node->storage->slow_disk.slow || node->host->job_age(node->host, LANE_LOG) > 0) {
+        saved->due_at = node_now(node) + (node->storage->slow_disk.slow ? RETRY_MS : DELAY_MS);
+        return;
+    }
     saved->saving = saved_commit_take(node);
     saved->in_flight = true;
     saved->job = (struct job){.run = save_work, .done = save_done};
