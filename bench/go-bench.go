@@ -239,8 +239,9 @@ func saveSnapshots() {
 	}
 }
 
-// receive expects count events, in the order of their revisions.
-func receive(watch clientv3.WatchChan, count int, check func(key, value []byte)) {
+// receive expects count events, in the order of their revisions. The events of a transaction share
+// one, so check must detect duplicates.
+func receive(watch clientv3.WatchChan, count int, check func(key, value []byte, revision int64)) {
 	var last int64
 	for count > 0 {
 		response, open := <-watch
@@ -248,7 +249,7 @@ func receive(watch clientv3.WatchChan, count int, check func(key, value []byte))
 		for _, event := range response.Events {
 			require(event.Kv.ModRevision >= last, "the event of %s is out of order", event.Kv.Key)
 			last = event.Kv.ModRevision
-			check(event.Kv.Key, event.Kv.Value)
+			check(event.Kv.Key, event.Kv.Value, last)
 		}
 		count -= len(response.Events)
 	}
@@ -259,7 +260,7 @@ func receive(watch clientv3.WatchChan, count int, check func(key, value []byte))
 func catchUp(prefix string, first, count int) {
 	watch := client.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(*oldRevision+1))
 	seen := make([]bool, count)
-	receive(watch, count, func(key, value []byte) {
+	receive(watch, count, func(key, value []byte, _ int64) {
 		i := must(strconv.Atoi(string(key[len(key)-8:]))) - first
 		require(i >= 0 && i < count && !seen[i], "the watch of %s has received %s", prefix, key)
 		seen[i] = true
@@ -382,8 +383,10 @@ func broadcast() {
 		}
 	}()
 	parallel(receivers, receivers, func(i int) {
-		next := 0
-		receive(watches[i], count, func(_, value []byte) {
+		next, last := 0, int64(0)
+		receive(watches[i], count, func(_, value []byte, revision int64) {
+			require(revision > last, "a watch has received an event twice")
+			last = revision
 			require(bytes.Equal(value, valueOf(next, created, *valueSize)), "event %d has a wrong value", next)
 			next++
 		})
