@@ -4,8 +4,8 @@
  * HANGING_DISK names exists, they hang, and with SLOW_DISK each takes 3 s. HANGING_STATE makes
  * syncs of the state's files hang. With COLD_STATE the page cache has nothing, and with
  * HANGING_VALUES it has nothing of the value files, whose reads hang. With UNREADABLE_LOG,
- * UNREADABLE_SYNCED, UNREADABLE_MANIFEST and UNREADABLE_VALUES, pread() fails with EIO in those files, except in a
- * stand-in's.
+ * UNREADABLE_SYNCED, UNREADABLE_MANIFEST and UNREADABLE_VALUES, pread() fails with EIO in those
+ * files, except in a stand-in's.
  *
  * With FAILING_DISK_KILLS="N PATH", the process is killed before its Nth sync or rmdir() below
  * PATH. With STOP_AT_FLOOR, it gets one SIGTERM while it syncs log/floor.
