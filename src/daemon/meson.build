@@ -23,6 +23,7 @@ lib_whole = static_library(
     'ports/etcd_port.c',
     'ports/metrics_port.c',
     'ports/ports.c',
+    'ports/preview.c',
     'ports/refresh.c',
     'ports/renewal.c',
     'ports/rotating.c',

@@ -54,7 +54,8 @@ bool reload_certificates(const struct certificates *certificates, const struct o
     struct journal_event refused = JOURNAL_EVENT(MESSAGE_NODE_NOT_RELOADED);
     struct failure failure;
 
-    if (certificates_reread(certificates, options, file, ret, &failure) == 0)
+    if (certificates_read(options, file, ret, &failure) == 0 &&
+        certificates_prepare(certificates, options, ret, &failure) == 0)
         return true;
     journal_with(LOG_ERR, refused.fields,
                  "%s The node keeps its current certificates and settings.", failure.message);

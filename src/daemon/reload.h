@@ -14,7 +14,7 @@
 bool reload_options(struct options *options, const char *file, option_report report);
 
 /*
- * Reads the files of TLS again, like certificates_reread().
+ * Reads the TLS files again. The caller releases *ret in any case.
  * With anything wrong in them, says so and returns false.
  */
 bool reload_certificates(const struct certificates *certificates, const struct options *options,

@@ -195,31 +195,39 @@ static int check_schemes(const struct certificates *loaded, const struct options
                        "%s= has an https:// address, but there is no certificate for it.", key);
 }
 
-/* `current` is NULL unless this is a reload. The caller releases *ret, even after an error. */
-static int load(const struct options *options, const char *file, const struct certificates *current,
-                enum tls_verdict tolerated, struct certificates *ret, struct failure *failure) {
-    const char *certified_name = options->etcd_rules ? NULL : options->name;
-    int r;
-
+int certificates_read(const struct options *options, const char *file, struct certificates *loaded,
+                      struct failure *failure) {
     for (enum tls_side side = 0; side < SIDES; side++) {
-        ret->stamps[side] = tls_side_stamp(options, side);
-        r = tls_side_load(options, file, side, NULL, &ret->sides[side], failure);
+        int r;
+
+        loaded->stamps[side] = tls_side_stamp(options, file, side);
+        r = tls_side_load(options, file, side, NULL, &loaded->sides[side], failure);
         if (r != 0)
             return r;
     }
     if (options->signing_directory[0] && !options->etcd_rules)
-        load_signer(options, ret);
-    if (ret->sides[SIDE_NODE] && !options->etcd_rules)
-        bring_up_to_date(options, current, ret);
-    r = current ? 0 : check_schemes(ret, options, failure);
+        load_signer(options, loaded);
+    return 0;
+}
+
+/* `current` is NULL unless this is a reload. */
+static int prepare(const struct options *options, const struct certificates *current,
+                   enum tls_verdict tolerated, struct certificates *loaded,
+                   struct failure *failure) {
+    const char *certified_name = options->etcd_rules ? NULL : options->name;
+    int r;
+
+    if (loaded->sides[SIDE_NODE] && !options->etcd_rules)
+        bring_up_to_date(options, current, loaded);
+    r = current ? 0 : check_schemes(loaded, options, failure);
     if (r == 0)
-        r = validate_side(ret, current, SIDE_NODE, certified_name, tolerated, failure);
+        r = validate_side(loaded, current, SIDE_NODE, certified_name, tolerated, failure);
     if (r == 0)
-        r = validate_side(ret, current, SIDE_ETCD, NULL, tolerated, failure);
-    if (!ret->sides[SIDE_NODE])
-        ret->signer = signer_free(ret->signer);
+        r = validate_side(loaded, current, SIDE_ETCD, NULL, tolerated, failure);
+    if (!loaded->sides[SIDE_NODE])
+        loaded->signer = signer_free(loaded->signer);
     if (r == 0)
-        review_addresses(ret, options);
+        review_addresses(loaded, options);
     return r;
 }
 
@@ -233,22 +241,22 @@ static bool credentials_are_hidden(void) {
 int certificates_check(const struct options *options, const char *file, struct failure *failure) {
     _cleanup_(certificates_release) struct certificates loaded = {0};
 
-    return credentials_are_hidden() ? 0 : load(options, file, NULL, TLS_REVOKED, &loaded, failure);
+    if (credentials_are_hidden())
+        return 0;
+    return certificates_read(options, file, &loaded, failure)
+               ?: prepare(options, NULL, TLS_REVOKED, &loaded, failure);
 }
 
 /* The clock may be wrong at boot, and D-Bus needs no certificate: dates never prevent a start. */
 int certificates_open(struct certificates *certificates, const struct options *options,
                       const char *file, struct failure *failure) {
-    return load(options, file, NULL, TLS_OUT_OF_DATE, certificates, failure);
+    return certificates_read(options, file, certificates, failure)
+               ?: prepare(options, NULL, TLS_OUT_OF_DATE, certificates, failure);
 }
 
-int certificates_reread(const struct certificates *certificates, const struct options *options,
-                        const char *file, struct certificates *ret, struct failure *failure) {
-    int r = load(options, file, certificates, TLS_VALID, ret, failure);
-
-    if (r != 0)
-        certificates_release(ret);
-    return r;
+int certificates_prepare(const struct certificates *certificates, const struct options *options,
+                         struct certificates *loaded, struct failure *failure) {
+    return prepare(options, certificates, TLS_VALID, loaded, failure);
 }
 
 /* ---- expiry ---- */
@@ -348,38 +356,14 @@ static const char *old_authority_alarm(const struct certificates *certificates) 
     return NULL;
 }
 
-static void note_revocations(struct certificates *certificates,
-                             struct tls_credentials *const *sides, uint32_t stamp) {
-    free(certificates->stored_revocations);
-    certificates->stored_revocations = tls_summarize_revocations(sides, SIDES);
-    certificates->previewed = stamp;
-}
-
 void certificates_watch(struct certificates *certificates, struct service *service) {
     certificates->service = service;
-    note_revocations(certificates, certificates->sides, 0);
-    service_set_revocations(service, certificates->stored_revocations);
+    free(certificates->revocations);
+    certificates->revocations = tls_summarize_revocations(certificates->sides, SIDES);
+    service_set_revocations(service, certificates->revocations);
     service_set_signer(service, certificates->signer);
     service_set_alarm(service, ALARM_OLD_CA_TRUSTED, old_authority_alarm(certificates));
     check_expiries(&certificates->timer);
-}
-
-int certificates_preview(struct certificates *certificates, const struct options *options,
-                         const char *file, struct failure *failure) {
-    _cleanup_(certificates_release) struct certificates files = {0};
-    uint32_t stamp = tls_sides_stamp(options, file);
-
-    /* Any client can ask for this. */
-    if (stamp != 0 && stamp == certificates->previewed)
-        return 0;
-    for (enum tls_side side = 0; side < SIDES; side++) {
-        int r = tls_side_load(options, file, side, NULL, &files.sides[side], failure);
-
-        if (r != 0)
-            return r;
-    }
-    note_revocations(certificates, files.sides, stamp);
-    return 0;
 }
 
 int certificates_renew(struct certificates *certificates, struct failure *failure) {
@@ -432,7 +416,7 @@ void certificates_release(struct certificates *certificates) {
     certificates->signer = signer_free(certificates->signer);
     rotation_deinit(&certificates->rotation);
     buffer_deinit(&certificates->renewed);
-    free(TAKE(certificates->stored_revocations));
+    free(TAKE(certificates->revocations));
 }
 
 void certificates_replace(struct certificates *certificates, struct certificates *newer) {
@@ -447,6 +431,7 @@ void certificates_replace(struct certificates *certificates, struct certificates
     certificates->renewed = newer->renewed;
     certificates->unsaved = newer->unsaved;
     newer->renewed = BUFFER_NULL;
+    certificates->reloads++;
     certificates_watch(certificates, certificates->service);
 }
 

@@ -13,21 +13,21 @@
 
 struct certificates {
     struct tls_credentials *sides[SIDES]; /* NULL: it has no certificate of its own */
-    uint32_t stamps[SIDES];               /* with EtcdRules=: of the files that are in use */
+    uint32_t stamps[SIDES];               /* of the files that are in use */
     struct signer *signer;                /* NULL: no usable SigningDirectory= */
     bool can_rotate;                      /* that is the default directory */
     struct rotation rotation;             /* the latest replacement of that CA */
     struct buffer renewed;                /* the node's own certificate, if that is a renewed one */
     bool unsaved;                         /* that is not in the data directory yet */
-    char *stored_revocations;             /* the summary of the CRLs in the files, as last read */
-    uint32_t previewed;                   /* the stamp of those files; 0: unknown */
+    char *revocations;                    /* the summary of the CRLs in use */
+    uint64_t reloads;                     /* counts the calls of certificates_replace() */
     struct service *service;
     uv_timer_t timer;              /* of the next expiry check */
     int64_t expiries[TLS_CRL + 1]; /* the earliest of each kind, as Unix time; 0: none */
 };
 
 /*
- * The next three load and validate all sides (tls_sides.h). A certificate that is due is renewed,
+ * The next four load and validate all sides (tls_sides.h). A certificate that is due is renewed,
  * but not saved. They log warnings, and return 0 or ERROR_INVALID_ARGUMENT with a failure.
  */
 
@@ -36,18 +36,17 @@ int certificates_check(const struct options *options, const char *file, struct f
 /* For the start, after certificates_init(). */
 int certificates_open(struct certificates *certificates, const struct options *options,
                       const char *file, struct failure *failure);
-/* For a reload: refuses files that are worse than those in use. Sets only what
- * certificates_release() frees.
- */
-int certificates_reread(const struct certificates *certificates, const struct options *options,
-                        const char *file, struct certificates *ret, struct failure *failure);
+/* The first half of a reload, on any thread. Call certificates_release() on `loaded`, even after an
+ * error. */
+int certificates_read(const struct options *options, const char *file, struct certificates *loaded,
+                      struct failure *failure);
+/* The second half, which reads no file: refuses files that are worse than those in use. */
+int certificates_prepare(const struct certificates *certificates, const struct options *options,
+                         struct certificates *loaded, struct failure *failure);
 
 void certificates_init(struct certificates *certificates, uv_loop_t *loop);
 /* Gives the service the signer, and starts the daily expiry warnings and the alarm. */
 void certificates_watch(struct certificates *certificates, struct service *service);
-/* Updates stored_revocations, without using the files. Returns 0 or ERROR_INVALID_ARGUMENT. */
-int certificates_preview(struct certificates *certificates, const struct options *options,
-                         const char *file, struct failure *failure);
 /* Renews the node's certificate for new connections. Returns 0 or a positive error code. */
 int certificates_renew(struct certificates *certificates, struct failure *failure);
 void certificates_add_statistics(const struct certificates *certificates,

@@ -9,7 +9,7 @@ static void read_stamps(struct job *job) {
     struct refresh *refresh = container_of(job, struct refresh, job);
 
     for (enum tls_side side = 0; side < SIDES; side++)
-        refresh->found[side] = tls_side_stamp(refresh->ports->options, side);
+        refresh->found[side] = tls_side_stamp(refresh->ports->options, NULL, side);
 }
 
 /* A certificate and its key are not replaced at the same instant, so a failure is retried. */

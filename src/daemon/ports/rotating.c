@@ -17,8 +17,16 @@ static void run_install(struct job *job) {
                                              buffer_bytes(&rotating->packed), &rotating->failure);
 }
 
-static void submit(struct rotating *rotating, void (*done)(struct job *job)) {
-    rotating->job = (struct job){.run = run_install, .done = done};
+static void run_read(struct job *job) {
+    struct rotating *rotating = container_of(job, struct rotating, job);
+
+    rotating->result =
+        certificates_read(&rotating->options, rotating->file, &rotating->newer, &rotating->failure);
+}
+
+static void submit(struct rotating *rotating, void (*run)(struct job *job),
+                   void (*done)(struct job *job)) {
+    rotating->job = (struct job){.run = run, .done = done};
     rotating->job_runs = true;
     rotating->host->submit(rotating->host, LANE_BACKGROUND, &rotating->job);
 }
@@ -51,35 +59,63 @@ static void log_stage(const struct rotation *rotation) {
 
 /* Unlike a reload, this leaves the settings alone, which the operator may be editing. */
 static int use_files(struct rotating *rotating) {
-    _cleanup_(certificates_release) struct certificates newer = {0};
+    struct certificates *newer = &rotating->newer;
     struct renewal *renewal = rotating->renewal;
-    int r = certificates_reread(renewal->certificates, renewal->options, rotating->file, &newer,
-                                &rotating->failure);
+    int r =
+        certificates_prepare(renewal->certificates, renewal->options, newer, &rotating->failure);
 
     if (r != 0)
         return r;
-    if (!newer.rotation.message)
+    if (!newer->rotation.message)
         return failure_set(&rotating->failure, ERROR_INTERNAL,
                            "The node cannot read the new files; see its journal.");
-    log_stage(&newer.rotation);
-    ports_set_rules(rotating->ports, &newer);
-    certificates_replace(renewal->certificates, &newer);
+    log_stage(&newer->rotation);
+    ports_set_rules(rotating->ports, newer);
+    certificates_replace(renewal->certificates, newer);
     renewal_start(renewal, renewal->host);
     return 0;
+}
+
+/* Ends a job of a stage. Returns whether the next one may follow. */
+static bool end_job(struct rotating *rotating) {
+    rotating->job_runs = false;
+    if (rotating->result != 0)
+        journal(LOG_ERR, "Cannot replace the CA: %s", rotating->failure.message);
+    return rotating->result == 0 && rotating->renewal->host;
+}
+
+static void finish_read(struct job *job);
+
+static void start_read(struct rotating *rotating) {
+    rotating->options = *rotating->renewal->options;
+    rotating->reloads = rotating->renewal->certificates->reloads;
+    rotating->newer = (struct certificates){0};
+    submit(rotating, run_read, finish_read);
+}
+
+static void finish_read(struct job *job) {
+    struct rotating *rotating = container_of(job, struct rotating, job);
+    const struct certificates *certificates = rotating->renewal->certificates;
+    /* A reload in the meantime may have loaded a newer CRL. */
+    bool is_outdated = rotating->reloads != certificates->reloads;
+
+    if (rotating->result == 0 && rotating->renewal->host && !is_outdated)
+        rotating->result = use_files(rotating);
+    certificates_release(&rotating->newer);
+    if (!end_job(rotating))
+        return;
+    if (is_outdated)
+        start_read(rotating);
+    else if (rotation_stage(&certificates->rotation) == STAGE(FINISHED))
+        submit(rotating, run_install, finish_deletion);
 }
 
 static void finish_install(struct job *job) {
     struct rotating *rotating = container_of(job, struct rotating, job);
 
-    rotating->job_runs = false;
     secret_buffer_deinit(&rotating->packed);
-    if (rotating->result == 0 && rotating->renewal->host)
-        rotating->result = use_files(rotating);
-    if (rotating->result != 0)
-        journal(LOG_ERR, "Cannot replace the CA: %s", rotating->failure.message);
-    else if (rotating->renewal->host &&
-             rotation_stage(&rotating->renewal->certificates->rotation) == STAGE(FINISHED))
-        submit(rotating, finish_deletion);
+    if (end_job(rotating))
+        start_read(rotating);
 }
 
 /* ---- requests ---- */
@@ -111,28 +147,41 @@ static int advance(struct rotator *rotator, const Raftkv__V1__Rotation *message,
         return failure_set(failure, ERROR_UNAVAILABLE, "%s", rotating->failure.message);
     }
     buffer_set(&rotating->packed, buffer_bytes(&packed));
-    submit(rotating, finish_install);
+    submit(rotating, run_install, finish_install);
     return 0;
 }
 
-static void preview(struct rotator *rotator, Raftkv__V1__RotateAuthorityResponse *response) {
-    const struct rotating *rotating = container_of(rotator, struct rotating, rotator);
-    struct renewal *renewal = rotating->renewal;
-    struct certificates *certificates = renewal->certificates;
-    bool can_read = renewal->host && certificates->signer && !rotating->job_runs;
-    struct failure ignored;
-    int r = 0;
+static void finish_preview(struct job *job) {
+    struct rotating *rotating = container_of(job, struct rotating, preview.job);
 
-    if (can_read && !response->obstacle[0])
-        r = certificates_preview(certificates, renewal->options, rotating->file, &ignored);
-    response->stored_revocations = certificates->stored_revocations;
-    /* Repeating a stage that has failed halfway may correct the files. */
-    if (!can_read || rotation_is_unfinished(&certificates->rotation))
+    service_finish_preview(rotating->renewal->certificates->service);
+}
+
+static void start_preview(struct rotator *rotator) {
+    struct rotating *rotating = container_of(rotator, struct rotating, rotator);
+    struct job *job = preview_prepare(&rotating->preview, rotating->renewal->certificates,
+                                      rotating->renewal->options, rotating->file, finish_preview);
+
+    rotating->host->submit(rotating->host, LANE_BACKGROUND, job);
+}
+
+static void add_preview(struct rotator *rotator, Raftkv__V1__RotateAuthorityResponse *response) {
+    struct rotating *rotating = container_of(rotator, struct rotating, rotator);
+    const struct certificates *certificates = rotating->renewal->certificates;
+    struct preview *preview = &rotating->preview;
+
+    response->stored_revocations = certificates->revocations;
+    if (!certificates->signer)
         return;
-    if (r != 0)
+    if (preview->can_load)
+        response->stored_revocations = preview->revocations;
+    /* Repeating a stage that has failed halfway may correct the files. */
+    if (rotation_is_unfinished(&certificates->rotation))
+        return;
+    if (!preview->can_load && !response->obstacle[0])
         response->obstacle =
             without_const("cannot load its TLS files. Reload that node, and see its journal");
-    if (signer_key_is_missing(renewal->options->signing_directory)) {
+    if (preview->lacks_authority_key) {
         response->authority.len = 0;
         response->authority_key = without_const("");
     }
@@ -191,7 +240,10 @@ static const char *find_obstacle(const struct options *options, const char *file
 void rotating_start(struct rotating *rotating, struct ports *ports, struct renewal *renewal,
                     struct host *host, const char *file) {
     *rotating = (struct rotating){
-        .rotator = {.advance = advance, .preview = preview, .describe = describe},
+        .rotator = {.advance = advance,
+                    .start_preview = start_preview,
+                    .add_preview = add_preview,
+                    .describe = describe},
         .ports = ports,
         .renewal = renewal,
         .host = host,
@@ -201,6 +253,6 @@ void rotating_start(struct rotating *rotating, struct ports *ports, struct renew
     };
     /* Release 0.5.0 kept the file, and so does a crash at the end of a rotation. */
     if (rotation_files_are_obsolete(ports->options->name))
-        submit(rotating, finish_deletion);
+        submit(rotating, run_install, finish_deletion);
     service_set_rotator(renewal->certificates->service, &rotating->rotator);
 }

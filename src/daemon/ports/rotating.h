@@ -2,6 +2,7 @@
 #pragma once
 
 #include "daemon/ports/ports.h"
+#include "daemon/ports/preview.h"
 #include "daemon/ports/renewal.h"
 #include "service/invite/rotator.h"
 
@@ -14,12 +15,18 @@ struct rotating {
     const char *file;     /* of the configuration */
     const char *obstacle; /* why this node cannot take part; NULL: it can */
     bool needs_socket;
+    struct preview preview;
 
     bool job_runs;
     struct job job;
     struct buffer packed; /* the rotation that the job installs; empty: it deletes one */
     int result;           /* of the last job, until it has been reported */
     struct failure failure;
+
+    /* For the job that reads the installed files. */
+    struct options options; /* a copy, since a reload changes them */
+    uint64_t reloads;       /* as in struct certificates, when it was submitted */
+    struct certificates newer;
 };
 
 void rotating_start(struct rotating *rotating, struct ports *ports, struct renewal *renewal,

@@ -1,5 +1,6 @@
 #include "daemon/ports/tls_sides.h"
 
+#include <errno.h>
 #include <libgen.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -123,7 +124,8 @@ static void find_crls(struct search *search, const struct options *options,
     crls[3] = find_crl(search, path_or_null(options->signing_directory));
 }
 
-/* Completes `files`. Their certificate is NULL afterwards if the side has no TLS. */
+/* Completes `files`. Their certificate is NULL afterwards if the side has no TLS, and so is their
+ * key, unless there is an unused one. */
 static int find_files(const struct options *options, const char *file, bool of_node,
                       struct arena *paths, struct tls_files *files, struct failure *failure) {
     _cleanup_free_ char *copy = xstrdup(file);
@@ -151,38 +153,51 @@ static int find_files(const struct options *options, const char *file, bool of_n
                                      "disable TLS, remove all three."
                                    : "The etcd port needs EtcdCertificate=, EtcdKey= and "
                                      "EtcdAuthority= together, or none of them.");
-    if (ignores_key)
-        journal(LOG_WARNING, "TLS is disabled: there is a key (%s) but no certificate.",
-                files->key);
+    if (!ignores_key)
+        files->key = NULL;
     files->certificate = NULL;
     return 0;
 }
 
 /* ---- loading ---- */
 
+/* Sets *files even after an error. */
+static int select_files(const struct options *options, const char *file, enum tls_side side,
+                        const struct tls_policy *policy, struct arena *paths,
+                        struct tls_files *files, struct failure *failure) {
+    *files = files_of(options, side);
+    if (options->etcd_rules) {
+        files->policy = policy;
+        return check_named_files(options, side, files, failure);
+    }
+    if (side == SIDE_NODE || (side == SIDE_ETCD && options->listen_etcd[0]))
+        return find_files(options, file, side == SIDE_NODE, paths, files, failure);
+    *files = (struct tls_files){0};
+    return 0;
+}
+
+static bool has_certificate(const struct tls_files *files) {
+    return files->certificate || (files->policy && files->policy->self_signed);
+}
+
 int tls_side_load(const struct options *options, const char *file, enum tls_side side,
                   const struct tls_credentials *previous, struct tls_credentials **ret,
                   struct failure *failure) {
     ARENA_ON_STACK(paths, 1024);
     const struct tls_policy policy = policy_of(options, side);
-    struct tls_files files = files_of(options, side);
-    int r = 0;
+    struct tls_files files;
+    int r = select_files(options, file, side, &policy, &paths, &files, failure);
 
-    if (options->etcd_rules) {
-        files.policy = &policy;
-        files.previous = previous;
-        r = check_named_files(options, side, &files, failure);
-    } else if (side == SIDE_NODE || (side == SIDE_ETCD && options->listen_etcd[0])) {
-        r = find_files(options, file, side == SIDE_NODE, &paths, &files, failure);
-    } else {
-        files.certificate = NULL;
-    }
     if (r != 0)
         return r;
-    if (!files.certificate && !(files.policy && policy.self_signed)) {
+    if (!has_certificate(&files)) {
+        if (files.key)
+            journal(LOG_WARNING, "TLS is disabled: there is a key (%s) but no certificate.",
+                    files.key);
         *ret = NULL;
         return 0;
     }
+    files.previous = previous;
     /* etcd's installers make the keys readable only for the user who starts the service. */
     owner_act_as_root(options->etcd_rules);
     r = tls_credentials_load(ret, &files, failure);
@@ -193,8 +208,10 @@ int tls_side_load(const struct options *options, const char *file, enum tls_side
 static uint32_t stamp_file(uint32_t stamp, const char *path) {
     struct stat status;
 
-    if (!path || stat(path, &status) < 0)
+    if (!path)
         return stamp;
+    if (stat(path, &status) < 0)
+        return crc32c(stamp, &(int){errno}, sizeof(int));
     return crc32c(stamp,
                   (const uint64_t[]){status.st_ino, (uint64_t)status.st_size,
                                      (uint64_t)status.st_ctim.tv_sec,
@@ -202,33 +219,22 @@ static uint32_t stamp_file(uint32_t stamp, const char *path) {
                   4 * sizeof(uint64_t));
 }
 
-uint32_t tls_side_stamp(const struct options *options, enum tls_side side) {
-    const struct tls_files files = files_of(options, side);
+uint32_t tls_side_stamp(const struct options *options, const char *file, enum tls_side side) {
+    ARENA_ON_STACK(paths, 1024);
+    const struct tls_policy policy = policy_of(options, side);
+    struct tls_files files;
+    struct failure ignored;
     uint32_t stamp;
 
-    if (!options->etcd_rules || (!files.certificate && !policy_of(options, side).self_signed))
+    (void)select_files(options, file, side, &policy, &paths, &files, &ignored);
+    if (!has_certificate(&files))
         return 0;
-    owner_act_as_root(true);
-    stamp = stamp_file(stamp_file(stamp_file(0, files.certificate), files.key), files.crls[0]);
-    owner_act_as_root(false);
-    return stamp;
-}
-
-uint32_t tls_sides_stamp(const struct options *options, const char *file) {
-    ARENA_ON_STACK(paths, 1024);
-    uint32_t stamp = 0;
-
-    for (enum tls_side side = 0; side < SIDES; side++) {
-        struct tls_files files = files_of(options, side);
-        struct failure ignored;
-
-        if (side == SIDE_OUTGOING)
-            continue;
-        (void)find_files(options, file, side == SIDE_NODE, &paths, &files, &ignored);
-        stamp = stamp_file(stamp_file(stamp, files.certificate), files.key);
+    owner_act_as_root(options->etcd_rules);
+    stamp = stamp_file(stamp_file(0, files.certificate), files.key);
+    if (!options->etcd_rules)
         stamp = stamp_file(stamp, files.authority);
-        for (size_t i = 0; i < TLS_CRL_FILES_MAX; i++)
-            stamp = stamp_file(stamp, files.crls[i]);
-    }
+    for (size_t i = 0; i < TLS_CRL_FILES_MAX; i++)
+        stamp = stamp_file(stamp, files.crls[i]);
+    owner_act_as_root(false);
     return stamp;
 }

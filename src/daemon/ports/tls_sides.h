@@ -21,8 +21,6 @@ enum tls_side {
 int tls_side_load(const struct options *options, const char *file, enum tls_side side,
                   const struct tls_credentials *previous, struct tls_credentials **ret,
                   struct failure *failure);
-/* With EtcdRules=yes, a number that changes with the side's certificate, key and CRL files. On any
- * thread. */
-uint32_t tls_side_stamp(const struct options *options, enum tls_side side);
-/* Under raftkv's rules, a number that changes with any file that tls_side_load() would read. */
-uint32_t tls_sides_stamp(const struct options *options, const char *file);
+/* A number that changes with the files that tls_side_load() would read. With EtcdRules=yes, the CAs
+ * are left out (refresh.h). Both functions may run on any thread. */
+uint32_t tls_side_stamp(const struct options *options, const char *file, enum tls_side side);

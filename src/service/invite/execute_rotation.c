@@ -18,6 +18,8 @@ enum {
 
 void service_set_rotator(struct service *service, struct rotator *rotator) {
     service->invite->rotator = rotator;
+    list_init(&rotator->previewing);
+    list_init(&rotator->waiting);
 }
 
 /* Whether its certificate still gives access. An open connection outlasts its certificate. */
@@ -107,28 +109,23 @@ static int advance(struct call *call, const Raftkv__V1__Rotation *rotation,
     return r;
 }
 
-static void execute_rotation(struct call *call) {
+/* That is how raftkvctl examines a member. A user's machine names its issuer. */
+static bool asks_for_preview(const Raftkv__V1__RotateAuthorityRequest *request) {
+    return !request->rotation && request->issuer.len == 0;
+}
+
+static void answer(struct call *call) {
     const Raftkv__V1__RotateAuthorityRequest *request = call->request->rotate_authority;
     struct service *service = call->service;
     struct rotator *rotator = service->invite->rotator;
     Raftkv__V1__RotateAuthorityResponse body;
     const struct kv_user *user = NULL;
     struct rotation_issuers issuers = {0};
-    struct failure failure;
 
-    if (!rotator) {
-        call_fail_with(call, ERROR_UNSUPPORTED, "This node has no CA to replace.");
-        return;
-    }
-    if (request->rotation && advance(call, request->rotation, &failure) != 0) {
-        call_fail(call, &failure);
-        return;
-    }
     raftkv__v1__rotate_authority_response__init(&body);
     rotator->describe(rotator, &body, &issuers);
-    /* That is how raftkvctl examines a member. A user's machine names its issuer. */
-    if (!request->rotation && request->issuer.len == 0)
-        rotator->preview(rotator, &body);
+    if (asks_for_preview(request))
+        rotator->add_preview(rotator, &body);
     if (body.renews)
         user = rights_find_user(service->access, &call->caller.asker);
     body.renews = user && !user->administers;
@@ -139,6 +136,50 @@ static void execute_rotation(struct call *call) {
     if (user)
         note_report(call, &issuers);
     call_answer(call, RESPONSE_OF(ROTATE_AUTHORITY, rotate_authority, &body));
+}
+
+static void expire_preview(struct call *call) {
+    call_fail_with(call, ERROR_TIMEOUT,
+                   "The node has not read its TLS files within %llu ms. Check its disks.",
+                   (unsigned long long)call_time_allowed(call));
+}
+
+static const struct phase phase_preview = {
+    .name = "reading TLS files", .nothing_begun = true, .expire = expire_preview};
+
+static void start_preview(struct rotator *rotator) {
+    if (rotator->preview_runs || list_empty(&rotator->waiting))
+        return;
+    LIST_DRAIN (struct call, call, &rotator->waiting, link)
+        list_append(&rotator->previewing, &call->link);
+    rotator->preview_runs = true;
+    rotator->start_preview(rotator);
+}
+
+void service_finish_preview(struct service *service) {
+    struct rotator *rotator = service->invite->rotator;
+
+    LIST_DRAIN (struct call, call, &rotator->previewing, link)
+        answer(call);
+    rotator->preview_runs = false;
+    start_preview(rotator);
+}
+
+static void execute_rotation(struct call *call) {
+    const Raftkv__V1__RotateAuthorityRequest *request = call->request->rotate_authority;
+    struct rotator *rotator = call->service->invite->rotator;
+    struct failure failure;
+
+    if (!rotator) {
+        call_fail_with(call, ERROR_UNSUPPORTED, "This node has no CA to replace.");
+    } else if (request->rotation && advance(call, request->rotation, &failure) != 0) {
+        call_fail(call, &failure);
+    } else if (asks_for_preview(request) && call->service->signer) {
+        call_wait(call, &phase_preview, &rotator->waiting);
+        start_preview(rotator);
+    } else {
+        answer(call);
+    }
 }
 
 const struct request_handler rotation_handlers[] = {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/cluster/signer.h"
+#include "base/list.h"
 #include "proto/unpack.h"
 
 struct service;
@@ -17,14 +18,23 @@ struct rotator {
      * or a positive error code, which may be that of the previous attempt. */
     int (*advance)(struct rotator *rotator, const Raftkv__V1__Rotation *rotation,
                    struct failure *failure);
-    /* Reads the TLS files that a stage would reload, without using them. Adds their CRLs to the
-     * result of describe(), and corrects it if they cannot be loaded or lack the CA's key. */
-    void (*preview)(struct rotator *rotator, Raftkv__V1__RotateAuthorityResponse *response);
+    /* Starts to read the TLS files that a stage would reload, without using them. The daemon calls
+     * service_finish_preview() later. Only one preview runs at a time. */
+    void (*start_preview)(struct rotator *rotator);
+    /* Adds their CRLs to the result of describe(), and corrects it if they cannot be loaded or lack
+     * the CA's key. A node without a signer needs no preview, and reports the CRLs in use. */
+    void (*add_preview)(struct rotator *rotator, Raftkv__V1__RotateAuthorityResponse *response);
     /* Fills in all but the users and machines, with borrowed strings. Sets *ret_issuers if there is
      * a rotation. */
     void (*describe)(struct rotator *rotator, Raftkv__V1__RotateAuthorityResponse *response,
                      struct rotation_issuers *ret_issuers);
+
+    /* Private to the service. */
+    bool preview_runs;
+    struct list previewing; /* the calls that the running preview answers */
+    struct list waiting;    /* later calls: the files may have changed since it started */
 };
 
 /* It must live as long as the service. */
 void service_set_rotator(struct service *service, struct rotator *rotator);
+void service_finish_preview(struct service *service);

@@ -1,0 +1,48 @@
+#include "daemon/ports/preview.h"
+
+#include <stdio.h>
+
+#include "base/list.h"
+#include "base/memory.h"
+#include "tls/revocations.h"
+
+static bool summarize_files(struct preview *preview) {
+    _cleanup_(certificates_release) struct certificates files = {0};
+    _cleanup_free_ char *summary = NULL;
+    struct failure ignored;
+
+    for (enum tls_side side = 0; side < SIDES; side++)
+        if (tls_side_load(&preview->options, preview->file, side, NULL, &files.sides[side],
+                          &ignored) != 0)
+            return false;
+    summary = tls_summarize_revocations(files.sides, SIDES);
+    snprintf(preview->revocations, sizeof preview->revocations, "%s", summary);
+    return true;
+}
+
+static void run(struct job *job) {
+    struct preview *preview = container_of(job, struct preview, job);
+
+    for (enum tls_side side = 0; side < SIDES; side++) {
+        uint32_t stamp = tls_side_stamp(&preview->options, preview->file, side);
+
+        preview->is_cached &= stamp == preview->stamps[side];
+        preview->stamps[side] = stamp;
+    }
+    if (!preview->is_cached)
+        preview->can_load = summarize_files(preview);
+    preview->is_cached = true;
+    preview->lacks_authority_key = signer_key_is_missing(preview->options.signing_directory);
+}
+
+struct job *preview_prepare(struct preview *preview, const struct certificates *certificates,
+                            const struct options *options, const char *file,
+                            void (*done)(struct job *job)) {
+    /* A failure may have had a cause outside the files, such as a lack of file descriptors. */
+    preview->is_cached &= preview->reloads == certificates->reloads;
+    preview->reloads = certificates->reloads;
+    preview->options = *options;
+    preview->file = file;
+    preview->job = (struct job){.run = run, .done = done};
+    return &preview->job;
+}

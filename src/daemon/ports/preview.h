@@ -1,0 +1,28 @@
+/*
+ * preview: finds out on the background lane what a reload of the TLS files would load. Any client
+ * can ask for that, so the files are parsed again only after a change or a reload.
+ */
+#pragma once
+
+#include "base/host.h"
+#include "daemon/ports/certificates.h"
+
+/* It needs no cleanup. While the job runs, all fields belong to the lane. */
+struct preview {
+    struct job job;
+    struct options options; /* a copy, since a reload changes them */
+    const char *file;       /* of the configuration */
+
+    bool is_cached; /* for these two: */
+    uint32_t stamps[SIDES];
+    uint64_t reloads;
+
+    bool can_load;
+    char revocations[48]; /* if so, the summary of the CRLs */
+    bool lacks_authority_key;
+};
+
+/* Returns the job that updates the results. The caller submits it. */
+struct job *preview_prepare(struct preview *preview, const struct certificates *certificates,
+                            const struct options *options, const char *file,
+                            void (*done)(struct job *job));
