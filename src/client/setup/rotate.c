@@ -179,18 +179,12 @@ static int revoke_invitations(struct rotate *rotate) {
     return r;
 }
 
-/* A certificate may have been revoked since the survey. */
-static int check_revocations_again(struct rotate *rotate) {
-    rotate_compare_revocations(rotate);
-    return rotate_check(rotate);
-}
-
 static int run_stages(struct rotate *rotate, struct rotate_users *users) {
     struct task *task = rotate->node.task;
     int r = rotate_reach(rotate, STAGE(TRUST));
 
     if (r == 0)
-        r = check_revocations_again(rotate) ?: rotate_reach(rotate, STAGE(RENEW));
+        r = rotate_check_revocations(rotate) ?: rotate_reach(rotate, STAGE(RENEW));
     if (r != 0)
         return r;
     task_report(task, "All members trust the new CA.");
@@ -212,7 +206,7 @@ static int begin(struct rotate *rotate) {
     int r = rotate->node.survey.rotation.origin == ROTATION_NEW ? 0 : create_rotation(rotate);
 
     if (r == 0)
-        r = check_revocations_again(rotate)
+        r = rotate_check_revocations(rotate)
                 ?: former_copy_credentials(task, CONFIG_AUTHORITY_DIRECTORY);
     for (size_t i = 0; i < rotate->count; i++)
         rotate->members[i].is_done = false;
@@ -253,7 +247,7 @@ static int replace_authority(struct rotate *rotate) {
     if (r == 0 && (plan.steps & STEP_REMOVE_MEMBER))
         r = rotate_remove_left_out(rotate);
     if (r == 0 && (plan.steps & STEP_FINISH_ROTATION))
-        r = check_revocations_again(rotate) ?: run_stages(rotate, &users);
+        r = rotate_check_revocations(rotate) ?: run_stages(rotate, &users);
     if (r == 0 && (plan.steps & STEP_NEW_ROTATION))
         r = begin(rotate) ?: run_stages(rotate, &users);
     if (r != 0)

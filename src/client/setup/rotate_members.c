@@ -140,8 +140,10 @@ static int await(struct rotate *rotate, struct participant *member,
                   "%s runs a release before 0.5.0. Upgrade all members first.", name);
             return 0;
         }
+        /* An error before the connection is about this machine's own files. */
         if (r > 0 && r != ERROR_BUSY && r != ERROR_UNAVAILABLE && r != ERROR_TIMEOUT)
-            return failure_set(&task->failure, member->failure.code, "%s: %.400s", name,
+            return failure_set(&task->failure, member->failure.code, "%s: %.400s",
+                               member->contact.is_running ? name : task->name,
                                member->failure.message);
         if (r != 0 && (r != ERROR_BUSY || !has_told))
             reason = member->failure;
@@ -169,6 +171,27 @@ static int remove_member(struct rotate *rotate, struct participant *member) {
     return r;
 }
 
+/* After the survey, a member that is left out stops the command, or is removed with --force. */
+static int await_or_remove(struct rotate *rotate, struct participant *member,
+                           Raftkv__V1__Rotation *rotation) {
+    int r = await(rotate, member, rotation);
+
+    if (r != 0 || !member->is_left_out)
+        return r;
+    return rotate_check(rotate) ?: remove_member(rotate, member);
+}
+
+/* Returns whether the member has reported one. */
+static bool note_obstacle(struct rotate *rotate, const struct participant *member) {
+    const Answer *answer = participant_answer(member);
+
+    if (!answer || !answer->obstacle[0])
+        return false;
+    found(rotate, &rotate->node.survey.rotation.has_unable_member, HAZARD_UNABLE_MEMBER,
+          "%s %.200s.", member->contact.name, answer->obstacle);
+    return true;
+}
+
 /* ---- all members ---- */
 
 static int list_members(struct rotate *rotate, struct contacts *contacts) {
@@ -194,12 +217,9 @@ static void note_answer(struct rotate *rotate, struct participant *member) {
     const struct rotation *rotation = &rotate->rotation;
     const char *name = member->contact.name;
 
-    if (answer->obstacle[0])
-        found(rotate, &survey->has_unable_member, HAZARD_UNABLE_MEMBER, "%s %.200s.", name,
-              answer->obstacle);
-    else if (is_in(answer, rotation))
+    if (note_obstacle(rotate, member) || is_in(answer, rotation))
         return;
-    else if (answer->stage != STAGE(NONE) && answer->stage != STAGE(FINISHED))
+    if (answer->stage != STAGE(NONE) && answer->stage != STAGE(FINISHED))
         found(rotate, &survey->has_other_rotation, HAZARD_OTHER_ROTATION,
               "%s has not finished another replacement of the CA.", name);
     else if (signs_with(answer, rotation->new.certificate))
@@ -249,10 +269,8 @@ int rotate_remove_left_out(struct rotate *rotate) {
 int rotate_reach(struct rotate *rotate, Raftkv__V1__RotationStage stage) {
     rotate->rotation.message->stage = stage;
     FOR_EACH_MEMBER(member, rotate) {
-        int r = member->is_done ? 0 : await(rotate, member, rotate->rotation.message);
+        int r = member->is_done ? 0 : await_or_remove(rotate, member, rotate->rotation.message);
 
-        if (r == 0 && member->is_left_out)
-            r = rotate_check(rotate) ?: remove_member(rotate, member);
         if (r != 0)
             return r;
     }
@@ -296,21 +314,35 @@ bool rotate_has_switched(const struct rotate *rotate) {
 /* A stage reloads the TLS files, so the CRL in those counts, and not the one that is in use. */
 void rotate_compare_revocations(struct rotate *rotate) {
     bool *differ = &rotate->node.survey.rotation.crls_differ;
-    _cleanup_free_ char *first = NULL;
+    const char *first = NULL;
 
     *differ = false;
     if (rotate_has_switched(rotate))
         return;
     FOR_EACH_MEMBER(member, rotate) {
-        const char *summary;
-
-        if (ask(rotate, member, NULL) != 0)
-            continue;
-        summary = member->answer->rotate_authority->stored_revocations;
+        const Answer *answer = member->answer->rotate_authority;
         /* 0.5.0 does not report its CRL, so nothing shows that it knows of any revocation. */
-        if (!*summary)
-            summary = "none";
-        first = first ?: xstrdup(summary);
+        const char *summary = answer->stored_revocations[0] ? answer->stored_revocations : "none";
+
+        /* It may not have read its files, and stops the command anyway. */
+        if (answer->obstacle[0])
+            continue;
+        first = first ?: summary;
         *differ |= strcmp(first, summary) != 0;
     }
+}
+
+int rotate_check_revocations(struct rotate *rotate) {
+    /* In these cases, the CRLs no longer decide who gets a certificate of the new CA. */
+    if (rotate->node.survey.rotation.is_stolen || rotate_has_switched(rotate))
+        return 0;
+    FOR_EACH_MEMBER(member, rotate) {
+        int r = await_or_remove(rotate, member, NULL);
+
+        if (r != 0)
+            return r;
+        note_obstacle(rotate, member);
+    }
+    rotate_compare_revocations(rotate);
+    return rotate_check(rotate);
 }

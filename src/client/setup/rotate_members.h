@@ -40,7 +40,10 @@ void rotate_refresh(struct rotate *rotate);
 const Answer *participant_answer(const struct participant *member);
 /* Whether a member signs with the new CA, so that the time for users to move is over. */
 bool rotate_has_switched(const struct rotate *rotate);
-/* Adds to the survey whether the members have different CRLs in their files. */
+/* After rotate_find_members(): adds to the survey whether the CRLs in their files differ. */
 void rotate_compare_revocations(struct rotate *rotate);
+/* Compares them again, since a certificate may have been revoked, and calls rotate_check(). It
+ * waits for each member as rotate_reach() does. */
+int rotate_check_revocations(struct rotate *rotate);
 /* Fails if the cluster has a member that has not taken part. */
 int rotate_check_members(struct rotate *rotate);
