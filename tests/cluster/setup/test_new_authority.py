@@ -5,8 +5,10 @@ import hmac
 import itertools
 import os
 import shutil
+import signal
 import ssl
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 
 import pytest
 
@@ -46,6 +48,38 @@ def key_of(machine):
 def restart(machine):
     machine.stop(machine.name)
     machine.launch(machine.name)
+
+
+def restart_in_sandbox(machine):
+    enter, sandbox = machine.enter, 'mount --bind -o ro /etc/raftkv /etc/raftkv && exec "$@"'
+    machine.enter = [*enter, "unshare", "--mount", "sh", "-c", sandbox, "sh"]
+    restart(machine)
+    machine.enter = enter
+
+
+def create_dead_socket(machine):
+    os.close(os.open(f"/proc/{machine.holder.pid}/root/run/raftkv-rotate.socket", os.O_CREAT))
+
+
+@contextmanager
+def traced(machine, *options, with_loop=True):
+    """Yields a file with the node's system calls on paths. Each line starts with the thread's ID."""
+    pid, calls = machine.nodes[machine.name].pid, write(machine.directory / "calls")
+    threads = [each for each in os.listdir(f"/proc/{pid}/task") if with_loop or int(each) != pid]
+    command = ["strace", "--trace=%file", f"--output={calls}", f"--attach={','.join(threads)}", *options]
+    log = write(machine.directory / "strace")
+    strace = start_process(command, log, environment(), machine.enter)
+    try:
+        wait_until("strace is attached", lambda: log.read_text().count("attached") == len(threads))
+        yield calls
+    finally:
+        strace.kill()
+        strace.wait(LIMIT)
+
+
+def hanging(machine, path, **options):
+    """Access to this file hangs until the end of the block."""
+    return traced(machine, f"--trace-path={path}", "--inject=%file:delay_enter=1000s", **options)
 
 
 def assert_replaced(members, old):
@@ -381,14 +415,11 @@ def test_a_node_deletes_the_key_in_a_rotation_that_an_earlier_release_has_left(n
 
 def test_a_dead_socket_is_named(network):
     [first] = form_cluster(network, 1)
-    enter, sandbox = first.enter, 'mount --bind -o ro /etc/raftkv /etc/raftkv && exec "$@"'
-    first.enter = [*enter, "unshare", "--mount", "sh", "-c", sandbox, "sh"]
-    restart(first)
-    first.enter = enter
+    restart_in_sandbox(first)
     for status in UNSUPPORTED, TIMEOUT:
         message = refusal(first.ctl(*ROTATE, "--timeout=4"), status)
         assert "systemctl restart raftkv-rotate.socket" in message and "disk" not in message
-        os.close(os.open(f"/proc/{first.holder.pid}/root/run/raftkv-rotate.socket", os.O_CREAT))
+        create_dead_socket(first)
 
 
 def test_revoke_confirms_only_a_name_that_the_cluster_knows(network):
@@ -465,14 +496,98 @@ def test_a_crl_that_was_never_loaded_is_found_before_anything_changes(network):
     assert_locked_out(shop, first)
 
 
+def test_a_member_whose_crl_cannot_be_compared_stops_the_command(network):
+    first, second = form_cluster(network, 2)
+    for reason, cause in (
+        ("db-2 cannot load its TLS files", lambda: write(second.etc / "authority/ca.crl", "damaged")),
+        ("Still waiting for member db-2", lambda: second.stop(second.name)),
+    ):
+        (second.etc / "authority/ca.crl").unlink(missing_ok=True)
+        with first.terminal("certificate", "rotate", "--timeout=3") as terminal:
+            terminal.wait_for("Continue")
+            cause()
+            os.write(terminal.ours, b"y\n")
+            terminal.wait_for(rf"(?s){reason}.*nothing was changed")
+            assert terminal.process.wait(LIMIT) != 0
+        assert not list(first.etc.rglob("rotation"))
+
+
+def test_a_damaged_crl_is_reported_with_the_name_of_its_machine(network):
+    members = form_cluster(network, 2)
+    for damaged, intact in itertools.permutations(members):
+        for folder in "authority", damaged.name:
+            crl = write(damaged.etc / folder / "ca.crl", "damaged")
+            for member in members:
+                result = member.ctl(*ROTATE)
+                assert result.returncode != 0 and damaged.name in result.stderr
+                assert intact.name not in result.stderr
+            crl.unlink()
+
+
+def test_no_request_makes_the_event_loop_access_the_tls_files(network):
+    [first] = form_cluster(network, 1)
+    with traced(first) as calls:
+        add_user(network, first, "shop").ok("certificate", "renew")
+        first.ok("health")
+        first.ok(*ROTATE, "--stolen")
+    threads = {int(line.split()[0]) for line in calls.read_text().splitlines() if "/etc/raftkv" in line}
+    assert threads and first.nodes[first.name].pid not in threads
+
+
+def test_requests_make_a_node_parse_its_files_once_for_each_change(network):
+    [first] = form_cluster(network, 1)
+    crl = first.etc / "authority/ca.crl"
+    changes = [lambda: write(crl, "damaged"), crl.unlink, lambda: crl.symlink_to("missing"), crl.unlink]
+    with first.client(client_context(first.etc / first.name)) as client:
+        with traced(first, "--trace=openat") as calls:
+            for count, change in enumerate(changes, 1):
+                change()
+                for _ in range(3):
+                    assert ("cannot load" in client.call("rotate_authority").obstacle) == os.path.lexists(crl)
+                assert calls.read_text().count("db-1/ca.crt") == count
+
+
+def test_a_node_serves_while_its_tls_files_hang(network):
+    [first] = form_cluster(network, 1)
+    tls = client_context(first.etc / first.name)
+    with first.client(tls) as early, first.client(tls) as late:
+        # The node looks for this file after it has read the CRLs.
+        with hanging(first, "/etc/raftkv/authority/ca.key") as calls:
+            early.send("rotate_authority", int(LIMIT * 1000))
+            wait_until("it hangs", lambda: "ca.key" in calls.read_text())
+            first.ok("put", "key", "value")
+            first.ok("certificate", "revoke", "user", "alice")
+            late.send("rotate_authority", int(LIMIT * 1000))
+            with first.client(tls) as client, pytest.raises(Refused, match="TIMEOUT.*TLS files"):
+                client.call("rotate_authority", 100)
+        assert early.receive().rotate_authority.stored_revocations == "none"
+        assert "1 entry" in late.receive().rotate_authority.stored_revocations
+
+
+def test_a_stage_does_not_undo_a_simultaneous_reload(network):
+    [first] = form_cluster(network, 1)
+    write(first.etc / "db-1.conf.d/etcd.conf", "[Node]", "ListenEtcd=127.0.0.1:2379")
+    restart(first)
+    shop, rotation = add_user(network, first, "shop"), begin_rotation(first)
+    # The node looks for this file after it has read the CRLs.
+    with hanging(first, "/etc/raftkv/db-1/etcd.crt", with_loop=False) as calls:
+        send(first, rotation, stage=TRUST)
+        wait_until("it hangs", lambda: "etcd.crt" in calls.read_text())
+        first.ok("certificate", "revoke", "user", "shop")
+        first.nodes[first.name].send_signal(signal.SIGHUP)
+        wait_until("it has reloaded", lambda: "revoked" in shop.ctl("whoami").stderr)
+    wait_until("the stage ends", lambda: "Replacing the CA" in (first.directory / "db-1.journal").read_text())
+    assert "revoked" in shop.ctl("whoami").stderr
+
+
 def test_a_repeated_rotation_that_stops_does_not_deny_its_changes(network):
     first, second = form_cluster(network, 2)
     begin_rotation(first)
-    with first.terminal("certificate", "rotate", "--timeout=3") as terminal:
-        terminal.wait_for("Continue")
-        second.stop(second.name)
-        os.write(terminal.ours, b"y\n")
-        terminal.wait_for(r"(?s)Still waiting for member.*its changes so far remain")
+    create_dead_socket(second)
+    restart_in_sandbox(second)
+    wait_until("both serve", lambda: first.ctl("put", "key", "value").returncode == 0)
+    message = refusal(first.ctl(*ROTATE, "--timeout=3"), TIMEOUT)
+    assert "Still waiting for member" in message and "its changes so far remain" in message
 
 
 def test_a_revoked_member_does_not_get_the_new_key(network):
