@@ -134,10 +134,21 @@ static bool continues_all_logs(const struct machine *survivor, uint64_t new_term
     return true;
 }
 
+static unsigned count_voters(const struct raft_configuration *configuration) {
+    unsigned count = 0;
+
+    for (unsigned i = 0; i < configuration->n; i++)
+        count += configuration->servers[i].role == RAFT_VOTER;
+    return count;
+}
+
 static void check_election(const struct machine *leader) {
     const struct member *member = leader->node->member;
 
-    for (unsigned i = 1; i <= machine_count && !node_is_only_voter(leader->node); i++) {
+    /* The only voter of its newest list leads before any other member can reach it. */
+    if (count_voters(&member->raft.configuration) == 1)
+        return;
+    for (unsigned i = 1; i <= machine_count; i++) {
         const struct holder *holder = &ledger.holders[i];
 
         if (!is_reachable_voter(&machines[i]) || !holder->newest ||
