@@ -100,9 +100,11 @@ bool outages_linger(void) {
 
 void outages_finish(void) {
     for (unsigned i = 1; outages.active && i <= machine_count; i++) {
-        machines[i].repair = REPAIR_NO;
-        if (machines[i].node)
-            machines[i].node->repair_policy = REPAIR_NO;
+        struct node *node = machines[i].node;
+
+        /* A member that was removed during its repair would refuse to start with Repair=no. */
+        if (node && !node_is_in_repair(node))
+            node->repair_policy = machines[i].repair = REPAIR_NO;
     }
 }
 
