@@ -165,6 +165,10 @@ void archiver_stop(void) {
     all.stopping = true;
 }
 
+uint64_t archiver_revision(void) {
+    return all.checked;
+}
+
 bool archiver_behind(void) {
     return all.active;
 }

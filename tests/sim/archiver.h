@@ -11,3 +11,5 @@ void archiver_start(uint64_t seed);
 /* The archiver ends once it has caught up. */
 void archiver_stop(void);
 bool archiver_behind(void);
+/* The last revision that it has received. */
+uint64_t archiver_revision(void);
