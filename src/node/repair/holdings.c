@@ -110,17 +110,17 @@ void holdings_read(struct holdings *holdings, const struct directory *directory,
     _cleanup_(lineage_deinit) struct lineage log = {0};
     struct log_position saved;
     uint64_t first;
-    bool has_log;
+    bool has_log, lacks_synced;
 
-    holdings->lacks_synced =
-        may_pass(log_synced_read_committed(directory->log_path, member_id, &saved));
-    holdings->has_read_error =
-        !read_committed(directory, member_id, &committed) || holdings->lacks_synced;
+    lacks_synced = may_pass(log_synced_read_committed(directory->log_path, member_id, &saved));
+    holdings->has_read_error = !read_committed(directory, member_id, &committed) || lacks_synced;
+    /* Release 0.5.0 saves no commit index, so only the manifest tells what is committed. */
+    holdings->hides_commit = holdings->has_read_error && saved.index == 0;
     add_committed(&committed, saved.term, saved.index);
     lineage_encode(&committed,
                    (struct lineage_part){.last = UINT64_MAX, .terms = LINEAGE_TERMS_MAX},
                    &holdings->committed);
-    first = read_log(directory, member_id, holdings->lacks_synced, &committed, &log);
+    first = read_log(directory, member_id, lacks_synced, &committed, &log);
     has_log = log.count > 0 && log.committed >= committed.committed;
     standing_of_lineage(has_log ? &log : &committed, &holdings->standing);
     holdings->last_write = has_log ? find_last_write(directory->log_path, member_id, first,

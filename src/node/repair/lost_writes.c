@@ -21,7 +21,7 @@ void lost_writes_judge(struct node *node, const struct announce_reply *grant) {
     else if (grant->outdated)
         wanted->diverged_at = node->host->wall_clock(node->host) ?: 1;
     else if (grant->fork_index != 0)
-        holdings->is_unknown = holdings->lacks_synced;
+        holdings->is_unknown = holdings->hides_commit;
 }
 
 static char *describe(const struct node *node, const char *set) {

@@ -47,7 +47,7 @@ struct holdings {
     struct buffer committed; /* the encoded lineage of the entries that are known to be */
     uint64_t last_write;     /* no later entry is a client's; UINT64_MAX: the log is damaged */
     bool has_read_error;     /* so more may be committed */
-    bool lacks_synced;       /* that error is in the file with the commit index */
+    bool hides_commit;       /* with that error, no saved commit index is known */
     bool is_unknown;         /* that error hides whether the cluster has all of their writes */
 };
 

@@ -255,8 +255,8 @@ def test_a_voter_with_a_damaged_state_is_not_outvoted(make_cluster):
     assert "writes-lost" not in alarms(newer)
 
 
-def crash_after_one_write(cluster):
-    """Only the last member has that write afterwards, in the images' term, and only in its log."""
+def crash_after_one_write(cluster, flushes=False):
+    """Only the last member keeps that write, in the images' term. By default, only in its log."""
     *older, newer = cluster.nodes
     write(cluster, b"first")
     for node in older:
@@ -264,6 +264,8 @@ def crash_after_one_write(cluster):
     write(cluster, b"lost")
     index, synced = newer.status().commit_index, newer.data / "log/synced"
     wait_until("the index is saved", lambda: int.from_bytes(synced.read_bytes()[24:32], "little") >= index)
+    if flushes:
+        newer.stop()
     restore(cluster, older)
     return older, newer
 
@@ -316,23 +318,33 @@ def test_a_member_that_was_removed_meanwhile_exits_with_advice_that_works(make_c
     assert_all_have(cluster, b"lost")
 
 
-def return_with_read_errors(cluster, *kinds):
-    older, newer = crash_after_one_write(cluster)
+def return_with_read_errors(cluster, older, newer, *kinds):
     start(*older)
     write(cluster, b"restored")
     switch = cluster.directory / "outage"
     switch.touch()
     newer.launch(LD_PRELOAD=FAILING_DISK, **{f"UNREADABLE_{kind}": switch for kind in kinds})
     says(newer, "Waiting until the files can be read")
-    return newer, switch
+    return switch
 
 
 @needs_preload
 @pytest.mark.parametrize("kind", ["LOG", "SYNCED"])
 def test_files_that_cannot_be_read_are_not_replaced(make_cluster, kind):
     cluster = make_cluster()
-    newer, switch = return_with_read_errors(cluster, kind)
-    switch.unlink()
+    older, newer = crash_after_one_write(cluster)
+    return_with_read_errors(cluster, older, newer, kind).unlink()
+    bring_lost_writes_back(cluster, newer)
+    assert_all_have(cluster, b"lost")
+
+
+@needs_preload
+def test_without_a_saved_commit_index_the_repair_waits_for_the_manifest(make_cluster):
+    cluster = make_cluster()
+    older, newer = crash_after_one_write(cluster, flushes=True)
+    synced = newer.data / "log/synced"
+    synced.write_bytes(2 * synced.read_bytes()[:12].ljust(256, b"\0"))  # as 0.5.0 writes it
+    return_with_read_errors(cluster, older, newer, "MANIFEST").unlink()
     bring_lost_writes_back(cluster, newer)
     assert_all_have(cluster, b"lost")
 
@@ -340,7 +352,8 @@ def test_files_that_cannot_be_read_are_not_replaced(make_cluster, kind):
 @needs_preload
 def test_if_they_stay_unreadable_the_advice_works(make_cluster):
     cluster = make_cluster()
-    newer, _ = return_with_read_errors(cluster, "LOG", "MANIFEST")
+    older, newer = crash_after_one_write(cluster)
+    return_with_read_errors(cluster, older, newer, "LOG", "MANIFEST")
     assert "remove this member, and add it again with an empty data directory" in newer.said()
     cluster.change("remove_server", name=newer.name)
     newer.stop()
