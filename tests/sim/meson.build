@@ -67,7 +67,7 @@ foreach name : [
   'net/frame',
   'node/peers/last_backup', 'node/peers/other_cluster', 'node/peers/rollback', 'node/peers/witnesses', 'raft/divergence', 'raft/lineage',
   'node/core/random_id', 'node/forming/agreement', 'node/forming/formation', 'node/forming/restored',
-  'node/messages', 'node/peers/admission', 'node/peers/copies', 'node/peers/incarnations',
+  'node/messages', 'node/peers/admission', 'node/peers/announce', 'node/peers/copies', 'node/peers/incarnations',
   'node/peers/second_cluster', 'node/storage/compaction', 'node/storage/history', 'node/storage/storage', 'node/transfer/snapshot_streams',
   'raft/adding', 'raft/apply', 'raft/codec', 'raft/entries', 'raft/failover', 'raft/guard', 'raft/lag', 'raft/member', 'raft/send',
   'raft/promotion', 'raft/repairing', 'raft/space', 'raft/withdrawal', 'raft/write',
@@ -509,6 +509,8 @@ foreach program, how : {
   'test_full_member': ['6', 'raft/space', ['full-member-gets-no-state', 'full-member-gets-no-deletes']],
   # The lease clock is saved every 30 s, whatever the TTL. Symptom: a crash extends a lease too much.
   'test_idle_leases': ['6', 'service/lease/checkpoints', ['lease-clock-saved-rarely']],
+  # After each reply of the leader, a node tries all other addresses. Symptom: it never gets the verdict.
+  'test_late_return': ['6', 'node/peers/announce', ['leader-asked-once']],
 }
   name = program.replace('test_', '')
   scenario = executable(

@@ -9,12 +9,14 @@
 #include <string.h>
 
 #include "base/address.h"
+#include "base/defect.h"
 #include "node/peers/peers.h"
 
 enum {
     ANSWER_MS = 5000,
     PAUSE_MS = 1000, /* after an answer */
     JOIN_PAUSE_MS = 3000,
+    REPEAT_MS = 5000,      /* for so long, the same leader is asked again */
     RETRY_MS = 200,        /* after none */
     LONELY_ELECTIONS = 10, /* timeouts without a leader, which an election does not take */
 };
@@ -158,6 +160,17 @@ static void stop_as_copy(struct node *node, const struct announce_reply *reply) 
     copies_found(node, rollback_has_lost_writes(node, reply) ? warning : reply->said.message);
 }
 
+/* A leader gives its verdict only to a question that soon follows the first. A round through
+ * addresses that time out would take too long. */
+static void plan_repeats(struct node *node, enum error_code code) {
+    struct announcement *announcement = &node->peers->announcement;
+
+    if (is_joining(node) || (code != ERROR_OK && code != ERROR_ALREADY_EXISTS))
+        announcement->repeat_until = 0;
+    else if (announcement->repeat_until == 0 && !DEFECT(LEADER_ASKED_ONCE))
+        announcement->repeat_until = node_now(node) + REPEAT_MS;
+}
+
 static void answered(void *data, const struct announce_reply *announced,
                      const struct failure *failure) {
     struct node *node = data;
@@ -168,6 +181,7 @@ static void answered(void *data, const struct announce_reply *announced,
     announcement->next_at = now + (failure            ? RETRY_MS
                                    : is_joining(node) ? JOIN_PAUSE_MS
                                                       : PAUSE_MS);
+    plan_repeats(node, failure ? ERROR_UNAVAILABLE : announced->said.code);
     if (failure) {
         say_unreachable(node, failure);
         return;
@@ -260,7 +274,7 @@ static void forget_refusal(struct node *node) {
 void announce_tick(struct node *node) {
     struct announcement *announcement = &node->peers->announcement;
     uint64_t now = node->host->now(node->host);
-    char address[ADDRESS_MAX + 1] = "";
+    char *address = announcement->asked;
     struct member_view view;
 
     forget_refusal(node);
@@ -274,8 +288,11 @@ void announce_tick(struct node *node) {
             announce_replies_move(node, &node->identity);
         return;
     }
-    strcpy(address, announcement->leader_address);
-    announcement->leader_address[0] = 0;
+    if (now >= announcement->repeat_until) {
+        announcement->repeat_until = 0;
+        strcpy(address, announcement->leader_address);
+        announcement->leader_address[0] = 0;
+    }
     if (!address[0])
         next_address(node, address);
     if (!address[0]) {

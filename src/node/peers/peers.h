@@ -59,6 +59,8 @@ struct announcement {
     unsigned unreached;                   /* consecutive attempts without a reply */
     unsigned turn;                        /* selects the next address */
     char leader_address[ADDRESS_MAX + 1]; /* if not empty, the next address instead */
+    char asked[ADDRESS_MAX + 1];          /* most recently */
+    uint64_t repeat_until;                /* 0, or until when that address is asked again */
     char said[512];                       /* the text that was logged last */
 };
 
