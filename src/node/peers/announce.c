@@ -225,6 +225,16 @@ static void add_known(const struct node *node, struct configuration *members) {
     }
 }
 
+/* They send no hello to a member that was removed, but Join= may lead to them. */
+static void add_newcomers(const struct relocation *relocation, struct configuration *members) {
+    for (size_t i = 0; i < relocation->hint_count && members->count < MEMBERS_MAX; i++) {
+        if (!relocation->has_newcomer[i])
+            continue;
+        members->servers[members->count] = (struct server){0};
+        strcpy(members->servers[members->count++].peer_address, relocation->hints[i]);
+    }
+}
+
 /* The leader, as far as it is known, then each of the others. */
 static void next_address(struct node *node, char *ret) {
     struct announcement *announcement = &node->peers->announcement;
@@ -254,6 +264,7 @@ static void next_address(struct node *node, char *ret) {
         strcpy(ret, witnesses_address(node, turn));
         return;
     }
+    add_newcomers(relocation, &members);
     turn %= (unsigned)members.count + 1;
     server = turn == 0 ? configuration_find(&members, view.leader) : &members.servers[turn - 1];
     if (server && server->id != view.id)

@@ -160,6 +160,7 @@ struct redirection {
 
 struct relocation {
     char hints[JOIN_ADDRESSES_MAX][ADDRESS_MAX + 1]; /* where members may be */
+    bool has_newcomer[JOIN_ADDRESSES_MAX];           /* by hint: one that this node does not list */
     size_t hint_count, turn;
     uint64_t patience;        /* ms without a leader before the search */
     uint64_t ask_at;          /* UINT64_MAX: a question is in flight */

@@ -237,7 +237,8 @@ static void answered_at_configured(void *data, const struct identity *there,
 static void answered_at_hint(void *data, const struct identity *there,
                              const struct failure *failure) {
     struct node *node = data;
-    struct redirection *found = &node->peers->relocation.found;
+    struct relocation *relocation = &node->peers->relocation;
+    struct redirection *found = &relocation->found;
     struct configuration members;
     const struct server *server;
 
@@ -245,6 +246,9 @@ static void answered_at_hint(void *data, const struct identity *there,
     end_question(node);
     member_peers(node->member, &members);
     server = there ? configuration_find(&members, there->member_id) : NULL;
+    relocation->has_newcomer[(relocation->turn - 1) % relocation->hint_count] =
+        !server && there && there->cluster_id == node->identity.cluster_id &&
+        there->member_id != node->identity.member_id;
     if (node->stopping || !server || server->id == node->identity.member_id ||
         !is_member(node, there, server->id) ||
         strcmp(relocation_address(node, server), found->address) == 0)
@@ -255,7 +259,7 @@ static void answered_at_hint(void *data, const struct identity *there,
     }
     found->id = server->id;
     strcpy(found->configured, server->peer_address);
-    node->peers->relocation.ask_at = UINT64_MAX;
+    relocation->ask_at = UINT64_MAX;
     node->host->identify(node->host, found->configured, ANSWER_MS, answered_at_configured, node);
 }
 

@@ -294,6 +294,23 @@ def test_a_node_that_was_removed_while_it_was_down_ends_when_it_is_back(make_clu
     cluster.assert_serves()
 
 
+def test_it_learns_that_through_join_if_all_members_that_it_knows_were_replaced(make_cluster):
+    cluster = make_cluster()
+    *others, removed = cluster.nodes
+    removed.kill()
+    cluster.change("remove_server", name=removed.name)
+    new = cluster.make_node()
+    new.start()
+    cluster.add(new)
+    for node in others:
+        cluster.change("remove_server", through=new, name=node.name)
+        node.wait_until_it_has_left()
+    removed.settings = [*removed.settings, f"Join={new.peer_address}"]
+    removed.write_configuration()
+    removed.start()
+    removed.wait_until_it_has_left()
+
+
 def test_a_wiped_node_is_refused_until_it_is_removed_and_added_again(make_cluster):
     cluster = make_cluster()
     wiped = cluster.followers()[0]
