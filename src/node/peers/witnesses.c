@@ -116,7 +116,7 @@ static struct log_position required_by(struct node *node, const struct witness *
 
 char *witnesses_describe_wait(const char *name) {
     return xasprintf("%s " HAS_LATER_WRITES ", so this node elects no leader without "
-                     "them. Start all members. If no leader is elected, stop them all, and use "
+                     "them. Start all members. If none has a leader, stop them all, and use "
                      "raftkvd --recover on %s, or --salvage if it is damaged. To give up those "
                      "writes instead, stop %s until the others have a leader; it then keeps a copy",
                      name, name, name);
