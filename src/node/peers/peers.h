@@ -308,6 +308,10 @@ uint64_t announce_deadline(const struct node *node);
 void announce_replies_move(struct node *node, const struct identity *mover);
 
 /* repair_replies.c */
+/* No leader compares the files of a damaged member that was removed. */
+#define WITH_EMPTY_DIRECTORY                                                                      \
+    "with an empty data directory; after a restore of disk images, keep the old one for raftkvd " \
+    "--salvage."
 #define REPAIR_NEEDS_UPGRADE                                                                      \
     "Waiting until all members run raftkv 0.4.0 or later. To go on now, remove this member, and " \
     "add it again with an empty data directory."

@@ -91,10 +91,9 @@ static int check_claim(const struct node *node, const struct server *server,
             "The data directory belongs to another cluster than %s does. Move it away.",
             node->identity.name);
     if (!server || server_is_vacant(server))
-        return failure_set(
-            failure, ERROR_NOT_FOUND,
-            "%s is not a member of the cluster. Add it again with an empty data directory.",
-            from->name);
+        return failure_set(failure, ERROR_NOT_FOUND,
+                           "%s is not a member of the cluster. Add it again " WITH_EMPTY_DIRECTORY,
+                           from->name);
     if (owner && owner != server)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "The data directory belongs to member %s.", owner->name);

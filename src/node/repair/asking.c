@@ -42,8 +42,8 @@ static void note_no_leader(struct node *node) {
         failure_set(
             &repair->answer, ERROR_NO_LEADER,
             "Waiting for a leader that lists this member. Start the other members. If this one was "
-            "removed, add it again with an empty data directory. "
-            "If a majority is lost, stop all members, and use raftkvd --recover or --salvage.");
+            "removed, add it again " WITH_EMPTY_DIRECTORY
+            " If a majority is lost, stop all members, and use raftkvd --recover or --salvage.");
 }
 
 static bool waits_for_reads(struct repair *repair) {

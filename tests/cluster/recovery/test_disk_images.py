@@ -318,6 +318,21 @@ def test_a_member_that_was_removed_meanwhile_exits_with_advice_that_works(make_c
     assert_all_have(cluster, b"lost")
 
 
+def test_one_that_is_also_damaged_is_told_to_keep_its_directory(make_cluster):
+    cluster = make_cluster()
+    older, newer = crash_after_one_write(cluster)
+    start(*older)
+    cluster.change("remove_server", name=newer.name)
+    lose_identity(newer)
+    newer.launch()
+    says(newer, "keep the old one for raftkvd --salvage")
+    newer.stop()
+    backup = cluster.directory / "lost.backup"
+    assert "Saved" in run(RAFTKVD, f"--salvage={backup}", newer.data).stdout
+    ctl(older[0], "revert", "--yes", f"--source={backup}", "owner")
+    assert read(older[0]) == b"lost"
+
+
 def return_with_read_errors(cluster, older, newer, *kinds):
     start(*older)
     write(cluster, b"restored")
