@@ -171,6 +171,7 @@ ones *--force* does not override. With *--force*, each overridden hazard is prin
 	been done, and disables and stops its units, also those for backups and the archive. It then deletes the node's data,
 	_/etc/raftkv/NAME.conf_ and TLS files. It deletes the CA and your own certificate too, unless they are for another cluster, or another
 	node of this machine uses them. Drop-ins, backups and foreign files in the data directory stay. It can be repeated after an interruption.
+	If no member confirms that it has the CA's key, a removed node keeps a copy in _/etc/raftkv/authority.former-TIME_.
 
 	Without a node, it deletes a user's key, certificate and _client.conf_, and stops their renewal. The user stays in the cluster.
 

@@ -11,6 +11,7 @@
 #include "base/saved_endpoints.h"
 #include "client/certificates/renewal.h"
 #include "client/setup/credentials.h"
+#include "client/setup/former.h"
 #include "client/setup/new_node.h"
 #include "client/setup/removal.h"
 #include "client/setup/setup.h"
@@ -271,6 +272,9 @@ static int delete_files(struct leaving *leaving) {
     int r =
         lock_data(task, node->options.data_directory, node->survey.cluster != CLUSTER_ALONE, &lock);
 
+    /* Before the marker, since a repeated command does not look for other copies. */
+    if (r == 0 && (task->announced & HAZARD(UNCONFIRMED_CA_KEY)) && !task->arguments->force)
+        r = former_copy_credentials(task, authority);
     if (r == 0)
         r = marker_create(task, &node->marker, CERTIFICATE_NODE);
     if (r == 0)

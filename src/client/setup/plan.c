@@ -144,6 +144,7 @@ static struct plan plan_removal(const struct survey *survey) {
 
 static struct plan plan_leave(const struct survey *survey) {
     struct plan plan = plan_removal(survey);
+    bool is_unused = survey->unfinished == SETUP_INIT && survey->data == DATA_NONE;
 
     if (survey->origin != NODE_FROM_SETUP && survey->has_file)
         return (struct plan){.hazards = HAZARD(UNMANAGED_NODE)};
@@ -151,7 +152,7 @@ static struct plan plan_leave(const struct survey *survey) {
         return (struct plan){0, HAZARD(NO_NODE) |
                                     HAZARD_IF(UNMANAGED_DATA, survey->data != DATA_NONE)};
     /* If no member answers a node that is already out, there may be no cluster left. */
-    if (survey->owns_authority && survey->key_copy == EVIDENCE_MISSING)
+    if (survey->owns_authority && survey->key_copy == EVIDENCE_MISSING && !is_unused)
         plan.hazards |=
             plan.steps & STEP_REMOVE_MEMBER ? HAZARD(LAST_CA_KEY) : HAZARD(UNCONFIRMED_CA_KEY);
     plan.hazards |=

@@ -177,6 +177,7 @@ static void join_leaves_a_working_cluster_only_by_force(void **state) {
 static void verify_leave(const struct survey *s, const struct outcome *o) {
     bool is_member = s->data == DATA_OF_MEMBER && s->unfinished != SETUP_LEAVE;
     bool deletes_key = o->steps & STEP_DELETE_AUTHORITY;
+    bool never_served = s->unfinished == SETUP_INIT && s->data == DATA_NONE;
 
     assert_true(o->runs_by_force == (s->origin == NODE_FROM_SETUP));
     if (!o->runs_by_force)
@@ -186,7 +187,7 @@ static void verify_leave(const struct survey *s, const struct outcome *o) {
     IMPLIES(is_member && o->runs, o->steps & STEP_REMOVE_MEMBER);
     GUARDS(is_member && s->answers && s->cluster == CLUSTER_ALONE, ONLY_VOTER);
     GUARDS(deletes_key && s->key_copy == EVIDENCE_AGAINST, LAST_CA_KEY);
-    IMPLIES(deletes_key && s->key_copy == EVIDENCE_MISSING,
+    IMPLIES(deletes_key && s->key_copy == EVIDENCE_MISSING && !never_served,
             !(is_member && o->runs) &&
                 (o->printed & (HAZARD(LAST_CA_KEY) | HAZARD(UNCONFIRMED_CA_KEY))));
     IMPLIES(s->has_former_data, o->printed & HAZARD(FORMER_DATA));
