@@ -132,6 +132,17 @@ static void report(struct invocation *invocation, const struct issuer *issuer,
         notice("For a node without SigningDirectory=, copy it next to the node's ca.crt instead.");
 }
 
+/* The usual advice is to create a CA, but a new one can revoke nothing. */
+static int open_issuer(struct issuer *issuer, const char *directory, struct failure *failure) {
+    int r = issuer_open(issuer, directory, failure);
+
+    if (r != ERROR_NOT_FOUND || certificate_file_refuse(directory, FILE_AUTHORITY_KEY, NULL) != 0)
+        return r;
+    return failure_set(failure, ERROR_NOT_FOUND,
+                       "There is no CA in %s. Run this command on a machine that has the CA's key.",
+                       directory);
+}
+
 int certificate_revoke(struct certificate_task *task) {
     _cleanup_(certificates_free) STACK_OF(X509) *selected = sk_X509_new_null();
     _cleanup_(secret_buffer_deinit) struct buffer text = BUFFER_NULL;
@@ -146,7 +157,7 @@ int certificate_revoke(struct certificate_task *task) {
     else
         r = certificate_file_read(task->count > 0 ? task->words[0] : "-", &text, &task->failure);
     if (r == 0)
-        r = issuer_open(&issuer, authority_directory(task->arguments), &task->failure);
+        r = open_issuer(&issuer, authority_directory(task->arguments), &task->failure);
     if (r == 0)
         r = holder ? select_by_name(task, &issuer, holder, selected)
                    : select_from_text(buffer_bytes(&text), &issuer, selected, &task->failure);

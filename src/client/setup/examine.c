@@ -121,11 +121,11 @@ static enum node_origin find_origin(const struct new_node *node) {
 }
 
 static enum machine_ca find_authority(const char *directory) {
-    if (certificate_file_refuse(directory, FILE_AUTHORITIES, NULL) != 0)
-        return authority_is_shared(directory) ? CA_SAME : CA_PRIVATE;
-    if (certificate_file_refuse(directory, FILE_AUTHORITY_KEY, NULL) != 0)
+    if (certificate_file_refuse(directory, FILE_AUTHORITY_KEY, NULL) == 0)
+        return path_exists(directory) ? CA_EMPTY : CA_NONE;
+    if (certificate_file_refuse(directory, FILE_AUTHORITIES, NULL) == 0)
         return CA_INCOMPLETE;
-    return path_exists(directory) ? CA_EMPTY : CA_NONE;
+    return authority_is_shared(directory) ? CA_SAME : CA_PRIVATE;
 }
 
 static void name_subjects(const struct new_node *node) {

@@ -14,17 +14,17 @@
 #define STOP_OTHERS                                                                        \
     "A restore here would split it. Stop the other members first, or rehearse on another " \
     "machine. To bring keys back while it runs, see \"raftkvctl help revert\"."
-#define RETURN                                                                                    \
-    "To return to that cluster, run \"raftkvctl member remove {node}\" and \"raftkvctl invite\" " \
-    "there, or \"raftkvctl recover\" if it has no majority. To create a second cluster, use "     \
-    "--force."
+#define RETURN                                                                                  \
+    "To return to that cluster, run \"raftkvctl member remove {node}\" and \"raftkvctl invite " \
+    "{node}\" there, and join again. If it has no majority, run \"raftkvctl recover\" there "   \
+    "instead. To create a second cluster, use --force."
 #define MISSED_ROTATION                                                                        \
     "If they have replaced the CA without {node}, run \"raftkvctl invite {node}\" there, and " \
     "join again."
 #define BY_HAND "To replace the CA by hand, see reference/manual-certificates.md."
-#define KEEP_ONE                                                                                   \
-    "To keep that cluster, run \"raftkvctl invite {node}\" there, and \"raftkvctl join --force\" " \
-    "here. Otherwise stop its nodes, and use --force."
+#define KEEP_ONE                                                                                 \
+    "To keep that cluster, run \"raftkvctl invite {node}\" there, and \"raftkvctl join --force " \
+    "TOKEN\" here. Otherwise stop its nodes, and use --force."
 
 #define REFUSES(command, advice) [SETUP_##command] = {VERDICT_REFUSED, advice}
 #define NEEDS_FORCE(command, advice) [SETUP_##command] = {VERDICT_NEEDS_FORCE, advice}
@@ -40,12 +40,12 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
         "init or join.",
         REFUSES(LEAVE, NULL)),
     ROW(UNMANAGED_DATA, "unmanaged-data", NOT_FOUND, "The node has data.",
-        REFUSES(LEAVE, "Use \"raftkvctl member remove\", disable its unit, and move its files "
-                       "away. To delete only a user's files, use --directory=.")),
+        REFUSES(LEAVE, "Use \"raftkvctl member remove {node}\", disable its unit, and move its "
+                       "files away. To delete only a user's files, use --directory=.")),
     ROW(UNMANAGED_NODE, "unmanaged-node", NOT_FOUND,
         "/etc/raftkv/{node}.conf was not written by init or join.",
-        REFUSES(LEAVE,
-                "To remove another node, use \"raftkvctl member remove\", and disable its unit.")),
+        REFUSES(LEAVE, "To remove that node, use \"raftkvctl member remove {node}\", and "
+                       "disable its unit.")),
     ROW(NO_DATA, "no-data", NOT_FOUND, "{node} has no data in {}.",
         REFUSES(RECOVER,
                 "Use another survivor, or \"raftkvctl init --restore=PATH\" with a backup.")),
@@ -129,7 +129,7 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
         "The cluster has the leader {}, and counts {node} as a member.",
         REFUSES(RESTORE, STOP_OTHERS),
         REFUSES(RECOVER, "It needs no recovery. To replace a lost machine, use \"raftkvctl member "
-                         "remove\" and \"raftkvctl invite\".")),
+                         "remove NAME\" and \"raftkvctl invite NAME\".")),
     ROW(OUTSIDER, "outsider", UNAVAILABLE,
         "{node} was removed or cannot take part in its cluster, which may be running without it.",
         NEEDS_FORCE(
@@ -204,7 +204,8 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
                            "SigningDirectory= there, and restart it. If you have saved that "
                            "directory, use --force.")),
     ROW(UNCONFIRMED_CA_KEY, "unconfirmed-ca-key", COMPARE_FAILED,
-        "No other member is known to have the CA's key, so this may be the last copy.",
+        "No other member is known to have the CA's key, so this may be the last copy. Without "
+        "--force, a copy stays on this machine.",
         WARNS(LEAVE)),
     ROW(FORMER_DATA, "former-data", ALREADY_EXISTS,
         "--force also deletes {}, which may be the last copy of earlier data.", OF_FORCE(LEAVE)),

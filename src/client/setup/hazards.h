@@ -8,7 +8,7 @@
 
 #define SALVAGE(name)                    \
     "run \"raftkvd --salvage=FILE " name \
-    "\" on its machine, and restore that file with \"raftkvctl init --restore=FILE\"."
+    "\" on its machine, and restore that file with \"raftkvctl init --restore=FILE --force\"."
 
 enum setup_command {
     SETUP_NONE,

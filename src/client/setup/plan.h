@@ -16,7 +16,7 @@ enum node_data {
 /* The machine's CA, compared with that of the token or of --authority=. */
 enum machine_ca {
     CA_NONE,
-    CA_EMPTY,      /* only its directory exists */
+    CA_EMPTY,      /* its directory has no key */
     CA_INCOMPLETE, /* a key without ca.crt */
     CA_PRIVATE,    /* the nodes cannot read its key */
     CA_SAME,

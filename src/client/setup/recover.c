@@ -179,7 +179,7 @@ static void invite_others(struct recovery *recovery) {
 
     if (!recovery->node.options.renews_certificate) {
         task_report(task, "The lost machines must stay off. To add one, move its data directory "
-                          "away, start its node, and run \"raftkvctl member add\".");
+                          "away, start its node, and run \"raftkvctl member add NAME ADDRESS\".");
         return;
     }
     task_report(task, "The lost machines must stay off. If they return, start one at a time, and "

@@ -47,10 +47,15 @@ static int load_authority(struct task *task, struct authority *authority) {
     if (!saved && certificate_file_refuse(own, FILE_AUTHORITIES, NULL) == 0)
         return 0;
     r = authority_read(saved ?: own, authority, &task->failure);
+    if (r == ERROR_NOT_FOUND && !saved)
+        return failure_set(&task->failure, ERROR_NOT_FOUND,
+                           "%.300s has no ca.key. Name a complete copy with --authority=, or move "
+                           "that directory away to create a new CA.",
+                           own);
     if (r == ERROR_NOT_FOUND)
         return failure_set(&task->failure, ERROR_NOT_FOUND,
                            "%.300s has no ca.key. --authority= takes a copy of %s from a member.",
-                           saved ?: own, own);
+                           saved, own);
     if (r != 0)
         return r;
     if (certificate_seconds(X509_get0_notAfter(authority->certificate)) <= time(NULL))

@@ -3,6 +3,7 @@ tests/system/test_emergencies.py has them with units."""
 
 import itertools
 import os
+import re
 import shutil
 
 import pytest
@@ -175,6 +176,25 @@ def test_a_restore_and_a_join_follow_a_recovery_that_has_failed(network, directo
     assert second.ok("get", "key")["value"] == "value"
     for member in members:
         assert len(list(member.data.glob("*/former/*/identity"))) == 2
+
+
+@pytest.mark.parametrize("options", [[], ["--force"]])
+def test_what_is_salvaged_can_be_restored(network, directory, options):
+    first, second = form_cluster(network, 2)
+    first.ok("put", "key", "value")
+    first.ok("snapshot")
+    stop(first, second)
+    damage(first)
+    if not options:
+        first.launch(first.name)
+        wait_until("it reports the damage", lambda: "[damaged]" in first.ctl("recover", "--yes").stderr)
+    advice = first.ctl("recover", "--yes", *options).stderr.replace("FILE", str(directory / "salvaged"))
+    salvage, restore = re.search('"raftkvd (--salvage.*?)" on its.*"raftkvctl (.*?)"', advice).groups()
+    if not options:
+        stop(first)
+    run(*first.enter, RAFTKVD, *salvage.split(), variables=first.variables, check=True)
+    set_up(first, *restore.split())
+    assert first.ok("get", "key")["value"] == "value"
 
 
 def test_recover_names_the_survivor_with_newer_data(network):

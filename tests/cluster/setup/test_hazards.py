@@ -110,6 +110,8 @@ def test_a_member_that_has_missed_a_rotation_creates_no_cluster(network, directo
     restore = ["init", f"--restore={directory}/backup"]
     assert "unverified-member" in refused(second, *RECOVER)
     assert "unverified-member" in refused(second, *restore, "--force")
+    stop(second)
+    set_up(second, "join", first.ok("invite", second.name)["token"])
     stop(first, second)
 
     (first.etc / "authority").rename(first.etc / "authority.moved")
@@ -224,7 +226,7 @@ def test_the_last_key_of_the_ca_is_deleted_only_by_force(network):
     assert warned(first, "leave", "--yes", "--force") == {"last-ca-key", "former-data"}
 
 
-def test_a_removed_node_that_reaches_nobody_warns_of_the_key_before_it_asks(network):
+def test_a_removed_node_that_reaches_nobody_keeps_a_copy_of_the_key(network):
     first, second = form_cluster(network, 2)
     first.ok("member", "remove", second.name)
     second.nodes[second.name].wait(LIMIT)
@@ -233,7 +235,27 @@ def test_a_removed_node_that_reaches_nobody_warns_of_the_key_before_it_asks(netw
         terminal.wait_for(r"(?s)\[unconfirmed-ca-key\].*Continue")
         os.write(terminal.ours, b"y\n")
         terminal.wait()
-    assert not (second.etc / "authority").exists()
+    [kept] = second.etc.glob("authority*/ca.key")
+    assert kept.read_text() == (first.etc / "authority/ca.key").read_text()
+    assert kept.parent.stat().st_mode & 0o077 == 0
+    assert "on a machine that has" in second.ctl("certificate", "revoke", "user", "admin").stderr
+    set_up(second, "init")
+    assert "unconfirmed-ca-key" in warned(first, "leave", "--yes", "--force")
+    assert not list(first.etc.rglob("ca.key"))
+
+
+def test_root_adds_the_administrator_that_a_backup_lacks(network, directory):
+    [first] = form_cluster(network, 1)
+    first.ok("user", "set", "alice", "admin", "--account=1000")
+    for words in ["user", "remove", "admin"], ["backup", directory / "backup"]:
+        first.ok("--bus=system", "--node=db-1", *words)
+    stop(first)
+    restore = ["init", f"--restore={directory}/backup", "--force"]
+    first.ok(*restore)
+    first.launch(first.name)
+    hint = re.search('Add one with "raftkvctl (.*?) ROLE"', first.ctl(*restore).stderr)
+    first.ok(*hint[1].split(), "admin")
+    assert first.ok("whoami")["user"] == "admin" and first.ok("whoami")["administers"]
 
 
 def test_a_restore_says_if_the_node_does_not_use_the_ca(network, directory):

@@ -163,6 +163,7 @@ def test_only_what_init_or_join_has_created_for_this_cluster_is_deleted(network,
     machine = network.add()
     machine.ok("join", first.ok("invite", "--user=shop")["token"])
     user_files = remains(machine)
+    assert "with --directory=" in machine.ctl("init").stderr
     machine.ok("init", f"--directory={machine.home}/admin")
     write(machine.etc / "other.conf", "# mine")
     assert "Choose one with --name=" in refusal(machine)

@@ -232,6 +232,16 @@ def test_a_ca_that_another_machine_has_begun_to_install_is_replaced_too(network)
     assert_replaced(members, theirs)
 
 
+def test_a_rotation_that_only_another_member_knows_is_finished_there(network):
+    members = first, second = form_cluster(network, 2)
+    old = authority(first)
+    reach(first, begin_rotation(first, "--stolen", key_of(second)), TRUST)
+    message = second.ctl(*ROTATE).stderr
+    assert "[other-rotation] db-1" in message and "Run this command there" in message
+    first.ok(*ROTATE, key_of(second))
+    assert_replaced(members, old)
+
+
 def test_a_node_accepts_only_a_ca_that_its_own_has_endorsed(network):
     [first], [other] = form_cluster(network, 1), form_cluster(network, 1)
     old, genuine, foreign = authority(first), begin_rotation(first), begin_rotation(other)
@@ -461,6 +471,7 @@ def test_a_revocation_during_a_rotation_lasts_and_must_reach_all_members(network
     for user in moved, by_file:
         assert "revoked" in user.ctl("whoami").stderr
     wait_until("it is healthy", lambda: first.ok("health")["state"] == "healthy")
+    assert "Revoked all" in refusal(first.ctl("certificate", "revoke", "user", "shop"), 0)
 
 
 def test_a_crl_that_was_never_loaded_is_found_before_anything_changes(network):
