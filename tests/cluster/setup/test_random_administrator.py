@@ -19,6 +19,8 @@ def administer(directory, seed, steps, programs=None):
         administrator.run(steps)
     finally:
         print(*site.log, dict(administrator.counts), sep="\n")
+        for kind, count in sorted(administrator.met.items()):
+            print(f"hint {kind}: followed {administrator.followed[kind]} of {count}")
         site.network.close()
     return administrator.faults
 

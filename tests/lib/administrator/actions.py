@@ -5,13 +5,13 @@ import re
 import shutil
 from collections import Counter, namedtuple
 
-from lib.administrator.model import USAGE, Fault, Model, require
-from lib.administrator.site import Command, text_of
-from lib.waiting import GaveUp, wait_until
+from lib.administrator.follower import Follower
+from lib.administrator.hints import FOLLOWED
+from lib.administrator.model import Fault, Model, require
+from lib.administrator.site import TIMEOUT, Command, text_of
+from lib.waiting import wait_until
 
 Backup = namedtuple("Backup", "path contents")
-TIMEOUT = "--timeout=3"
-NOT_FOUND, ALREADY_EXISTS = 12, 13
 
 # The weight of each action while a cluster serves, and while none does.
 WEIGHTS = {
@@ -26,6 +26,7 @@ class Administrator:
     def __init__(self, site, seed):
         self.site, self.random = site, random.Random(seed)
         self.counts, self.faults, self.model = Counter(), [], None
+        self.met, self.followed = Counter(), Counter()  # by the kind of hint
 
     def run(self, steps):
         """After a fault, or many steps without a cluster, it starts again with new machines."""
@@ -67,6 +68,12 @@ class Administrator:
         states = [f"{s.name}={(s.cluster_id or '')[:4]}" + "(down)" * (not s.runs) for s in self.site.servers]
         self.site.log.append(f"leader: {self.leader and self.leader.name}; {' '.join(states)}")
         return self.leader
+
+    def observe_without_loss(self):
+        """False: a cluster was given up, so earlier hints are out of date."""
+        configured = [server for server in self.site.servers if server.file.exists()]
+        self.observe()
+        return all(server.file.exists() for server in configured)
 
     def set_up(self):
         self.site.log.append("---- new machines")
@@ -116,14 +123,23 @@ class Administrator:
         invitation = signer and self.leader and signer.ask("invite", *words)
         return invitation and invitation["token"]
 
+    def member_keys(self):
+        files = [path for server in self.members for path in server.etc.glob(f"{server.name}/tls.crt")]
+        shown = files and self.server().machine.ok("certificate", "show", *files)["certificates"]
+        return [certificate["key"] for certificate in shown]
+
     # ---- running commands ----
 
     def perform(self, *commands):
+        self.execute(*commands, has_stubborn_user=self.chance(0.4))
+        self.follow_hints(max(commands, key=lambda command: command.result.returncode))
+
+    def execute(self, *commands, has_stubborn_user=False):
         rotations = [command for command in commands if "rotate" in command.words]
         cluster, joined = self.model.current, [each for each in self.site.applications if each.key]
         is_new = rotations and not any(server.is_rotating for server in self.site.servers)
         old_clients = [each.copy() for each in joined if is_new and each.key in cluster.contents.admitted]
-        stubborn = self.chance(0.4) and self.pick(joined)
+        stubborn = has_stubborn_user and self.pick(joined)
 
         def use_the_cluster():
             for each in joined:
@@ -138,42 +154,19 @@ class Administrator:
             self.counts["killed" if status < 0 else "failed" if status else "succeeded"] += 1
             if command in rotations and status == 0 and command.server.cluster_id == cluster.id:
                 cluster.contents.replaced += old_clients[:1]
-        if len(commands) == 1 and commands[0].result.returncode > 0 and self.chance(0.5):
-            self.follow_hints(commands[0])
 
-    def follow_hints(self, refused):
-        errors, server = refused.result.stderr, refused.server
-        for hint in re.findall(r'"raftkvctl ([^"]+)"', errors):
-            self.counts["hints followed"] += 1
-            require(server.machine.ctl(*hint.split(), "--help").returncode != USAGE, "hint fails", hint)
-            if hint in (f"member remove {server.name}", f"invite {server.name}"):
-                self.follow_on_member(server, hint)
-        advises_force = re.search("(use|add) --force", errors) and "not override" not in errors
-        if advises_force and "--force" not in refused.words:
-            self.counts["hints followed"] += 1
-            self.observe()
-            self.perform(forced := refused.again("--force"))
-            reason = re.search(r"raftkvctl: [A-Z]\w+: .{30}", errors)
-            require(not reason or reason[0] not in forced.runs[0].stderr, "hint fails", "--force")
-
-    def follow_on_member(self, server, hint):
-        """It must work if all other members do."""
-        if not self.observe():
+    def follow_hints(self, command):
+        """Tries the least followed kinds first, until one has changed something."""
+        status, kinds = command.result.returncode, ["force"] if self.site.is_other_build else FOLLOWED
+        hints = [hint for hint in command.hints if hint.kind in kinds and status >= 0]
+        self.met.update({hint.kind for hint in hints})
+        if not hints or not self.chance(0.7 if status else 0.4) or not self.observe_without_loss():
             return
-        others = [each for each in self.members if each is not server]
-        sound = {s.name for s in others if s.runs and s.ca_key and not s.is_rotating and not s.is_unfinished}
-        if len(sound) < 2 or self.model.current.members - {server.name} != sound:
-            return
-
-        def works():
-            result = others[0].machine.ctl(*hint.split(), TIMEOUT)
-            self.site.log.append(f"{others[0].name}# {hint}: {result.returncode}\n{result.stderr}")
-            return result.returncode in (0, NOT_FOUND, ALREADY_EXISTS)
-
-        try:
-            wait_until("the hint works", works, interval=2)
-        except GaveUp:
-            raise Fault("hint fails", hint) from None
+        for hint in sorted(hints, key=lambda hint: (self.followed[hint.kind], self.random.random())):
+            follower = Follower(self, command, hint)
+            self.followed[hint.kind] += follower.follow()
+            if follower.has_changed:
+                return
 
     # ---- the set-up commands ----
 
@@ -215,9 +208,7 @@ class Administrator:
     def rotate(self):
         words = ["certificate", "rotate", "--yes"]
         if self.chance(0.5):
-            files = [path for server in self.members for path in server.etc.glob(f"{server.name}/tls.crt")]
-            shown = files and self.server().machine.ok("certificate", "show", *files)["certificates"]
-            words += ["--stolen", *(certificate["key"] for certificate in shown)]
+            words += ["--stolen", *self.member_keys()]
         return self.command(self.server(lambda server: server.runs), *words)
 
     def two_at_once(self):
@@ -270,12 +261,14 @@ class Administrator:
             if each.runs:
                 each.start()
         cluster.revoked += [client] * is_confirmed
+        self.follow_hints(command)
 
     # ---- machines and files ----
 
     def remove_member(self):
         name = self.pick(sorted(self.model.current.members))
-        self.site.execute([Command(self.leader, ["member", "remove", name or "db-1", TIMEOUT])])
+        self.site.execute([command := Command(self.leader, ["member", "remove", name or "db-1", TIMEOUT])])
+        self.follow_hints(command)
 
     def new_path(self, kind):
         return self.site.directory / f"{kind}-{len(self.site.log)}"

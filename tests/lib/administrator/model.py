@@ -74,19 +74,28 @@ class Model:
         members = self.members(self.current) if self.current else []
         signers = [server for server in members if server.ca_key]
         sources = [self.find_source(command) for command in commands]
+        keys = [each.server.ca_key for each in commands if self.must_keep_key(each)]
+        olds = [self.clusters.get(command.server.cluster_id) for command in commands]
         for command in commands:
             command.server.last = command
             if not command.server.is_unfinished:
                 command.server.said = []
         self.site.execute(commands, meanwhile)
-        for command, source in zip(commands, sources):
-            self.note(command, source, absent)
+        for command, source, old in zip(commands, sources, olds):
+            self.note(command, source, old, absent)
             self.check_result(command, is_alone=len(commands) == 1)
         said = "\n".join(text for command in commands for text in command.server.said)
         if members and not self.holders(self.current):
             require(re.search(LAST_COPY, said), "last copy deleted", "no machine has the cluster's data")
         if signers and self.members(self.current) and not any(server.ca_key for server in signers):
             require(re.search(r"-ca-key\]|\.former-", said), "last key deleted", "no member has it")
+        if len(keys) == len(commands) and not any(each.runs and each.ca_key for each in self.site.servers):
+            kept = {path.read_text() for s in self.site.servers for path in s.etc.glob("authority*/ca.key")}
+            require(kept >= set(keys), "last key deleted", "without --force")
+
+    def must_keep_key(self, command):
+        server, is_gentle = command.server, command.words[0] == "leave" and "--force" not in command.words
+        return is_gentle and server.ca_key and server.cluster_id and not server.is_unfinished
 
     def find_source(self, command):
         """The contents that a new cluster inherits, and its keys without those of other survivors."""
@@ -101,7 +110,7 @@ class Model:
         contents.keys = old.contents.keys & set().union(*held.values())
         return contents, own
 
-    def note(self, command, source, absent):
+    def note(self, command, source, old, absent):
         server, (contents, own_keys) = command.server, source
         server.said.append(command.announced)
         for line in re.finditer(LOCK_OUT, command.announced):
@@ -111,7 +120,7 @@ class Model:
             contents = contents or Contents(server.cluster_id)
             cluster = Cluster(server.cluster_id, contents, server, server.said, set(), set())
             cluster.rivals = {
-                other for other in self.clusters.values() if self.is_rival(other, command, contents)
+                other for other in self.clusters.values() if self.is_rival(other, command, contents, old)
             }
             self.clusters[cluster.id] = cluster
             if cluster.was_told(r"newer (data|writes)|\[(node-silent|outsider|unverified-member)\]"):
@@ -120,13 +129,18 @@ class Model:
             cluster.absent |= absent
             cluster.said += re.findall(r"\[(?:second-cluster|vanished-member)\]", command.result.stderr)
 
-    def is_rival(self, other, command, contents):
+    def is_rival(self, other, command, contents, old):
         """On a machine that is no member, init creates an unrelated cluster, and a restore is a rehearsal."""
         is_related = other.contents.origin == contents.origin
         if command.words[0] == "recover":
-            return is_related
+            return is_related and not (old and self.are_strangers(old, other))
         is_dialled = other is self.current and self.leader
         return command.server.name in other.members and (is_dialled or is_related)
+
+    def are_strangers(self, old, other):
+        """One began as a rehearsal, and no member of the old one has joined the other to tell of it."""
+        are_rivals = other is old or other in old.rivals or old in other.rivals
+        return not are_rivals and not any(server.name in old.members for server in self.holders(other))
 
     def check_result(self, command, is_alone):
         status, errors = command.result.returncode, command.result.stderr
@@ -156,6 +170,8 @@ class Model:
     def check(self):
         """Returns the clusters that serve, with their leaders."""
         leaders = {}
+        unknown, self.site.unknown_hints = self.site.unknown_hints, []
+        require(not unknown or self.site.is_other_build, "unknown hint", unknown)
 
         def have_elected():
             leaders.update(self.find_leaders())

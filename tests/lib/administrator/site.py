@@ -7,6 +7,7 @@ import ssl
 from concurrent.futures import ThreadPoolExecutor, wait
 from dataclasses import dataclass, field
 
+from lib.administrator.hints import parse
 from lib.certificates import client_context
 from lib.client import Refused
 from lib.cluster import environment, run
@@ -15,6 +16,7 @@ from lib.processes import start_process
 from lib.waiting import wait_until
 
 USERS = "shop", "shop", "mail"  # one machine each
+TIMEOUT = "--timeout=3"
 STRACE = ["strace", "-qq", "--output=/dev/null", "--trace=fsync"]
 
 
@@ -31,6 +33,8 @@ class Server:
     def __init__(self, machine):
         self.machine, self.name, self.etc = machine, machine.name, machine.etc
         self.file, self.authority = self.etc / f"{self.name}.conf", self.etc / "authority"
+        self.address = f"192.0.2.1{self.name[-1]}"
+        self.marker = self.etc / self.name / "unfinished"
         self.reinstall()
 
     def reinstall(self):
@@ -41,6 +45,7 @@ class Server:
         write(self.etc / f"{self.name}.conf.d/timing.conf", "[Raft]", "HeartbeatSec=300ms")
         self.is_off = False
         self.last = None  # the last Command
+        self.begun = None  # the Command that has written the marker
         self.said = []  # the output since the start of what is unfinished here
 
     def start(self):
@@ -72,13 +77,20 @@ class Server:
         return text_of(self.authority / "ca.key")
 
     @property
+    def signs(self):
+        return self.ca_key and "SigningDirectory=" in text_of(self.file)
+
+    @property
+    def trusted(self):
+        return text_of(self.etc / self.name / "ca.crt")
+
+    @property
     def is_unfinished(self):
-        return (self.etc / self.name / "unfinished").exists()
+        return self.marker.exists()
 
     @property
     def is_rotating(self):
-        trusted = text_of(self.etc / self.name / "ca.crt").count("BEGIN CERTIFICATE")
-        return trusted > 1 or (self.authority / "rotation").exists()
+        return self.trusted.count("BEGIN CERTIFICATE") > 1 or (self.authority / "rotation").exists()
 
     def state(self):
         words = "get-property", f"org.raftkv1.{self.name}", "/org/raftkv1", "org.raftkv1.Node", "State"
@@ -155,6 +167,19 @@ class Command:
         return self.runs[-1]
 
     @property
+    def forced(self):
+        return self.words + ["--force"] * ("--force" not in self.words)
+
+    @property
+    def hazards(self):
+        """Those that its refusal lists."""
+        return set(re.findall(r"^raftkvctl: (?:[A-Z]\w+: )?\[([a-z-]+)\]", self.result.stderr, re.M))
+
+    @property
+    def hints(self):
+        return parse(self.result.stdout + self.result.stderr)[0]
+
+    @property
     def announced(self):
         """What it has done or warned of, without the reasons for a refusal."""
         warnings = re.findall("warning: .*", "".join(each.stderr for each in self.runs))
@@ -165,8 +190,10 @@ class Command:
         if self.killed_at:
             wrapper = [*STRACE, f"--inject=fsync:signal=KILL:when={self.killed_at}"]
             variables = variables | {"ASAN_OPTIONS": "detect_leaks=0"}
-        before = self.server.files()
+        before, marker = self.server.files(), text_of(self.server.marker)
         self.runs.append(run(*machine.enter, *wrapper, machine.raftkvctl, *self.words, variables=variables))
+        if text_of(self.server.marker) != marker:
+            self.server.begun = self
         after = self.server.files()
         self.changed = {name for name in before if before[name] != after.get(name)}
         self.changed |= {name for name in after.keys() - before.keys() if name.suffix == ".conf"}
@@ -186,6 +213,7 @@ class Site:
     def __init__(self, directory, size, programs=None):
         """`programs` is the directory src of another build."""
         self.directory, self.network, self.log = directory, Network(directory), []
+        self.is_other_build, self.unknown_hints = bool(programs), []
         self.servers = [Server(self.network.add()) for _ in range(size)]
         self.applications = [Application(self.network.add(with_bus=False), user) for user in USERS]
         for machine in self.network.machines if programs else ():
@@ -205,4 +233,6 @@ class Site:
                 result, line = command.result, " ".join(command.words)
                 self.log.append(f"{command.server.name}# {line}: {result.returncode}")
                 self.log.append(result.stdout + result.stderr)
+                if command.words[0] not in ("help", "status"):
+                    self.unknown_hints += parse(result.stdout + result.stderr)[1]
             commands = [command for command in commands if command.obey()]

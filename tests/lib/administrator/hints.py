@@ -1,0 +1,128 @@
+"""Every hint of the set-up commands that names a command or an option, and what follows it."""
+
+import re
+from dataclasses import dataclass
+
+COMMAND = r'raftkvctl [a-z%-]|"(raftkvd|(system|journal|bus)ctl|init|join|leave|recover|revoke)\b'
+OPTION = r"(?<![\w-])--[a-z]"
+
+# By the method of Follower. A * stands for any text without a command or an option.
+FOLLOWED = {
+    "read_help": ['ee "raftkvctl help *"'],
+    "show_status": ['"raftkvctl status" shows its cluster', 'ee "raftkvctl status"', 'in "raftkvctl status"'],
+    "show_status_elsewhere": ['Run "raftkvctl status" on another member'],
+    "list_names": ['See "raftkvctl * list"', 'Check it with "raftkvctl * list"'],
+    "renew_own": ["keep this running: raftkvctl certificate renew --follow --directory=*$"],
+    "stop_others": [
+        "stop the other members and use --force", "Otherwise stop its nodes, and use --force",
+        "Stop the other members first", "Otherwise stop * first",
+    ],
+    "remove_and_force": ['un "raftkvctl member remove *" on another node* use --force here'],
+    "start_again": ["delete /etc/raftkv/*/unfinished and use --force"],
+    "force": ["use --force", "add --force", "a backup, or --force", "Replace them with --force"],
+    "repeat": ["Repeat the command to continue"],
+    "repeat_there": ["Run this command there"],
+    "finish_other_command": ["Repeat the one that is named in the first line"],
+    "remove_this_member": [
+        'still lists *, run "raftkvctl member remove *" on another node',
+        'remove it first with "raftkvctl member remove *"', 'run "raftkvctl member remove NAME" first',
+    ],
+    "replace_machine": ['lost machine, use "raftkvctl member remove NAME" and "raftkvctl invite NAME"'],
+    "return_to_cluster": ['run "raftkvctl member remove *" and "raftkvctl invite *" there, and join'],
+    "recover_there": ['no majority, run "raftkvctl recover" there'],
+    "join_there": [
+        'run "raftkvctl invite *" there, and join',
+        'run "raftkvctl invite *" there, and "raftkvctl join --force TOKEN" here',
+    ],
+    "get_new_token": ['a new one, which "raftkvctl invite" creates'],
+    "add_node": ['To add a node, run "raftkvctl invite NAME"'],
+    "use_token": ["For *: raftkvctl join *$"],
+    "add_by_hand": ['start its node, and run "raftkvctl member add NAME ADDRESS"'],
+    "leave_there": ['Run "raftkvctl leave" there'],
+    "leave_first": ['run "raftkvctl leave --force" first'],
+    "restore": ['or "raftkvctl init --restore=PATH" with a backup'],
+    "omit_ca": ["Leave out --authority="],
+    "name_own_ca": ["name it with --authority="],
+    "complete_ca": ["Name a complete copy with --authority="],
+    "name_current_ca": ["Name the current CA with --authority="],
+    "replace_ca": ['run "raftkvctl certificate rotate --stolen"'],
+    "finish_rotation": [
+        'To finish that, run "raftkvctl certificate rotate"', '"raftkvctl certificate rotate", so that',
+        'Run "raftkvctl certificate rotate" on its machine', 'Run "raftkvctl certificate rotate", and repeat',
+    ],
+    "confirm_keys": ['"raftkvctl -o json certificate show /etc/raftkv/NAME/tls.crt" on * machine'],
+    "renew_users": ['Run "raftkvctl certificate renew" there'],
+    "invite_users": ['need "raftkvctl invite --user=NAME", and "join --force" on their machines'],
+}  # fmt: skip
+
+# By the test that runs them. They need damage, clocks or files that the random administrator lacks.
+TESTED = {
+    "test_what_is_salvaged_can_be_restored": [
+        'run "raftkvd --salvage=FILE *" on its machine, *"raftkvctl init --restore=FILE --force"',
+    ],
+    "test_root_adds_the_administrator_that_a_backup_lacks": [
+        '"raftkvctl --bus=system --node=* user set admin ROLE", or log in with --user=',
+    ],
+    "test_a_node_that_has_lost_its_configuration_file_is_found": ['se "raftkvctl member remove *", *disable'],
+    "test_only_what_init_or_join_has_created_for_this_cluster_is_deleted": [
+        "use --directory=", "the administrator's with --directory=",
+    ],
+    "test_a_cluster_is_set_back_to_a_point_of_its_archive": ["the same archive with --until="],
+    "test_root_on_the_members_replaces_an_expired_ca": ['Run "raftkvctl certificate rotate" on each of them'],
+    "test_a_revoked_user_loses_open_watches_and_cannot_return": ['"revoke node NAME" or "revoke user NAME"'],
+}  # fmt: skip
+
+OTHERS = [
+    # Every set-up follows these.
+    'start or restart "raftkvd *"', 'Run "raftkvctl join TOKEN"',
+    # These advise no command.
+    "--force does not", "--force also deletes", "which --force sets aside", "Without --force, a copy",
+    'has no CA from "raftkvctl init"', 'set up with "raftkvctl init" or "raftkvctl join"',
+    "while raftkvctl is not used", "raftkvctl with this one", "--authority= takes a copy",
+    "--etcd-port= (", "--metrics-port= (", "--lifetime= (",
+    # These only show more about a node that does not run.
+    'See "journalctl --unit=*"', '"busctl list" shows it',
+]  # fmt: skip
+
+
+def compile_text(text):
+    gap = r'(?:(?!--|raftkvctl )[^"])*?'
+    return re.compile(re.escape(text).replace(r"\*", gap).replace(r"\$", "$"))
+
+
+PATTERNS = [
+    (kind, compile_text(text))
+    for kind, texts in (FOLLOWED | TESTED | {None: OTHERS}).items()
+    for text in texts
+]
+
+
+@dataclass
+class Hint:
+    kind: str
+    text: str
+    line: str
+
+    @property
+    def hazard(self):
+        found = re.search(r"\[([a-z-]+)\]", self.line)
+        return found and found[1]
+
+    def commands(self, **placeholders):
+        """The arguments of each command, as they were printed."""
+        text = re.sub(r"\b[A-Z]+\b", lambda word: str(placeholders.get(word[0], word[0])), self.text)
+        found = re.findall(r'"(?:raftkvctl )?([^"]+)"', text) or re.findall("raftkvctl (.*)", text)
+        return [command.split() for command in found]
+
+
+def parse(output, suspect=f"{COMMAND}|{OPTION}"):
+    """Returns the hints, and the lines with a command that is part of no known hint."""
+    hints, unknown = [], []
+    for line in output.splitlines():
+        rest = line
+        for kind, pattern in PATTERNS:
+            hints += [Hint(kind, text, line) for text in pattern.findall(rest) if kind]
+            rest = pattern.sub("", rest)
+        if re.search(suspect, rest):
+            unknown.append(line)
+    return hints, unknown
