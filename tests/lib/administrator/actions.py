@@ -11,7 +11,7 @@ from lib.administrator.model import Fault, Model, require
 from lib.administrator.site import TIMEOUT, Command, text_of
 from lib.waiting import wait_until
 
-Backup = namedtuple("Backup", "path contents")
+Backup = namedtuple("Backup", "path contents is_of_rotation")
 
 # The weight of each action while a cluster serves, and while none does.
 WEIGHTS = {
@@ -276,7 +276,7 @@ class Administrator:
     def back_up(self):
         path, cluster = self.new_path("backup"), self.model.current
         if cluster.has_served and self.leader.ask("backup", path):
-            self.backups.append(Backup(path, cluster.contents.copy()))
+            self.backups.append(Backup(path, cluster.contents.copy(), self.leader.is_rotating))
 
     def save_ca(self):
         if not self.leader.ca_key or self.leader.is_rotating:

@@ -125,6 +125,9 @@ class Model:
             self.clusters[cluster.id] = cluster
             if cluster.was_told(r"newer (data|writes)|\[(node-silent|outsider|unverified-member)\]"):
                 contents.keys = set(own_keys or ())
+            # It records the old CA, although users may already have moved to the new one.
+            if command.backup and command.backup.is_of_rotation and cluster.was_told("CA was replaced later"):
+                contents.admitted = {}
         if cluster and cluster.said is server.said:
             cluster.absent |= absent
             cluster.said += re.findall(r"\[(?:second-cluster|vanished-member)\]", command.result.stderr)
