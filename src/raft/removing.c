@@ -9,9 +9,17 @@ enum { NOTICES_MS = 3000 }; /* how long removal notices are sent */
 
 /* ---- which voters can be spared ---- */
 
+/* Such a follower still answers heartbeats, but the others commit without it. */
+static bool waits_for_disk(const struct member *member, uint64_t id) {
+    const struct sender *sender = id == member->id ? NULL : member_sender(member, id);
+
+    return sender && (sender->condition.impairments & IMPAIRMENT_DISK_SLOW) &&
+           sender->stored < member->raft.commit_index;
+}
+
 static bool quorum_survives(const struct member *member, uint64_t without,
                             struct failure *failure) {
-    size_t voters = 0, live = 0;
+    size_t voters = 0, live = 0, stalled = 0;
 
     for (size_t i = 0; i < member->committed.count; i++) {
         const struct server *server = &member->committed.servers[i];
@@ -19,7 +27,11 @@ static bool quorum_survives(const struct member *member, uint64_t without,
         if (server->role != MEMBER_VOTER || server->id == without)
             continue;
         voters++;
-        if (follower_answers(member, server->id))
+        if (!follower_answers(member, server->id))
+            continue;
+        if (waits_for_disk(member, server->id))
+            stalled++;
+        else
             live++;
     }
     if (voters == 0) {
@@ -29,8 +41,8 @@ static bool quorum_survives(const struct member *member, uint64_t without,
     }
     if (live < voters / 2 + 1) {
         failure_set(failure, ERROR_WOULD_LOSE_QUORUM,
-                    "Only %zu of the %zu remaining voters are responding, fewer than a majority.",
-                    live, voters);
+                    "Only %zu of the %zu remaining voters are responding%s, fewer than a majority.",
+                    live, voters, stalled > 0 ? " with a working disk" : "");
         return false;
     }
     return true;

@@ -47,6 +47,24 @@ def test_a_leader_whose_disk_hangs_hands_over_and_sends_its_clients_elsewhere(ma
 
 
 @needs_preload
+def test_no_voter_is_removed_or_demoted_if_the_rest_would_need_a_hanging_disk(make_cluster):
+    cluster = make_cluster(3)
+    sick, leader, healthy = cluster.nodes
+    switch = restart_with_fault(cluster, sick, "HANGING_DISK")
+    make_leader(cluster, leader)
+    switch.touch()
+    try:
+        cluster.put(leader, b"key", b"before")
+        wait_until("it reports", lambda: "is slow" in ctl(leader, "transfer-leadership", sick.name).stderr)
+        for kind in "remove_server", "demote_voter":
+            assert "with a working disk" in str(refusal(leader, kind, name=healthy.name))
+        assert ctl(leader, "demote-voter", sick.name).returncode == 0
+        cluster.put(leader, b"key", b"after")
+    finally:
+        switch.unlink()
+
+
+@needs_preload
 def test_a_leader_that_cannot_flush_its_state_hands_over(make_cluster):
     cluster = make_cluster(3, ["StateCacheBytes=4M"])
     sick, other, _ = cluster.nodes
