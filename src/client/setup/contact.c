@@ -114,6 +114,11 @@ static const char *identify(struct tcp_stream *stream, const struct tls_credenti
     return NULL;
 }
 
+static int unreachable(const struct contact *contact, const char *reason, struct failure *failure) {
+    failure_set(failure, ERROR_UNAVAILABLE, "%s: %s.", contact->address, reason);
+    return -EHOSTUNREACH;
+}
+
 int contact_call(const struct new_node *node, const struct authority *spare,
                  struct contact *contact, Request *request, Response **ret,
                  struct failure *failure) {
@@ -123,22 +128,20 @@ int contact_call(const struct new_node *node, const struct authority *spare,
     const char *reason = NULL;
     int r = load_credentials(node, spare, &credentials, failure);
 
-    contact->is_running = false;
+    contact->is_running = contact->hangs = false;
     if (r != 0)
         return r;
     if (tcp_stream_open(&stream, contact->address, CONNECT_MS, CONNECT_MS, deadline) < 0)
-        reason = stream.reason;
-    else if (credentials)
+        return unreachable(contact, stream.reason, failure);
+    if (credentials)
         reason = identify(&stream, credentials, contact, deadline);
     else if (contact->key_id.text[0])
         reason = "this machine's TLS files are gone";
-    if (!reason) {
-        r = direct_call(&stream, contact->address, request, deadline, ret, failure);
-        contact->is_running |= r >= 0;
-        return r;
-    }
-    failure_set(failure, ERROR_UNAVAILABLE, "%s: %s.", contact->address, reason);
-    return -EHOSTUNREACH;
+    r = reason ? unreachable(contact, reason, failure)
+               : direct_call(&stream, contact->address, request, deadline, ret, failure);
+    contact->is_running |= r >= 0;
+    contact->hangs = r < 0 && transport_left(deadline) == 0;
+    return r;
 }
 
 Response *contact_status(const struct new_node *node, struct contact *contact, bool cluster) {

@@ -11,6 +11,7 @@ struct contact {
     char address[ADDRESS_MAX + 1];  /* of its client port */
     bool is_voter;
     bool is_running; /* the last call has reached a server, even if TLS has failed */
+    bool hangs;      /* the last call has timed out after its connection was accepted */
     /* The first call with TLS sets it. Later ones send nothing to the holder of another key. */
     struct certificate_text key_id;
 };

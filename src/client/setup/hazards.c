@@ -166,7 +166,8 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
         "member.",
         NEEDS_FORCE(INIT, RETURN), NEEDS_FORCE(RESTORE, RETURN)),
     ROW(UNVERIFIED_MEMBER, "unverified-member", ALREADY_EXISTS,
-        "These members are running and may have a leader, but TLS with them fails: {}.",
+        "These members are running and may have a leader, but they hang, or TLS with them fails: "
+        "{}. A wrong clock can cause the latter.",
         REFUSES(RESTORE, MISSED_ROTATION " Otherwise stop them first."),
         NEEDS_FORCE(RECOVER, MISSED_ROTATION " To create a second cluster, use --force.")),
     ROW(VANISHED_MEMBER, "vanished-member", ALREADY_EXISTS,

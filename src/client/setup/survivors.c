@@ -104,7 +104,7 @@ static void found(struct search *search, bool *finding, enum hazard hazard, cons
 static enum survivor_state classify(const struct search *search, const struct contact *contact,
                                     const MemberStatus *member) {
     if (!member)
-        return contact->is_running ? SURVIVOR_UNVERIFIED : SURVIVOR_LOST;
+        return contact->is_running || contact->hangs ? SURVIVOR_UNVERIFIED : SURVIVOR_LOST;
     if (member->cluster_id == 0)
         return SURVIVOR_EMPTY;
     if (member->cluster_id == search->survivors->cluster_id)

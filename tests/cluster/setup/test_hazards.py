@@ -4,6 +4,7 @@ combinations; these tests check that the commands find the facts."""
 import os
 import re
 import shutil
+import signal
 
 import pytest
 
@@ -96,6 +97,22 @@ def test_a_restore_is_refused_on_a_member_of_a_running_cluster_but_not_elsewhere
     set_up(first, *restore[:2], "--force")
     assert "other-cluster" in refused(second, *restore, "--force")
     assert "second-cluster" in refused(third, *restore)
+
+
+def test_a_member_that_hangs_is_not_taken_for_lost(network, directory):
+    first, second = form_cluster(network, 2)
+    second.ok("backup", directory / "backup")
+    restore = ["init", f"--restore={directory}/backup", "--force"]
+    stop(second)
+    first.nodes[first.name].send_signal(signal.SIGSTOP)
+    try:
+        assert "unverified-member" in refused(second, *restore)
+        second.launch(second.name)
+        assert "unverified-member" in refused(second, *RECOVER)
+    finally:
+        first.nodes[first.name].send_signal(signal.SIGCONT)
+    stop(first, second)
+    set_up(second, *restore)
 
 
 def test_a_member_that_has_missed_a_rotation_creates_no_cluster(network, directory):
