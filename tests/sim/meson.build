@@ -129,7 +129,7 @@ foreach first : range(1, 420, 10)
 endforeach
 # Rare states: a forgotten successor, a refused one, a missed promotion, and a removal that is not known to be committed.
 # A change of the code may shift what a seed does.
-foreach seed : ['238', '254', '419', '4806']
+foreach seed : ['12', '238', '94', '201']
   test('images-' + seed, raftkv_sim, args: ['--quiet', '--images', '--seed=' + seed], suite: 'sim', timeout: 120)
 endforeach
 test('replay', find_program('test_replay.sh'), args: raftkv_sim, suite: ['sim', 'without-sanitizers'], timeout: 120)
