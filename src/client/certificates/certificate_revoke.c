@@ -7,6 +7,7 @@
 #include "client/certificates/issuer.h"
 #include "client/certificates/known_holder.h"
 #include "client/certificates/new_authority.h"
+#include "tls/certificates/crl.h"
 
 static int read_holder(struct certificate_task *task, struct identity *ret) {
     bool is_node = strcmp(task->words[0], "node") == 0;
@@ -67,12 +68,15 @@ static int select_from_text(struct bytes text, const struct issuer *issuer,
 }
 
 /* The name is revoked anyway: it may be that of a user or member that was removed long ago. */
-static void report_holder(const struct identity *holder, enum holder_state state) {
+static void report_holder(const struct issuer *issuer, const struct identity *holder,
+                          enum holder_state state, bool is_recorded) {
+    int64_t until = crl_name_revoked_at(issuer_crl(issuer), holder);
     bool is_node = holder->kind == CERTIFICATE_NODE;
     const char *kind = is_node ? "member" : "user";
 
-    if (state == HOLDER_KNOWN)
-        notice("Revoked all certificates that any node has issued to %s.", holder->name);
+    if (state == HOLDER_KNOWN || is_recorded)
+        notice("Revoked all certificates that any node has issued to %s until %s.", holder->name,
+               certificate_time(until).text);
     else if (state == HOLDER_UNKNOWN)
         warning("The cluster has no %s %s, and no record of a certificate for that name. Unless "
                 "it was removed earlier, nothing is revoked. See \"raftkvctl %s list\".",
@@ -81,9 +85,14 @@ static void report_holder(const struct identity *holder, enum holder_state state
         warning("The CRL now lists the name %s, but no node of this machine has confirmed that "
                 "there is such a %s. Check it with \"raftkvctl %s list\".",
                 holder->name, kind, kind);
+    if (state == HOLDER_UNCHECKED)
+        warning("The cluster could not be asked for the newest certificate of %s. One that another "
+                "machine issued after %s, by its own clock, stays valid.",
+                holder->name, certificate_time(until).text);
 }
 
-static enum holder_state look_up(const struct arguments *arguments, const struct identity *holder) {
+static struct holder_record look_up(const struct arguments *arguments,
+                                    const struct identity *holder) {
     _cleanup_free_ char *directory = NULL;
 
     certificate_directory(arguments, &(struct identity){.kind = CERTIFICATE_USER}, &directory,
@@ -105,7 +114,8 @@ static int check_old_certificates(const struct issuer *issuer, struct failure *f
 }
 
 static void report(struct invocation *invocation, const struct issuer *issuer,
-                   STACK_OF(X509) * revoked, const struct identity *holder) {
+                   STACK_OF(X509) * revoked, const struct identity *holder,
+                   enum holder_state state) {
     _cleanup_free_ char *path = certificate_path(issuer->directory, FILE_CRLS);
     struct certificate_list list;
     bool key_still_valid = false, shared = authority_is_shared(issuer->directory);
@@ -124,8 +134,7 @@ static void report(struct invocation *invocation, const struct issuer *issuer,
         notice("Another certificate for the same key is not revoked. If the key was "
                "stolen, use \"revoke node NAME\" or \"revoke user NAME\".");
     if (shared && holder)
-        report_holder(holder, sk_X509_num(revoked) > 0 ? HOLDER_KNOWN
-                                                       : look_up(invocation->arguments, holder));
+        report_holder(issuer, holder, state, sk_X509_num(revoked) > 0);
     notice("To apply the revocation, copy %s %s and reload the nodes.", path,
            shared ? "to the same place on each node's machine" : "next to the ca.crt of each node");
     if (shared)
@@ -149,22 +158,25 @@ int certificate_revoke(struct certificate_task *task) {
     _cleanup_(issuer_close) struct issuer issuer = ISSUER_NULL;
     _cleanup_(identity_deinit) struct identity named = {0};
     const struct identity *holder = task->count == 2 ? &named : NULL;
+    struct holder_record record = {0};
     int r;
 
-    /* Standard input may take long, so it is read before the CA is locked. */
+    /* Standard input and the cluster may take long, so they are read before the CA is locked. */
     if (holder)
         r = read_holder(task, &named);
     else
         r = certificate_file_read(task->count > 0 ? task->words[0] : "-", &text, &task->failure);
+    if (r == 0 && holder && authority_is_shared(authority_directory(task->arguments)))
+        record = look_up(task->arguments, holder);
     if (r == 0)
         r = open_issuer(&issuer, authority_directory(task->arguments), &task->failure);
     if (r == 0)
         r = holder ? select_by_name(task, &issuer, holder, selected)
                    : select_from_text(buffer_bytes(&text), &issuer, selected, &task->failure);
     if (r == 0)
-        r = issuer_revoke(&issuer, selected, holder, &task->failure)
+        r = issuer_revoke(&issuer, selected, holder, record.last_issued, &task->failure)
                 ?: check_old_certificates(&issuer, &task->failure);
     if (r == 0)
-        report(task->invocation, &issuer, selected, holder);
+        report(task->invocation, &issuer, selected, holder, record.state);
     return r;
 }

@@ -192,7 +192,8 @@ int issuer_sign(struct issuer *issuer, const struct identity *identity, EVP_PKEY
 
 /* The entries of names and keys also match the certificates that users have got in exchange. */
 static int revoke_with_successor(const struct issuer *issuer, STACK_OF(X509) * certificates,
-                                 const struct identity *holder, struct failure *failure) {
+                                 const struct identity *holder, int64_t issued_until,
+                                 struct failure *failure) {
     _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
     const struct authority *new = &issuer->rotation.new;
     _cleanup_(crl_free) X509_CRL *crl = NULL;
@@ -206,7 +207,7 @@ static int revoke_with_successor(const struct issuer *issuer, STACK_OF(X509) * c
         if (crl_is_signed_by(sk_X509_CRL_value(crls, i), new->certificate))
             previous = sk_X509_CRL_value(crls, i);
     if (r == 0)
-        r = crl_new(new, previous, certificates, holder, &crl, failure);
+        r = crl_new(new, previous, certificates, holder, issued_until, &crl, failure);
     if (r != 0)
         return r;
     crls_merge(&crls, crl);
@@ -214,15 +215,16 @@ static int revoke_with_successor(const struct issuer *issuer, STACK_OF(X509) * c
 }
 
 int issuer_revoke(struct issuer *issuer, STACK_OF(X509) * certificates,
-                  const struct identity *holder, struct failure *failure) {
+                  const struct identity *holder, int64_t issued_until, struct failure *failure) {
     _cleanup_(crl_free) X509_CRL *crl = NULL;
-    int r = crl_new(&issuer->authority, issuer_crl(issuer), certificates, holder, &crl, failure);
+    int r = crl_new(&issuer->authority, issuer_crl(issuer), certificates, holder, issued_until,
+                    &crl, failure);
 
     if (r != 0)
         return r;
     crls_merge(&issuer->trust.crls, crl);
     r = crls_add(issuer->directory, CERTIFICATE_AUTHORITY, issuer->trust.crls, failure)
-            ?: revoke_with_successor(issuer, certificates, holder, failure);
+            ?: revoke_with_successor(issuer, certificates, holder, issued_until, failure);
     if (r != 0)
         return r;
     check(

@@ -38,7 +38,7 @@ int issuer_count(const struct issuer *issuer, const EVP_PKEY *key, bool revoked)
 /* Issues and records a certificate. Refuses a key whose certificates have all been revoked. */
 int issuer_sign(struct issuer *issuer, const struct identity *identity, EVP_PKEY *key,
                 const struct terms *terms, X509 **ret, struct failure *failure);
-/* Adds certificates of this CA to its ca.crl, and all others of `holder`, which may be NULL.
+/* Adds certificates of this CA to its ca.crl, and all others of `holder` as in crl_new().
  * During a rotation, the new CA revokes them too. */
 int issuer_revoke(struct issuer *issuer, STACK_OF(X509) * certificates,
-                  const struct identity *holder, struct failure *failure);
+                  const struct identity *holder, int64_t issued_until, struct failure *failure);

@@ -130,10 +130,11 @@ struct terms certificate_terms(const X509 *certificate, int64_t lifetime);
 /*
  * Creates a CRL with the entries of `previous` (may be NULL) and these certificates. It also
  * rejects the renewals of renewable ones, and all that were first issued to `holder` (may be NULL)
- * until now; see serial.h. It is valid for as long as the CA.
+ * until now or `issued_until`, whichever is later; see serial.h. It is valid for as long as the CA.
  */
 int crl_new(const struct authority *authority, X509_CRL *previous, STACK_OF(X509) * certificates,
-            const struct identity *holder, X509_CRL **ret, struct failure *failure);
+            const struct identity *holder, int64_t issued_until, X509_CRL **ret,
+            struct failure *failure);
 
 /* Reads to the end of the file. Returns 0 or a negative errno: -EFBIG above CERTIFICATE_FILE_MAX.
  */

@@ -297,7 +297,7 @@ static bool set_entry(X509_CRL *crl, ASN1_INTEGER *serial, int64_t seconds) {
 }
 
 static bool set_entries(X509_CRL *crl, X509_CRL *previous, STACK_OF(X509) * certificates,
-                        const struct identity *holder) {
+                        const struct identity *holder, int64_t issued_until) {
     STACK_OF(X509_REVOKED) *entries = previous ? X509_CRL_get_REVOKED(previous) : NULL;
     int64_t now = time(NULL);
 
@@ -315,7 +315,9 @@ static bool set_entries(X509_CRL *crl, X509_CRL *previous, STACK_OF(X509) * cert
              !set_entry(crl, serial_of_key(certificate), now)))
             return false;
     }
-    if (holder && !set_entry(crl, serial_of_name(holder), after_revocation(crl, holder, now)))
+    if (holder &&
+        !set_entry(crl, serial_of_name(holder),
+                   after_revocation(crl, holder, issued_until > now ? issued_until : now)))
         return false;
     return X509_CRL_sort(crl);
 }
@@ -344,14 +346,15 @@ static bool set_crl_issuer(X509_CRL *crl, X509 *issuer) {
 }
 
 int crl_new(const struct authority *authority, X509_CRL *previous, STACK_OF(X509) * certificates,
-            const struct identity *holder, X509_CRL **ret, struct failure *failure) {
+            const struct identity *holder, int64_t issued_until, X509_CRL **ret,
+            struct failure *failure) {
     _cleanup_(crl_free) X509_CRL *crl = X509_CRL_new();
     ASN1_TIME *now = X509_gmtime_adj(NULL, 0);
     bool made = crl && now && X509_CRL_set_version(crl, X509_CRL_VERSION_2) &&
                 set_crl_issuer(crl, authority->certificate) && set_crl_number(crl, previous) &&
                 X509_CRL_set1_lastUpdate(crl, now) &&
                 X509_CRL_set1_nextUpdate(crl, X509_get0_notAfter(authority->certificate)) &&
-                set_entries(crl, previous, certificates, holder) &&
+                set_entries(crl, previous, certificates, holder, issued_until) &&
                 X509_CRL_sign(crl, authority->key, hash_for(authority->key));
 
     ASN1_TIME_free(now);
