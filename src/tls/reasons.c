@@ -14,7 +14,7 @@ const char *tls_explain_certificate(long error, enum tls_role role) {
     case TRUST_UNKNOWN_ISSUER:
         return role == TLS_DIALS_AS_GUEST
                    ? "the server is not from the CA that the token names; the token is for "
-                     "another cluster"
+                     "another cluster, or the CA was replaced"
                    : "the certificate of the other side is from an untrusted CA";
     case X509_V_ERR_INVALID_PURPOSE:
         return role == TLS_ACCEPTS_CLIENT

@@ -117,12 +117,20 @@ static int save_members(const struct new_node *node, const struct invitation_tok
     return members_file_save(node->marker.directory, members, &node->task->failure);
 }
 
+/* An earlier run may then have added the node, although no data has reached it yet. */
+static bool has_written_files(const struct new_node *node) {
+    return node->survey.data == DATA_NONE && node->survey.has_file && node->survey.trusts_token &&
+           marker_key_is_installed(&node->marker);
+}
+
 static int write_files(struct new_node *node, const struct invitation_token *token) {
     _cleanup_(response_free) Response *response = NULL;
     Raftkv__V1__UseInvitationResponse *received;
     int r = credentials_request(node->task, token, &node->marker, &node->identity,
                                 node->addresses.peer_address, &response);
 
+    if (r == ERROR_ALREADY_EXISTS && has_written_files(node))
+        return 0;
     if (r != 0)
         return r;
     received = response->use_invitation;
