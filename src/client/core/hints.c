@@ -11,9 +11,11 @@
 #include "client/output/text.h"
 #include "proto/health.h"
 
-#define GET_CERTIFICATE                                                                       \
+#define GET_CERTIFICATE_WITH(command)                                                         \
     "To get one, see \"raftkvctl help invite\" or \"raftkvctl help certificate\". On a node " \
-    "from init or join, root can run \"raftkvctl invite --user=admin | raftkvctl join -\"."
+    "from init or join, root can run " command "."
+#define GET_CERTIFICATE GET_CERTIFICATE_WITH("\"raftkvctl invite --user=admin | raftkvctl join -\"")
+#define REPLACE_CERTIFICATE GET_CERTIFICATE_WITH(REPLACE_ADMIN_CERTIFICATE)
 #define SEE_ROLES "See \"raftkvctl whoami\" for your roles, and \"raftkvctl help role\"."
 #define REPLACE_MEMBER "stop it, remove it, move its data directory away, and add it again."
 
@@ -81,8 +83,14 @@ static const struct hint of_tls[] = {
      "You need a certificate from this cluster's CA. " GET_CERTIFICATE},
     {.part = "reports that our certificate has expired",
      "You need a new certificate; root on a node's machine can run \"raftkvctl certificate "
-     "renew\". " GET_CERTIFICATE},
-    {.part = "reports that our certificate has", "You need a new certificate. " GET_CERTIFICATE},
+     "renew\". " REPLACE_CERTIFICATE},
+    {.part = "reports that our certificate has",
+     "You need a new certificate. " REPLACE_CERTIFICATE},
+    {.part = "the other side rejected our certificate",
+     "Your certificate may not be valid yet. Check the clocks, and that this is a client port. If "
+     "it was issued while a clock was ahead, you need a new one."},
+    {.part = "is not from the CA that the token names",
+     "If the CA was replaced after the token was created, you need a new invitation."},
     {0},
 };
 

@@ -15,4 +15,5 @@ void hints_for_alarms(FILE *file, size_t line_width, const Raftkv__V1__StatusRes
 /* Points to the guide if no majority of the voters answers. */
 void hint_for_lost_majority(FILE *file, const Raftkv__V1__StatusResponse *status);
 
+#define REPLACE_ADMIN_CERTIFICATE "\"raftkvctl invite --user=admin | raftkvctl join --force -\""
 #define SEE_RECOVERY "If the majority is gone for good, see guide/recovery.md."

@@ -10,7 +10,11 @@
 #include "base/without_const.h"
 #include "config/parser.h"
 #include "library/internal.h"
+#include "tls/certificates/crl.h"
 #include "tls/certificates/files.h"
+#include "tls/certificates/signer.h"
+#include "tls/rotation/replaced.h"
+#include "tls/user.h"
 
 enum { INTERVAL_MS = 10000 };
 
@@ -20,11 +24,14 @@ static bool sign(const char *directory, struct buffer *text) {
     _cleanup_(authority_deinit) struct authority authority = {0};
     _cleanup_(certificate_key_free) EVP_PKEY *key = NULL;
     _cleanup_(certificate_free) X509 *certificate = NULL;
+    _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
     struct failure ignored; /* the node's refusal explains how to get a certificate */
 
+    /* The certificate must be dated after a revocation of the name, which may be in the future. */
+    (void)crls_load(directory, &crls, &ignored);
     if (authority_load(directory, &authority, &ignored) != 0 ||
         certificate_key_new(&key, &ignored) != 0 ||
-        certificate_issue(&identity, key, &authority, NULL, &terms, &certificate, &ignored) != 0)
+        certificate_issue(&identity, key, &authority, crls, &terms, &certificate, &ignored) != 0)
         return false;
     certificate_to_pem(certificate, text);
     certificate_key_to_pem(key, text);
@@ -67,6 +74,51 @@ static void certify(const struct login *login, struct raftkv_client *client) {
 
     if (fd >= 0)
         raftkv_client_set_tls(client, login->trusted, path, path);
+}
+
+bool local_admin_is_available(void) {
+    return geteuid() == 0 && authority_is_shared(CONFIG_AUTHORITY_DIRECTORY);
+}
+
+static bool is_in_home(const char *directory) {
+    _cleanup_free_ char *home = tls_directory_in_home();
+    struct stat a, b;
+
+    return home && stat(home, &a) == 0 && stat(directory, &b) == 0 && a.st_dev == b.st_dev &&
+           a.st_ino == b.st_ino;
+}
+
+static bool is_of_current_authority(X509 *certificate) {
+    _cleanup_(authority_deinit) struct authority authority = {0};
+    struct failure ignored;
+
+    return authority_load(CONFIG_AUTHORITY_DIRECTORY, &authority, &ignored) == 0 &&
+           certificate_is_signed_by(certificate, authority.certificate);
+}
+
+const char *local_admin_find_defect(const char *directory) {
+    _cleanup_(certificate_summary_deinit) struct certificate_summary summary = {0};
+    _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
+    _cleanup_(trust_deinit) struct trust replaced = {0};
+    _cleanup_(certificate_free) X509 *own = NULL;
+    const char *defect = NULL;
+    struct failure ignored;
+    bool is_replaced;
+
+    if (!directory || !is_in_home(directory) || !local_admin_is_available() ||
+        certificate_load(directory, &own, &ignored) != 0)
+        return NULL;
+    certificate_summarize(own, &summary);
+    if (strcmp(summary.identity.name, ADMINISTRATOR) != 0 ||
+        crls_load(CONFIG_AUTHORITY_DIRECTORY, &crls, &ignored) != 0 ||
+        replaced_load(CONFIG_AUTHORITY_DIRECTORY, &replaced, &ignored) != 0)
+        return NULL;
+    is_replaced = certificates_find_issuer(replaced.authorities, own);
+    if (crls_list(crls, own) || (is_replaced && crls_list(replaced.crls, own)))
+        defect = "has been revoked";
+    else if (X509_cmp_current_time(X509_get0_notBefore(own)) > 0)
+        defect = "is not valid yet, so this machine's clock is or was wrong";
+    return defect && (is_replaced || is_of_current_authority(own)) ? defect : NULL;
 }
 
 void local_admin_enable(struct login *login, const char *node) {

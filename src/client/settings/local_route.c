@@ -109,7 +109,8 @@ static bool user_has_tls_files_for(const struct route *route, const struct local
     if (!directory)
         return node->allows_plain;
     if (can_access(directory, "tls.crt", F_OK))
-        return can_access(directory, "tls.key", R_OK) && !is_expired_and_of_root(directory);
+        return can_access(directory, "tls.key", R_OK) && !is_expired_and_of_root(directory) &&
+               !local_admin_find_defect(directory);
     return !node->requires_certificate;
 }
 
@@ -279,10 +280,6 @@ char *local_node_addresses(const struct local_node *node, bool members) {
     return list;
 }
 
-static bool is_root_on_member(void) {
-    return geteuid() == 0 && authority_is_shared(CONFIG_AUTHORITY_DIRECTORY);
-}
-
 /* Neither D-Bus nor root's certificate may replace TLS files that were asked for. */
 static bool has_chosen_tls(const struct route *route) {
     return tls_choice_is_made(&route->login.tls) || tls_directory_of_unit();
@@ -310,7 +307,7 @@ static void choose_identity(const struct arguments *arguments, struct route *rou
     bool needs_tcp = arguments->flags & COMMAND_NEEDS_TCP;
 
     /* A CA that was made by hand may know no user admin, so it is the last resort. */
-    if (is_root_on_member() || (geteuid() == 0 && needs_tcp && !route->login.user))
+    if (local_admin_is_available() || (geteuid() == 0 && needs_tcp && !route->login.user))
         local_admin_enable(&route->login, node->name);
     if (needs_tcp || route->login.user || !prefers_bus(arguments, route, node))
         return;
@@ -324,7 +321,7 @@ static bool default_will_do(const struct route *route, const struct local_node *
     if (!node->has_tls || (!lacks_files && strcmp(node->advertise_clients, ENDPOINT_DEFAULT) == 0))
         return true;
     /* A node uses a new certificate only from its next start. One from init or join has one. */
-    return !(lacks_files && is_root_on_member()) && !default_refuses(route);
+    return !(lacks_files && local_admin_is_available()) && !default_refuses(route);
 }
 
 static void route_to(const struct arguments *arguments, struct route *route,
@@ -337,7 +334,7 @@ static void route_to(const struct arguments *arguments, struct route *route,
                                       node->name, node->name));
     if (!keeps_default)
         replace(&route->endpoints, endpoint_of(node));
-    if (lacks_files && is_root_on_member())
+    if (lacks_files && local_admin_is_available())
         route->members_file = members_file_of(node);
     else if (node->has_tls && !lacks_files)
         route->members_file = find_members_file(route);
@@ -362,7 +359,8 @@ void local_route_find(const struct arguments *arguments, struct route *route) {
 
 void local_route_certify(const struct arguments *arguments, struct route *route) {
     _cleanup_free_ struct local_node *nodes = NULL;
-    size_t count = !has_chosen_tls(route) && is_root_on_member() ? local_nodes_list(&nodes) : 0;
+    size_t count =
+        !has_chosen_tls(route) && local_admin_is_available() ? local_nodes_list(&nodes) : 0;
 
     for (size_t i = 0; i < count && !route->login.certify; i++) {
         const struct local_node *node = &nodes[i];

@@ -8,6 +8,8 @@
 #include "base/environment.h"
 #include "base/memory.h"
 #include "base/saved_endpoints.h"
+#include "client/core/hints.h"
+#include "client/settings/local_admin.h"
 #include "client/settings/local_route.h"
 #include "client/settings/own_target.h"
 #include "tls/user.h"
@@ -38,6 +40,9 @@ static void choose_tls(struct route *route, bool writes_tls) {
 
     if (!settings->tls || tls_choice_is_made(&route->login.tls) ||
         credentials_override(settings->tls, route->config))
+        return;
+    /* join names the default directory, which must not tie root to a useless certificate. */
+    if (!route->config && local_admin_find_defect(settings->tls))
         return;
     own = environment_value("HOME") ? tls_directory_in_home() : NULL;
     if (!settings->tls_is_of_machine || !(own || writes_tls))
@@ -126,6 +131,14 @@ static void choose_endpoints(const struct arguments *arguments, struct route *ro
     }
 }
 
+static void warn_of_own_certificate(const struct route *route) {
+    _cleanup_free_ char *directory = tls_directory_of_user(&route->login.tls);
+    const char *defect = local_admin_find_defect(directory);
+
+    if (defect)
+        warning("Root's certificate %s. To replace it, run " REPLACE_ADMIN_CERTIFICATE ".", defect);
+}
+
 static int resolve_local_command(struct invocation *invocation, const struct arguments *arguments,
                                  struct route *route) {
     int status = require_user(invocation, arguments);
@@ -156,6 +169,7 @@ int route_resolve(struct invocation *invocation, const struct arguments *argumen
         status = choose_user(invocation, arguments, route);
     if (status != 0)
         return status;
+    warn_of_own_certificate(route);
     choose_endpoints(arguments, route);
     if (route->is_local)
         local_route_find(arguments, route);

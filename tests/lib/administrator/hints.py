@@ -57,6 +57,9 @@ FOLLOWED = {
 
 # By the test that runs them. They need damage, clocks or files that the random administrator lacks.
 TESTED = {
+    "test_root_outlasts_the_revocation_of_admin": [
+        'run "raftkvctl invite --user=admin | raftkvctl join --force -"',
+    ],
     "test_what_is_salvaged_can_be_restored": [
         'run "raftkvd --salvage=FILE *" on its machine, *"raftkvctl init --restore=FILE --force"',
     ],
