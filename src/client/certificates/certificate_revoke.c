@@ -75,8 +75,8 @@ static void report_holder(const struct issuer *issuer, const struct identity *ho
     const char *kind = is_node ? "member" : "user";
 
     if (state == HOLDER_KNOWN || is_recorded)
-        notice("Revoked all certificates that any node has issued to %s until %s.", holder->name,
-               certificate_time(until).text);
+        notice("Revoked all certificates of %s that were first issued at or before %s.",
+               holder->name, certificate_time(until).text);
     else if (state == HOLDER_UNKNOWN)
         warning("The cluster has no %s %s, and no record of a certificate for that name. Unless "
                 "it was removed earlier, nothing is revoked. See \"raftkvctl %s list\".",
