@@ -174,8 +174,16 @@ static int is_credential(const struct dirent *entry) {
     return false;
 }
 
+/* A copy that was cut short must not pass for the one to keep. */
+static int copy_credentials(struct task *task, const char *from, const char *to) {
+    _cleanup_free_ char *incomplete = xasprintf("%s.former-incomplete", from);
+    int r =
+        transfer_files(&(struct transfer){task, .copies = true}, from, incomplete, is_credential);
+
+    return r == 0 && rename(incomplete, to) < 0 ? task_fail_errno(task, to) : r;
+}
+
 static int set_credentials_aside(struct task *task, const char *directory, bool copies) {
-    const struct transfer transfer = {task, .copies = copies};
     _cleanup_free_ char *absolute = realpath(directory, NULL), *place = NULL;
     int64_t now = time(NULL);
     bool has_any = false;
@@ -189,7 +197,8 @@ static int set_credentials_aside(struct task *task, const char *directory, bool 
         free(place);
         place = xasprintf("%s.former-%s", absolute, certificate_time(now++).text);
     } while (access(place, F_OK) == 0);
-    r = transfer_files(&transfer, absolute, place, is_credential);
+    r = copies ? copy_credentials(task, absolute, place)
+               : transfer_files(&(struct transfer){.task = task}, absolute, place, is_credential);
     if (r == 0)
         task_report(task, "%s the old keys and certificates to %s.", copies ? "Copied" : "Moved",
                     place);

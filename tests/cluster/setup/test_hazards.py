@@ -10,7 +10,7 @@ import pytest
 
 from documents import REPOSITORY
 from lib.cluster import run, with_wrong_clock
-from lib.machines import Network, form_cluster, refusal, set_up, write
+from lib.machines import Network, form_cluster, killed_at, refusal, set_up, write
 from lib.small_disks import needs_mounts
 from lib.waiting import LIMIT, wait_until
 
@@ -248,6 +248,8 @@ def test_a_removed_node_that_reaches_nobody_keeps_a_copy_of_the_key(network):
     first.ok("member", "remove", second.name)
     second.nodes[second.name].wait(LIMIT)
     stop(first)
+    assert killed_at(second, "wait4", 3, "leave", "--yes")
+    assert [path.name for path in second.etc.glob("authority.*")] == ["authority.former-incomplete"]
     with second.terminal("leave") as terminal:
         terminal.wait_for(r"(?s)\[unconfirmed-ca-key\].*Continue")
         os.write(terminal.ours, b"y\n")
