@@ -52,6 +52,8 @@ static const struct hint of_errors[] = {
     {ERROR_NO_LEADER, "No leader was",
      "A majority of the voters must be running and connected. See \"raftkvctl "
      "status\". " SEE_RECOVERY},
+    {ERROR_WOULD_LOSE_QUORUM, "with a working disk",
+     "Fix the disks of the voters with disk-slow in \"raftkvctl status\", or remove those first."},
     {ERROR_WOULD_LOSE_QUORUM, "are responding",
      "Start the voters that do not answer in \"raftkvctl status\", or remove those first."},
     {ERROR_CONFIGURATION_CONFLICT, "",

@@ -58,6 +58,7 @@ def test_no_voter_is_removed_or_demoted_if_the_rest_would_need_a_hanging_disk(ma
         wait_until("it reports", lambda: "is slow" in ctl(leader, "transfer-leadership", sick.name).stderr)
         for kind in "remove_server", "demote_voter":
             assert "with a working disk" in str(refusal(leader, kind, name=healthy.name))
+        assert "Fix the disks" in ctl(leader, "member", "remove", healthy.name).stderr
         assert ctl(leader, "demote-voter", sick.name).returncode == 0
         cluster.put(leader, b"key", b"after")
     finally:
