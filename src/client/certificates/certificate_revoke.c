@@ -69,7 +69,8 @@ static int select_from_text(struct bytes text, const struct issuer *issuer,
 
 /* The name is revoked anyway: it may be that of a user or member that was removed long ago. */
 static void report_holder(const struct issuer *issuer, const struct identity *holder,
-                          enum holder_state state, bool is_recorded) {
+                          struct holder_record record, bool is_recorded) {
+    enum holder_state state = record.state;
     int64_t until = crl_name_revoked_at(issuer_crl(issuer), holder);
     bool is_node = holder->kind == CERTIFICATE_NODE;
     const char *kind = is_node ? "member" : "user";
@@ -89,6 +90,9 @@ static void report_holder(const struct issuer *issuer, const struct identity *ho
         warning("The cluster could not be asked for the newest certificate of %s. One that another "
                 "machine issued after %s, by its own clock, stays valid.",
                 holder->name, certificate_time(until).text);
+    else if (state == HOLDER_KNOWN && record.last_issued == 0)
+        notice("The cluster has no record of when the last one was issued. If this machine's clock "
+               "is behind, correct it and repeat the command.");
 }
 
 static struct holder_record look_up(const struct arguments *arguments,
@@ -115,7 +119,7 @@ static int check_old_certificates(const struct issuer *issuer, struct failure *f
 
 static void report(struct invocation *invocation, const struct issuer *issuer,
                    STACK_OF(X509) * revoked, const struct identity *holder,
-                   enum holder_state state) {
+                   struct holder_record record) {
     _cleanup_free_ char *path = certificate_path(issuer->directory, FILE_CRLS);
     struct certificate_list list;
     bool key_still_valid = false, shared = authority_is_shared(issuer->directory);
@@ -134,7 +138,7 @@ static void report(struct invocation *invocation, const struct issuer *issuer,
         notice("Another certificate for the same key is not revoked. If the key was "
                "stolen, use \"revoke node NAME\" or \"revoke user NAME\".");
     if (shared && holder)
-        report_holder(issuer, holder, state, sk_X509_num(revoked) > 0);
+        report_holder(issuer, holder, record, sk_X509_num(revoked) > 0);
     notice("To apply the revocation, copy %s %s and reload the nodes.", path,
            shared ? "to the same place on each node's machine" : "next to the ca.crt of each node");
     if (shared)
@@ -177,6 +181,6 @@ int certificate_revoke(struct certificate_task *task) {
         r = issuer_revoke(&issuer, selected, holder, record.last_issued, &task->failure)
                 ?: check_old_certificates(&issuer, &task->failure);
     if (r == 0)
-        report(task->invocation, &issuer, selected, holder, record.state);
+        report(task->invocation, &issuer, selected, holder, record);
     return r;
 }
