@@ -206,7 +206,7 @@ ones *--force* does not override. With *--force*, each overridden hazard is prin
 
 	*--force*
 		Go on although the node does not answer, was removed or is damaged, a majority is running, another survivor has newer data or belongs to
-		another cluster, a running member refuses TLS, a survivor has stopped meanwhile, or there is no room for the copy.
+		another cluster, a running member hangs or refuses TLS, a survivor has stopped meanwhile, or there is no room for the copy.
 
 *invitation* _ACTION_ [_ID_|_NAME_]
 	Manages invitations. The actions are:
