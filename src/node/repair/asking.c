@@ -55,7 +55,15 @@ static bool waits_for_reads(struct repair *repair) {
     return true;
 }
 
+/* An empty node may be added to the cluster while its request is under way. */
+static bool has_joined_since_request(const struct node *node) {
+    return node->repair->phase == REPAIR_ASKING &&
+           node->identity.repair.cluster_id != node->identity.cluster_id;
+}
+
 static void take_consent(struct node *node, const struct announce_reply *reply) {
+    if (has_joined_since_request(node))
+        return;
     if (node->repair->phase != REPAIR_STANDING_IN) {
         repair_close_member(node, reply->repair, reply->repair_id);
         return;

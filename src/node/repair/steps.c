@@ -66,7 +66,8 @@ static void update_request(struct node *node) {
         node->identity.repair = (struct repair_request){0};
         repair_enter(node->repair, last_repair_is_unfinished(&node->repair->last) ? REPAIR_RECEIVING
                                                                                   : REPAIR_HEALTHY);
-    } else if (request.damage != node->identity.repair.damage) {
+    } else if (request.damage != node->identity.repair.damage ||
+               request.cluster_id != node->identity.repair.cluster_id) {
         repair_set_text(request.cause, cause);
         repair_request(node, &request);
         repair_enter(node->repair, REPAIR_ASKING);

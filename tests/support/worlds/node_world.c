@@ -266,13 +266,16 @@ static void fail_asking(struct asking *asking, const char *reason) {
 }
 
 static bool answer_askings(void) {
-    struct asking *asking = askings;
+    struct asking **place = &askings, *asking;
     struct world_node *asker, *asked;
     struct announce_reply reply;
 
+    while (*place && (*place)->announce && world.holds_announcements)
+        place = &(*place)->next;
+    asking = *place;
     if (!asking)
         return false;
-    askings = asking->next;
+    *place = asking->next;
     asker = &world.nodes[asking->asker];
     asked = &world.nodes[asking->asked];
     if (asking->asked == 0 || !is_up(asked) || links[asker->number][asked->number].cut) {
@@ -601,10 +604,11 @@ static void check_journal(void *data, int priority, const char *message, const c
     (void)data;
     for (size_t i = 0; i < count; i++)
         named = named || strncmp(fields[i], "RAFTKV_TERM=", 12) == 0 ||
-                strncmp(fields[i], "RAFTKV_CLUSTER=", 15) == 0;
+                strncmp(fields[i], "RAFTKV_CLUSTER=", 15) == 0 ||
+                strncmp(fields[i], "RAFTKV_PATH=", 12) == 0;
     assert_fields_are_documented(message, fields, count);
     if (!named)
-        fail_msg("'%s' has no field that names the term or the cluster", message);
+        fail_msg("'%s' has no field that names the term, the cluster or a path", message);
     if (getenv("RAFTKV_TEST_JOURNAL"))
         fprintf(stderr, "%8llu <%d> %s\n", (unsigned long long)world.now, priority, message);
 }

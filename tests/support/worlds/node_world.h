@@ -44,6 +44,7 @@ struct world {
     struct world_node nodes[WORLD_NODES + 1]; /* by number, from 1 */
     /* Called for each message before it is delivered; false: it is lost. */
     bool (*filter)(unsigned from, unsigned to, Raftkv__V1__PeerMessage *message);
+    bool holds_announcements; /* as if they were still connecting */
     bool breach_expected;
     unsigned breaches;
 };

@@ -154,6 +154,31 @@ static void who_is_being_added_is_not_told(void **state) {
     assert_int_equal(asked(&from), ERROR_NOT_FOUND);
 }
 
+static bool node_4_exits(void) {
+    return node_exit(world_node(4)) != NODE_EXIT_NONE;
+}
+
+/* The leader's removal notices make an empty node ask for a repair. */
+static void a_node_that_is_added_while_it_asks_for_a_repair_keeps_running(void **state) {
+    struct peer former = {0};
+
+    (void)state;
+    world_boot(4);
+    former.member_id = node_identity(world_node(4))->member_id;
+    strcpy(former.name, world.nodes[4].name);
+    world_wipe(4);
+    world_boot(4);
+    world_node(4)->repair_policy = REPAIR_EMPTY;
+    node_misdialled(world_node(4), node_identity(world_node(1)), &former);
+    world.holds_announcements = true;
+    world_pass(2000);
+    assert_int_equal(node_identity(world_node(4))->repair.damage, DAMAGE_MEMBER);
+    assert_int_equal(world_add_voter(1, 4), ERROR_OK);
+    world.holds_announcements = false;
+    assert_false(world_run(node_4_exits, 30000));
+    assert_int_equal(node_identity(world_node(4))->repair.damage, DAMAGE_NONE);
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, remove_4, world_teardown)
 
 int main(void) {
@@ -165,6 +190,7 @@ int main(void) {
         TEST(the_leader_says_it_after_a_majority_has_confirmed_that_it_leads),
         TEST(a_leader_that_is_cut_off_says_nothing),
         TEST(who_is_being_added_is_not_told),
+        TEST(a_node_that_is_added_while_it_asks_for_a_repair_keeps_running),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
