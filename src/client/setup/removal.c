@@ -23,7 +23,7 @@ int remove_unit(struct task *task, const char *unit) {
     return r == ERROR_NOT_FOUND ? 0 : r;
 }
 
-static int remove_saved_members(struct task *task, const char *directory) {
+int remove_saved_members(struct task *task, const char *directory) {
     _cleanup_free_ char *path = xasprintf("%s/" SAVED_MEMBERS_FILE, directory);
     _cleanup_free_ char *members = saved_members_read(path);
 

@@ -20,3 +20,5 @@ char *list_last_copies(const char *directory);
 /* Deletes the data of the node, and those paths only if HAZARD_FORMER_DATA was announced. The
  * directory stays if it is a mount point, or has other files. */
 int remove_data(const struct new_node *node);
+/* Deletes the addresses of members that raftkvctl has saved beside a certificate. */
+int remove_saved_members(struct task *task, const char *directory);

@@ -341,6 +341,8 @@ def test_a_set_up_that_runs_again_on_a_reinstalled_machine_destroys_nothing(netw
     second.ok("member", "remove", first.name)
     stop(first)
     set_up(first, "join", "--force", second.ok("invite", first.name)["token"])
+    assert second.ok("--endpoints=192.0.2.11:4711", "get", "orders/1")["value"] == "paid"
+    stop(first)  # root must not rely on the member list of the cluster that it has left
     assert first.ok("get", "orders/1")["value"] == "paid"
     assert list(first.etc.glob("authority.former-*/ca.key"))
 
