@@ -79,8 +79,13 @@ class Machine(Namespaces):
     def ok(self, *words, **options):
         """Returns the JSON output of a command that must succeed."""
         result = self.ctl(*words, **options)
-        assert result.returncode == 0, result.stderr
+        assert result.returncode == 0, result.stderr + self.describe_journals()
         return json.loads(result.stdout)
+
+    def describe_journals(self):
+        """Their ends, also those of the other machines."""
+        paths = sorted(self.directory.parent.glob("*/*.journal"))
+        return "".join(f"\n{path}:\n{path.read_text(errors='replace')[-2500:]}" for path in paths)
 
     def terminal(self, *words):
         variables = [f"{name}={value}" for name, value in self.variables.items()]
