@@ -199,9 +199,10 @@ static int set_credentials_aside(struct task *task, const char *directory, bool 
     } while (access(place, F_OK) == 0);
     r = copies ? copy_credentials(task, absolute, place)
                : transfer_files(&(struct transfer){.task = task}, absolute, place, is_credential);
-    if (r == 0)
-        task_report(task, "%s the old keys and certificates to %s.", copies ? "Copied" : "Moved",
-                    place);
+    if (r == 0 && copies)
+        notice("Copied the old keys and certificates to %s.", place);
+    else if (r == 0)
+        task_report(task, "Moved the old keys and certificates to %s.", place);
     return r;
 }
 

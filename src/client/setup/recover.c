@@ -179,7 +179,9 @@ static void invite_others(struct recovery *recovery) {
 
     if (!recovery->node.options.renews_certificate) {
         task_report(task, "The lost machines must stay off. To add one, move its data directory "
-                          "away, start its node, and run \"raftkvctl member add NAME ADDRESS\".");
+                          "away, start its node, and run \"raftkvctl member add\".");
+        notice("hint: The whole command is \"raftkvctl member add NAME ADDRESS\", with the address "
+               "of the node's peer port.");
         return;
     }
     task_report(task, "The lost machines must stay off. If they return, start one at a time, and "

@@ -37,7 +37,7 @@ FOLLOWED = {
     "get_new_token": ['a new one, which "raftkvctl invite" creates'],
     "add_node": ['To add a node, run "raftkvctl invite NAME"'],
     "use_token": ["For *: raftkvctl join *$"],
-    "add_by_hand": ['start its node, and run "raftkvctl member add NAME ADDRESS"'],
+    "add_by_hand": ['The whole command is "raftkvctl member add NAME ADDRESS"'],
     "leave_there": ['Run "raftkvctl leave" there'],
     "leave_first": ['run "raftkvctl leave --force" first'],
     "restore": ['or "raftkvctl init --restore=PATH" with a backup'],
@@ -78,6 +78,8 @@ TESTED = {
 OTHERS = [
     # Every set-up follows these.
     'start or restart "raftkvd *"', 'Run "raftkvctl join TOKEN"',
+    # add_by_hand completes this one.
+    'start its node, and run "raftkvctl member add"',
     # These advise no command.
     "--force does not", "--force also deletes", "which --force sets aside", "Without --force, a copy",
     'has no CA from "raftkvctl init"', 'set up with "raftkvctl init" or "raftkvctl join"',

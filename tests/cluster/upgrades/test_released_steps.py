@@ -1,0 +1,60 @@
+"""The set-up commands report the same steps as in 0.5.0. What they say besides goes to standard error."""
+
+import re
+from contextlib import closing
+
+from lib.cluster import RAFTKVD
+from lib.machines import Network, write
+from lib.releases import build_release
+from lib.small_disks import needs_mounts
+from lib.waiting import LIMIT, wait_until
+
+pytestmark = needs_mounts
+
+VARYING = r"(?<=raftkvctl join )\S+|\b[0-9a-f]{16}\b|\d+"
+
+
+def steps_of_a_lifetime(network, programs, backup):
+    first, second, third, application, spare = machines = [network.add() for _ in range(5)]
+    for machine in machines:
+        machine.raftkvctl, machine.raftkvd = programs / "client/raftkvctl", programs / "daemon/raftkvd"
+        machine.variables["PATH"] = f"{machine.raftkvd.parent}:{machine.variables['PATH']}"
+        write(machine.etc / f"{machine.name}.conf.d/patient.conf", "[Raft]", "ElectionTimeoutSec=2s")
+    steps = []
+
+    def run(machine, *command):
+        result = machine.ok(*command)
+        steps.extend(f"{command[0]}: {step}" for step in result["steps"])
+        if not result["finished"]:
+            machine.launch(machine.name)
+            run(machine, *command)
+
+    run(first, "init")
+    run(second, "join", first.ok("invite", second.name)["token"])
+    run(second, "leave", "--yes")
+    for machine in second, third:
+        run(machine, "join", first.ok("invite", machine.name)["token"])
+    first.ok("role", "set", "app", "read:app/")
+    run(application, "join", first.ok("invite", "--user=shop", "--role=app")["token"])
+    first.ok("backup", backup)
+    run(spare, "init", f"--restore={backup}")
+
+    first.ok("member", "remove", third.name)
+    third.nodes[third.name].wait(LIMIT)
+    for machine in first, second:
+        machine.stop(machine.name)
+    run(third, "leave", "--yes")
+
+    file = first.etc / f"{first.name}.conf"
+    file.write_text(re.sub("SigningDirectory=.*\n", "", file.read_text()))
+    run(first, "recover", "--yes", "--force")
+    wait_until("it serves", lambda: first.ctl("put", "key", "value").returncode == 0)
+    return [re.sub(VARYING, "N", step.replace(str(network.directory), "")) for step in steps]
+
+
+def test_init_join_leave_restore_and_recover(directory):
+    outputs = []
+    for name, programs in ("released", build_release("8426d4df") / "src"), ("current", RAFTKVD.parents[1]):
+        with closing(Network(directory / name)) as network:
+            outputs.append(steps_of_a_lifetime(network, programs, directory / name / "backup"))
+    assert outputs[1] == outputs[0]
