@@ -273,7 +273,7 @@ static int delete_files(struct leaving *leaving) {
         lock_data(task, node->options.data_directory, node->survey.cluster != CLUSTER_ALONE, &lock);
 
     /* Before the marker, since a repeated command does not look for other copies. */
-    if (r == 0 && (task->announced & HAZARD(UNCONFIRMED_CA_KEY)) && !task->arguments->force)
+    if (r == 0 && (node->plan.steps & STEP_COPY_AUTHORITY) && !task->arguments->force)
         r = former_copy_credentials(task, authority);
     if (r == 0)
         r = marker_create(task, &node->marker, CERTIFICATE_NODE);
@@ -317,12 +317,15 @@ static int decide(struct leaving *leaving) {
 /* The member with the other copy may have left at the same time. */
 static int check_key_again(struct leaving *leaving) {
     struct survey survey = leaving->node.survey;
+    struct plan plan;
 
     if (survey.key_copy != EVIDENCE_FOR)
         return 0;
     survey.key_copy = find_key_copy(leaving);
     survey.data = DATA_OF_REMOVED;
-    return task_check(leaving->node.task, plan_make(SETUP_LEAVE, &survey).hazards);
+    plan = plan_make(SETUP_LEAVE, &survey);
+    leaving->node.plan.steps = plan.steps;
+    return task_check(leaving->node.task, plan.hazards);
 }
 
 static int leave_as_node(struct task *task, struct leaving *leaving) {

@@ -158,7 +158,8 @@ static struct plan plan_leave(const struct survey *survey) {
     plan.hazards |=
         HAZARD_IF(LAST_CA_KEY, survey->owns_authority && survey->key_copy == EVIDENCE_AGAINST) |
         HAZARD_IF(FORMER_DATA, survey->has_former_data);
-    plan.steps |= STEP_IF(DELETE_AUTHORITY, survey->owns_authority) |
+    plan.steps |= STEP_IF(COPY_AUTHORITY, plan.hazards & HAZARD(UNCONFIRMED_CA_KEY)) |
+                  STEP_IF(DELETE_AUTHORITY, survey->owns_authority) |
                   STEP_IF(DELETE_CERTIFICATE, survey->owns_certificate);
     return plan;
 }

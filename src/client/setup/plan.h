@@ -119,6 +119,7 @@ enum step {
     STEP_EXTEND_AUTHORITY = 1 << 9,
     STEP_FINISH_ROTATION = 1 << 10,
     STEP_NEW_ROTATION = 1 << 11,
+    STEP_COPY_AUTHORITY = 1 << 12, /* --force omits it */
 };
 
 struct plan {

@@ -190,6 +190,9 @@ static void verify_leave(const struct survey *s, const struct outcome *o) {
     IMPLIES(deletes_key && s->key_copy == EVIDENCE_MISSING && !never_served,
             !(is_member && o->runs) &&
                 (o->printed & (HAZARD(LAST_CA_KEY) | HAZARD(UNCONFIRMED_CA_KEY))));
+    IMPLIES(deletes_key && s->key_copy == EVIDENCE_MISSING && !never_served && o->runs,
+            o->steps & STEP_COPY_AUTHORITY);
+    IMPLIES(s->key_copy == EVIDENCE_FOR, !(o->steps & STEP_COPY_AUTHORITY));
     IMPLIES(s->has_former_data, o->printed & HAZARD(FORMER_DATA));
     IMPLIES(s->data == DATA_OF_REMOVED && s->key_copy != EVIDENCE_AGAINST, o->runs);
 }
