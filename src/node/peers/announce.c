@@ -16,7 +16,6 @@ enum {
     ANSWER_MS = 5000,
     PAUSE_MS = 1000, /* after an answer */
     JOIN_PAUSE_MS = 3000,
-    REPEAT_MS = 5000,      /* for so long, the same leader is asked again */
     RETRY_MS = 200,        /* after none */
     LONELY_ELECTIONS = 10, /* timeouts without a leader, which an election does not take */
 };
@@ -168,7 +167,7 @@ static void plan_repeats(struct node *node, enum error_code code) {
     if (is_joining(node) || (code != ERROR_OK && code != ERROR_ALREADY_EXISTS))
         announcement->repeat_until = 0;
     else if (announcement->repeat_until == 0 && !DEFECT(LEADER_ASKED_ONCE))
-        announcement->repeat_until = node_now(node) + REPEAT_MS;
+        announcement->repeat_until = node_now(node) + ANNOUNCE_REPEAT_MS;
 }
 
 static void answered(void *data, const struct announce_reply *announced,

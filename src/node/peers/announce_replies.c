@@ -15,10 +15,7 @@
 #include "base/cluster/announce_reply.h"
 #include "node/peers/peers.h"
 
-enum {
-    MOVE_MS = 30 * 1000,
-    CONFIRMED_MS = 5000, /* how long the leader counts on having led a moment ago */
-};
+enum { MOVE_MS = 30 * 1000 };
 
 /* ---- members that have moved ---- */
 
@@ -133,7 +130,7 @@ static void confirmed(struct proposal *barrier, const struct failure *failure, c
     member_get_view(node->member, &view);
     /* The next leader may have committed it. */
     if (!failure && view.serving && view.term == replies->term)
-        replies->confirmed_until = node->host->now(node->host) + CONFIRMED_MS;
+        replies->confirmed_until = node->host->now(node->host) + ANNOUNCE_REPEAT_MS;
 }
 
 static void confirm(struct node *node, const struct identity *from, uint64_t term) {

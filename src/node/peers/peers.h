@@ -48,6 +48,10 @@ struct incarnations {
     int result;
 };
 
+/* For so long, a leader relies on the barrier that a node's question has caused, and the node asks
+ * that leader again. */
+enum { ANNOUNCE_REPEAT_MS = 5000 };
+
 struct announcement {
     char join[JOIN_ADDRESSES_MAX][ADDRESS_MAX + 1]; /* Join= */
     unsigned join_count;
