@@ -863,7 +863,7 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 
 *remove-server* _NAME_
 	Removes the member from the cluster. Fails with WouldLoseQuorum unless a majority of the remaining voters responds.
-	A voter that lags with the alarm *disk-slow* does not count.
+	A voter with the alarm *disk-slow* does not count if it lags, and stores nothing for two election timeouts.
 
 	*--expected-index*=_INDEX_
 		Proceed only if this is the current configuration index (see *members*).

@@ -2,6 +2,7 @@
  * never receives its own removal through the log, so the leader sends it removal notices for a
  * while; both sides are in this file. A member that was down asks when it returns
  * (src/node/peers/announce.c). */
+#include "base/defect.h"
 #include "proto/reason.h"
 #include "raft/member_internal.h"
 
@@ -9,12 +10,14 @@ enum { NOTICES_MS = 3000 }; /* how long removal notices are sent */
 
 /* ---- which voters can be spared ---- */
 
-/* Such a follower still answers heartbeats, but the others commit without it. */
+/* Such a follower still answers heartbeats, but the others commit without it. A disk that is only
+ * slow completes a write while the change waits. */
 static bool waits_for_disk(const struct member *member, uint64_t id) {
     const struct sender *sender = id == member->id ? NULL : member_sender(member, id);
 
     return sender && (sender->condition.impairments & IMPAIRMENT_DISK_SLOW) &&
-           sender->stored < member->raft.commit_index;
+           sender->stored < member->raft.commit_index &&
+           sender->stored_at <= member->membership.started && !DEFECT(HANGING_VOTER_COUNTS);
 }
 
 static bool quorum_survives(const struct member *member, uint64_t without,

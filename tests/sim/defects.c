@@ -91,6 +91,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_WRITES_LOST_SILENTLY] = "writes-lost-silently",
     [DEFECT_COMMIT_NOT_SAVED] = "commit-not-saved",
     [DEFECT_LEADER_ASKED_ONCE] = "leader-asked-once",
+    [DEFECT_HANGING_VOTER_COUNTS] = "hanging-voter-counts",
     [DEFECT_SCRAPE_WAITS_FOR_DISK] = "scrape-waits-for-disk",
     [DEFECT_TRANSACTION_IN_PART] = "transaction-in-part",
     [DEFECT_RANGE_END_INCLUDED] = "range-end-included",

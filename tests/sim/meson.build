@@ -70,7 +70,7 @@ foreach name : [
   'node/messages', 'node/peers/admission', 'node/peers/announce', 'node/peers/copies', 'node/peers/incarnations',
   'node/peers/second_cluster', 'node/storage/compaction', 'node/storage/history', 'node/storage/storage', 'node/transfer/snapshot_streams',
   'raft/adding', 'raft/apply', 'raft/codec', 'raft/entries', 'raft/failover', 'raft/guard', 'raft/lag', 'raft/member', 'raft/send',
-  'raft/promotion', 'raft/repairing', 'raft/space', 'raft/withdrawal', 'raft/write',
+  'raft/promotion', 'raft/removing', 'raft/repairing', 'raft/space', 'raft/withdrawal', 'raft/write',
   'node/peers/repair_replies', 'node/repair/start', 'node/repair/steps', 'node/storage/scrubbing', 'store/repair/set_aside',
   'service/core/read_queue', 'service/core/flow_control', 'service/core/forward', 'service/core/known_roles', 'service/core/pinning',
   'service/condition', 'service/core/data_limit', 'service/core/read_batch', 'service/core/reader_lanes',
@@ -511,6 +511,8 @@ foreach program, how : {
   'test_idle_leases': ['6', 'service/lease/checkpoints', ['lease-clock-saved-rarely']],
   # After each reply of the leader, a node tries all other addresses. Symptom: it never gets the verdict.
   'test_late_return': ['6', 'node/peers/announce', ['leader-asked-once']],
+  # A voter whose disk hangs counts towards the remaining majority. Symptom: a removal stops all writes.
+  'test_remaining_voters': ['8', 'raft/removing', ['hanging-voter-counts']],
 }
   name = program.replace('test_', '')
   scenario = executable(

@@ -1,0 +1,61 @@
+/*
+ * One of three voters is to be removed while another has a bad disk. That must succeed if the disk
+ * is slow, and be refused if it hangs. Either way, the cluster goes on accepting writes.
+ */
+#include "node/parts.h"
+#include "node/storage/storage.h"
+#include "oracle.h"
+#include "proto/requests.h"
+#include "requests.h"
+#include "scenario.h"
+
+enum { VOTERS = 3, WRITE_INTERVAL = 50 * MS };
+
+static bool is_answered;
+static enum error_code outcome;
+
+void scenario_check(void) {
+}
+
+static void note_outcome(void *data, const Raftkv__V1__Response *response) {
+    (void)data;
+    is_answered = true;
+    outcome = response->error ? (enum error_code)response->error->code : ERROR_OK;
+}
+
+static void write_and_wait(void) {
+    scenario_write();
+    scenario_pass(WRITE_INTERVAL);
+}
+
+static void spoil_disk(struct machine *machine, bool hangs) {
+    const struct slow_disk *disk = &machine->node->storage->slow_disk;
+    struct lane_timing *lane = &machine->lanes[LANE_LOG];
+
+    lane->hangs_until = hangs ? UINT64_MAX : 0;
+    lane->latency_low = disk->limit * MS * 5 / 4;
+    lane->latency_high = disk->limit * MS * 3 / 2;
+    for (uint64_t end = world_now() + 5 * SECOND; world_now() < end;)
+        write_and_wait();
+    must(disk->slow, "%s has no alarm for its disk", machine->name);
+}
+
+void scenario_run(void) {
+    Raftkv__V1__BarrierRequest barrier = RAFTKV__V1__BARRIER_REQUEST__INIT;
+    Raftkv__V1__RemoveServerRequest removal;
+    bool hangs = chance_one_in(2);
+    struct machine *leader;
+
+    scenario_form_cluster(VOTERS, NULL);
+    scenario_wait_for(oracle_agree, 60, "the members do not agree");
+    leader = oracle_leader();
+    spoil_disk(&machines[leader->number % VOTERS + 1], hangs);
+    raftkv__v1__remove_server_request__init(&removal);
+    removal.name = machines[(leader->number + 1) % VOTERS + 1].name;
+    scenario_ask(leader, REQUEST_OF(REMOVE_SERVER, remove_server, &removal), note_outcome);
+    while (!is_answered)
+        write_and_wait();
+    scenario_complete(requests_copy(REQUEST_OF(BARRIER, barrier, &barrier)));
+    must(outcome == (hangs ? ERROR_WOULD_LOSE_QUORUM : ERROR_OK),
+         "beside a %s disk, the removal ends with code %d", hangs ? "hanging" : "slow", outcome);
+}
