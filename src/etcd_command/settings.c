@@ -54,10 +54,9 @@ static const char *parse(const struct setting *setting, const char *text, int64_
     case SETTING_BOOLEAN:
         return go_boolean_parse(text, ret) ? NULL : "true or false";
     case SETTING_COUNT:
-        return go_integer_parse(text, ret) && *ret >= 0 ? NULL
-                                                        : "a whole number from 0, such as 1000";
+        return go_integer_parse(text, ret) && *ret >= 0 ? NULL : "a whole number from 0";
     case SETTING_INTEGER:
-        return go_integer_parse(text, ret) ? NULL : "a whole number such as 1000";
+        return go_integer_parse(text, ret) ? NULL : "a whole number";
     case SETTING_DURATION:
         return go_duration_parse(text, ret) ? NULL : "a duration such as 500ms, 5s or 1h30m";
     case SETTING_TEXT:
@@ -68,21 +67,31 @@ static const char *parse(const struct setting *setting, const char *text, int64_
     return NULL;
 }
 
+/* Returns NULL unless the setting is a number. The default of the quota, 0, would turn it off. */
+static const char *example_of(const struct setting *setting) {
+    if (setting->type != SETTING_COUNT && setting->type != SETTING_INTEGER)
+        return NULL;
+    if (strcmp(setting->preset, "0") != 0)
+        return setting->preset;
+    return strstr(setting->name, "-bytes") ? "8589934592" : "10000";
+}
+
 int settings_set(struct settings *settings, const char *name, const char *text, const char *origin,
                  struct failure *failure) {
     bool is_twin;
     const struct setting *setting = setting_find(name, &is_twin);
     struct setting_value *value;
-    const char *expected;
+    const char *expected, *example;
     int64_t number;
 
     check(setting);
     value = &settings->values[setting - setting_table];
     expected = parse(setting, text, &number);
+    example = example_of(setting);
     if (expected)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "%s: the value \"%.100s\" is invalid; expected %s.", origin, text,
-                           expected);
+                           "%s: the value \"%.100s\" is invalid; expected %s%s%s.", origin, text,
+                           expected, example ? ", without a unit, such as " : "", example ?: "");
     free(value->text);
     free(value->origin);
     *value = (struct setting_value){0};

@@ -432,6 +432,27 @@ static void limits_are_converted_and_kept_in_range(void **state) {
     fails(FLAGS("--heartbeat-interval=250"), "--election-timeout: 1000 ms is invalid");
 }
 
+static void the_example_for_a_number_is_accepted_as_it_is(void **state) {
+    (void)state;
+    for (const struct setting *setting = setting_table; setting < setting_table + setting_count;
+         setting++) {
+        char flag[128];
+        const char *example;
+
+        if (setting->type != SETTING_COUNT && setting->type != SETTING_INTEGER)
+            continue;
+        snprintf(flag, sizeof flag, "--%s=8G", setting->name);
+        example = strstr(outcome((struct run){.flags = flag}), "such as ");
+        assert_non_null(example);
+        example += strlen("such as ");
+        assert_true(example[0] != '0');
+        snprintf(flag, sizeof flag, "--%s=%.*s", setting->name, (int)strcspn(example, "."),
+                 example);
+        assert_null(strstr(outcome((struct run){.flags = flag}), "error: "));
+        assert_null(strstr(outcome((struct run){.flags = flag}), "is used instead"));
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(values_have_the_syntax_of_go),
@@ -454,6 +475,7 @@ int main(void) {
         cmocka_unit_test(members_may_share_a_client_url),
         cmocka_unit_test(a_member_starts_with_stale_initial_settings),
         cmocka_unit_test(limits_are_converted_and_kept_in_range),
+        cmocka_unit_test(the_example_for_a_number_is_accepted_as_it_is),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
