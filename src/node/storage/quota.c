@@ -66,12 +66,14 @@ static enum quota_level find_level(const struct data_quota *quota, uint64_t size
 
 static void report(struct node *node, enum quota_level level, uint64_t size) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_QUOTA);
+    const struct data_quota *quota = &node->storage->quota;
 
     service_set_alarm(node->service, ALARM_QUOTA_NEAR, levels[level].near);
     service_set_alarm(node->service, ALARM_QUOTA_REACHED, levels[level].reached);
     journal_with(levels[level].priority, event.fields,
-                 "Keys and values take %" PRIu64 " bytes, with QuotaBytes=%" PRIu64 ". %s", size,
-                 node->storage->quota.bytes, levels[level].consequence);
+                 "Keys and values take %" PRIu64 " bytes, with QuotaBytes=%" PRIu64 "%s. %s", size,
+                 quota->bytes, quota->spares_larger ? ", which includes the reserve for locks" : "",
+                 levels[level].consequence);
 }
 
 void data_quota_update(struct node *node) {
