@@ -181,7 +181,7 @@ static void done(struct job *job) {
         if (is_correct(work))
             verified_add(&queue->verified, stored_hash(work), work->password, &work->secret);
     }
-    if (!call->ended) {
+    if (call->service && !call->ended) {
         call->phase = &phase_routing;
         tell(work);
     }

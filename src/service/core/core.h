@@ -34,15 +34,15 @@ struct service {
     struct known_roles roles;
     struct tenants tenants;
     struct quotas quotas;
-    uint64_t data_quota; /* see service_set_data_quota() */
-    bool data_quota_includes_reserve, data_quota_is_known;
+    uint64_t data_quota;    /* see service_set_data_quota() */
     uint64_t reserve_start; /* applies if it is above the quota; see data_limit.c */
+    bool data_quota_includes_reserve, data_quota_is_known;
+    bool asks_to_join;
+    bool etcd_access_rules; /* never changes once there are requests */
+    unsigned metrics_port;  /* for other machines; 0: none */
     const struct identity *identity;
     const struct service_node *node;
     const struct signer *signer; /* NULL: this node cannot sign; a reload replaces it */
-    unsigned metrics_port;       /* for other machines; 0: none */
-    bool asks_to_join;
-    bool etcd_access_rules; /* never changes once there are requests */
 
     service_observer observer;
     void *observer_data;

@@ -118,8 +118,8 @@ int authority_read(const char *directory, struct authority *ret, struct failure 
     authority.certificate = sk_X509_shift(certificates);
     if (!authority.certificate)
         return failure_set(failure, ERROR_INVALID_ARGUMENT, "%s contains no certificate.", path);
-    *ret = authority;
-    authority = (struct authority){0};
+    *ret =
+        (struct authority){.key = TAKE(authority.key), .certificate = TAKE(authority.certificate)};
     return 0;
 }
 
