@@ -199,10 +199,12 @@ static int set_credentials_aside(struct task *task, const char *directory, bool 
     } while (access(place, F_OK) == 0);
     r = copies ? copy_credentials(task, absolute, place)
                : transfer_files(&(struct transfer){.task = task}, absolute, place, is_credential);
-    if (r == 0 && copies)
+    /* Scripts may rely on the steps of leave, which do not include this one. */
+    if (r == 0 && task->command == SETUP_LEAVE)
         notice("Copied the old keys and certificates to %s.", place);
     else if (r == 0)
-        task_report(task, "Moved the old keys and certificates to %s.", place);
+        task_report(task, "%s the old keys and certificates to %s.", copies ? "Copied" : "Moved",
+                    place);
     return r;
 }
 

@@ -15,7 +15,7 @@ VARYING = r"(?<=raftkvctl join )\S+|\b[0-9a-f]{16}\b|\d+"
 
 
 def steps_of_a_lifetime(network, programs, backup):
-    first, second, third, application, spare = machines = [network.add() for _ in range(5)]
+    first, second, third, guest, application, spare = machines = [network.add() for _ in range(6)]
     for machine in machines:
         machine.raftkvctl, machine.raftkvd = programs / "client/raftkvctl", programs / "daemon/raftkvd"
         machine.variables["PATH"] = f"{machine.raftkvd.parent}:{machine.variables['PATH']}"
@@ -30,10 +30,11 @@ def steps_of_a_lifetime(network, programs, backup):
             run(machine, *command)
 
     run(first, "init")
-    run(second, "join", first.ok("invite", second.name)["token"])
-    run(second, "leave", "--yes")
+    run(guest, "join", first.ok("invite", guest.name)["token"])
+    run(guest, "leave", "--yes")
     for machine in second, third:
         run(machine, "join", first.ok("invite", machine.name)["token"])
+    run(first, "certificate", "rotate", "--yes", f"--timeout={LIMIT:.0f}")
     first.ok("role", "set", "app", "read:app/")
     run(application, "join", first.ok("invite", "--user=shop", "--role=app")["token"])
     first.ok("backup", backup)
@@ -52,7 +53,7 @@ def steps_of_a_lifetime(network, programs, backup):
     return [re.sub(VARYING, "N", step.replace(str(network.directory), "")) for step in steps]
 
 
-def test_init_join_leave_restore_and_recover(directory):
+def test_init_join_leave_rotate_restore_and_recover(directory):
     outputs = []
     for name, programs in ("released", build_release("8426d4df") / "src"), ("current", RAFTKVD.parents[1]):
         with closing(Network(directory / name)) as network:
