@@ -161,7 +161,8 @@ class Follower:
         errors = self.command.result.stderr
         given("not override" not in errors and "--force" not in self.command.words)
         forced = self.run(self.command.again("--force"))
-        self.check(self.hint.hazard not in forced.hazards)
+        # If a later stage times out, the error also lists the hazards that were overridden.
+        self.check(self.hint.hazard not in forced.hazards or f"[{self.hint.hazard}]" in forced.announced)
 
     def repeat(self):
         self.check(not self.run(self.command.again()).hazards & {"unfinished", "node-key", "file"})
