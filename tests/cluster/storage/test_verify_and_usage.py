@@ -1,6 +1,7 @@
 """raftkvctl verify and usage."""
 
 import json
+from functools import partial
 
 import pytest
 
@@ -9,7 +10,7 @@ from lib.cluster import RAFTKVCTL, run
 from lib.damage import FRAGILE, damage_unnoticed
 from lib.secured import reload, says
 from lib.terminal import Terminal
-from lib.waiting import PATIENT, wait_until
+from lib.waiting import LIMIT, PATIENT, wait_until
 from lib.writers import Writers
 
 DIFFERS, UNCHECKED = 6, 7
@@ -84,15 +85,16 @@ def test_usage_adds_up_keys_and_history_by_prefix(cluster):
 def test_many_prefixes_are_read_in_slices_and_a_range_delete_raises_no_alarm(cluster):
     with cluster.leader().client() as client, cluster.leader().client() as deleter:
         fill(client, b"many/%05d/k", 20_000)
-        result = client.call("usage", prefix=b"many/")
+        scan = partial(client.call, timeout_ms=int(LIMIT * 1000))
+        result = scan("usage", prefix=b"many/")
         assert (len(result.groups), result.omitted, result.total.keys) == (50, 19_950, 20_000)
-        before = client.call("hash")
+        before = scan("hash")
         deleter.send("delete", range={"prefix": b"many/"})
         wait_until("the range is deleted", lambda: not client.list(b"many/", limit=1).items, interval=0)
-        members = client.call("verify").members
+        members = scan("verify").members
         assert {(member.keys, member.detail) for member in members} == {(before.keys - 20_000, "")}
-        assert client.call("hash", revision=before.revision).hash == before.hash
-        total = client.call("usage", prefix=b"many/").total
+        assert scan("hash", revision=before.revision).hash == before.hash
+        total = scan("usage", prefix=b"many/").total
         assert (total.keys, total.history_versions) == (0, 20_000)
         deleter.receive()
 
