@@ -605,10 +605,10 @@ static void check_journal(void *data, int priority, const char *message, const c
     for (size_t i = 0; i < count; i++)
         named = named || strncmp(fields[i], "RAFTKV_TERM=", 12) == 0 ||
                 strncmp(fields[i], "RAFTKV_CLUSTER=", 15) == 0 ||
-                strncmp(fields[i], "RAFTKV_PATH=", 12) == 0;
+                strcmp(fields[i], MESSAGE_REPAIR_NEEDED) == 0; /* it may have no cluster */
     assert_fields_are_documented(message, fields, count);
     if (!named)
-        fail_msg("'%s' has no field that names the term, the cluster or a path", message);
+        fail_msg("'%s' has no field that names the term or the cluster", message);
     if (getenv("RAFTKV_TEST_JOURNAL"))
         fprintf(stderr, "%8llu <%d> %s\n", (unsigned long long)world.now, priority, message);
 }
