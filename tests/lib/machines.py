@@ -69,6 +69,11 @@ class Machine(Namespaces):
             'mount --bind "$0/lib" /var/lib; mount --bind "$0/etc" /etc', directory, name,
         )  # fmt: skip
 
+    def use_programs(self, programs):
+        """`programs` is the directory src of a build. raftkvctl finds raftkvd through PATH."""
+        self.raftkvctl, self.raftkvd = programs / "client/raftkvctl", programs / "daemon/raftkvd"
+        self.variables["PATH"] = f"{self.raftkvd.parent}:{os.environ['PATH']}"
+
     def write_hosts(self, *lines):
         write(self.directory / "etc/hosts", "127.0.0.1 localhost", *lines)
 

@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from lib.cluster import RAFTKVCTL, RAFTKVD, environment, run
+from lib.cluster import RAFTKVCTL, environment, run
 from lib.machines import Network, set_up
 from lib.processes import start_process
 from lib.releases import build_release
@@ -40,8 +40,7 @@ def test_each_release_restores_the_backups_of_the_other(network, directory):
 
     for source in directory / "backup", directory / "archive":
         old = network.add()
-        old.raftkvctl, old.raftkvd = first.raftkvctl, released / "daemon/raftkvd"
-        old.variables["PATH"] = old.variables["PATH"].replace(str(RAFTKVD.parent), str(old.raftkvd.parent))
+        old.use_programs(released)
         run(old.raftkvctl, "check", source, check=True)
         set_up(old, *INIT, f"--restore={source}")
         assert old.ok("get", "key")["value"] == "value"

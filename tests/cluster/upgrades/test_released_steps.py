@@ -17,8 +17,7 @@ VARYING = r"(?<=raftkvctl join )\S+|\b[0-9a-f]{16}\b|\d+"
 def steps_of_a_lifetime(network, programs, backup):
     first, second, third, guest, application, spare = machines = [network.add() for _ in range(6)]
     for machine in machines:
-        machine.raftkvctl, machine.raftkvd = programs / "client/raftkvctl", programs / "daemon/raftkvd"
-        machine.variables["PATH"] = f"{machine.raftkvd.parent}:{machine.variables['PATH']}"
+        machine.use_programs(programs)
         write(machine.etc / f"{machine.name}.conf.d/patient.conf", "[Raft]", "ElectionTimeoutSec=2s")
     steps = []
 

@@ -217,8 +217,7 @@ class Site:
         self.servers = [Server(self.network.add()) for _ in range(size)]
         self.applications = [Application(self.network.add(with_bus=False), user) for user in USERS]
         for machine in self.network.machines if programs else ():
-            machine.raftkvctl, machine.raftkvd = programs / "client/raftkvctl", programs / "daemon/raftkvd"
-            machine.variables["PATH"] = f"{programs / 'daemon'}:{machine.variables['PATH']}"
+            machine.use_programs(programs)
 
     def execute(self, commands, meanwhile=None):
         """Runs the commands at the same time, each to its end."""
