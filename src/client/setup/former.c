@@ -183,7 +183,8 @@ static int copy_credentials(struct task *task, const char *from, const char *to)
     return r == 0 && rename(incomplete, to) < 0 ? task_fail_errno(task, to) : r;
 }
 
-static int set_credentials_aside(struct task *task, const char *directory, bool copies) {
+static int set_credentials_aside(struct task *task, const char *directory, bool copies,
+                                 char **ret_place) {
     _cleanup_free_ char *absolute = realpath(directory, NULL), *place = NULL;
     int64_t now = time(NULL);
     bool has_any = false;
@@ -199,19 +200,20 @@ static int set_credentials_aside(struct task *task, const char *directory, bool 
     } while (access(place, F_OK) == 0);
     r = copies ? copy_credentials(task, absolute, place)
                : transfer_files(&(struct transfer){.task = task}, absolute, place, is_credential);
-    /* Scripts may rely on the steps of leave, which do not include this one. */
-    if (r == 0 && task->command == SETUP_LEAVE)
-        notice("Copied the old keys and certificates to %s.", place);
-    else if (r == 0)
-        task_report(task, "%s the old keys and certificates to %s.", copies ? "Copied" : "Moved",
-                    place);
+    if (r == 0)
+        *ret_place = TAKE(place);
     return r;
 }
 
 int former_move_credentials(struct task *task, const char *directory) {
-    return set_credentials_aside(task, directory, false);
+    _cleanup_free_ char *place = NULL;
+    int r = set_credentials_aside(task, directory, false, &place);
+
+    if (place)
+        task_report(task, "Moved the old keys and certificates to %s.", place);
+    return r;
 }
 
-int former_copy_credentials(struct task *task, const char *directory) {
-    return set_credentials_aside(task, directory, true);
+int former_copy_credentials(struct task *task, const char *directory, char **ret_place) {
+    return set_credentials_aside(task, directory, true, ret_place);
 }

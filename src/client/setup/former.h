@@ -18,4 +18,5 @@ bool former_copy_fits(const struct new_node *node);
 
 /* Moves the keys and certificates in a directory, if it has any, to DIRECTORY.former-TIME. */
 int former_move_credentials(struct task *task, const char *directory);
-int former_copy_credentials(struct task *task, const char *directory);
+/* Copies them, and leaves the report to the caller. Sets ret_place only if there were any. */
+int former_copy_credentials(struct task *task, const char *directory, char **ret_place);

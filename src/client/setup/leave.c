@@ -268,13 +268,17 @@ static int delete_files(struct leaving *leaving) {
     struct new_node *node = &leaving->node;
     struct task *task = node->task;
     const char *authority = authority_directory(task->arguments);
+    _cleanup_free_ char *copy = NULL;
     _cleanup_close_ int lock = -1;
     int r =
         lock_data(task, node->options.data_directory, node->survey.cluster != CLUSTER_ALONE, &lock);
 
     /* Before the marker, since a repeated command does not look for other copies. */
     if (r == 0 && (node->plan.steps & STEP_COPY_AUTHORITY) && !task->arguments->force)
-        r = former_copy_credentials(task, authority);
+        r = former_copy_credentials(task, authority, &copy);
+    /* Scripts may rely on the steps of leave, which do not include this one. */
+    if (copy)
+        notice("Copied the old keys and certificates to %s.", copy);
     if (r == 0)
         r = marker_create(task, &node->marker, CERTIFICATE_NODE);
     if (r == 0)

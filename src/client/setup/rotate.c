@@ -203,11 +203,14 @@ static int run_stages(struct rotate *rotate, struct rotate_users *users) {
 
 static int begin(struct rotate *rotate) {
     struct task *task = rotate->node.task;
+    _cleanup_free_ char *copy = NULL;
     int r = rotate->node.survey.rotation.origin == ROTATION_NEW ? 0 : create_rotation(rotate);
 
     if (r == 0)
         r = rotate_check_revocations(rotate)
-                ?: former_copy_credentials(task, CONFIG_AUTHORITY_DIRECTORY);
+                ?: former_copy_credentials(task, CONFIG_AUTHORITY_DIRECTORY, &copy);
+    if (copy)
+        task_report(task, "Copied the old keys and certificates to %s.", copy);
     for (size_t i = 0; i < rotate->count; i++)
         rotate->members[i].is_done = false;
     if (r == 0)
