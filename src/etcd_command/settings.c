@@ -73,7 +73,7 @@ static const char *example_of(const struct setting *setting) {
         return NULL;
     if (strcmp(setting->preset, "0") != 0)
         return setting->preset;
-    return strstr(setting->name, "-bytes") ? "8589934592" : "10000";
+    return setting->flags & SETTING_BYTES ? "8589934592" : "10000";
 }
 
 int settings_set(struct settings *settings, const char *name, const char *text, const char *origin,

@@ -21,7 +21,10 @@ enum treatment {
     REFUSED,   /* unless it has its default, or makes no difference */
 };
 
-enum { SETTING_TWIN = 1 }; /* also has a name that starts with "experimental-" */
+enum {
+    SETTING_TWIN = 1,  /* also has a name that starts with "experimental-" */
+    SETTING_BYTES = 2, /* a size */
+};
 
 struct setting {
     const char *name;
