@@ -29,13 +29,15 @@ static const struct number {
     {"warning-unary-request-duration", KEY_SLOW_REQUEST, 1},
 };
 
-/* Uses the nearest value that the key allows. */
+static uint64_t nearest_allowed(const struct option_key *key, uint64_t wanted) {
+    return wanted < key->minimum ? key->minimum : wanted > key->maximum ? key->maximum : wanted;
+}
+
+/* Uses the nearest value that the key allows, and remarks on a difference. */
 static void set_number(struct settings *settings, const char *name, int index, uint64_t wanted,
                        struct translation *translation) {
     const struct option_key *key = &option_keys[index];
-    uint64_t number = wanted < key->minimum   ? key->minimum
-                      : wanted > key->maximum ? key->maximum
-                                              : wanted;
+    uint64_t number = nearest_allowed(key, wanted);
     char text[VALUE_TEXT_MAX];
 
     if (key->type == OPTION_SIZE)
@@ -77,13 +79,15 @@ static void translate_number(struct settings *settings, const struct number *row
 /* etcd's quota covers the data and its history. Without the setting, no write is refused. */
 static void translate_quota(struct settings *settings, struct translation *translation) {
     const char *name = "quota-backend-bytes";
+    const struct option_key *history = &option_keys[KEY_HISTORY_BYTES];
     int64_t bytes = settings_number(settings, name);
 
     if (bytes > 0)
         set_number(settings, name, KEY_QUOTA_BYTES, (uint64_t)bytes, translation);
+    /* A remark on the history's limits would be taken to mean the quota. */
     if (bytes != 0)
         set_number(settings, name, KEY_HISTORY_BYTES,
-                   bytes > 0 ? (uint64_t)bytes : option_keys[KEY_HISTORY_BYTES].maximum,
+                   bytes > 0 ? nearest_allowed(history, (uint64_t)bytes) : history->maximum,
                    translation);
 }
 

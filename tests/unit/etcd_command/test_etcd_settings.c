@@ -427,6 +427,8 @@ static void limits_are_converted_and_kept_in_range(void **state) {
     gives(FLAGS("--snapshot-count=1 --max-request-bytes=33554432 --quota-backend-bytes=-1"),
           "SnapshotEntries=10\n", "raftkv's minimum, 10,", "raftkv's maximum, 8M,",
           "HistoryBytes=1T\n");
+    gives(FLAGS("--quota-backend-bytes=100"), "QuotaBytes=100\n", "HistoryBytes=1K\n",
+          "!is used instead");
     gives(FLAGS("--heartbeat-interval=1000 --election-timeout=5000 --log-level=warn"),
           "HeartbeatSec=1s\n", "ElectionTimeoutSec=5s\n", "LogLevel=warning\n");
     fails(FLAGS("--heartbeat-interval=250"), "--election-timeout: 1000 ms is invalid");
