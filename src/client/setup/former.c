@@ -214,6 +214,10 @@ int former_move_credentials(struct task *task, const char *directory) {
     return r;
 }
 
+int former_move_user(struct task *task, const char *directory) {
+    return remove_saved_members(task, directory) ?: former_move_credentials(task, directory);
+}
+
 int former_copy_credentials(struct task *task, const char *directory, char **ret_place) {
     return set_credentials_aside(task, directory, true, ret_place);
 }

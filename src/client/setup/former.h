@@ -1,6 +1,7 @@
 /*
- * former: sets aside what a machine has of an earlier cluster. Nothing is deleted, and each step
- * can be repeated. The data stays inside the data directory, which may be a disk of its own.
+ * former: sets aside what a machine has of an earlier cluster. It deletes no keys and no data, and
+ * each step can be repeated. The data stays inside the data directory, which may be a disk of its
+ * own.
  */
 #pragma once
 
@@ -18,5 +19,7 @@ bool former_copy_fits(const struct new_node *node);
 
 /* Moves the keys and certificates in a directory, if it has any, to DIRECTORY.former-TIME. */
 int former_move_credentials(struct task *task, const char *directory);
+/* The same for a user's directory. Also deletes its list of the earlier cluster's members. */
+int former_move_user(struct task *task, const char *directory);
 /* Copies them, and leaves the report to the caller. Sets ret_place only if there were any. */
 int former_copy_credentials(struct task *task, const char *directory, char **ret_place);

@@ -9,7 +9,6 @@
 #include "client/setup/survivors.h"
 #include "client/setup/join.h"
 #include "client/setup/new_node.h"
-#include "client/setup/removal.h"
 #include "client/setup/units.h"
 #include "client/transport/invitation.h"
 #include "config/parser.h"
@@ -177,10 +176,8 @@ static int admit_root(struct new_node *node, const char *directory,
                       const struct invitation_token *token) {
     struct task *task = node->task;
     bool had_one = credentials_are_leftover(task, directory);
-    int r = 0;
+    int r = had_one ? former_move_user(task, directory) : 0;
 
-    if (had_one)
-        r = remove_saved_members(task, directory) ?: former_move_credentials(task, directory);
     if (r != 0)
         return r;
     if (certificate_file_refuse(directory, FILE_CERTIFICATE, NULL) != 0) {

@@ -347,6 +347,16 @@ def test_a_set_up_that_runs_again_on_a_reinstalled_machine_destroys_nothing(netw
     assert list(first.etc.glob("authority.former-*/ca.key"))
 
 
+def test_root_forgets_the_members_of_the_cluster_that_init_replaces(network):
+    first, _, _ = form_cluster(network, 3)
+    first.ok("put", "key", "value")
+    stop(first)
+    purge(first)
+    first.ok("init", "--force")
+    refused = first.ctl("get", "key")
+    assert "Connection refused" in refused.stderr and "untrusted CA" not in refused.stderr
+
+
 def test_init_works_after_a_purge(network):
     [first] = form_cluster(network, 1)
     key = (first.home / ".config/raftkv/tls.key").read_text()
