@@ -3,6 +3,7 @@
 import ctypes
 import json
 import os
+import shutil
 import signal
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
@@ -168,6 +169,13 @@ def set_up(machine, *command, **options):
     twice = set(repeated["steps"]) & set(begun["steps"])
     assert repeated["finished"] and all(step.startswith("Replaced the certificate") for step in twice)
     return repeated
+
+
+def purge(machine):
+    """Root's home directory stays."""
+    for directory in machine.etc, machine.data:
+        shutil.rmtree(directory)
+        directory.mkdir()
 
 
 def refusal(result, status):

@@ -214,10 +214,17 @@ int former_move_credentials(struct task *task, const char *directory) {
     return r;
 }
 
-int former_move_user(struct task *task, const char *directory) {
-    return remove_saved_members(task, directory) ?: former_move_credentials(task, directory);
-}
-
 int former_copy_credentials(struct task *task, const char *directory, char **ret_place) {
     return set_credentials_aside(task, directory, true, ret_place);
+}
+
+/* ---- addresses ---- */
+
+int former_forget_members(const struct new_node *node, const char *own_directory) {
+    int r = remove_saved_members(node->task, node->marker.directory);
+
+    /* The caller's list may be that of the machine's other node. */
+    if (r != 0 || !own_directory || node->survey.has_other_node)
+        return r;
+    return remove_saved_members(node->task, own_directory);
 }

@@ -19,7 +19,9 @@ bool former_copy_fits(const struct new_node *node);
 
 /* Moves the keys and certificates in a directory, if it has any, to DIRECTORY.former-TIME. */
 int former_move_credentials(struct task *task, const char *directory);
-/* The same for a user's directory. Also deletes its list of the earlier cluster's members. */
-int former_move_user(struct task *task, const char *directory);
 /* Copies them, and leaves the report to the caller. Sets ret_place only if there were any. */
 int former_copy_credentials(struct task *task, const char *directory, char **ret_place);
+
+/* Deletes the saved addresses of the members, so that no command fails over to the earlier cluster,
+ * which may have the same CA. `own_directory` is that of the caller's certificate, or NULL. */
+int former_forget_members(const struct new_node *node, const char *own_directory);

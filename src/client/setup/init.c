@@ -103,9 +103,11 @@ static int write_files(struct new_node *node, const char *own_directory, uint64_
     if (r == 0 && task->arguments->restore)
         r = restore_prepare_files(node);
     if (r == 0)
+        r = former_forget_members(node, own_directory);
+    if (r == 0)
         r = create_authority(task);
     if (r == 0 && credentials_are_leftover(task, own_directory))
-        r = former_move_user(task, own_directory);
+        r = former_move_credentials(task, own_directory);
     /* Also when the task is resumed, as the earlier certificates may have expired. */
     if (r == 0)
         r = credentials_issue(task, node->marker.directory, &node->identity, node->marker.key,

@@ -123,7 +123,8 @@ static bool has_written_files(const struct new_node *node) {
            marker_key_is_installed(&node->marker);
 }
 
-static int write_files(struct new_node *node, const struct invitation_token *token) {
+static int write_files(struct new_node *node, const struct invitation_token *token,
+                       const char *own_directory) {
     _cleanup_(response_free) Response *response = NULL;
     Raftkv__V1__UseInvitationResponse *received;
     int r = credentials_request(node->task, token, &node->marker, &node->identity,
@@ -135,6 +136,8 @@ static int write_files(struct new_node *node, const struct invitation_token *tok
         return r;
     received = response->use_invitation;
     r = check_peer_ports(node, received) ?: set_aside(node, token);
+    if (r == 0)
+        r = former_forget_members(node, own_directory);
     if (r == 0)
         r = credentials_install(node->task, &node->marker, CERTIFICATE_NODE, received);
     explicit_bzero(received->authority_key, strlen(received->authority_key));
@@ -176,7 +179,7 @@ static int admit_root(struct new_node *node, const char *directory,
                       const struct invitation_token *token) {
     struct task *task = node->task;
     bool had_one = credentials_are_leftover(task, directory);
-    int r = had_one ? former_move_user(task, directory) : 0;
+    int r = had_one ? former_move_credentials(task, directory) : 0;
 
     if (r != 0)
         return r;
@@ -194,9 +197,10 @@ static int admit_root(struct new_node *node, const char *directory,
     return r != 0 ? r : credentials_keep_renewed(task, directory);
 }
 
-static int become_voter(struct new_node *node, const struct invitation_token *token) {
+static int become_voter(struct new_node *node, const struct invitation_token *token,
+                        const char *own_directory) {
     struct task *task = node->task;
-    int r = node->plan.steps & STEP_WRITE_FILES ? write_files(node, token) : 0;
+    int r = node->plan.steps & STEP_WRITE_FILES ? write_files(node, token, own_directory) : 0;
 
     if (r == 0)
         r = new_node_start(node);
@@ -219,7 +223,7 @@ static int set_up(struct new_node *node, const struct invitation_token *token,
     }
     if (node->survey.authority == CA_OTHER && !node->marker.notes)
         node->marker.notes = xstrdup(REPLACES_FILES);
-    r = become_voter(node, token);
+    r = become_voter(node, token, own_directory);
     if (r != 0 || task->awaits)
         return r;
     r = own_directory ? admit_root(node, own_directory, token) : 0;

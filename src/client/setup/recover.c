@@ -237,6 +237,10 @@ static int recover(struct recovery *recovery) {
         marker_remove(task, &node->marker, CERTIFICATE_NODE);
     if (r != 0 || task->awaits)
         return r;
+    /* Not earlier, because a repeated command looks for survivors at these addresses. */
+    r = former_forget_members(node, recovery->own_directory);
+    if (r != 0)
+        return r;
     task_report(task, "%s is the only member of the new cluster %016" PRIx64 ".", task->name,
                 node->data.cluster_id);
     invite_others(recovery);

@@ -12,7 +12,7 @@ from lib.certificates import client_context
 from lib.client import Refused
 from lib.cluster import RAFTKVD, environment, run
 from lib.damage import flip
-from lib.machines import Network, add_user, form_cluster, killed_at, refusal, set_up, write
+from lib.machines import Network, add_user, form_cluster, killed_at, purge, refusal, set_up, write
 from lib.processes import start_process
 from lib.small_disks import needs_mounts
 from lib.waiting import LIMIT, wait_until
@@ -32,12 +32,6 @@ def network(directory):
 def stop(*machines):
     for machine in machines:
         machine.stop(machine.name)
-
-
-def purge(machine):
-    for directory in machine.etc, machine.data:
-        shutil.rmtree(directory)
-        directory.mkdir()
 
 
 def assert_old_data_is_sound(machine):
@@ -345,16 +339,6 @@ def test_a_set_up_that_runs_again_on_a_reinstalled_machine_destroys_nothing(netw
     stop(first)  # root must not rely on the member list of the cluster that it has left
     assert first.ok("get", "orders/1")["value"] == "paid"
     assert list(first.etc.glob("authority.former-*/ca.key"))
-
-
-def test_root_forgets_the_members_of_the_cluster_that_init_replaces(network):
-    first, _, _ = form_cluster(network, 3)
-    first.ok("put", "key", "value")
-    stop(first)
-    purge(first)
-    first.ok("init", "--force")
-    refused = first.ctl("get", "key")
-    assert "Connection refused" in refused.stderr and "untrusted CA" not in refused.stderr
 
 
 def test_init_works_after_a_purge(network):

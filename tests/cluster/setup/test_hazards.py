@@ -10,7 +10,7 @@ import pytest
 
 from documents import REPOSITORY
 from lib.cluster import run, with_wrong_clock
-from lib.machines import Network, form_cluster, killed_at, refusal, set_up, write
+from lib.machines import Network, form_cluster, killed_at, purge, refusal, set_up, write
 from lib.small_disks import needs_mounts
 from lib.waiting import LIMIT, wait_until
 
@@ -31,12 +31,6 @@ def network(directory):
 def stop(*machines):
     for machine in machines:
         machine.stop(machine.name)
-
-
-def purge(machine):
-    for directory in machine.etc, machine.data:
-        shutil.rmtree(directory)
-        directory.mkdir()
 
 
 def files(machine):

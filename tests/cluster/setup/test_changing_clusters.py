@@ -1,0 +1,71 @@
+"""A machine gets another cluster, and its old one keeps running or returns. Root must not fail over to that."""
+
+import shutil
+
+import pytest
+
+from lib.machines import Network, form_cluster, purge
+from lib.small_disks import needs_mounts
+from lib.waiting import wait_until
+
+pytestmark = needs_mounts
+
+NOT_FOUND = 12
+
+
+@pytest.fixture
+def network(directory):
+    made = Network(directory)
+    yield made
+    made.close()
+
+
+def init(machine, network):
+    purge(machine)
+    machine.ok("init", "--force")
+
+
+def restore(machine, network):
+    machine.ok("init", f"--restore={machine.directory}/backup", "--force")
+
+
+def restore_after_purge(machine, network):
+    saved = shutil.copytree(machine.etc / "authority", machine.directory / "authority")
+    purge(machine)
+    machine.ok("init", f"--restore={machine.directory}/backup", f"--authority={saved}")
+
+
+def recover(machine, network):
+    machine.ok("recover", "--yes", "--force")
+    machine.launch(machine.name)
+    assert machine.ok("recover", "--yes", "--force")["finished"]
+    machine.stop(machine.name)
+
+
+def join(machine, network):
+    [other] = form_cluster(network, 1)
+    purge(machine)
+    machine.ok("join", "--force", other.ok("invite", machine.name)["token"])
+
+
+@pytest.mark.parametrize(
+    "change, index",
+    [(init, 0), (restore, 0), (restore, 2), (restore_after_purge, 0), (recover, 0), (recover, 2), (join, 0)],
+)
+def test_root_does_not_write_to_the_old_cluster_while_the_new_node_is_down(network, change, index):
+    """Root has a certificate on the first machine, and none on the others."""
+    old = form_cluster(network, 3)
+    machine = old.pop(index)
+    machine.ok("put", "key", "value")
+    machine.ok("backup", machine.directory / "backup")
+    for each in machine, *old:
+        each.stop(each.name)
+    change(machine, network)
+    for each in old:
+        each.launch(each.name)
+    wait_until("the old cluster serves", lambda: old[0].ctl("get", "key").returncode == 0)
+
+    put = machine.ctl("put", "stray", "value")
+    assert old[0].ctl("get", "stray").returncode == NOT_FOUND
+    assert put.returncode != 0
+    assert not [each.name for each in old if f"192.0.2.1{each.name[-1]}:" in put.stderr]
