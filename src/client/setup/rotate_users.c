@@ -248,6 +248,9 @@ void rotate_await_users(struct rotate *rotate, struct rotate_users *users) {
         if (shown ? is_late : transport_left(earliest) == 0)
             break;
     }
+    if (shown && rotate->node.survey.rotation.hides_machines)
+        notice("A member of release 0.5.0 does not report which machines have the new CA. If those "
+               "have it already, upgrade all members, and connect from there once more.");
     rotate->node.survey.rotation.has_users_behind = shown;
     rotate->node.survey.rotation.has_unknown_users = users->unknown;
     /* A refusal needs room for its advice, and the notice has named them all. */

@@ -1,13 +1,14 @@
 """Upgrades of what releases from 0.3.0 on can set up: archives, clusters from init, and raftkv-etcd."""
 
 import time
+from contextlib import closing
 
 import pytest
 
 from lib.archiver import Archiver
 from lib.cluster import RAFTKVCTL, RAFTKVD, run
 from lib.etcd_command import RAFTKV_ETCD, Member, initial_cluster
-from lib.machines import Network
+from lib.machines import Network, add_user, form_cluster
 from lib.releases import FROM_0_3, RELEASES, build_release
 from lib.small_disks import needs_mounts
 from lib.waiting import PATIENT, wait_until
@@ -135,3 +136,30 @@ def test_members_of_a_released_raftkv_etcd_are_upgraded_under_load(make_cluster,
     assert [member.status().id for member in cluster.nodes] == identities
     assert_nothing_is_lost(cluster, writers)
     assert all(member.contents()[b"key"][0] == b"value" for member in cluster.nodes)
+
+
+@needs_mounts
+def test_a_rotation_says_when_an_older_member_may_hide_that_a_machine_has_moved(directory):
+    rotate = "certificate", "rotate", "--yes"
+    with closing(Network(directory)) as network:
+        first, second = form_cluster(network, 2)
+        application = add_user(network, first, "shop")
+        assert application.ok("--endpoints=192.0.2.11:4711", "whoami")["user"] == "shop"
+
+        def restart(raftkvd):
+            second.stop(second.name)
+            second.raftkvd = raftkvd
+            second.launch(second.name)
+            wait_until("it accepts writes", lambda: second.ctl("put", "key", "value").returncode == 0)
+
+        restart(build_release("8426d4df") / "src/daemon/raftkvd")
+        assert first.ctl(*rotate, "--timeout=3").returncode != 0
+        application.ok("--endpoints=192.0.2.12:4711", "certificate", "renew")
+        application.ok("--endpoints=192.0.2.12:4711", "whoami")
+        waiting = first.ctl(*rotate, "--timeout=3")
+        assert "[users-behind]" in waiting.stderr and "upgrade all members" in waiting.stderr
+
+        restart(RAFTKVD)
+        application.ok("--endpoints=192.0.2.12:4711", "whoami")
+        assert first.ok(*rotate)["finished"]
+        assert application.ok("whoami")["user"] == "shop"
