@@ -40,7 +40,8 @@ node, it connects to that node's address instead. It never chooses among several
 
 Commands for keys, leases and locks, and *archive*, continue with other members if the local node fails. With a certificate from *init* or *join*, they
 also start while it is down: _raftkv-renew@.service_ and each successful command save the members' addresses in the file _members_
-next to the certificate. *init*, *join* and *recover* delete the addresses of an earlier cluster. Other commands, such as *status*, ask only the local node.
+next to the certificate. *init*, *join* and *recover* delete the addresses of an earlier cluster. Other commands,
+such as *status*, ask only the local node.
 
 A command does not change its cluster because a node is down. So it stays with 127.0.0.1:4711 if a member without a configuration
 file has data in _/var/lib/raftkv_, or if your earlier commands found something else there, such as a tunnel. The file
@@ -100,8 +101,8 @@ ones *--force* does not override. With *--force*, each overridden hazard is prin
 		Start with the keys, leases, users and roles of this backup or archive, which is verified first. Without *--authority*=, it uses
 		the CA of this machine, or else creates one and lists the users to invite again. Once an unfinished run has restored the data, the
 		command refuses a different backup or point. It always refuses on a machine that a running cluster lists as a member; to find that out,
-		it needs that cluster's CA or one of its certificates. The defaults of
-		*--etcd-port*=, *--metrics-port*= and *--lifetime*= come from the backup; a warning says if it lacks them.
+		it needs that cluster's CA or one of its certificates. The defaults of *--etcd-port*=, *--metrics-port*= and *--lifetime*=
+		come from the backup; a warning says if it lacks them.
 
 	*--min-revision*=_N_
 		With *--restore*=, make all new revisions higher than _N_ (at most 2^52). See *raftkvd*(8).
