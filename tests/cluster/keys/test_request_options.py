@@ -173,12 +173,15 @@ def test_a_consistent_list_ignores_writes_between_its_pages(cluster, client):
         assert len(json.loads(start + process.stdout.read())["items"]) == 2500
 
 
-def test_a_small_transaction_cannot_make_every_member_do_unbounded_work(client):
-    for key in (b"heavy/a", b"heavy/b"):
-        client.put(key, bytes(3 << 20))
+def test_a_small_transaction_cannot_make_every_member_do_unbounded_work(make_cluster):
+    """It uses one node. Under sanitizers the comparisons can take so long that leadership would move."""
     compares = [{"range": {"prefix": b"heavy/"}, "value": b"", "relation": "RELATION_GREATER"}] * 43
     copies = [put(b"heavy/a", ignore_value=True), put(b"heavy/b", ignore_value=True)]
     too_large = ("TOO_LARGE", "RESULT_TOO_LARGE")
-    assert client.call("transaction", compares=compares).succeeded
-    assert refusal(client, "transaction", compares=compares, operations=[put(b"light")]) == too_large
-    assert refusal(client, "transaction", operations=copies) == too_large
+    with make_cluster(1).leader().client() as client:
+        for key in (b"heavy/a", b"heavy/b"):
+            client.put(key, bytes(3 << 20))
+        heavy = {"compares": compares, "timeout_ms": 60_000}
+        assert client.call("transaction", **heavy).succeeded
+        assert refusal(client, "transaction", **heavy, operations=[put(b"light")]) == too_large
+        assert refusal(client, "transaction", operations=copies) == too_large
