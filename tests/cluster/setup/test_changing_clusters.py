@@ -1,4 +1,4 @@
-"""A machine gets another cluster, and its old one keeps running or returns. Root must not fail over to that."""
+"""After a machine gets another cluster, root must not fail over to the old one, which may still run."""
 
 import shutil
 
