@@ -12,6 +12,7 @@ from lib import figures
 from lib.bus import Bus
 from lib.certificates import Authority
 from lib.cluster import RAFTKV_BENCH, RAFTKVCTL, RAFTKVD, Cluster, Node, make_directory
+from lib.machines import Network
 from lib.secured import Secured
 from lib.small_disks import Disk, own_mounts
 from lib.waiting import PATIENT
@@ -117,6 +118,14 @@ def directory():
     path = make_directory()
     yield path
     shutil.rmtree(path)
+
+
+@pytest.fixture
+def network(directory):
+    """Has no machines yet."""
+    made = Network(directory)
+    yield made
+    made.close()
 
 
 @pytest.fixture

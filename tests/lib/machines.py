@@ -171,6 +171,11 @@ def set_up(machine, *command, **options):
     return repeated
 
 
+def stop(*machines):
+    for machine in machines:
+        machine.stop(machine.name)
+
+
 def purge(machine):
     """Root's home directory stays."""
     for directory in machine.etc, machine.data:

@@ -4,20 +4,13 @@ import shutil
 
 import pytest
 
-from lib.machines import Network, form_cluster, purge
+from lib.machines import form_cluster, purge, stop
 from lib.small_disks import needs_mounts
 from lib.waiting import wait_until
 
 pytestmark = needs_mounts
 
 NOT_FOUND = 12
-
-
-@pytest.fixture
-def network(directory):
-    made = Network(directory)
-    yield made
-    made.close()
 
 
 def init(machine, network):
@@ -39,7 +32,7 @@ def recover(machine, network):
     machine.ok("recover", "--yes", "--force")
     machine.launch(machine.name)
     assert machine.ok("recover", "--yes", "--force")["finished"]
-    machine.stop(machine.name)
+    stop(machine)
 
 
 def join(machine, network):
@@ -58,8 +51,7 @@ def test_root_does_not_write_to_the_old_cluster_while_the_new_node_is_down(netwo
     machine = old.pop(index)
     machine.ok("put", "key", "value")
     machine.ok("backup", machine.directory / "backup")
-    for each in machine, *old:
-        each.stop(each.name)
+    stop(machine, *old)
     change(machine, network)
     for each in old:
         each.launch(each.name)

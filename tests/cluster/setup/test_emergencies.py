@@ -12,7 +12,7 @@ from lib.certificates import client_context
 from lib.client import Refused
 from lib.cluster import RAFTKVD, environment, run
 from lib.damage import flip
-from lib.machines import Network, add_user, form_cluster, killed_at, purge, refusal, set_up, write
+from lib.machines import add_user, form_cluster, killed_at, purge, refusal, set_up, stop, write
 from lib.processes import start_process
 from lib.small_disks import needs_mounts
 from lib.waiting import LIMIT, wait_until
@@ -20,18 +20,6 @@ from lib.waiting import LIMIT, wait_until
 pytestmark = needs_mounts
 
 USAGE, NOT_FOUND, ALREADY_EXISTS, COMPARE_FAILED, BUSY, UNAVAILABLE = 2, 12, 13, 14, 19, 22
-
-
-@pytest.fixture
-def network(directory):
-    made = Network(directory)
-    yield made
-    made.close()
-
-
-def stop(*machines):
-    for machine in machines:
-        machine.stop(machine.name)
 
 
 def assert_old_data_is_sound(machine):

@@ -10,7 +10,7 @@ import pytest
 
 from documents import REPOSITORY
 from lib.cluster import run, with_wrong_clock
-from lib.machines import Network, form_cluster, killed_at, purge, refusal, set_up, write
+from lib.machines import form_cluster, killed_at, purge, refusal, set_up, stop, write
 from lib.small_disks import needs_mounts
 from lib.waiting import LIMIT, wait_until
 
@@ -19,18 +19,6 @@ pytestmark = needs_mounts
 USAGE, ALREADY_EXISTS, COMPARE_FAILED, BUSY, UNSUPPORTED = 2, 13, 14, 19, 27
 RECOVER = ["recover", "--yes"]
 SAME_CA = "The CA is unchanged, so users keep their certificates."
-
-
-@pytest.fixture
-def network(directory):
-    made = Network(directory)
-    yield made
-    made.close()
-
-
-def stop(*machines):
-    for machine in machines:
-        machine.stop(machine.name)
 
 
 def files(machine):

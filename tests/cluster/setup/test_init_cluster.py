@@ -3,22 +3,12 @@
 import re
 import shutil
 
-import pytest
-
 from documents import blocks, section
 from lib.cluster import RAFTKVD, run
 from lib.documented import GUIDE, block_by_hand
-from lib.machines import Network
 from lib.small_disks import needs_mounts
 
 pytestmark = needs_mounts
-
-
-@pytest.fixture
-def network(directory):
-    made = Network(directory)
-    yield made
-    made.close()
 
 
 def set_up(machine, *command):

@@ -6,17 +6,10 @@ import shutil
 import pytest
 
 from lib.cluster import RAFTKVCTL, run, with_wrong_clock
-from lib.machines import Network, add_user, form_cluster, refusal, set_up, write
+from lib.machines import add_user, form_cluster, refusal, set_up, write
 from lib.small_disks import needs_mounts
 
 pytestmark = needs_mounts
-
-
-@pytest.fixture
-def network(directory):
-    made = Network(directory)
-    yield made
-    made.close()
 
 
 def clock(machine, seconds):

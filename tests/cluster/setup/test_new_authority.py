@@ -15,7 +15,7 @@ import pytest
 from lib.certificates import client_context, openssl
 from lib.client import Refused
 from lib.cluster import environment, with_wrong_clock
-from lib.machines import Network, add_user, form_cluster, killed_at, refusal, set_up, write
+from lib.machines import add_user, form_cluster, killed_at, refusal, set_up, write
 from lib.processes import start_process
 from lib.protocol import raftkv
 from lib.releases import build_release
@@ -28,13 +28,6 @@ pytestmark = needs_mounts
 COMPARE_FAILED, TIMEOUT, UNAVAILABLE, PERMISSION_DENIED, UNSUPPORTED = 14, 17, 22, 24, 27
 TRUST, RENEW, SWITCH, DROP, FINISHED = range(1, 6)
 ROTATE = ["certificate", "rotate", "--yes"]
-
-
-@pytest.fixture
-def network(directory):
-    made = Network(directory)
-    yield made
-    made.close()
 
 
 def authority(machine):

@@ -219,13 +219,6 @@ def test_the_guide_on_backups_works(machines):
 # Changes of the cluster
 
 
-@pytest.fixture
-def network(directory):
-    made = Network(directory)
-    yield made
-    made.close()
-
-
 def test_root_reads_while_its_node_is_stopped_or_hangs(network):
     first, _, joined = form_cluster(network, 3)
     first.ok("put", "key", "value")

@@ -2,10 +2,8 @@
 
 import shutil
 
-import pytest
-
 from lib.cluster import RAFTKVCTL, environment, run
-from lib.machines import Network, set_up
+from lib.machines import set_up
 from lib.processes import start_process
 from lib.releases import build_release
 from lib.small_disks import needs_mounts
@@ -14,13 +12,6 @@ from lib.waiting import LIMIT, wait_until
 pytestmark = needs_mounts
 
 INIT = ["init", "--address=127.0.0.1"]
-
-
-@pytest.fixture
-def network(directory):
-    made = Network(directory)
-    yield made
-    made.close()
 
 
 def test_each_release_restores_the_backups_of_the_other(network, directory):

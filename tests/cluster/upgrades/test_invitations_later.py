@@ -2,11 +2,9 @@
 
 import os
 
-import pytest
-
 from documents import blocks, section
-from lib.cluster import RAFTKVCTL, environment, make_directory, run
-from lib.machines import Network, write
+from lib.cluster import RAFTKVCTL, environment, run
+from lib.machines import write
 from lib.processes import start_process
 from lib.releases import build_release
 from lib.small_disks import needs_mounts
@@ -15,13 +13,6 @@ from lib.waiting import wait_until
 pytestmark = needs_mounts
 
 WITHOUT_INVITATIONS = "25ad945d"
-
-
-@pytest.fixture
-def network():
-    made = Network(make_directory())
-    yield made
-    made.close()
 
 
 def shell(machine, script, programs):

@@ -58,13 +58,6 @@ def test_a_released_archive_is_continued_and_restores_every_point(make_cluster, 
             assert client.get(b"key") == value, point
 
 
-@pytest.fixture
-def network(directory):
-    made = Network(directory)
-    yield made
-    made.close()
-
-
 def shape(value):
     """The members of a JSON object, and their types."""
     return {(name, type(member)) for name, member in value.items()}
