@@ -223,8 +223,6 @@ int former_copy_credentials(struct task *task, const char *directory, char **ret
 int former_forget_members(const struct new_node *node, const char *own_directory) {
     int r = remove_saved_members(node->task, node->marker.directory);
 
-    /* The caller's list may be that of the machine's other node. */
-    if (r != 0 || !own_directory || node->survey.has_other_node)
-        return r;
-    return remove_saved_members(node->task, own_directory);
+    /* Even if it may be the list of the machine's other node: the next command saves it again. */
+    return r != 0 || !own_directory ? r : remove_saved_members(node->task, own_directory);
 }

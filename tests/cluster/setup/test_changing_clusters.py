@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from lib.machines import form_cluster, purge, stop
+from lib.machines import form_cluster, purge, stop, write
 from lib.small_disks import needs_mounts
 from lib.waiting import wait_until
 
@@ -13,9 +13,18 @@ pytestmark = needs_mounts
 NOT_FOUND = 12
 
 
-def init(machine, network):
+def purge_and_configure_another_node(machine):
     purge(machine)
-    machine.ok("init", "--force")
+    write(machine.etc / "another.conf", "[Node]", "ListenPeer=127.0.0.1:5712", "ListenClient=127.0.0.1:5711")
+
+
+def init(machine, network, prepare=purge):
+    prepare(machine)
+    machine.ok("init", "--force", f"--name={machine.name}")
+
+
+def init_beside_another_node(machine, network):
+    init(machine, network, purge_and_configure_another_node)
 
 
 def restore(machine, network):
@@ -35,15 +44,29 @@ def recover(machine, network):
     stop(machine)
 
 
-def join(machine, network):
+def join(machine, network, prepare=purge):
     [other] = form_cluster(network, 1)
-    purge(machine)
+    prepare(machine)
     machine.ok("join", "--force", other.ok("invite", machine.name)["token"])
+
+
+def join_beside_another_node(machine, network):
+    join(machine, network, purge_and_configure_another_node)
 
 
 @pytest.mark.parametrize(
     "change, index",
-    [(init, 0), (restore, 0), (restore, 2), (restore_after_purge, 0), (recover, 0), (recover, 2), (join, 0)],
+    [
+        (init, 0),
+        (init_beside_another_node, 0),
+        (restore, 0),
+        (restore, 2),
+        (restore_after_purge, 0),
+        (recover, 0),
+        (recover, 2),
+        (join, 0),
+        (join_beside_another_node, 0),
+    ],
 )
 def test_root_does_not_write_to_the_old_cluster_while_the_new_node_is_down(network, change, index):
     """Root has a certificate on the first machine, and none on the others."""
