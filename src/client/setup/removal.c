@@ -38,7 +38,8 @@ static void warn_of_former_credentials(const char *directory) {
     if (glob(pattern, 0, NULL, &found) != 0)
         return;
     for (size_t i = 0; i < found.gl_pathc; i++)
-        warning("%s still holds earlier keys. Delete it unless you need them.", found.gl_pathv[i]);
+        warning("%s still holds earlier keys. Delete it once no cluster or backup needs them.",
+                found.gl_pathv[i]);
     globfree(&found);
 }
 
