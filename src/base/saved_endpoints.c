@@ -162,14 +162,15 @@ static char *replace_line(const char *text, const char *start, const char *repla
     return xasprintf("%.*s%s%s", (int)(line - text), text, replacement, strchrnul(line + 1, '\n'));
 }
 
-char *saved_endpoints_revise(const char *path, const char *members) {
+char *saved_endpoints_revise(const char *path, const char *members, bool changes_cluster) {
     _cleanup_free_ char *text = load(path, ENDPOINTS_FIRST_LINE);
     _cleanup_free_ char *saved = list_in(text, SETTING), *former = list_in(text, COMMENT);
     _cleanup_free_ char *list = NULL, *lines = NULL, *uncommented = NULL, *revised = NULL;
     _cleanup_free_ char *spread = endpoint_list_spread(former, members);
     char address[ADDRESS_MAX + 1];
 
-    if (!text || !endpoint_lists_overlap(saved, members))
+    if (!endpoint_lists_overlap(saved, members) &&
+        !(changes_cluster && endpoint_lists_overlap(saved, former)))
         return NULL;
     for (const char *rest = saved; address_list_next(&rest, address);)
         if (endpoint_list_has(members, address) || !endpoint_list_has(former, address))

@@ -56,8 +56,13 @@ static void take_addresses(const char *directory, const char *name,
     check(!text || endpoint_list_has(found, "new:1"));
 }
 
+/* For another cluster, more files are revised than for the same one. */
+static char *revise_endpoints(const char *path, const char *members) {
+    return saved_endpoints_revise(path, members, true);
+}
+
 static void take_endpoints(const char *directory) {
-    take_addresses(directory, SAVED_ENDPOINTS_FILE, saved_endpoints_revise);
+    take_addresses(directory, SAVED_ENDPOINTS_FILE, revise_endpoints);
 }
 
 static void take_members(const char *directory) {

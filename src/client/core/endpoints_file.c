@@ -25,7 +25,7 @@ static char *ask_for_change(const struct route *route, struct transport *transpo
     if (!members)
         return NULL;
     return route->members_file ? saved_members_revise(route->members_file, members)
-                               : saved_endpoints_revise(route->endpoints_file, members);
+                               : saved_endpoints_revise(route->endpoints_file, members, false);
 }
 
 /* A new file gets the caller's group, which could lock other readers out. */
@@ -56,6 +56,15 @@ static char *members_target(const char *path) {
     return xstrdup(path);
 }
 
+/* It cuts `target` at its last slash. */
+static int write_target(char *target, mode_t mode, char *text, struct failure *failure) {
+    char *slash = strrchr(target, '/');
+
+    *slash = '\0';
+    return file_replace(*target ? target : "/", slash + 1, mode,
+                        &(struct buffer){.data = (uint8_t *)text, .size = strlen(text)}, failure);
+}
+
 int endpoints_file_update(const struct route *route, struct transport *transport, bool trust_node,
                           struct failure *failure) {
     mode_t mode = 0644;
@@ -63,7 +72,6 @@ int endpoints_file_update(const struct route *route, struct transport *transport
     _cleanup_free_ char *target = route->members_file
                                       ? members_target(route->members_file)
                                       : endpoints_target(route->endpoints_file, &mode);
-    char *slash;
 
     if (!target)
         return 0;
@@ -71,12 +79,18 @@ int endpoints_file_update(const struct route *route, struct transport *transport
         reported = ask_for_change(route, transport, true);
     if (reported || !trust_node)
         text = ask_for_change(route, transport, false);
-    if (!text)
-        return 0;
-    slash = strrchr(target, '/');
-    *slash = '\0';
-    return file_replace(*target ? target : "/", slash + 1, mode,
-                        &(struct buffer){.data = (uint8_t *)text, .size = strlen(text)}, failure);
+    return text ? write_target(target, mode, text, failure) : 0;
+}
+
+int endpoints_file_change_cluster(const char *path, const char *members, bool *ret_changed,
+                                  struct failure *failure) {
+    mode_t mode = 0;
+    _cleanup_free_ char *target = endpoints_target(path, &mode);
+    _cleanup_free_ char *text =
+        target && members ? saved_endpoints_revise(path, members, true) : NULL;
+
+    *ret_changed = text;
+    return text ? write_target(target, mode, text, failure) : 0;
 }
 
 int members_file_save(const char *directory, const char *members, struct failure *failure) {

@@ -13,5 +13,8 @@
  */
 int endpoints_file_update(const struct route *route, struct transport *transport, bool trust_node,
                           struct failure *failure);
+/* Gives a client.conf from join the members of another cluster. Returns as file_replace(). */
+int endpoints_file_change_cluster(const char *path, const char *members, bool *ret_changed,
+                                  struct failure *failure);
 /* Saves these members in a directory of TLS files. Returns as file_replace(). */
 int members_file_save(const char *directory, const char *members, struct failure *failure);

@@ -8,7 +8,10 @@
 #include "base/cleanup.h"
 #include "base/data_files.h"
 #include "base/file.h"
+#include "base/saved_endpoints.h"
 #include "base/store_text.h"
+#include "client/core/endpoints_file.h"
+#include "client/setup/credentials.h"
 #include "client/setup/program.h"
 #include "client/setup/removal.h"
 
@@ -220,9 +223,28 @@ int former_copy_credentials(struct task *task, const char *directory, char **ret
 
 /* ---- addresses ---- */
 
-int former_forget_members(const struct new_node *node, const char *own_directory) {
+static int change_endpoints(struct task *task, const char *directory, const char *members) {
+    _cleanup_free_ char *path = xasprintf("%s/" SAVED_ENDPOINTS_FILE, directory);
+    bool changed;
+    int r;
+
+    /* The file belongs to a certificate for another cluster, which stays. */
+    if (credentials_examine(task, directory) == OWN_FOREIGN &&
+        !credentials_are_leftover(task, directory))
+        return 0;
+    r = endpoints_file_change_cluster(path, members, &changed, &task->failure);
+    if (r == 0 && changed)
+        task_report(task, "Wrote the addresses of this cluster to %s.", path);
+    return r;
+}
+
+int former_forget_members(const struct new_node *node, const char *own_directory,
+                          const char *members) {
     int r = remove_saved_members(node->task, node->marker.directory);
 
+    if (r != 0 || !own_directory)
+        return r;
     /* Even if it may be the list of the machine's other node: the next command saves it again. */
-    return r != 0 || !own_directory ? r : remove_saved_members(node->task, own_directory);
+    return remove_saved_members(node->task, own_directory)
+               ?: change_endpoints(node->task, own_directory, members);
 }

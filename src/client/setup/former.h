@@ -23,5 +23,7 @@ int former_move_credentials(struct task *task, const char *directory);
 int former_copy_credentials(struct task *task, const char *directory, char **ret_place);
 
 /* Deletes the saved addresses of the members, so that no command fails over to the earlier cluster,
- * which may have the same CA. `own_directory` is that of the caller's certificate, or NULL. */
-int former_forget_members(const struct new_node *node, const char *own_directory);
+ * which may have the same CA. `own_directory` is that of the caller's certificate, or NULL. A
+ * client.conf in it gets `members`, the client addresses of the new cluster. */
+int former_forget_members(const struct new_node *node, const char *own_directory,
+                          const char *members);

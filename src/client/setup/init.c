@@ -103,8 +103,6 @@ static int write_files(struct new_node *node, const char *own_directory, uint64_
     if (r == 0 && task->arguments->restore)
         r = restore_prepare_files(node);
     if (r == 0)
-        r = former_forget_members(node, own_directory);
-    if (r == 0)
         r = create_authority(task);
     if (r == 0 && credentials_are_leftover(task, own_directory))
         r = former_move_credentials(task, own_directory);
@@ -114,7 +112,9 @@ static int write_files(struct new_node *node, const char *own_directory, uint64_
                               lifetime);
     if (r == 0)
         r = credentials_issue_administrator(task, own_directory, lifetime);
-    return r != 0 ? r : new_node_configure(node, lifetime_ms);
+    if (r == 0)
+        r = new_node_configure(node, lifetime_ms);
+    return r != 0 ? r : former_forget_members(node, own_directory, node->options.client_address);
 }
 
 /* ---- the cluster ---- */

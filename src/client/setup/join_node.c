@@ -111,10 +111,12 @@ static unsigned find_etcd_port(const Raftkv__V1__UseInvitationResponse *cluster)
 
 /* With these, root's commands work while this node is down. */
 static int save_members(const struct new_node *node, const struct invitation_token *token,
-                        const Raftkv__V1__UseInvitationResponse *cluster) {
+                        const Raftkv__V1__UseInvitationResponse *cluster,
+                        const char *own_directory) {
     _cleanup_free_ char *members = invitation_list_members(token, cluster);
 
-    return members_file_save(node->marker.directory, members, &node->task->failure);
+    return former_forget_members(node, own_directory, members)
+               ?: members_file_save(node->marker.directory, members, &node->task->failure);
 }
 
 /* An earlier run may then have added the node, although no data has reached it yet. */
@@ -137,12 +139,10 @@ static int write_files(struct new_node *node, const struct invitation_token *tok
     received = response->use_invitation;
     r = check_peer_ports(node, received) ?: set_aside(node, token);
     if (r == 0)
-        r = former_forget_members(node, own_directory);
-    if (r == 0)
         r = credentials_install(node->task, &node->marker, CERTIFICATE_NODE, received);
     explicit_bzero(received->authority_key, strlen(received->authority_key));
     if (r == 0)
-        r = save_members(node, token, received);
+        r = save_members(node, token, received, own_directory);
     if (r != 0)
         return r;
     if (!node->survey.has_file)
@@ -174,27 +174,30 @@ static int add_voter(struct task *task, const struct invitation_token *token) {
     return r;
 }
 
+static int certify_root(struct new_node *node, const char *directory) {
+    int64_t lifetime = (int64_t)(node->options.lifetime_ms / 1000);
+
+    return credentials_issue_administrator(node->task, directory, lifetime)
+               ?: credentials_keep_renewed(node->task, directory);
+}
+
+/* Before the node starts, so that an unfinished join does not leave root with the old cluster. */
+static int replace_leftover(struct new_node *node, const char *directory) {
+    if (!directory || !credentials_are_leftover(node->task, directory))
+        return 0;
+    return former_move_credentials(node->task, directory) ?: certify_root(node, directory);
+}
+
 /* Root reaches the node over D-Bus if it has no certificate. Otherwise it needs the right one. */
 static int admit_root(struct new_node *node, const char *directory,
                       const struct invitation_token *token) {
-    struct task *task = node->task;
-    bool had_one = credentials_are_leftover(task, directory);
-    int r = had_one ? former_move_credentials(task, directory) : 0;
-
-    if (r != 0)
-        return r;
-    if (certificate_file_refuse(directory, FILE_CERTIFICATE, NULL) != 0) {
-        if (!credentials_trust(directory, token))
-            warning("Your certificate in %s is for another cluster. Move it "
-                    "away to use raftkvctl with this one.",
-                    directory);
-        return 0;
-    }
-    if (!had_one && new_node_is_on_bus(node))
-        return 0;
-    r = credentials_issue_administrator(task, directory,
-                                        (int64_t)(node->options.lifetime_ms / 1000));
-    return r != 0 ? r : credentials_keep_renewed(task, directory);
+    if (certificate_file_refuse(directory, FILE_CERTIFICATE, NULL) == 0)
+        return new_node_is_on_bus(node) ? 0 : certify_root(node, directory);
+    if (!credentials_trust(directory, token))
+        warning("Your certificate in %s is for another cluster. Move it "
+                "away to use raftkvctl with this one.",
+                directory);
+    return 0;
 }
 
 static int become_voter(struct new_node *node, const struct invitation_token *token,
@@ -203,7 +206,7 @@ static int become_voter(struct new_node *node, const struct invitation_token *to
     int r = node->plan.steps & STEP_WRITE_FILES ? write_files(node, token, own_directory) : 0;
 
     if (r == 0)
-        r = new_node_start(node);
+        r = replace_leftover(node, own_directory) ?: new_node_start(node);
     /* The token may have expired since it was added. */
     if (r != 0 || task->awaits || (node->survey.data_is_new && new_node_is_voter(node)))
         return r;

@@ -38,6 +38,8 @@ static bool is_other(const struct recovery *recovery, size_t i) {
 static char *format_notes(const struct recovery *recovery) {
     const struct contacts *members = &recovery->survivors.members;
     char *notes = xasprintf("cluster=%" PRIu64 "\n", recovery->node.data.cluster_id);
+    const char *peers = members->count <= 1 ? recovery->survivors.peers : NULL;
+    char address[ADDRESS_MAX + 1];
 
     for (size_t i = 0; i < members->count; i++) {
         const struct contact *member = &members->list[i];
@@ -48,6 +50,12 @@ static char *format_notes(const struct recovery *recovery) {
         word_list_add(&notes, "", line);
         if (endpoint_list_has(recovery->survivors.seen, member->name))
             word_list_add(&notes, "", seen);
+    }
+    /* A repeated command looks for survivors there, after the saved lists have been deleted. */
+    while (peers && address_list_next(&peers, address)) {
+        _cleanup_free_ char *line = xasprintf("peer=%s\n", address);
+
+        word_list_add(&notes, "", line);
     }
     return notes;
 }
@@ -63,6 +71,8 @@ static void parse_notes(struct recovery *recovery, const char *notes) {
             contacts_add(&recovery->survivors.members, name, line, strcmp(role, "voter") == 0);
         else if (name && strcmp(role, "seen") == 0 && member_name_valid(name))
             endpoint_list_add(&recovery->survivors.seen, name);
+        else if (name && strcmp(role, "peer") == 0 && address_valid(name))
+            endpoint_list_add(&recovery->survivors.peers, name);
     }
 }
 
@@ -230,16 +240,14 @@ static int recover(struct recovery *recovery) {
     r = new_node_decide(node, 0);
     if (r == 0 && (node->plan.steps & STEP_WRITE_DATA))
         r = rewrite_data(recovery);
+    if (r == 0)
+        r = former_forget_members(node, recovery->own_directory, node->options.client_address);
     if (r == 0 && (node->plan.steps & STEP_START))
         r = start_node(recovery);
     /* The cluster has come back since the marker was written. */
     if ((task->refused & HAZARD(LEADER)) && node->marker.key)
         marker_remove(task, &node->marker, CERTIFICATE_NODE);
     if (r != 0 || task->awaits)
-        return r;
-    /* Not earlier, because a repeated command looks for survivors at these addresses. */
-    r = former_forget_members(node, recovery->own_directory);
-    if (r != 0)
         return r;
     task_report(task, "%s is the only member of the new cluster %016" PRIx64 ".", task->name,
                 node->data.cluster_id);

@@ -1,4 +1,4 @@
-"""After a machine gets another cluster, root must not fail over to the old one, which may still run."""
+"""After a machine gets another cluster, neither root nor the node returns to the old one if that runs."""
 
 import shutil
 
@@ -37,8 +37,12 @@ def restore_after_purge(machine, network):
     machine.ok("init", f"--restore={machine.directory}/backup", f"--authority={saved}")
 
 
-def recover(machine, network):
+def begin_to_recover(machine, network):
     machine.ok("recover", "--yes", "--force")
+
+
+def recover(machine, network):
+    begin_to_recover(machine, network)
     machine.launch(machine.name)
     assert machine.ok("recover", "--yes", "--force")["finished"]
     stop(machine)
@@ -54,33 +58,49 @@ def join_beside_another_node(machine, network):
     join(machine, network, purge_and_configure_another_node)
 
 
-@pytest.mark.parametrize(
-    "change, index",
-    [
-        (init, 0),
-        (init_beside_another_node, 0),
-        (restore, 0),
-        (restore, 2),
-        (restore_after_purge, 0),
-        (recover, 0),
-        (recover, 2),
-        (join, 0),
-        (join_beside_another_node, 0),
-    ],
-)
-def test_root_does_not_write_to_the_old_cluster_while_the_new_node_is_down(network, change, index):
-    """Root has a certificate on the first machine, and none on the others."""
+def restart(*machines):
+    for machine in machines:
+        machine.launch(machine.name)
+    wait_until("the old cluster serves", lambda: machines[0].ctl("get", "key").returncode == 0)
+
+
+def form_and_stop(network, index, has_client_conf=False):
+    """Returns that machine, which has a backup, and the others."""
     old = form_cluster(network, 3)
     machine = old.pop(index)
+    if has_client_conf:
+        machine.ok("join", machine.ok("invite", "--user=admin")["token"])
     machine.ok("put", "key", "value")
     machine.ok("backup", machine.directory / "backup")
     stop(machine, *old)
+    return machine, old
+
+
+@pytest.mark.parametrize(
+    "change, index, has_client_conf",
+    [
+        (init, 0, False),
+        (init_beside_another_node, 0, False),
+        (restore, 0, False),
+        (restore, 2, False),
+        (restore, 2, True),
+        (restore_after_purge, 0, False),
+        (begin_to_recover, 0, False),
+        (recover, 2, False),
+        (recover, 2, True),
+        (join, 2, True),
+        (join_beside_another_node, 0, False),
+    ],
+)
+def test_root_does_not_write_to_the_old_cluster_while_the_new_node_is_down(
+    network, change, index, has_client_conf
+):
+    """Root has a certificate on the first machine. On the others it gets one with its client.conf."""
+    machine, old = form_and_stop(network, index, has_client_conf)
     change(machine, network)
-    for each in old:
-        each.launch(each.name)
-    wait_until("the old cluster serves", lambda: old[0].ctl("get", "key").returncode == 0)
+    restart(*old)
 
     put = machine.ctl("put", "stray", "value")
     assert old[0].ctl("get", "stray").returncode == NOT_FOUND
-    assert put.returncode != 0
+    assert (put.returncode == 0) == (change in (join, join_beside_another_node))  # it has another member
     assert not [each.name for each in old if f"192.0.2.1{each.name[-1]}:" in put.stderr]
