@@ -4,14 +4,17 @@
  */
 #pragma once
 
+#include <inttypes.h>
 #include <stdbool.h>
 
 #include "base/error.h"
 
 /* A file is replaced through a temporary one with this suffix. */
 #define DATA_FILE_TEMPORARY ".new"
-/* Holds the data that raftkvctl has set aside. The node never looks into it. */
+/* Holds the data that raftkvctl has set aside. The node reads only the names in it, which begin
+ * with the ids of the cluster and the member. */
 #define DATA_FILE_FORMER "former"
+#define DATA_FORMER_PREFIX "%016" PRIx64 "-%016" PRIx64 "-"
 
 enum {
     /* It may exist before the node has an identity, and is no sign of lost data. */

@@ -83,7 +83,7 @@ static int choose_place(struct new_node *node, bool copies, char **ret) {
 
     if (r != 0)
         return r;
-    *ret = xasprintf("%s/" DATA_FILE_FORMER "/%016" PRIx64 "-%016" PRIx64 "-%" PRIu64 "%s",
+    *ret = xasprintf("%s/" DATA_FILE_FORMER "/" DATA_FORMER_PREFIX "%" PRIu64 "%s",
                      node->options.data_directory, data->cluster_id, data->member_id,
                      data->member_id != 0 ? data->incarnation : (uint64_t)time(NULL),
                      copies ? "-copy" : "");

@@ -187,6 +187,8 @@ struct second_cluster {
 
     /* While this node is empty: the cluster that last called it as a member, and when. */
     uint64_t caller_id, called_at;
+    bool is_missed;        /* a caller expects data that was not set aside on purpose */
+    bool has_named_former; /* the journal has a notice about any other caller */
 };
 
 struct other_cluster {

@@ -14,6 +14,7 @@
 
 #include "base/defect.h"
 #include "node/peers/peers.h"
+#include "node/repair/repair.h"
 
 enum {
     BOOTSTRAP_INDEX = 1,
@@ -86,6 +87,25 @@ void second_cluster_note_caller(struct node *node, const struct identity *from) 
     strcpy(callers->addresses[callers->count++], from->peer_address);
 }
 
+/* A repair would return a node that is joining another cluster to the one that it has left. */
+static void note_call_while_empty(struct node *node, const struct identity *from,
+                                  const struct peer *expected) {
+    struct second_cluster *second = &node->peers->second;
+
+    second->caller_id = from->cluster_id;
+    second->called_at = node->host->now(node->host);
+    if (!repair_was_set_aside(node, from->cluster_id, expected->member_id)) {
+        second->is_missed = true;
+        second_cluster_note_caller(node, from);
+    } else if (!second->has_named_former) {
+        second->has_named_former = true;
+        journal(LOG_NOTICE,
+                "Cluster %016" PRIx64 " still counts this node as a member, but its data has been "
+                "set aside. The node does not return to that cluster.",
+                from->cluster_id);
+    }
+}
+
 void node_misdialled(struct node *node, const struct identity *from, const struct peer *expected) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_SECOND_CLUSTER);
     struct second_cluster *second = &node->peers->second;
@@ -98,11 +118,8 @@ void node_misdialled(struct node *node, const struct identity *from, const struc
     if (formation_has_other_token(&node->identity, from))
         return;
     if (node->identity.cluster_id == 0 && from->cluster_id != 0 &&
-        strcmp(expected->name, node->identity.name) == 0) {
-        second->caller_id = from->cluster_id;
-        second->called_at = node->host->now(node->host);
-        second_cluster_note_caller(node, from);
-    }
+        strcmp(expected->name, node->identity.name) == 0)
+        note_call_while_empty(node, from, expected);
     if (second->original_id != 0 || !replaces(node, from, expected) ||
         DEFECT(SECOND_CLUSTER_SERVES))
         return;

@@ -54,7 +54,8 @@ struct holdings {
 /* The request for a repair is in the node's identity. */
 struct repair {
     struct node *node;
-    char *path; /* of the member's data directory */
+    char *path;   /* of the member's data directory */
+    char *former; /* the names in DATA_FILE_FORMER at the start, or NULL */
     enum repair_phase phase;
     enum repair_wait awaits;
     struct wanted_repair wanted;
@@ -142,6 +143,8 @@ uint64_t repair_first_id(const struct node *node);
 const char *repair_state_path(const struct node *node);
 /* Once the state is open: whether it is empty because of a repair. */
 bool repair_lacks_state(const struct node *node);
+/* Whether raftkvctl has set the data of that member aside, so that it is not lost. */
+bool repair_was_set_aside(const struct node *node, uint64_t cluster_id, uint64_t member_id);
 /* Before raft starts. */
 void repair_start(struct node *node);
 void repair_free(struct repair *repair);

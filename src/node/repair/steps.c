@@ -16,8 +16,8 @@
 
 static bool has_lost_directory(const struct node *node) {
     return node->repair_policy == REPAIR_EMPTY && node->identity.cluster_id == 0 &&
-           second_cluster_expected_by(node) != 0 && !node->forming->restored.present &&
-           !last_repair_is_unfinished(&node->repair->last);
+           second_cluster_expected_by(node) != 0 && node->peers->second.is_missed &&
+           !node->forming->restored.present && !last_repair_is_unfinished(&node->repair->last);
 }
 
 /* After a restore of images, the others may refuse an empty successor, or expect another id in its

@@ -1,10 +1,11 @@
 """After a machine gets another cluster, neither root nor the node returns to the old one if that runs."""
 
+import re
 import shutil
 
 import pytest
 
-from lib.machines import form_cluster, purge, stop, write
+from lib.machines import form_cluster, purge, set_up, stop, write
 from lib.small_disks import needs_mounts
 from lib.waiting import wait_until
 
@@ -104,3 +105,29 @@ def test_root_does_not_write_to_the_old_cluster_while_the_new_node_is_down(
     assert old[0].ctl("get", "stray").returncode == NOT_FOUND
     assert (put.returncode == 0) == (change in (join, join_beside_another_node))  # it has another member
     assert not [each.name for each in old if f"192.0.2.1{each.name[-1]}:" in put.stderr]
+
+
+def test_the_old_cluster_does_not_repair_a_node_that_is_joining_another(network):
+    """Both clusters have the same CA, and the old one still counts the node as a member."""
+    machine, old = form_and_stop(network, 2)
+    restart(*old)
+    new, authority = network.add(), machine.etc / "authority"
+    command = ["init", f"--restore={machine.directory}/backup", f"--authority={authority}", "--force"]
+    new.ok(*command)
+    new.launch(new.name)
+    new.ok(*command)
+    token = new.ok("invite", machine.name)["token"]
+    machine.ok("join", "--force", token)
+    machine.launch(machine.name)
+    journal = machine.directory / f"{machine.name}.journal"
+    wait_until("it is called", lambda: re.search("does not return|needs a repair", journal.read_text()))
+
+    assert machine.ok("join", "--force", token)["finished"]
+    assert "needs a repair" not in journal.read_text()
+    machine.ok("put", "new", "value")
+    assert new.ok("get", "new")["value"] == "value"
+
+    stop(machine)
+    old[0].ok("member", "remove", machine.name)
+    set_up(machine, "join", "--force", old[0].ok("invite", machine.name)["token"])
+    assert machine.ctl("get", "new").returncode == NOT_FOUND
