@@ -223,19 +223,31 @@ int former_copy_credentials(struct task *task, const char *directory, char **ret
 
 /* ---- addresses ---- */
 
-static int change_endpoints(struct task *task, const char *directory, const char *members) {
-    _cleanup_free_ char *path = xasprintf("%s/" SAVED_ENDPOINTS_FILE, directory);
-    bool changed;
-    int r;
+/* Otherwise the caller's client.conf is for a cluster that this node had nothing to do with. */
+static bool takes_caller_along(const struct new_node *node, const char *directory) {
+    _cleanup_free_ char *former = xasprintf("%s/" DATA_FILE_FORMER, node->options.data_directory);
+    struct task *task = node->task;
 
-    /* The file belongs to a certificate for another cluster, which stays. */
-    if (credentials_examine(task, directory) == OWN_FOREIGN &&
-        !credentials_are_leftover(task, directory))
-        return 0;
-    r = endpoints_file_change_cluster(path, members, &changed, &task->failure);
-    if (r == 0 && changed)
-        task_report(task, "Wrote the addresses of this cluster to %s.", path);
-    return r;
+    if (credentials_are_leftover(task, directory))
+        return true;
+    return credentials_examine(task, directory) != OWN_FOREIGN &&
+           (task->command != SETUP_JOIN || path_exists(former));
+}
+
+/* A full home directory must not hold up a recovery, so a failure is only a warning. */
+static void change_endpoints(struct task *task, const char *directory, const char *members) {
+    _cleanup_free_ char *path = xasprintf("%s/" SAVED_ENDPOINTS_FILE, directory);
+    _cleanup_free_ char *earlier = saved_endpoints_read(path);
+    struct failure failure;
+    bool changed;
+
+    if (endpoints_file_change_cluster(path, members, &changed, &failure) != 0)
+        warning("Your commands may reach the old cluster until you change Endpoints= in your "
+                "client.conf: %s",
+                failure.message);
+    else if (changed)
+        task_report(task, "Wrote the addresses of this cluster to %s, which had %s.", path,
+                    earlier ?: "none");
 }
 
 int former_forget_members(const struct new_node *node, const char *own_directory,
@@ -244,7 +256,8 @@ int former_forget_members(const struct new_node *node, const char *own_directory
 
     if (r != 0 || !own_directory)
         return r;
+    if (takes_caller_along(node, own_directory))
+        change_endpoints(node->task, own_directory, members);
     /* Even if it may be the list of the machine's other node: the next command saves it again. */
-    return remove_saved_members(node->task, own_directory)
-               ?: change_endpoints(node->task, own_directory, members);
+    return remove_saved_members(node->task, own_directory);
 }

@@ -5,13 +5,15 @@ import shutil
 
 import pytest
 
-from lib.machines import form_cluster, purge, set_up, stop, write
+from lib.cluster import run
+from lib.machines import form_cluster, purge, refusal, set_up, stop, write
 from lib.small_disks import needs_mounts
 from lib.waiting import wait_until
 
 pytestmark = needs_mounts
 
 NOT_FOUND = 12
+CLIENT_CONF = ".config/raftkv/client.conf"
 
 
 def purge_and_configure_another_node(machine):
@@ -65,6 +67,15 @@ def restart(*machines):
     wait_until("the old cluster serves", lambda: machines[0].ctl("get", "key").returncode == 0)
 
 
+def restore_elsewhere(network, machine):
+    new, authority = network.add(), machine.etc / "authority"
+    command = ["init", f"--restore={machine.directory}/backup", f"--authority={authority}", "--force"]
+    new.ok(*command)
+    new.launch(new.name)
+    new.ok(*command)
+    return new
+
+
 def form_and_stop(network, index, has_client_conf=False):
     """Returns that machine, which has a backup, and the others."""
     old = form_cluster(network, 3)
@@ -111,11 +122,7 @@ def test_the_old_cluster_does_not_repair_a_node_that_is_joining_another(network)
     """Both clusters have the same CA, and the old one still counts the node as a member."""
     machine, old = form_and_stop(network, 2)
     restart(*old)
-    new, authority = network.add(), machine.etc / "authority"
-    command = ["init", f"--restore={machine.directory}/backup", f"--authority={authority}", "--force"]
-    new.ok(*command)
-    new.launch(new.name)
-    new.ok(*command)
+    new = restore_elsewhere(network, machine)
     token = new.ok("invite", machine.name)["token"]
     machine.ok("join", "--force", token)
     machine.launch(machine.name)
@@ -131,3 +138,20 @@ def test_the_old_cluster_does_not_repair_a_node_that_is_joining_another(network)
     old[0].ok("member", "remove", machine.name)
     set_up(machine, "join", "--force", old[0].ok("invite", machine.name)["token"])
     assert machine.ctl("get", "new").returncode == NOT_FOUND
+
+
+def test_a_first_join_leaves_the_client_conf_of_another_cluster_alone(network):
+    [first] = form_cluster(network, 1)
+    first.ok("backup", first.directory / "backup")
+    copy, machine = restore_elsewhere(network, first), network.add()
+    machine.ok("join", copy.ok("invite", "--user=admin")["token"])
+    before = (machine.home / CLIENT_CONF).read_text()
+    set_up(machine, "join", first.ok("invite", machine.name)["token"])
+    assert (machine.home / CLIENT_CONF).read_text() == before
+
+
+def test_a_client_conf_that_cannot_be_written_does_not_stop_a_recovery(network):
+    machine, _ = form_and_stop(network, 2, has_client_conf=True)
+    directory = (machine.home / CLIENT_CONF).parent
+    run(*machine.enter, "mount", "--bind", "--read-only", directory, directory).check_returncode()
+    assert "may reach the old cluster" in refusal(machine.ctl("recover", "--yes", "--force"), 0)
