@@ -251,6 +251,9 @@ _82c7529cce924c62b1b74d910a613b7e_
 _4be07d19a3c6428f9d5e61f2b8a07c35_
 	The node has raised the alarm _other-cluster_. RAFTKV_TERM, RAFTKV_MEMBER, RAFTKV_PEER.
 
+_a0329f95b330448eac03672db7993519_
+	A cluster calls this empty node as a member whose data has been set aside. The node does not ask it for a repair.
+
 _c6634ece5ccb4fd8a8e8374488421c03_
 	The node's certificate or a CA expires soon or has expired, or a CRL has expired. RAFTKV_CERTIFICATE_ENDS.
 

@@ -27,6 +27,7 @@ lib_node = static_library(
     'peers/second_cluster.c',
     'peers/witnesses.c',
     'repair/asking.c',
+    'repair/former.c',
     'repair/holdings.c',
     'repair/lost_writes.c',
     'repair/phase.c',

@@ -90,6 +90,7 @@ void second_cluster_note_caller(struct node *node, const struct identity *from) 
 /* A repair would return a node that is joining another cluster to the one that it has left. */
 static void note_call_while_empty(struct node *node, const struct identity *from,
                                   const struct peer *expected) {
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_FORMER_CLUSTER);
     struct second_cluster *second = &node->peers->second;
 
     second->caller_id = from->cluster_id;
@@ -99,10 +100,11 @@ static void note_call_while_empty(struct node *node, const struct identity *from
         second_cluster_note_caller(node, from);
     } else if (!second->has_named_former) {
         second->has_named_former = true;
-        journal(LOG_NOTICE,
-                "Cluster %016" PRIx64 " still counts this node as a member, but its data has been "
-                "set aside. The node does not return to that cluster.",
-                from->cluster_id);
+        journal_with(LOG_NOTICE, event.fields,
+                     "Cluster %016" PRIx64
+                     " still counts this node as a member, but its data has been "
+                     "set aside. The node does not return to that cluster.",
+                     from->cluster_id);
     }
 }
 

@@ -143,11 +143,14 @@ uint64_t repair_first_id(const struct node *node);
 const char *repair_state_path(const struct node *node);
 /* Once the state is open: whether it is empty because of a repair. */
 bool repair_lacks_state(const struct node *node);
-/* Whether raftkvctl has set the data of that member aside, so that it is not lost. */
-bool repair_was_set_aside(const struct node *node, uint64_t cluster_id, uint64_t member_id);
 /* Before raft starts. */
 void repair_start(struct node *node);
 void repair_free(struct repair *repair);
+
+/* former.c */
+void repair_list_former(struct repair *repair);
+/* Whether raftkvctl has set the data of that member aside, so that it is not lost. */
+bool repair_was_set_aside(const struct node *node, uint64_t cluster_id, uint64_t member_id);
 
 /* steps.c */
 void repair_tick(struct node *node);

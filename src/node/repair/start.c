@@ -1,7 +1,6 @@
 /* Decides whether a start opens the member or a stand-in, and resumes an unfinished repair. */
 #include <string.h>
 
-#include "base/data_files.h"
 #include "base/defect.h"
 #include "node/node.h"
 #include "node/peers/peers.h"
@@ -10,22 +9,13 @@
 
 enum { STAND_IN_LOG_FILE_SIZE = 16 * 1024 }; /* it stays empty */
 
-static int note_former(void *data, const char *name) {
-    struct repair *repair = data;
-    _cleanup_free_ char *others = repair->former;
-
-    repair->former = xasprintf("%s/%s", others ?: "", name);
-    return 0;
-}
-
 struct repair *repair_new(const struct node_options *options) {
     struct repair *repair = xcalloc(1, sizeof *repair);
-    _cleanup_free_ char *former = xasprintf("%s/" DATA_FILE_FORMER, options->data_directory);
 
-    (void)store_each_entry(former, note_former, repair);
     repair->path = xstrdup(options->data_directory);
     repair->damaged = DIRECTORY_NULL;
     repair->last = last_repair_read(repair->path);
+    repair_list_former(repair);
     return repair;
 }
 
@@ -38,12 +28,6 @@ void repair_free(struct repair *repair) {
     free(repair->former);
     free(repair->path);
     free(repair);
-}
-
-bool repair_was_set_aside(const struct node *node, uint64_t cluster_id, uint64_t member_id) {
-    _cleanup_free_ char *prefix = xasprintf(DATA_FORMER_PREFIX, cluster_id, member_id);
-
-    return node->repair->former && strstr(node->repair->former, prefix);
 }
 
 /* A stand-in gets a new directory, and so a new id, at each start. */
