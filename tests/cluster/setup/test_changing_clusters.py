@@ -18,7 +18,8 @@ CLIENT_CONF = ".config/raftkv/client.conf"
 
 def purge_and_configure_another_node(machine):
     purge(machine)
-    write(machine.etc / "another.conf", "[Node]", "ListenPeer=127.0.0.1:5712", "ListenClient=127.0.0.1:5711")
+    listeners = "ListenPeers=127.0.0.1:5712", "ListenClients=127.0.0.1:5711"
+    write(machine.etc / "another.conf", "[Node]", *listeners)
 
 
 def init(machine, network, prepare=purge):
