@@ -41,7 +41,8 @@ node, it connects to that node's address instead. It never chooses among several
 Commands for keys, leases and locks, and *archive*, continue with other members if the local node fails. With a certificate from *init* or *join*, they
 also start while it is down: _raftkv-renew@.service_ and each successful command save the members' addresses in the file _members_
 next to the certificate. *init*, *join* and *recover* delete the addresses of an earlier cluster, and replace them in a _client.conf_
-from *join*. Other commands, such as *status*, ask only the local node.
+from *join*. On a machine without data, *join* may leave that file unchanged, because it can belong to another cluster.
+Other commands, such as *status*, ask only the local node.
 
 A command does not change its cluster because a node is down. So it stays with 127.0.0.1:4711 if a member without a configuration
 file has data in _/var/lib/raftkv_, or if your earlier commands found something else there, such as a tunnel. The file
