@@ -11,7 +11,15 @@ from .cache import CACHE
 REPOSITORY = Path(__file__).resolve().parents[2]
 
 # The commit of each release, oldest first, and the protocol version that it speaks.
-RELEASES = {"ab75a3c": 1, "b138947": 3, "25ad945d": 5, "09b409b0": 6, "d694d49f": 7, "8426d4df": 8}
+RELEASES = {
+    "ab75a3c": 1,
+    "b138947": 3,
+    "25ad945d": 5,
+    "09b409b0": 6,
+    "d694d49f": 7,
+    "8426d4df": 8,
+    "fbf9cda7": 8,
+}
 OLDEST, LAST_0_1, RELEASE_0_2, *FROM_0_3 = RELEASES
 LATEST = FROM_0_3[-1]
 WITH_REPAIRS = FROM_0_3[1:]
