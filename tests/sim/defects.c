@@ -93,6 +93,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_LEADER_ASKED_ONCE] = "leader-asked-once",
     [DEFECT_HANGING_VOTER_COUNTS] = "hanging-voter-counts",
     [DEFECT_SCRAPE_WAITS_FOR_DISK] = "scrape-waits-for-disk",
+    [DEFECT_SETTINGS_NOT_REPORTED] = "settings-not-reported",
     [DEFECT_TRANSACTION_IN_PART] = "transaction-in-part",
     [DEFECT_RANGE_END_INCLUDED] = "range-end-included",
     [DEFECT_SLICE_READS_LATEST] = "slice-reads-latest",
