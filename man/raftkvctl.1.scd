@@ -63,7 +63,8 @@ With *--config*= or _$RAFTKV\_CONFIG_, the default is always 127.0.0.1:4711.
 ## Setting up
 
 *init* and *join* print each step, and can be repeated after an interruption. They never delete data, or change a file that
-you have written. Without systemd they write the files and name the program to start; repeat the command once it runs. Their JSON output
+you have written. Without systemd they write the files and name the program to start; run it as root or as the user
+raftkv, and repeat the command. Their JSON output
 has _kind_, _name_, _steps_ and _finished_, and if that is false _start_. They accept no option that selects a connection.
 
 *init*, *join*, *leave*, *recover* and *certificate rotate* first examine the machine. A refusal lists every hazard by name, and says which
@@ -72,7 +73,7 @@ ones *--force* does not override. With *--force*, each overridden hazard is prin
 *init*
 	Creates a cluster of one node, with TLS and access control. As root, it creates a CA in _/etc/raftkv/authority_, certificates for
 	the node and for the user _admin_, and _/etc/raftkv/NAME.conf_. It enables and starts _raftkv@NAME.service_, and a unit that renews
-	the certificate of _admin_.
+	the certificate of _admin_. It adopts a node that was started without a file, and restarts it with TLS.
 
 	*--name*=_NAME_
 		Name of the node. Default: the machine's only configured node, the node that waits at 127.0.0.1:4711, or the host name.
@@ -379,7 +380,7 @@ unless it is a number.
 
 	*--to*=_POINT_
 		The new state: from the archive if *--source*= names one, and otherwise from the history. The default is the cluster's
-		current state.
+		current state. Comparing two points of an archive needs no node.
 
 	*--source*=_PATH_
 		Read the old state from a backup, or from the directory of an archive. For an archive, the point defaults to its end.
@@ -398,8 +399,14 @@ unless it is a number.
 
 	A key is skipped and named if it is written after it was read for the summary, or if its old lease has ended or is another
 	user's. A lease of another cluster is used only if this cluster has inherited it in a restore or recovery. The exit status
-	is then 7. Up to 500 keys and about 4 MiB are written atomically. Beyond 32 MiB, the old values are held in *$TMPDIR* or
-	/var/tmp. A revert that stops early can be repeated. The timeout applies to each response.
+	is then 7. Without its lease, such a key would never expire; to get it back anyway, take the value from *diff*, and *put* it. An
+	administrator can use the leases of all users. A key that was created and deleted again after the summary is noticed through the
+	history. If that has been compacted meanwhile, or a member is older than 0.3.0, the revert warns and restores the key.
+
+	Up to 500 keys and about 4 MiB are written atomically. More take several transactions in key order, so clients see states in
+	between. A transaction that fails for lack of space is retried at the end. The old values are copied first, beyond 32 MiB to
+	*$TMPDIR* or /var/tmp, so a compaction or a new leader does not disturb the revert. If it stops early, it prints how to finish or
+	undo it. The timeout applies to each response.
 
 	The JSON output has _skipped_ (with _key_, and the _reason_ lease or changed), the numbers _restored_, _overwritten_ and
 	_deleted_, _to\_revision_, _preview\_revision_, _undo\_revision_ (0 if nothing was written) and _finished_.

@@ -6,9 +6,13 @@ from pathlib import Path
 REPOSITORY = Path(__file__).resolve().parents[1]
 
 
+def document(path):
+    return (REPOSITORY / path).read_text()
+
+
 def section(path, heading):
     """What stands below a heading of a document, such as "## Title", down to the next one of its rank."""
-    _, found, rest = (REPOSITORY / path).read_text().partition(f"\n{heading}\n")
+    _, found, rest = f"\n{document(path)}".partition(f"\n{heading}\n")
     assert found, f"{path} has no heading {heading!r}"
     return rest.partition(f"\n{heading.split()[0]} ")[0]
 

@@ -195,7 +195,7 @@ def contents_of_namespace(plane):
 
 
 def delete_and_revert_the_namespace(plane, programs, cluster):
-    """Follows docs/guide/recovery.md, while the API server runs with its caches."""
+    """Follows docs/guide/kubernetes-undo.md, while the API server runs with its caches."""
 
     def is_settled():
         status = plane.get(f"{DEPLOYMENTS}/web")["status"]
@@ -208,7 +208,8 @@ def delete_and_revert_the_namespace(plane, programs, cluster):
             programs.run(RAFTKVCTL, *words, "--yes", **variables)
         assert plane.kubectl(*check[1:]) == "Active"
 
-    history, *reverts, check = guide_commands("## A Kubernetes namespace", "docs/guide/recovery.md")
+    title = "# Bring back a Kubernetes namespace"
+    history, *reverts, check = guide_commands(title, "docs/guide/kubernetes-undo.md")
     endpoints = ",".join(node.client_address for node in cluster.running())
     variables = {"RAFTKV_TLS": "no", "RAFTKV_ENDPOINTS": endpoints}
     pods = plane.pods()

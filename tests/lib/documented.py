@@ -2,16 +2,14 @@
 
 import shlex
 
-from documents import REPOSITORY, blocks, section
+from documents import blocks, section
 from lib.cluster import RAFTKVCTL, RAFTKVD, run
 
-GUIDE = "docs/guide/recovery.md"
 BY_HAND = "docs/reference/manual-recovery.md"
 
 
 def block_by_hand(heading):
-    page = BY_HAND if f"\n{heading}\n" in (REPOSITORY / BY_HAND).read_text() else GUIDE
-    return blocks(section(page, heading))[0]
+    return blocks(section(BY_HAND, heading))[0]
 
 
 class Operator:

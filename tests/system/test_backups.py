@@ -4,15 +4,15 @@ import json
 import re
 
 import pytest
-from documents import blocks, commands, form, section
+from documents import blocks, commands, document, form, section
 
 from cluster import Node
 from hosts import Host, wait_until
 
-GUIDE = section("docs/guide/backups.md", "## Scheduled backups")
+GUIDE = section("docs/guide/backups.md", "## Scheduled backups").replace("db-1", "nodeA")
 SERVICE, TIMER = "raftkv-backup@nodeA.service", "raftkv-backup@nodeA.timer"
 PLACE = "/var/backups/raftkv/nodeA"
-ARCHIVE_GUIDE = section("docs/guide/backups.md", "## Continuous archive")
+ARCHIVE_GUIDE = document("docs/guide/archive.md").replace("db-1", "nodeA")
 ARCHIVER, ARCHIVE = "raftkv-archive@nodeA.service", f"{PLACE}.archive"
 
 

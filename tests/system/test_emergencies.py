@@ -1,4 +1,4 @@
-"""The Ansible play of the installation guide sets up three nodes and an application. While that writes,
+"""The Ansible play of the guide sets up three nodes and an application. While that writes,
 the CA is replaced, a majority is lost, and then the whole cluster. Each command is interrupted once."""
 
 import json
@@ -9,7 +9,7 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from documents import blocks, section
+from documents import blocks, document
 
 from application import AS_SHOP, SHOP, Load
 from hosts import LIMIT, Host, wait_until
@@ -40,7 +40,7 @@ def play(site, directory, *options):
         python.chmod(0o755)
         lines += ["[shop]" if name == "web" else "[raftkv]", f"{name} ansible_python_interpreter={python}"]
     (directory / "inventory").write_text("\n".join(lines))
-    [text] = blocks(section("docs/guide/install.md", "## With Ansible"), "yaml")
+    [text] = blocks(document("docs/guide/ansible.md"), "yaml")
     (directory / "play.yml").write_text(text)
     variables = {**os.environ, "ANSIBLE_PIPELINING": "1", "HOME": str(directory), "LC_ALL": "C.UTF-8"}
     result = subprocess.run(
@@ -111,7 +111,7 @@ def lose_the_cluster(first, second, third, load, packages):
         host.run("systemctl", "stop", "raftkv.target", "raftkv@*")
     first.run("apt-get", "-y", "purge", "raftkv")
     packages.install(first)
-    [block] = blocks(section("docs/guide/recovery.md", "### Restore a backup"), "console")
+    block = blocks(document("docs/guide/restore.md"), "console")[0]
     words = [*block.removeprefix("db-1# ").split(), "--name=db-1"]
     interrupt(first, words, after="Wrote")
     assert "users keep their certificates" in first.run(*words)

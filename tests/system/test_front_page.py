@@ -4,12 +4,12 @@ tests/fresh runs the two commands of "Try it", which need the network."""
 import re
 
 import pytest
-from documents import REPOSITORY, blocks, section
+from documents import REPOSITORY, blocks, document
 
 from hosts import Host, wait_until
 from singletons import each
 
-CERTIFICATE = "docs/guide/install.md#add-an-application"
+CERTIFICATE = "docs/guide/applications.md"
 
 
 class Reader:
@@ -58,7 +58,7 @@ def test_the_front_page_works_from_top_to_bottom(reader):
     assert reader.nodes[2].run("raftkvctl", "get", "app/colour") == "blue\n"
 
     assert f"[a certificate]({CERTIFICATE})" in page
-    for block in blocks(section("docs/guide/install.md", "## Add an application"), "console"):
+    for block in blocks(document("docs/guide/applications.md"), "console"):
         reader.type(block)
     assert reader.run_program(program) == "b'blue'\n"
     assert "shop" in reader.run_program(program.replace("app/", "other/"), ok=(1,))

@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 
 import pytest
-from documents import STATUS_ON_TERMINAL, blocks, form, section
+from documents import STATUS_ON_TERMINAL, blocks, document, form, section
 
 from application import AS_SHOP, SHOP, Load
 from hosts import Host, wait_until
@@ -71,8 +71,9 @@ class Site:
             else:
                 assert forms(said) == forms(shown), f"{command}: {said}"
 
-    def follow_section(self, heading):
-        for block in of_guide(heading):
+    def follow_page(self, name):
+        """Follows the page down to its first heading."""
+        for block in blocks(document(f"docs/guide/{name}.md").partition("\n## ")[0], "console"):
             self.follow(block)
 
     def patroni(self, name):
@@ -145,7 +146,7 @@ def refuse_a_foreign_token(site):
     first, second = site.hosts["db-1"], site.hosts["db-2"]
     first.boot()
     wait_until("it knows of its removal", lambda: first.show("raftkv@db-1.service", "ExecMainStatus") == "3")
-    site.follow_section("## Retire a machine")
+    site.follow_page("retire")
     assert first.run("sh", "-c", "find /etc/systemd/system -name 'raftkv*@*'; ls /var/lib/raftkv") == ""
     first.run("raftkvctl", "init", "--name=other")
     token = first.run("raftkvctl", "invite", "db-2")
@@ -158,7 +159,7 @@ def refuse_a_foreign_token(site):
 
 def test_the_guide_leads_to_a_cluster_that_outlives_its_certificates_and_its_first_host(site):
     set_up_the_cluster(site)
-    site.follow_section("## Add an application")
+    site.follow_page("applications")
     assert "may not read" in site.web.fails(*AS_SHOP, "get", "greeting", user="www-data").output
 
     with Load(site.web) as load:
@@ -169,7 +170,7 @@ def test_the_guide_leads_to_a_cluster_that_outlives_its_certificates_and_its_fir
         site.hosts["db-1"].power_off()
         lost, written = time.time(), load.written
         wait_until("writes go on", lambda: load.written > written + 1 or load.failures)
-        site.follow_section("## Replace a machine")
+        site.follow_page("replace")
 
         def renewed():
             times = [site.patroni(name) for name in ("db-2", "db-3", "db-4")] + [site.shop_expires()]

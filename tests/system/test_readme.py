@@ -18,7 +18,7 @@ BUILD, INSTALL, *REST = [
     *of_page("one-machine.md", "## As units"),
     *of_page("one-machine.md", "## The tour"),
     *of_page("one-machine.md", "## Units: restart, journal, reload"),
-    *of_page("install.md", "## Remove it"),
+    *of_page("retire.md", "## Remove the packages"),
 ]
 
 

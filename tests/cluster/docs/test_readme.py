@@ -1,5 +1,5 @@
 """What README.md and docs/ tell to do without packages, and beside the configuration, is done, and gives what it shows.
-Nodes from packages are a system test; what docs/guide/recovery.md says is done by test_disaster.py."""
+Nodes from packages are a system test; what manual-recovery.md says is done by test_disaster.py."""
 
 import re
 import socket

@@ -12,7 +12,11 @@ from lib.documented import Operator, raftkvd
 from lib.scraping import ctl
 from lib.waiting import wait_until
 
-EXAMPLES = [("recovery.md", "## From an archive or a backup"), ("backups.md", "## Check an archive")]
+EXAMPLES = [
+    ("guide/undo.md", "## From an archive or a backup"),
+    ("guide/archive.md", "## Check an archive"),
+    ("reference/backups.md", "## Points of an archive"),
+]
 DIFFERS, INCOMPLETE = 6, 7
 
 
@@ -158,7 +162,7 @@ def test_the_examples_of_the_guide_work(make_cluster, directory):
         assert ctl(node, "delete", "--prefix=app/").returncode == 0
         archiver.wait_until_it_has(cluster.put(node, b"later", b"write").revision)
         for page, heading in EXAMPLES:
-            for block in blocks(section(f"docs/guide/{page}", heading), "console"):
+            for block in blocks(section(f"docs/{page}", heading), "console"):
                 for _, command, shown in commands(block):
                     result = run(RAFTKVCTL, *shlex.split(adapted(command))[1:], variables=endpoints)
                     assert forms((result.stderr + result.stdout).splitlines()) == forms(shown), command

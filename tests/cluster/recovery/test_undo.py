@@ -15,7 +15,7 @@ from contextlib import contextmanager, suppress
 
 import pytest
 
-from documents import blocks, commands, section
+from documents import blocks, commands, document
 from lib import figures
 from lib.backup_file import make_backup
 from lib.cluster import RAFTKVCTL, assert_no_complaint, environment, run
@@ -243,7 +243,7 @@ def test_a_key_does_not_return_to_a_new_lease_with_the_same_id(ctl, client):
 
 def test_the_guides_patterns_select_only_the_objects_of_one_namespace(cluster, client):
     """Also if the namespace is named like a resource."""
-    listed = blocks(section("docs/guide/recovery.md", "## A Kubernetes namespace"), "console")
+    listed = blocks(document("docs/guide/kubernetes-undo.md"), "console")
     reverts = [line for block in listed for _, line, _ in commands(block) if " revert " in line]
     own = "namespaces/N configmaps/N/ca.crt services/specs/N/web example.com/orders/N/a example.com/N/N/a"
     others = """namespaces/N2 configmaps/other/N services/specs/other/web events/N/a

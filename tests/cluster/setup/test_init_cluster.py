@@ -5,7 +5,7 @@ import shutil
 
 from documents import blocks, section
 from lib.cluster import RAFTKVD, run
-from lib.documented import GUIDE, block_by_hand
+from lib.documented import block_by_hand
 from lib.small_disks import needs_mounts
 
 pytestmark = needs_mounts
@@ -18,9 +18,8 @@ def set_up(machine, *command):
     assert machine.ok(*command)["finished"]
 
 
-def follow(heading, kind="", **machines):
-    """Runs a section's block. A line without a prompt runs on nodeA."""
-    block = blocks(section(GUIDE, heading), kind)[0] if kind else block_by_hand(heading)
+def follow(block, **machines):
+    """A line without a prompt runs on nodeA."""
     for prompt, line in re.findall(r"^(?:(\w+)# )?(.+)$", block, re.MULTILINE):
         machine = machines[prompt or "nodeA"]
         line = re.sub(r"node[AC]", lambda name: machines[name[0]].name, line)
@@ -41,7 +40,8 @@ def follow(heading, kind="", **machines):
 
 
 def add_and_check(member, empty):
-    follow("## Add an empty node", "console", nodeA=member, nodeC=empty)
+    [block] = blocks(section("docs/guide/members.md", "## Add a machine"), "console")
+    follow(block.replace("db-1", "nodeA").replace("db-4", "nodeC"), nodeA=member, nodeC=empty)
     assert empty.ok("get", "greeting")["value"] == "hello"
     roles = {each["name"]: each["role"] for each in empty.ok("member", "list")["members"]}
     assert roles == {member.name: "voter", empty.name: "voter"}
@@ -54,18 +54,18 @@ def test_each_way_to_recover_fits_a_cluster_from_init(network):
     first.ok("put", "greeting", "hello")
     first.ok("backup", "/var/lib/raftkv.backup")
 
-    follow("## Replace a failed member", nodeA=second, nodeC=first)
+    follow(block_by_hand("## Replace a failed member"), nodeA=second, nodeC=first)
     add_and_check(second, first)
 
     for machine in first, second:
         machine.stop(machine.name)
-    follow("### Recover from the loss of a majority", nodeA=second)
+    follow(block_by_hand("### Recover from the loss of a majority"), nodeA=second)
     add_and_check(second, first)
 
     for machine in first, second:
         machine.stop(machine.name)
     shutil.rmtree(first.data / first.name)
-    follow("### Restore a backup", nodeA=first)
+    follow(block_by_hand("### Restore a backup"), nodeA=first)
     add_and_check(first, second)
 
     # On new machines, without the CA.
@@ -75,5 +75,5 @@ def test_each_way_to_recover_fits_a_cluster_from_init(network):
     new.stop(new.name)
     shutil.rmtree(new.data / new.name)
     shutil.copy(first.data.parent / "raftkv.backup", new.data.parent)
-    follow("### Restore a backup", nodeA=new)
+    follow(block_by_hand("### Restore a backup"), nodeA=new)
     add_and_check(new, network.add())

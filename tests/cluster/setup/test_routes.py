@@ -210,7 +210,7 @@ def test_the_guide_on_backups_works(machines):
     [backups] = blocks(section(guide, "## Take and check a backup"))
     for command in [*backups.replace("/srv/", "srv-").splitlines(), "raftkvctl check raftkv.backup"]:
         shell(machine, command)
-    _, *words, _ = blocks(section(guide, "## Archive on another machine"))[0].split()
+    _, *words, _ = blocks(section("docs/guide/archive.md", "## Archive on another machine"))[0].split()
     archive = machine.directory / "archive"
     with start(machine, "archiver", *words, archive):
         wait_until("there is a base", lambda: list(archive.glob("[!.]*.base")))
