@@ -8,19 +8,25 @@
 #define COUNTER(...) ROW(METRIC_COUNTER, __VA_ARGS__)
 #define HISTOGRAM(...) ROW(METRIC_HISTOGRAM, __VA_ARGS__)
 
+/* scripts/references lists these in the manual, with the headings and comments. */
 const struct metric metric_registry[STATISTIC_COUNT] = {
+    /* ---- Node ---- */
     GAUGE(BUILD_INFO, NONE, NULL, "raftkv_build_info",
           "Always 1; the label is the software version", "version"),
     GAUGE(MEMBER_INFO, NONE, NULL, "raftkv_member_info", "Always 1; the labels identify this node",
           "name", "cluster_id"),
     GAUGE(ALARM, NONE, "alarms.*", "raftkv_alarm", "1 while the alarm is raised, otherwise 0",
           "alarm"),
+    /* It is missing while the state is unknown. If a member takes more than 250 ms to answer, the
+     * value is from the previous scrape, or missing. */
     GAUGE(HEALTH, NONE, NULL, "raftkv_health",
           "1 for the cluster's state as seen from this node, 0 for the other states", "state"),
+    /* It is updated with `raftkv_health`. */
     GAUGE(TOLERATED_FAILURES, NONE, NULL, "raftkv_tolerated_failures",
           "How many more voters may fail before writes do"),
     GAUGE(READY, NONE, NULL, "raftkv_ready", "1 if /readyz passes, otherwise 0"),
 
+    /* ---- Leadership and replication ---- */
     GAUGE(RAFT_HAS_LEADER, NONE, "raft.has_leader", "raftkv_has_leader",
           "1 if this node is in contact with a leader or is one, otherwise 0"),
     GAUGE(RAFT_IS_LEADER, NONE, "raft.is_leader", "raftkv_is_leader",
@@ -61,6 +67,7 @@ const struct metric metric_registry[STATISTIC_COUNT] = {
             "raftkv_leadership_transfers_failed_total",
             "Requested leadership transfers that failed"),
 
+    /* ---- Log ---- */
     GAUGE(LOG_ENTRIES, NONE, "log.entries", "raftkv_log_entries", "Entries in the log"),
     GAUGE(LOG_BYTES, BYTES, "log.bytes", "raftkv_log_bytes", "Size of the log files"),
     GAUGE(LOG_FILES, NONE, "log.files", "raftkv_log_files", "Number of log files"),
@@ -77,6 +84,7 @@ const struct metric metric_registry[STATISTIC_COUNT] = {
     GAUGE(SNAPSHOTS_DURATION, MS, "snapshots.duration", "raftkv_last_snapshot_duration_seconds",
           "Duration of the last log compaction"),
 
+    /* ---- State and history ---- */
     GAUGE(STATE_KEYS, NONE, "state.keys", "raftkv_keys", "Number of keys"),
     GAUGE(STATE_BYTES, BYTES, "state.bytes", "raftkv_state_bytes", "Size of the state on the disk"),
     GAUGE(STATE_FILES, NONE, "state.files", "raftkv_state_files",
@@ -109,6 +117,7 @@ const struct metric metric_registry[STATISTIC_COUNT] = {
     COUNTER(HISTORY_COMPACTIONS, NONE, "history.compactions", "raftkv_history_compactions_total",
             "Compactions of the history"),
 
+    /* ---- Disk, backups and verification ---- */
     GAUGE(DISK_FREE, BYTES, "disk.free", "raftkv_disk_free_bytes", "Free space for log and state"),
     GAUGE(DISK_BALLAST, BYTES, "disk.ballast", "raftkv_disk_ballast_bytes",
           "Space reserved in case other programs fill the disk"),
@@ -143,6 +152,7 @@ const struct metric metric_registry[STATISTIC_COUNT] = {
     GAUGE(VERIFY_REVISION, NONE, "verify.revision", "raftkv_last_verification_revision",
           "Revision of the last of these comparisons"),
 
+    /* ---- Requests, leases and watches ---- */
     GAUGE(REQUESTS_UNDER_WAY, NONE, "requests.under_way", "raftkv_requests_in_flight",
           "Requests in flight"),
     GAUGE(REQUESTS_BYTES, BYTES, "requests.bytes", "raftkv_requests_in_flight_bytes",
@@ -182,6 +192,7 @@ const struct metric metric_registry[STATISTIC_COUNT] = {
     GAUGE(USER_REFUSED_WRITES, NONE, "users.*.refused_writes", NULL,
           "The user's writes that were refused in the last minute", "user"),
 
+    /* ---- Connections and certificates ---- */
     GAUGE(CLIENTS_CONNECTIONS, NONE, "clients.connections", "raftkv_client_connections",
           "Open connections to the client port"),
     COUNTER(CLIENTS_ACCEPTED, NONE, "clients.accepted", "raftkv_client_connections_accepted_total",
@@ -222,6 +233,7 @@ const struct metric metric_registry[STATISTIC_COUNT] = {
           "raftkv_certificate_expiry_timestamp_seconds",
           "Unix time at which the first certificate or CRL of this kind expires", "kind"),
 
+    /* ---- Process ---- */
     GAUGE(PROCESS_START, S, "process.start_time", "raftkv_process_start_time_seconds",
           "Unix time at which the node started"),
     COUNTER(PROCESS_CPU, US, "process.cpu", "raftkv_process_cpu_seconds_total",
@@ -235,6 +247,7 @@ const struct metric metric_registry[STATISTIC_COUNT] = {
     GAUGE(PROCESS_FDS_MAX, NONE, "process.max_fds", "raftkv_process_max_fds",
           "Limit on open file descriptors"),
 
+    /* ---- Only under etcd's names ---- */
     GAUGE(ETCD_ID, NONE, NULL, NULL, "Always 1; the label is the member's ID", "server_id"),
     GAUGE(ETCD_VERSION, NONE, NULL, NULL, "Always 1; the label is the version of etcd's API",
           "server_version"),
@@ -243,15 +256,20 @@ const struct metric metric_registry[STATISTIC_COUNT] = {
     GAUGE(IS_NONVOTER, NONE, NULL, NULL, "1 on a non-voter, otherwise 0"),
     COUNTER(WRITES_FAILED, NONE, NULL, NULL,
             "Writes and transactions of clients that timed out, or had no leader"),
+    /* That is the state plus the free space above the reserve, or plus what is left of
+     * `QuotaBytes=` if that is less. */
     GAUGE(STATE_BYTES_MAX, BYTES, NULL, NULL,
           "Size of the state at which the disk would be low on space"),
     COUNTER(PEER_FAILURES, NONE, NULL, NULL,
             "Connections to the member that broke or could not be opened", "To"),
+    /* It is read four times a second while messages are sent to it. */
     HISTOGRAM(PEER_ROUND_TRIP, US, NULL, NULL, "TCP's round-trip time to the member", "To"),
     COUNTER(CALLS_STARTED, NONE, NULL, NULL, "Calls started on the etcd port", "grpc_type",
             "grpc_service", "grpc_method"),
+    /* The code is `Canceled` if the client cancelled or left. */
     COUNTER(CALLS_ENDED, NONE, NULL, NULL, "Calls on the etcd port that ended with this code",
             "grpc_type", "grpc_service", "grpc_method", "grpc_code"),
+    /* Calls that wait for a lock or an election are left out. */
     HISTOGRAM(CALLS_LATENCY, US, NULL, NULL, "Response time of unary calls on the etcd port",
               "grpc_type", "grpc_service", "grpc_method"),
 };

@@ -246,3 +246,4 @@ foreach name, row : {
 }
   test(name, find_program(row[0] / 'test_@0@.py'.format(name.underscorify())), args: row[1], suite: ['unit', 'without-sanitizers'])
 endforeach
+test('references', find_program(root / 'scripts/references'), args: '--check', suite: ['unit', 'without-sanitizers'])

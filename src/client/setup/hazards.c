@@ -32,6 +32,7 @@
 #define WARNS(command) [SETUP_##command] = {VERDICT_WARNS, NULL}
 #define ROW(id, name, code, text, ...) [HAZARD_##id] = {name, ERROR_##code, text, {__VA_ARGS__}}
 
+/* scripts/references lists these in the manual, each with its comment or else its message. */
 const struct hazard_row hazard_table[HAZARD_COUNT] = {
     ROW(UNFINISHED, "unfinished", ALREADY_EXISTS, "Another command is not finished with {node}.",
         REFUSES(INIT, FINISH), REFUSES(RESTORE, FINISH), REFUSES(JOIN, FINISH)),
@@ -39,6 +40,7 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
         "/etc/raftkv/{node}.conf does not exist, and /etc/raftkv/{node} has no certificate from "
         "init or join.",
         REFUSES(LEAVE, NULL)),
+    /* Neither `init` nor `join` has set up this node, and it has data. */
     ROW(UNMANAGED_DATA, "unmanaged-data", NOT_FOUND, "The node has data.",
         REFUSES(LEAVE, "Use \"raftkvctl member remove {node}\", disable its unit, and move its "
                        "files away. To delete only a user's files, use --directory=.")),
@@ -46,14 +48,18 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
         "/etc/raftkv/{node}.conf was not written by init or join.",
         REFUSES(LEAVE, "To remove that node, use \"raftkvctl member remove {node}\", and "
                        "disable its unit.")),
+    /* There is nothing to recover. */
     ROW(NO_DATA, "no-data", NOT_FOUND, "{node} has no data in {}.",
         REFUSES(RECOVER,
                 "Use another survivor, or \"raftkvctl init --restore=PATH\" with a backup.")),
+    /* The node has data. `join` refuses only if the node has no configuration from `init` or
+     * `join`. */
     ROW(DATA, "data", ALREADY_EXISTS,
         "Node {node} already has data in {}. It may be the last copy, and newer than any backup.",
         REFUSES(INIT, SEE_STATUS), REFUSES(JOIN, SEE_STATUS),
         NEEDS_FORCE(RESTORE, "See \"raftkvctl help recover\". To set it aside and restore, stop "
                              "the other members and use --force.")),
+    /* The data is of a cluster with another CA. */
     ROW(UNRELATED_DATA, "unrelated-data", ALREADY_EXISTS,
         "Node {node} already has data of cluster {}, but the token is for another cluster, with "
         "another CA.",
@@ -64,13 +70,16 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
         "Node {node} was set up before, and has lost its data.",
         REFUSES(INIT, "To get it back, remove the member from its cluster and invite it again. To "
                       "create a new cluster, run \"raftkvctl leave --force\" first.")),
+    /* The node was configured by hand. */
     ROW(FILE, "file", ALREADY_EXISTS, "/etc/raftkv/{node}.conf already exists.",
         REFUSES(INIT, MOVE_FILE), REFUSES(RESTORE, MOVE_FILE), REFUSES(JOIN, MOVE_FILE)),
     ROW(UNRELATED_FILES, "unrelated-files", ALREADY_EXISTS,
         "/etc/raftkv/{node}.conf already exists, for a cluster with another CA.",
         NEEDS_FORCE(JOIN, "To keep that file and set the node's keys aside, use --force.")),
+    /* The node has a key but no configuration. */
     ROW(NODE_KEY, "node-key", ALREADY_EXISTS, "/etc/raftkv/{node} already exists.",
         REFUSES(INIT, MOVE), REFUSES(RESTORE, MOVE), REFUSES(JOIN, MOVE)),
+    /* The user's directory has a key. */
     ROW(USER_KEY, "user-key", ALREADY_EXISTS, "{} already has a key or certificate.",
         NEEDS_FORCE(JOIN, "Replace them with --force, or use --directory=.")),
     ROW(CA_EXISTS, "ca-exists", ALREADY_EXISTS, "/etc/raftkv/authority already exists.",
@@ -79,6 +88,7 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
     ROW(CA_INCOMPLETE, "ca-incomplete", ALREADY_EXISTS,
         "/etc/raftkv/authority has a CA's key but no ca.crt.",
         REFUSES(RESTORE, "Put that file back, or move the directory away.")),
+    /* The machine's CA is not the one of the token or of `--authority=`. */
     ROW(OTHER_CA, "other-ca", ALREADY_EXISTS, "/etc/raftkv/authority holds another CA.",
         REFUSES(RESTORE, "It may have replaced the saved one. Leave out --authority=, or move that "
                          "directory away."),
@@ -96,9 +106,11 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
             RESTORE,
             "To finish it, name the same backup, or the same archive with --until={}. To set that "
             "data aside and start again, delete /etc/raftkv/{node}/unfinished and use --force.")),
+    /* Your certificate is not that of `admin`. */
     ROW(USER_CERTIFICATE, "user-certificate", ALREADY_EXISTS,
         "{} already has a certificate of another user than admin.", REFUSES(INIT, CHOOSE_DIRECTORY),
         REFUSES(RESTORE, CHOOSE_DIRECTORY)),
+    /* Your certificate is for another cluster, and `--force` sets it aside. */
     ROW(FOREIGN_CERTIFICATE, "foreign-certificate", ALREADY_EXISTS,
         "{} already has a certificate for another cluster, which --force sets aside.",
         NEEDS_FORCE(INIT, CHOOSE_DIRECTORY), NEEDS_FORCE(RESTORE, CHOOSE_DIRECTORY),
@@ -119,12 +131,14 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
         "{node} has lost its data, so it cannot leave its cluster.",
         NEEDS_FORCE(
             LEAVE, "Run \"raftkvctl member remove {node}\" on another node and use --force here.")),
+    /* This node does not answer. */
     ROW(NODE_SILENT, "node-silent", UNAVAILABLE,
         "{node} does not answer. Its cluster may be running without it, or may have no other copy "
         "of the data.",
         NEEDS_FORCE(LEAVE, "Start it, or run \"raftkvctl member remove {node}\" on another node "
                            "and use --force here."),
         NEEDS_FORCE(RECOVER, "Start the node, or use --force.")),
+    /* The cluster has a leader, and lists this node. */
     ROW(LEADER, "leader", ALREADY_EXISTS,
         "The cluster has the leader {}, and counts {node} as a member.",
         REFUSES(RESTORE, STOP_OTHERS),
@@ -135,6 +149,7 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
         NEEDS_FORCE(
             RECOVER,
             "Run \"raftkvctl status\" on another member. If no other is left, use --force.")),
+    /* Another member was already recovered or restored. */
     ROW(OTHER_CLUSTER, "other-cluster", ALREADY_EXISTS,
         "{} now belongs to another cluster, so there would be two.",
         REFUSES(RESTORE, "If it was recovered or restored, run \"raftkvctl invite {node}\" there, "
@@ -149,8 +164,10 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
                           "majority, use --force, which sets this node's data aside."),
         NEEDS_FORCE(RECOVER,
                     "See \"raftkvctl status\" for why they have no leader, or use --force.")),
+    /* Another survivor has later writes. */
     ROW(NEWER_DATA, "newer-data", COMPARE_FAILED, "{} has newer data than {node}.",
         NEEDS_FORCE(RECOVER, "Run this command there, or use --force to give up those writes.")),
+    /* A damaged survivor may have later writes. */
     ROW(NEWER_DAMAGED, "newer-damaged", COMPARE_FAILED,
         "{} may have newer writes than {node}, but its data is damaged.",
         NEEDS_FORCE(RECOVER, "To keep them, stop that node, " SALVAGE(
@@ -159,45 +176,56 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
         "The data of {node} is damaged or incomplete; see \"raftkvctl status\".",
         NEEDS_FORCE(RECOVER, "Use another survivor, a backup, or --force. To keep what is "
                              "readable, stop the node, " SALVAGE("{node}"))),
+    /* There is no space for a copy of the data. */
     ROW(NO_ROOM, "no-room", NO_SPACE, "{} has no room for a copy of its data.",
         NEEDS_FORCE(RECOVER, "Free some space, or use --force to go on without one.")),
+    /* Another machine dials the peer port, as after a reinstallation. */
     ROW(CALLED, "called", ALREADY_EXISTS,
         "{} is calling this machine's peer port, so a running cluster probably counts it as a "
         "member.",
         NEEDS_FORCE(INIT, RETURN), NEEDS_FORCE(RESTORE, RETURN)),
+    /* A member accepts connections but hangs, or TLS fails, as after a missed rotation. */
     ROW(UNVERIFIED_MEMBER, "unverified-member", ALREADY_EXISTS,
         "These members are running and may have a leader, but they hang, or TLS with them fails: "
         "{}. A wrong clock can cause the latter.",
         REFUSES(RESTORE, MISSED_ROTATION " Otherwise stop them first."),
         NEEDS_FORCE(RECOVER, MISSED_ROTATION " To create a second cluster, use --force.")),
+    /* A survivor has stopped during the recovery, perhaps for one of its own. */
     ROW(VANISHED_MEMBER, "vanished-member", ALREADY_EXISTS,
         "{} has stopped since this recovery began. If it is being recovered too, there would be "
         "two clusters.",
         NEEDS_FORCE(RECOVER, "Recover only one survivor, and let the others join it. To go on with "
                              "this one, use --force.")),
+    /* Another cluster already serves the data, and this node is empty or has just been
+     * recovered. */
     ROW(SECOND_CLUSTER, "second-cluster", ALREADY_EXISTS,
         "{} is running in another cluster with this data, and {node} would serve as a second one.",
         NEEDS_FORCE(RESTORE, KEEP_ONE), NEEDS_FORCE(RECOVER, KEEP_ONE)),
+    /* Other nodes answer, as in a rehearsal. */
     ROW(ORIGINAL_RUNNING, "original-running", ALREADY_EXISTS,
         "The restored data forms a separate cluster, without these nodes that still answer: {}.",
         WARNS(RESTORE)),
+    /* The backup or the machine shows that the cluster has another CA. */
     ROW(REPLACED_CA, "replaced-ca", ALREADY_EXISTS,
         "The cluster has replaced the CA in {}, or never used it. That CA locks the current users "
         "out, and admits "
         "the holders of its own key and certificates.",
         NEEDS_FORCE(RESTORE, "Name the current CA with --authority=, or restore without any CA to "
                              "create a new one. To use this one, add --force.")),
+    /* The source does not confirm the CA. */
     ROW(UNVERIFIED_CA, "unverified-ca", ALREADY_EXISTS,
         "This backup does not show whether the CA in {} is the current one. If it was replaced, it "
         "locks the current users out, and admits the holders of the old key and certificates: then "
         "run \"raftkvctl certificate rotate --stolen\".",
         WARNS(RESTORE)),
+    /* Neither the backup nor the options give the ports and the certificates' lifetime. */
     ROW(DEFAULT_SETTINGS, "default-settings", INVALID_ARGUMENT,
         "This backup holds no settings, and these options were not given: {}. If the old cluster "
         "had "
         "those settings, add them to /etc/raftkv/{node}.conf and restart the node before you "
         "invite others.",
         WARNS(RESTORE)),
+    /* No other member that answers has the CA's key. */
     ROW(LAST_CA_KEY, "last-ca-key", COMPARE_FAILED,
         "No other member that answers has the CA's key, so this may be the last copy. Without it, "
         "no certificate can be issued, renewed or revoked.",
@@ -208,33 +236,42 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
         "No other member is known to have the CA's key, so this may be the last copy. Without "
         "--force, a copy stays on this machine.",
         WARNS(LEAVE)),
+    /* `--force` also deletes the old data in `former`, and the lost writes in `diverged`. */
     ROW(FORMER_DATA, "former-data", ALREADY_EXISTS,
         "--force also deletes {}, which may be the last copy of earlier data.", OF_FORCE(LEAVE)),
     ROW(EXTERNAL_CA, "external-ca", UNSUPPORTED,
         "{node} has no CA from \"raftkvctl init\", but an external one or none.",
         REFUSES(ROTATE, BY_HAND)),
+    /* The CA has expired, and is extended first. */
     ROW(EXPIRED_CA, "expired-ca", UNAVAILABLE,
         "By this machine's clock, the CA expired at {}. It is extended until it can be replaced, "
         "which restarts {node}. All users must be invited again.",
         WARNS(ROTATE)),
+    /* Another member has not extended the expired CA yet. */
     ROW(EXPIRED_MEMBER, "expired-member", UNAVAILABLE,
         "TLS fails with these members, which probably still have the expired CA: {}.",
         REFUSES(
             ROTATE,
             "Run \"raftkvctl certificate rotate\" on each of them. The last one replaces the CA.")),
+    /* A member is too old, lacks the CA, cannot load its files, or may not change them. */
     ROW(UNABLE_MEMBER, "unable-member", UNSUPPORTED, "{}", REFUSES(ROTATE, BY_HAND)),
+    /* A member is in another rotation. */
     ROW(OTHER_ROTATION, "other-rotation", ALREADY_EXISTS, "{}",
         REFUSES(ROTATE, "Run this command there.")),
+    /* A member has a link to this one, but does not complete the command's request. */
     ROW(MEMBER_STUCK, "member-stuck", TIMEOUT, "{}",
         REFUSES(ROTATE, "It is running, so --force does not remove it. Check its journal, the "
                         "clocks of both machines, and the firewall.")),
+    /* A member is down, and `--force` removes it. */
     ROW(MEMBER_DOWN, "member-down", TIMEOUT,
         "{} A member that misses the new CA cannot stay in the cluster.",
         NEEDS_FORCE(ROTATE, "Repeat this command when it is back, or use --force to remove it.")),
+    /* A member's key is not among the arguments. */
     ROW(UNCONFIRMED_KEY, "unconfirmed-key", PERMISSION_DENIED,
         "The keys of these members are not among the arguments, so each may be an impostor: {}.",
         REFUSES(ROTATE, "To get a key, run \"raftkvctl -o json certificate show "
                         "/etc/raftkv/NAME/tls.crt\" on that machine.")),
+    /* The members' CRL files differ, or there is a CRL and a member runs 0.5.0. */
     ROW(DIFFERENT_CRLS, "different-crls", COMPARE_FAILED,
         "The members have different CRLs, or one runs 0.5.0 and does not report its CRL. A revoked "
         "user may get a certificate of the new CA.",
@@ -242,20 +279,24 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
             ROTATE,
             "Repeat all revocations on one member, copy its /etc/raftkv/authority/ca.crl "
             "to the others and reload the nodes. Upgrade those with 0.5.0, or use --force.")),
+    /* A user's machine lacks the new CA, and `--force` locks it out. */
     ROW(USERS_BEHIND, "users-behind", TIMEOUT,
         "Still waiting for these users: {}. Without the old CA, their machines are locked out.",
         NEEDS_FORCE(ROTATE, "Both CAs remain valid. Run \"raftkvctl certificate renew\" there, "
                             "restart programs that read their TLS files only once, and repeat this "
                             "command. To go on without them, use --force.")),
+    /* A user has no known certificate, and is not waited for. */
     ROW(NO_CERTIFICATE, "no-certificate", NOT_FOUND,
         "No valid certificate of these users is known, so they are not waited for: {}. Over TLS, "
         "they need the new ca.crt, and for a certificate a new invitation.",
         WARNS(ROTATE)),
+    /* A member of release 0.5.0 cannot report each machine of a user, or its CRL. */
     ROW(UNSEEN_MACHINES, "unseen-machines", UNSUPPORTED,
         "A member runs release 0.5.0, which does not tell the machines of a user apart. One "
         "without raftkv-renew@.service may be locked out. A revocation that only this member knows "
         "is lost.",
         WARNS(ROTATE)),
+    /* Administrators, or with `--stolen` all users, need new invitations. */
     ROW(LOCKED_OUT, "locked-out", PERMISSION_DENIED,
         "These users must be invited again, except for root on a member: {}.", WARNS(ROTATE)),
 };
