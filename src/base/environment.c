@@ -25,6 +25,15 @@ char *home_directory(void) {
     return found->pw_dir[0] == '/' ? xstrdup(found->pw_dir) : NULL;
 }
 
+char *user_state_directory(void) {
+    const char *base = environment_value("XDG_STATE_HOME");
+    _cleanup_free_ char *home = home_directory();
+
+    if (base)
+        return xasprintf("%s/raftkv", base);
+    return home ? xasprintf("%s/.local/state/raftkv", home) : NULL;
+}
+
 char *absolute_path(const char *path) {
     _cleanup_free_ char *directory = path[0] && path[0] != '/' ? get_current_dir_name() : NULL;
 

@@ -11,6 +11,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/cluster/cluster_ids.h"
 #include "base/cluster/repair.h"
 #include "base/cluster/standing.h"
 #include "base/error.h"
@@ -80,6 +81,7 @@ struct identity {
     char name[MEMBER_NAME_MAX + 1];
     char peer_address[ADDRESS_MAX + 1];   /* as advertised */
     char client_address[ADDRESS_MAX + 1]; /* as advertised */
+    struct cluster_ids replaces; /* the clusters whose place its cluster has taken */
     struct standing standing;
     struct formation formation;
     struct repair_request repair;

@@ -15,6 +15,7 @@ lib_base = static_library(
     'check.c',
     'cluster/alarm.c',
     'cluster/attempts.c',
+    'cluster/cluster_ids.c',
     'cluster/initial_cluster.c',
     'cluster/invitation_token.c',
     'cluster/mark.c',

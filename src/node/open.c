@@ -19,6 +19,7 @@ static void take_identity(struct node *node, const struct node_options *options)
     struct identity *identity = &node->identity;
 
     identity->cluster_id = node->directory.cluster_id;
+    identity->replaces = node->directory.replaces;
     identity->member_id = node->directory.member_id;
     identity->incarnation = node->directory.incarnation;
     memcpy(identity->runs, node->directory.runs, sizeof identity->runs);

@@ -101,6 +101,7 @@ int offline_recover(struct offline *offline, const struct identity *identity,
         r = migrate(directory, failure);
     if (r != 0)
         return r;
+    directory->replaces = identity->replaces;
     r = directory_begin_recovery(directory, identity->cluster_id);
     if (r < 0)
         return offline_unwritten(directory->path, r, failure);

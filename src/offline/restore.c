@@ -82,6 +82,7 @@ int offline_restore(int backup, const char *path, const struct identity *identit
                                     identity->cluster_id, failure);
     if (r != 0)
         return r;
+    directory.replaces = identity->replaces;
     r = fill(backup, &reading, &directory, identity, options, ret, failure);
     if (r != 0)
         (void)directory_undo_restore(&directory);

@@ -68,10 +68,11 @@ static int end_chunk_if_full(struct salvage *salvage) {
 }
 
 /* It has no configuration, because a restore replaces that. */
-static void begin_backup(struct salvage *salvage, uint64_t cluster_id) {
+static void begin_backup(struct salvage *salvage, const struct directory *directory) {
     const struct state *state = damaged_state_get(salvage->source.state);
     struct backup_header header = {
-        .cluster_id = cluster_id,
+        .cluster_id = directory->cluster_id,
+        .replaces = directory->replaces,
         .snapshot.records_estimate = damaged_state_total(salvage->source.state, false),
         .snapshot.protocol = state_protocol(state),
         .taken = salvage->report.options->now,
@@ -246,12 +247,12 @@ static void report_keys(struct salvage *salvage) {
 
 /* ---- the steps in order ---- */
 
-static int write_backup(struct salvage *salvage, uint64_t cluster_id) {
+static int write_backup(struct salvage *salvage, const struct directory *directory) {
     int r = read_shared(salvage);
 
     if (r != 0)
         return r;
-    begin_backup(salvage, cluster_id);
+    begin_backup(salvage, directory);
     r = damaged_state_walk(salvage->source.state, false, take_key, salvage);
     if (r != 0)
         return r;
@@ -269,7 +270,7 @@ int offline_salvage(const struct salvage_options *options, struct salvaged *ret,
     if (r == 0)
         r = salvage_source_open(&salvage.source, &directory, &salvage.report, failure);
     if (r == 0)
-        r = write_backup(&salvage, directory.cluster_id);
+        r = write_backup(&salvage, &directory);
     if (r == 0 && fsync(options->backup) < 0)
         r = -errno;
     if (r == 0)

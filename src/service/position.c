@@ -15,6 +15,10 @@ struct service_position service_position(const struct service *service) {
     };
 }
 
+const struct cluster_ids *service_replaced_clusters(const struct service *service) {
+    return &service->identity->replaces;
+}
+
 uint64_t service_public_id(const struct service *service, uint64_t id) {
     const struct server *server = configuration_find(member_configuration(service->member), id);
 

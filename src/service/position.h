@@ -12,6 +12,8 @@ struct service_position {
 };
 
 struct service_position service_position(const struct service *service);
+/* The clusters that this one replaces after a recovery or a restore. */
+const struct cluster_ids *service_replaced_clusters(const struct service *service);
 /* The ID under which etcd's clients know this member: that of the reservation that it has filled,
  * if there was one. */
 uint64_t service_public_id(const struct service *service, uint64_t id);

@@ -75,6 +75,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_SECOND_CLUSTER_SERVES] = "second-cluster-serves",
     [DEFECT_OTHER_CLUSTER_UNNOTICED] = "other-cluster-unnoticed",
     [DEFECT_LAST_BACKUP_NOT_SHARED] = "last-backup-not-shared",
+    [DEFECT_REPLACED_CLUSTERS_NOT_SHARED] = "replaced-clusters-not-shared",
     [DEFECT_READ_INDEX_WITHOUT_ROUND] = "read-index-without-round",
     [DEFECT_RUNS_FORGOTTEN] = "runs-forgotten",
     [DEFECT_TERM_IDS_IGNORED] = "term-ids-ignored",

@@ -12,6 +12,7 @@
 #include "proto/receipts.h"
 #include "proto/requests.h"
 #include "service/auth/callers.h"
+#include "service/position.h"
 #include "service/watch/watcher.h"
 
 enum {
@@ -159,6 +160,20 @@ void client_session_drain(struct client_session *session) {
     if (session->in_flight == 0)
         client_session_reject(session, ERROR_UNAVAILABLE,
                               "This node is stopping; unanswered requests had no effect.");
+}
+
+static void send_response(struct client_session *session, const Raftkv__V1__Response *response) {
+    const struct cluster_ids *replaced = service_replaced_clusters(session->sessions->service);
+    Raftkv__V1__Response extended;
+
+    if (replaced->count > 0 && !session->knows_replaced) {
+        session->knows_replaced = true;
+        extended = *response;
+        extended.replaced_clusters = without_const(replaced->ids);
+        extended.n_replaced_clusters = replaced->count;
+        response = &extended;
+    }
+    connection_send(&session->connection, &response->base);
 }
 
 /* ---- guests ---- */
@@ -346,7 +361,7 @@ static void on_reply(void *data, const Raftkv__V1__Response *response) {
         if (logged_in && !claim_slot(session, request->body))
             turn_away_later(session, request->timeout_ms);
         else
-            connection_send(&session->connection, &response->base);
+            send_response(session, response);
         backpressure_enforce(&all->port.backpressure);
         if (session->guest && !session->ended)
             dismiss_guest(session);
@@ -361,7 +376,7 @@ static void on_progress(void *data, const Raftkv__V1__Response *response) {
 
     /* Who does not read what comes is told no more than the answer. */
     if (request->session && connection_pending(&request->session->connection) < CLIENT_OUTPUT_MAX)
-        connection_send(&request->session->connection, &response->base);
+        send_response(request->session, response);
 }
 
 static void handle(struct client_session *session, Raftkv__V1__Request *message) {
@@ -397,7 +412,7 @@ static void handle(struct client_session *session, Raftkv__V1__Request *message)
 static void on_watch_answer(void *data, const Raftkv__V1__Response *response) {
     struct client_session *session = data;
 
-    connection_send(&session->connection, &response->base);
+    send_response(session, response);
 }
 
 static bool takes_changes(void *data) {

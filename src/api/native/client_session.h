@@ -46,6 +46,7 @@ struct client_session {
     struct deadline grace;   /* active while a distrusted client waits for its last responses */
     struct deadline refusal; /* active while the refusal of its login is delayed */
     bool ended;              /* the connection is being finished or closed */
+    bool knows_replaced;     /* it was sent the clusters that this one replaces */
     struct port_slot slot;
     struct guest *guest; /* its place in sessions->guests; may be NULL */
 };

@@ -28,6 +28,7 @@
 #include <stdint.h>
 
 #include "backup/format/snapshot.h"
+#include "base/cluster/cluster_ids.h"
 #include "base/error.h"
 #include "base/memory.h"
 
@@ -61,6 +62,7 @@ struct backup_header {
     uint64_t taken; /* seconds since 1970, at most BACKUP_TAKEN_MAX; 0: unknown */
     bool stale;     /* no leader confirmed that it holds all acknowledged writes */
     struct backup_settings settings;
+    struct cluster_ids replaces; /* as in struct identity */
 };
 
 void backup_header_encode(const struct backup_header *header, struct buffer *buffer);

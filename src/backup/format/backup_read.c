@@ -16,7 +16,7 @@
 
 static const struct unpack_limits header_limits = {
     .size = BACKUP_HEADER_SIZE_MAX,
-    .repeated = 0,
+    .repeated = CLUSTER_IDS_MAX,
     .fields = 64,
     .depth = 3,
 };
@@ -141,6 +141,8 @@ int backup_header_decode(struct backup_header *ret, const void *data, size_t siz
         header.cluster_id = message->cluster_id;
         header.taken = message->taken;
         header.stale = message->stale;
+        cluster_ids_add_all(&header.replaces, message->replaced_clusters,
+                            message->n_replaced_clusters);
         header.settings = decode_settings(message);
         snprintf(header.version, sizeof header.version, "%s", message->version);
         *ret = header;

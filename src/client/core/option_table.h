@@ -206,6 +206,8 @@ OPTION(OPTION_RESTORE_MINIMUM, uint64_t, restore_minimum, parse_number, "min-rev
        "Make the restored cluster's new revisions higher than this", .exact = true)
 OPTION(OPTION_CONTINUE_REVISIONS, bool, continue_revisions, parse_flag, "continue-revisions", NULL,
        "Start just above the revision of the restored data", .exact = true)
+OPTION(OPTION_REHEARSE, bool, rehearse, parse_flag, "rehearse", NULL,
+       "Only test the restore, even if the original cluster does not answer", .exact = true)
 OPTION(OPTION_SAVED_AUTHORITY, const char *, saved_authority, parse_path, "authority", "DIR",
        "Saved copy of the old cluster's /etc/raftkv/authority", .exact = true)
 OPTION(OPTION_INVITEE, const char *, invitee, parse_text, "user", "NAME",

@@ -193,16 +193,6 @@ static bool answers_at_default(const struct route *route, const struct local_nod
 
 /* ---- whose the default endpoint is ---- */
 
-/* The directory of the user's NOTE_FILE, or NULL. */
-static char *note_directory(void) {
-    const char *base = environment_value("XDG_STATE_HOME");
-    _cleanup_free_ char *home = home_directory();
-
-    if (base)
-        return xasprintf("%s/raftkv", base);
-    return home ? xasprintf("%s/.local/state/raftkv", home) : NULL;
-}
-
 static void write_note(const char *directory) {
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
     struct failure ignored; /* a user without a writable home has no note */
@@ -218,7 +208,7 @@ static void write_note(const char *directory) {
  * when it sees one. The node itself may still listen there, if its file has just been changed.
  */
 static bool default_is_taken(struct route *route, const struct local_node *node) {
-    _cleanup_free_ char *directory = note_directory(), *other = local_node_without_file();
+    _cleanup_free_ char *directory = user_state_directory(), *other = local_node_without_file();
     _cleanup_free_ char *endpoint = endpoint_of(node);
 
     if (other) {

@@ -140,6 +140,8 @@ void hello_put_identity(Raftkv__V1__Identity *message, const struct identity *id
     message->n_runs = RUNS_KEPT;
     while (message->n_runs > 0 && identity->runs[message->n_runs - 1] == 0)
         message->n_runs--;
+    message->replaced_clusters = numbers(identity->replaces.ids);
+    message->n_replaced_clusters = identity->replaces.count;
     put_standing(message, &identity->standing);
     put_formation(message, &identity->formation);
     put_repair(message, &identity->repair);
@@ -194,6 +196,7 @@ int hello_get_identity(const Raftkv__V1__Identity *message, struct identity *ret
     strcpy(ret->client_address, message->client_address);
     for (size_t i = 0; i < message->n_runs && i < RUNS_KEPT; i++)
         ret->runs[i] = message->runs[i];
+    cluster_ids_add_all(&ret->replaces, message->replaced_clusters, message->n_replaced_clusters);
     get_standing(message, &ret->standing);
     get_formation(message, &ret->formation);
     get_repair(message, &ret->repair);

@@ -97,10 +97,24 @@ static int check_membership(const struct node *node, const struct identity *from
     return 0;
 }
 
+static void save_cluster(struct node *node);
+
+/* The list never changes, but release 0.6.0 neither keeps it nor passes it on. */
+static void learn_replaced_clusters(struct node *node, const struct identity *from) {
+    struct identity *own = &node->identity;
+
+    if (own->cluster_id == 0 || from->cluster_id != own->cluster_id || own->replaces.count > 0 ||
+        from->replaces.count == 0 || node->stopping || DEFECT(REPLACED_CLUSTERS_NOT_SHARED))
+        return;
+    own->replaces = from->replaces;
+    save_cluster(node);
+}
+
 static void remember(struct node *node, const struct identity *from) {
     /* A node that has joined learns the token from the initial members. */
     if (node->identity.formation.token == 0 && from->cluster_id != 0)
         node->identity.formation.token = from->formation.token;
+    learn_replaced_clusters(node, from);
     known_remember(node, from);
     rollback_note_admitted(node, from);
     relocation_note_hello(node, from);
@@ -155,6 +169,7 @@ int node_check_welcome(struct node *node, const struct identity *from, uint64_t 
 struct adoption {
     struct job job;
     struct node *node;
+    struct cluster_ids replaces;
     int result;
 };
 
@@ -174,6 +189,7 @@ int admission_write_cluster(struct node *node) {
 static void run_adoption(struct job *job) {
     struct adoption *adoption = container_of(job, struct adoption, job);
 
+    adoption->node->directory.replaces = adoption->replaces;
     adoption->node->peers->cluster_unwritten = true;
     adoption->result = admission_write_cluster(adoption->node);
 }
@@ -187,25 +203,32 @@ static void adoption_done(struct job *job) {
     free(adoption);
 }
 
+static void save_cluster(struct node *node) {
+    struct adoption *adoption = xmalloc(sizeof *adoption);
+
+    *adoption = (struct adoption){
+        .job = {.run = run_adoption, .done = adoption_done},
+        .node = node,
+        .replaces = node->identity.replaces,
+    };
+    node->host->submit(node->host, LANE_LOG, &adoption->job);
+}
+
 /*
  * A node without a cluster takes the id of the one whose leader sends it the first entries, or its
  * state: a leader writes to members only. The log lane is serial, so the id is durable before any
  * of those entries is.
  */
 void admission_adopt_cluster(struct node *node, uint64_t from) {
-    struct adoption *adoption = xcalloc(1, sizeof *adoption);
     struct journal_event event = JOURNAL_EVENT(MESSAGE_CLUSTER_JOINED);
 
     node->identity.cluster_id = known_cluster_of(node, from);
     check(node->identity.cluster_id != 0);
+    node->identity.replaces = known_find(node, from)->replaces;
     node_event(&event, node, 0, NULL);
     journal_with(LOG_NOTICE, event.fields, "This node is joining cluster %016llx.",
                  (unsigned long long)node->identity.cluster_id);
-    *adoption = (struct adoption){
-        .job = {.run = run_adoption, .done = adoption_done},
-        .node = node,
-    };
-    node->host->submit(node->host, LANE_LOG, &adoption->job);
+    save_cluster(node);
 }
 
 void node_describe_peer(const struct node *node, uint64_t member_id, struct journal_event *event) {

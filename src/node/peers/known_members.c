@@ -56,6 +56,7 @@ void known_remember(struct node *node, const struct identity *from) {
     known->incarnation = from->incarnation;
     known->nonce = from->runs[0];
     known->cluster_id = from->cluster_id;
+    known->replaces = from->replaces;
     known->protocol = from->protocol;
     known->used = node->host->now(node->host);
     strcpy(known->peer_address, from->peer_address);

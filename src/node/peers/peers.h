@@ -22,6 +22,7 @@ struct known_member {
     uint64_t incarnation;
     uint64_t nonce; /* the random number of that incarnation; 0: unknown */
     uint64_t cluster_id;
+    struct cluster_ids replaces;
     uint32_t protocol;        /* the newest that it supports */
     uint64_t used;            /* when the hello arrived */
     uint64_t last_forward_id; /* of the requests that this incarnation has forwarded; 0: none */

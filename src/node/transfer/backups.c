@@ -140,7 +140,7 @@ static void run_next(struct reader_job *job, struct state *view) {
 
 static void run_open(struct reader_job *job, struct state *view) {
     struct backup *backup = container_of(job, struct backup, job);
-    struct backup_header header = {.cluster_id = backup->cluster_id};
+    struct backup_header header = {.cluster_id = backup->cluster_id, .replaces = backup->replaces};
 
     backup->result = kv_open_backup(&backup->snapshot, view);
     if (backup->result != 0)
@@ -258,6 +258,7 @@ static int begin(struct node *node, uint64_t *ret_token, struct failure *failure
         .node = node,
         .token = token,
         .cluster_id = node->identity.cluster_id,
+        .replaces = node->identity.replaces,
         .begun = node->host->now(node->host),
         .advanced = node->host->now(node->host),
     };

@@ -87,6 +87,7 @@ struct backup {
     struct node *node;
     uint64_t token; /* 0: unused */
     uint64_t cluster_id, index;
+    struct cluster_ids replaces;
     struct snapshot *snapshot; /* NULL once the last chunk was made */
     struct reader_job job;
     bool job_under_way, ended;

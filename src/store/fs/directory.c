@@ -104,6 +104,7 @@ static int parse_identity(const char *text, struct directory *directory) {
         directory->incarnation == UINT64_MAX || bootstrapping > 1)
         return -EBADMSG;
     directory->bootstrapping = bootstrapping;
+    directory->replaces = cluster_ids_find_replaced(text);
     return parse_unfinished(text, &directory->unfinished);
 }
 
@@ -158,17 +159,22 @@ static char *format_optional(const char *key, uint64_t value) {
     return value ? xasprintf("%s=%" PRIu64 "\n", key, value) : xstrdup("");
 }
 
+static char *format_replaces(const struct cluster_ids *list) {
+    return list->count > 0 ? xasprintf("replaces=%s\n", cluster_ids_format(list).text) : xstrdup("");
+}
+
 int directory_write_identity(const struct directory *directory) {
     bool finished = directory->unfinished == DIRECTORY_FINISHED;
     _cleanup_free_ char *removed = format_optional("removed", directory->removed_index);
     _cleanup_free_ char *second_to = format_optional("second_to", directory->second_to);
     _cleanup_free_ char *runs = format_runs(directory);
+    _cleanup_free_ char *replaces = format_replaces(&directory->replaces);
     _cleanup_free_ char *text =
         xasprintf("format=%d\nname=%s\nmember=%" PRIu64 "\ncluster=%" PRIu64
-                  "\nincarnation=%" PRIu64 "\nbootstrapping=%d\n%s%s%s%s%s%s%s",
+                  "\nincarnation=%" PRIu64 "\nbootstrapping=%d\n%s%s%s%s%s%s%s%s",
                   FORMAT_VERSION, directory->name, directory->member_id, directory->cluster_id,
                   directory->incarnation, directory->bootstrapping, removed, second_to, runs,
-                  directory->copy ? "copy=1\n" : "",
+                  replaces, directory->copy ? "copy=1\n" : "",
                   finished ? "" : "unfinished=", finished ? "" : works[directory->unfinished],
                   finished ? "" : "\n");
 

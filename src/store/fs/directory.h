@@ -8,6 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/cluster/cluster_ids.h"
 #include "base/error.h"
 #include "base/host.h"
 #include "base/limits.h"
@@ -45,6 +46,7 @@ struct directory {
     bool made;         /* directory_begin_restore() made it, where nothing was */
     /* Not 0: its cluster was created in place of a member of the cluster with this id. */
     uint64_t second_to;
+    struct cluster_ids replaces; /* as in struct identity */
     enum directory_work unfinished;
     char name[MEMBER_NAME_MAX + 1];
 };

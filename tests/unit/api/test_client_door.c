@@ -18,6 +18,7 @@
 #include "proto/requests.h"
 #include "service/auth/callers.h"
 #include "service/core/clients.h"
+#include "service/position.h"
 #include "service/watch/watcher.h"
 #include "tests/support/net/wire.h"
 #include "tests/support/skip.h"
@@ -117,6 +118,13 @@ bool callers_administer(const struct service *service, const struct asker *asker
     (void)service;
     (void)asker;
     return true;
+}
+
+const struct cluster_ids *service_replaced_clusters(const struct service *service) {
+    static const struct cluster_ids none;
+
+    (void)service;
+    return &none;
 }
 
 bool service_admits_guests(const struct service *service) {
