@@ -15,7 +15,7 @@ from lib.cluster import free_port
 from lib.etcd_command import RAFTKV_ETCD
 from lib.waiting import LIMIT, wait_until
 
-PATRONI_GUIDE = "docs/guide/patroni.md"
+PATRONI_GUIDE = "docs/guide/patroni-installers.md"
 ETCDCTL = ("etcdctl", f"--dial-timeout={LIMIT}s", f"--command-timeout={LIMIT}s")
 EVERY_HOST = "DNS:localhost,IP:127.0.0.1,IP:127.0.0.11,IP:127.0.0.12,IP:127.0.0.13"
 
@@ -124,7 +124,7 @@ class Installation:
 class Kubespray(Installation):
     """Every certificate names all hosts. Once the cluster runs, its state becomes "existing"."""
 
-    guide, name_pattern, token = ("docs/guide/kubernetes.md", "## kubespray"), "etcd{}", "k8s_etcd"
+    guide, name_pattern, token = ("docs/guide/kubespray.md", "# kubespray"), "etcd{}", "k8s_etcd"
 
     def sign(self, member):
         self.authority.sign(member.etc, f"etcd-member-{member.name}", hosts=EVERY_HOST)
@@ -154,7 +154,7 @@ class Kubespray(Installation):
 class Autobase(Installation):
     """The members are named after their hosts and share one certificate. The data directory is a home."""
 
-    guide, name_pattern, token = (PATRONI_GUIDE, "### Autobase"), "pg-node{:02}", "etcd-shop"
+    guide, name_pattern, token = (PATRONI_GUIDE, "## Autobase"), "pg-node{:02}", "etcd-shop"
 
     def sign(self, member):
         member.etc = self.members[0].etc
@@ -176,7 +176,7 @@ class Autobase(Installation):
 class Pigsty(Installation):
     """A YAML file, and certificates without a purpose. Clients need a certificate and a password."""
 
-    guide, name_pattern, token = (PATRONI_GUIDE, "### Pigsty"), "etcd-{}", "etcd"
+    guide, name_pattern, token = (PATRONI_GUIDE, "## Pigsty"), "etcd-{}", "etcd"
 
     def __init__(self, programs):
         super().__init__(programs)

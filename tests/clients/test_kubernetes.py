@@ -1,4 +1,4 @@
-"""A Kubernetes control plane on three nodes, set up as docs/guide/kubernetes.md describes."""
+"""A Kubernetes control plane on three nodes, as docs/guide/kubernetes-external.md describes."""
 
 import re
 import shlex
@@ -19,7 +19,7 @@ from programs import kill_leader, with_addresses
 
 pytestmark = pytest.mark.skipif(not PATHS, reason=kubernetes_programs.MISSING)
 
-GUIDE = "docs/guide/kubernetes.md"
+GUIDE = "docs/guide/kubernetes-external.md"
 COUNTER = f"{CONFIG_MAPS}/counter"
 EVENTS = "/api/v1/namespaces/default/events"
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
@@ -112,19 +112,19 @@ def test_the_guide_sets_up_mutual_tls_and_access_control(plane, programs, secure
         return with_addresses(text, cluster.nodes).replace("/etc/kubernetes/pki", str(plane.pki))
 
     cluster = secured.cluster
-    preparation = guide_commands("### Prepare the nodes")
+    preparation = guide_commands("## Prepare the nodes")
     for words in preparation[:3]:
         plane.kubeadm(*words[1:])
     for name in ("nodeA", "nodeB", "nodeC"):
         for *_, mode, source, target in preparation[3:]:
-            target = target.replace("/etc/raftkv/nodeA", str(cluster.directory / name))
+            target = target.replace("/etc/raftkv/db-1", str(cluster.directory / name))
             programs.run("install", "-D", "-m", mode, local(source), target)
     secured.start(3)
     lines = ("user set alice admin", "user token alice", "role set admin administer")
-    for words in [*map(str.split, lines), guide_commands("### Access control")[0][1:]]:
+    for words in [*map(str.split, lines), guide_commands("## Access control")[0][1:]]:
         assert ask(cluster.leader(), secured.user, *words).returncode == 0
 
-    text = local(section(GUIDE, "### Configure the API server"))
+    text = local(section(GUIDE, "## Configure the API server"))
     options = blocks(text, "sh")[0].split()
     manifests = programs.directory / "manifests"
     manifests.mkdir()
@@ -137,7 +137,7 @@ def test_the_guide_sets_up_mutual_tls_and_access_control(plane, programs, secure
 
     plane.start_server(*options, "--watch-cache=false", "--etcd-compaction-interval=5s", "--event-ttl=3s")
     token = plane.get("/api/v1/namespaces", limit=1)["metadata"]["continue"]
-    [check] = guide_commands("### Configure the API server")
+    [check] = guide_commands("## Configure the API server")
     assert plane.kubectl(*check[1:]) == "ok"
     plane.start_manager()
     plane.deploy(2)

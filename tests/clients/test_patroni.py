@@ -13,11 +13,13 @@ import psycopg2
 import pytest
 import yaml
 
-from documents import blocks, commands, section
+from documents import blocks, section
 from installers import INSTALLERS
-from lib.cluster import RAFTKVCTL, free_port, run
+from lib.cluster import free_port
+from lib.guide_reader import GuideReader
+from lib.machines import form_cluster, stop, write
+from lib.small_disks import needs_mounts
 from lib.waiting import LIMIT, wait_until
-from programs import kill_leader, with_addresses
 
 GUIDE = "docs/guide/patroni.md"
 [SETTINGS] = blocks(section(GUIDE, "## Configure Patroni"), "yaml")
@@ -27,9 +29,10 @@ USER = pwd.getpwnam("nobody") if os.geteuid() == 0 else None
 
 
 class Database:
-    """One Patroni and its PostgreSQL."""
+    """One Patroni and its PostgreSQL. `enter` is the command that enters their network."""
 
-    def __init__(self, programs, name, shared):
+    def __init__(self, programs, name, shared, enter):
+        self.enter = enter
         self.programs, self.name, self.port = programs, name, free_port()
         home = programs.directory / name
         home.mkdir()
@@ -45,7 +48,7 @@ class Database:
             "bin_dir": str(max(versions, key=lambda path: float(path.parts[-3])).parent),
             "pgpass": str(home / "pgpass"),
             "authentication": {"superuser": {"username": "postgres"}, "replication": {"username": "standby"}},
-            "pg_hba": ["host all all 127.0.0.1/32 trust", "host replication all 127.0.0.1/32 trust"],
+            "pg_hba": ["local all all trust", "host all,replication all 127.0.0.1/32 trust"],
             "parameters": {"unix_socket_directories": str(home), "fsync": "off", "shared_buffers": "8MB"},
             "basebackup": [{"checkpoint": "fast"}, "no-sync"],
         }
@@ -54,16 +57,16 @@ class Database:
         self.file.write_text(yaml.safe_dump(shared | own))
 
     def start(self):
-        wrapper = []
+        wrapper = [*self.enter]
         if USER:
             ids = [f"--reuid={USER.pw_uid}", f"--regid={USER.pw_gid}", "--clear-groups"]
-            wrapper = ["setpriv", *ids, "--pdeathsig=KILL"]
+            wrapper += ["setpriv", *ids, "--pdeathsig=KILL"]
         self.patroni = self.programs.start(self.name, *wrapper, "env", "--chdir=/", "patroni", self.file)
 
     def query(self, statement):
         """Returns the rows, or None if the server is not up or refuses the statement."""
         try:
-            connection = psycopg2.connect(f"postgresql://postgres@127.0.0.1:{self.port}/postgres")
+            connection = psycopg2.connect(host=str(self.file.parent), port=self.port, user="postgres")
             with contextlib.closing(connection), connection, connection.cursor() as cursor:
                 cursor.execute(statement)
                 return cursor.fetchall()
@@ -86,11 +89,11 @@ class Database:
 
 
 @pytest.fixture
-def start_database(programs):
+def start_database(programs, store):
     with contextlib.ExitStack() as stack:
 
         def start(name, shared):
-            database = Database(programs, name, shared)
+            database = Database(programs, name, shared, store.enter)
             database.start()
             stack.callback(database.crash)
             return database
@@ -99,47 +102,39 @@ def start_database(programs):
 
 
 class GuideStore:
-    """Nodes of raftkvd with roles, set up by the guide's commands."""
+    """A cluster from init, and a host for the databases, set up by the guide's commands."""
 
     ttl = yaml.safe_load(SETTINGS)["bootstrap"]["dcs"]["ttl"]
 
-    def __init__(self, cluster, programs):
-        self.cluster, self.login = cluster, {}
-        self.raftkvctl("user", "set", "alice", "admin")
-        password = programs.directory / "alice.password"
-        password.write_text(self.raftkvctl("user", "token", "alice"))
-        self.raftkvctl("role", "set", "admin", "administer")
-        self.login = {"RAFTKV_USER": "alice", "RAFTKV_PASSWORD_FILE": str(password)}
-        self.settings = yaml.safe_load(with_addresses(SETTINGS, cluster.nodes))["etcd3"]
-        self.settings |= {"username": "patroni", "password": self.follow("## Access control and TLS")}
-
-    def raftkvctl(self, *words):
-        endpoints = ",".join(node.client_address for node in self.cluster.running())
-        options = [f"--endpoints={endpoints}", f"--timeout={LIMIT}"]
-        result = run(RAFTKVCTL, *options, *words, variables=self.login)
-        assert result.returncode == 0, result.stderr
-        return result.stdout.strip()
-
-    def follow(self, heading):
-        [block] = blocks(section(GUIDE, heading), "console")
-        return [self.raftkvctl(*command.split()[1:]) for _, command, _ in commands(block)][-1]
+    def __init__(self, network):
+        self.members, host = form_cluster(network, 3), network.add(with_bus=False)
+        self.enter = ["nsenter", f"--target={host.holder.pid}", "--net"]
+        etc = host.etc.parent
+        write(etc / "passwd", f"postgres:x:{USER.pw_uid}:{USER.pw_gid}::/:/bin/sh")
+        write(etc / "group", f"postgres:x:{USER.pw_gid}:")
+        self.reader = GuideReader(self.members, pg1=host)
+        self.reader.follow_on_each_member(section(GUIDE, "## Open the etcd port"))
+        self.reader.follow(section(GUIDE, "## Give Patroni a certificate"))
+        self.settings = yaml.safe_load(SETTINGS.replace("/etc/", f"{etc}/"))["etcd3"]
 
     def lock(self):
         """Returns its holder and the revision at which it was taken."""
-        item = json.loads(self.raftkvctl("--output=json", "get", LOCK))
-        return self.follow("## Configure Patroni"), item["create_revision"]
+        item = self.members[0].ok("get", LOCK, f"--timeout={LIMIT}")
+        return self.reader.follow(section(GUIDE, "## Configure Patroni")), item["create_revision"]
 
     def replace_leader(self):
         """Returns a function that starts the old one again."""
-        killed = kill_leader(self.cluster)
-        self.cluster.leader()
-        return killed.start
+        killed = self.reader.machines[self.members[0].ok("health", f"--timeout={LIMIT}")["leader"]]
+        stop(killed)
+        next(member for member in self.members if member.nodes).ok("health", f"--timeout={LIMIT}")
+        return lambda: killed.launch(killed.name)
 
 
 class InstalledStore:
     """The same for members of raftkv-etcd, as an installer sets them up."""
 
     ttl = 46  # with their timeouts, an election with a split vote takes up to 20 s
+    enter = ()
 
     def __init__(self, cluster):
         self.cluster, self.settings = cluster, cluster.patroni_settings()
@@ -158,9 +153,11 @@ class InstalledStore:
         return lambda: self.cluster.start(killed)
 
 
-@pytest.fixture(params=[None, *INSTALLERS], ids=lambda kind: kind.__name__ if kind else "guide")
-def store(request, make_cluster, programs):
-    return InstalledStore(request.param(programs)) if request.param else GuideStore(make_cluster(), programs)
+@pytest.fixture(params=[pytest.param(None, id="guide", marks=needs_mounts), *INSTALLERS])
+def store(request, programs):
+    if request.param:
+        return InstalledStore(request.param(programs))
+    return GuideStore(request.getfixturevalue("network"))
 
 
 def test_patroni_survives_the_leader_and_then_fails_over(store, programs, start_database):
@@ -181,7 +178,7 @@ def test_patroni_survives_the_leader_and_then_fails_over(store, programs, start_
     restart = store.replace_leader()
     file = programs.directory / "patronictl.yml"
     file.write_text(yaml.safe_dump(shared | {"etcd3": store.settings}))
-    patronictl = ["patronictl", f"--config-file={file}"]
+    patronictl = [*store.enter, "patronictl", f"--config-file={file}"]
     programs.run(*patronictl, "edit-config", "--force", "--quiet", "--pg=work_mem=5MB")
     for database in (primary, standby):
         database.wait_for("show work_mem", ("5MB",))

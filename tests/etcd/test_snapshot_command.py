@@ -151,7 +151,7 @@ def test_etcd_starts_only_after_the_move_is_undone(old, members, connect, direct
     restore(member, old.file, [member])
     etcd = RealEtcd(directory, "--heartbeat-interval=10", "--election-timeout=100")
     assert run(*etcd.command, variables={"ETCD_UNSUPPORTED_ARCH": "arm64"}).returncode != 0
-    [block] = blocks(section("docs/guide/move-from-etcd.md", "## Go back"), "console")
+    [block] = blocks(section("docs/guide/back-to-etcd.md", "## Return to etcd's old data"), "console")
     for _, command, _ in commands(block):
         run(*command.replace("/var/lib", str(directory)).split(), check=True)
     with etcd:

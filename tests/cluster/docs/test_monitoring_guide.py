@@ -1,79 +1,52 @@
-"""Follows docs/guide/monitoring.md with real nodes, Prometheus and the alert rules that ship."""
+"""Follows docs/guide/monitoring.md with a cluster from init, Prometheus and the alert rules that ship."""
 
-import os
 import re
 
-from documents import REPOSITORY, blocks, commands, form, section
-from lib.cluster import RAFTKVCTL, environment, free_port, run
+from documents import REPOSITORY, blocks, form, section
+from lib.cluster import environment, run
+from lib.guide_reader import GuideReader, steps
+from lib.machines import form_cluster, write
 from lib.processes import start_process
+from lib.small_disks import needs_mounts
 from lib.waiting import LIMIT, wait_until
 
-GUIDE = section("docs/guide/monitoring.md", "## From the packages to an alert")
+GUIDE = "docs/guide/monitoring.md"
 ALERT_SECONDS = 60
 
 
-class Machine:
-    """Stands in for systemd, and replaces the guide's ports and paths with those of the test."""
-
-    def __init__(self, cluster):
-        self.cluster = cluster
-        self.prometheus = None
-        self.replacements = {f":{port}": f":{free_port()}" for port in (4713, 4723, 4733, 9090)}
-        self.replacements |= {"/etc/raftkv": str(cluster.directory), "/usr/share/raftkv": str(REPOSITORY)}
-
-    def adapt(self, text):
-        return re.sub("|".join(self.replacements), lambda found: self.replacements[found[0]], text)
-
-    def start_prometheus(self):
-        directory = self.cluster.directory
-        (directory / "prometheus.yml").write_text(self.adapt(blocks(GUIDE, "yaml")[0]))
-        command = [
-            "prometheus",
-            f"--config.file={directory}/prometheus.yml",
-            f"--storage.tsdb.path={directory}/prometheus",
-            self.adapt("--web.listen-address=127.0.0.1:9090"),
-        ]
-        self.prometheus = start_process(command, directory / "prometheus.log", environment())
-
-    def systemctl(self, verb, unit):
-        if unit == "prometheus":
-            self.start_prometheus()
-            return
-        node = self.cluster.node(unit.removeprefix("raftkv@"))
-        if verb != "start":
-            node.stop()
-        if verb != "stop":
-            node.start()
-
-    def shell(self, command):
-        variables = {
-            "PATH": f"{RAFTKVCTL.parent}:{os.environ['PATH']}",
-            "RAFTKV_ENDPOINTS": self.cluster.nodes[0].client_address,
-            "no_proxy": "127.0.0.1",
-        }
-        result = run("bash", "-c", self.adapt(command), variables=variables)
-        return [form(line) for line in (result.stdout + result.stderr).splitlines()]
-
-    def follow(self, command, shown):
-        expected = [form(line) for line in shown]
-        if command.startswith("systemctl"):
-            self.systemctl(*command.split()[1:])
-        elif not command.startswith("apt-get"):  # scripts/deps installs the same packages
-            wait_until(command, lambda: self.shell(command) == expected, LIMIT + ALERT_SECONDS, interval=2)
+def start_prometheus(machine, settings):
+    file = write(machine.directory / "prometheus.yml", settings.replace("/usr/share/raftkv", str(REPOSITORY)))
+    command = ["prometheus", f"--config.file={file}", f"--storage.tsdb.path={machine.directory}/prometheus"]
+    return start_process(command, machine.directory / "prometheus.log", environment(), machine.enter)
 
 
-def test_the_guide_leads_to_a_firing_alert(make_cluster):
-    machine = Machine(make_cluster(3))
-    steps = [step for block in blocks(GUIDE, "console") for step in commands(block)]
+def await_output(reader, name, command, shown):
+    def is_shown():
+        printed = reader.shell(name, f"{command} 2>&1").stdout.splitlines()
+        return list(map(form, printed)) == list(map(form, shown))
+
+    wait_until(command, is_shown, LIMIT + ALERT_SECONDS, interval=2)
+
+
+@needs_mounts
+def test_the_guide_leads_to_a_firing_alert(network):
+    reader = GuideReader(form_cluster(network, 3))
+    assert reader.follow_on_each_member(section(GUIDE, "## Open the metrics port")) == ["ok"] * 3
+    alerts = section(GUIDE, "## Alerts")
+    (host, restart, _), *rest = steps(alerts)
+    assert restart == "systemctl restart prometheus"
+    prometheus = start_prometheus(reader.machines[host], *blocks(alerts, "yaml"))
     try:
-        for _, command, shown in steps:
-            machine.follow(command, shown)
+        for name, command, shown in rest:
+            if shown:
+                await_output(reader, name, command, shown)
+            else:
+                reader.type(name, command)
         others = 'ALERTS{alertname!="RaftkvDiskFillingUp"}'  # other programs write to this disk, too
-        machine.follow(f"promtool query instant http://127.0.0.1:9090 '{others}'", [""])
+        await_output(reader, host, f"promtool query instant http://127.0.0.1:9090 '{others}'", [""])
     finally:
-        if machine.prometheus:
-            machine.prometheus.kill()
-            machine.prometheus.wait(LIMIT)
+        prometheus.kill()
+        prometheus.wait(LIMIT)
 
 
 def test_the_rules_fire_as_intended():
@@ -90,5 +63,5 @@ def test_the_documents_match_the_registry_and_the_rules():
     assert found(r"raftkv_(\w+?)(?:_bucket)?\b", "prometheus/alerts.yml") < registered
     assert found(r'alarm="(.*?)"', "prometheus/alerts.yml") == found(r'= "(.*)"', "src/base/cluster/alarm.c")
     alerts = found(r"Raftkv\w+", "prometheus/alerts.yml")
-    assert found(r"Raftkv\w+", "docs/guide/monitoring.md") == alerts
+    assert found(r"Raftkv\w+", "docs/reference/alarms.md") == alerts
     assert found(r"Raftkv\w+", *REPOSITORY.glob("tests/cluster/docs/alerts/*.yml")) == alerts

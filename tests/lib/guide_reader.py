@@ -1,0 +1,59 @@
+"""Types the commands of a guide on machines of lib.machines, and stands in for their systemd."""
+
+import re
+
+from documents import blocks
+from lib.cluster import run
+from lib.machines import set_up
+
+
+def steps(text):
+    """Each command in the console blocks: the host name in its prompt, and the lines of its output."""
+    pattern = r"^([\w-]*)[#$] (.*)\n((?:(?![\w-]*[#$] ).*\n)*)"
+    found = re.findall(pattern, "".join(blocks(text, "console")), re.MULTILINE)
+    return [(name, command, shown.splitlines()) for name, command, shown in found]
+
+
+class GuideReader:
+    """A prompt without a host name is that of the first machine."""
+
+    def __init__(self, machines, **others):
+        self.machines = {"": machines[0]} | {machine.name: machine for machine in machines} | others
+        self.token = ""
+
+    def shell(self, name, command):
+        machine = self.machines[name]
+        variables = {"PATH": f"{machine.raftkvctl.parent}:{machine.variables['PATH']}", "no_proxy": "*"}
+        return run(*machine.enter, "bash", "-c", command, variables=machine.variables | variables)
+
+    def systemctl(self, name, verb, unit):
+        machine = self.machines[name]
+        assert unit == f"raftkv@{machine.name}"
+        if verb in ("stop", "restart"):
+            machine.stop(machine.name)
+        if verb in ("start", "restart"):
+            machine.launch(machine.name)
+
+    def type(self, name, command):
+        """The command must succeed. Returns its output, unless it starts or stops a node."""
+        program, *words = command.removesuffix(" > /dev/null").replace("TOKEN", self.token).split()
+        if program == "systemctl":
+            self.systemctl(name, *words)
+            return ""
+        if words[0] == "init" or words == ["join", self.token]:
+            set_up(self.machines[name], *words)
+            return ""
+        result = self.shell(name, command.replace("TOKEN", self.token))
+        assert result.returncode == 0, f"{command}: {result.stderr}"
+        if words[0] == "invite":
+            self.token = result.stdout.strip()
+        return result.stdout.strip()
+
+    def follow(self, text):
+        """Returns the output of the last command."""
+        return [self.type(name, command) for name, command, _ in steps(text)][-1]
+
+    def follow_on_each_member(self, text):
+        """The text shows the commands for db-1, of three members."""
+        texts = [text.replace("db-1", f"db-{n}").replace("192.0.2.11", f"192.0.2.1{n}") for n in (1, 2, 3)]
+        return list(map(self.follow, texts))
