@@ -4,6 +4,7 @@ lib_node = static_library(
     'core/logging.c',
     'core/quorum.c',
     'core/random_id.c',
+    'core/records.c',
     'forming/agreement.c',
     'forming/creation.c',
     'forming/formation.c',

@@ -82,7 +82,7 @@ static const struct node_part parts[] = {
     {NULL, removal_note, NULL, NULL, NULL},
     {NULL, history_advance, history_deadline, history_busy, history_deinit},
     {storage_tick, storage_resume_apply, storage_deadline, NULL, storage_deinit},
-    {lineage_file_tick, NULL, lineage_file_deadline, lineage_file_busy, lineage_file_deinit},
+    {records_tick, NULL, records_deadline, records_busy, records_deinit},
     {saved_commit_tick, saved_commit_flush, saved_commit_deadline, saved_commit_busy, NULL},
     {streams_advance, NULL, streams_deadline, streams_busy, streams_deinit},
     {backups_tick, NULL, backups_deadline, backups_busy, backups_deinit},

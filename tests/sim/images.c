@@ -112,8 +112,7 @@ void images_look(struct machine *machine) {
     if (node_exit(machine->node) == NODE_EXIT_COPY) {
         images.of[machine->number].has_exited = true;
         machine_crash(machine, "it has to be replaced");
-    } else if (node_exit(machine->node) == NODE_EXIT_REMOVED &&
-               !machine->node->peers->removal.writing) {
+    } else if (node_exit(machine->node) == NODE_EXIT_REMOVED && !records_busy(machine->node)) {
         machine_crash(machine, "it was removed");
     }
 }

@@ -34,7 +34,7 @@ static bool remembers(const struct machine *other, const struct identity *identi
 
     snprintf(line, sizeof line, "%016" PRIx64 "=%" PRIu64 " %" PRIx64 " ", identity->member_id,
              identity->incarnation, identity->runs[0]);
-    return !file->writing && file->text && strstr(file->text, line);
+    return !other->node->records && file->text && strstr(file->text, line);
 }
 
 static bool may_set_back(const struct machine *machine) {

@@ -100,7 +100,7 @@ static bool is_well(const struct machine *machine) {
 
     return self && (self->role == MEMBER_VOTER) == (machine->number <= story.voters) &&
            node_identity(machine->node)->standing.accepted && !node_is_in_repair(machine->node) &&
-           !machine->node->peers->incarnations.writing;
+           !records_busy(machine->node);
 }
 
 /* All members have applied the leader's whole log, and have links with each other. */

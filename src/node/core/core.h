@@ -1,6 +1,6 @@
 /*
- * core: the state that all parts of a node share, and their journal messages. It schedules nothing,
- * and knows the parts only by pointers. It may not use another folder of src/node.
+ * core: the state that all parts of a node share, their journal messages, and the writer of their
+ * small files. It knows the parts only by pointers. It may not use another folder of src/node.
  */
 #pragma once
 
@@ -8,6 +8,7 @@
 #include "base/journal.h"
 #include "base/memory.h"
 #include "kv/kv.h"
+#include "node/core/records.h"
 #include "raft/configuration.h"
 #include "raft/effects.h"
 #include "service/service.h"
@@ -33,6 +34,7 @@ struct node {
         size_t chunk_bytes, state_file_bytes;
     } limits;
 
+    struct record_write *records; /* those that are not on the disk yet */
     struct peers *peers;
     struct forming *forming;
     struct storage *storage;

@@ -19,7 +19,6 @@
 #include "base/defect.h"
 #include "node/forming/forming.h"
 #include "node/forming/formation_file.h"
-#include "store/fs/space.h"
 
 enum {
     ANSWER_MS = 2000,
@@ -188,27 +187,30 @@ static void ask_those_due(struct initial_node *initial) {
 
 /* ---- the steps ---- */
 
-static void write_work(struct job *job) {
-    struct initial_node *initial = container_of(job, struct initial_node, job);
-
-    initial->result = formation_file_write(initial->node->directory.path, &initial->next);
+static int write_formation(struct node *node, const void *formation) {
+    return formation_file_write(node->directory.path, formation);
 }
 
-static void write_done(struct job *job) {
-    struct initial_node *initial = container_of(job, struct initial_node, job);
+static void written(struct node *node, bool is_written) {
+    struct initial_node *initial = node->forming->initial;
 
-    initial->writing = false;
-    if (initial->result == 0) {
-        initial->node->identity.formation = initial->next;
-        initial->changed_at = now_of(initial);
-        initial->advance_at = 0;
-    } else if (store_space_error(initial->result) == -ENOSPC) {
+    if (!is_written) {
         initial->not_before = now_of(initial) + RETRY_MS;
         report(initial, LOG_ERR, "The disk is full, so this node cannot help to form the cluster.");
-    } else {
-        node_fatal(initial->node, "Cannot write the file `" FORMATION_FILE "`", initial->result);
+        return;
     }
+    node->identity.formation = initial->next;
+    initial->changed_at = now_of(initial);
+    initial->advance_at = 0;
 }
+
+static const struct node_record formation_record = {
+    .file = FORMATION_FILE,
+    .lane = LANE_LOG,
+    .write = write_formation,
+    .done = written,
+    .is_awaited = true,
+};
 
 /* The others get time to answer: one of them may know of a cluster, and an initial member can vote
  * at once. Nodes start their ballots one after the other, and more slowly after each failure. */
@@ -263,7 +265,7 @@ static void advance(struct initial_node *initial) {
     const struct formation *own = &node->identity.formation;
     struct formation *next = &initial->next;
 
-    if (initial->writing || node->forming->creation.in_flight)
+    if (records_is_writing(node, &formation_record) || node->forming->creation.in_flight)
         return;
     *next = *own;
     if (next->existing_id == 0 && !node->forming->restored.present)
@@ -273,9 +275,7 @@ static void advance(struct initial_node *initial) {
         take_part(initial, next);
     if (next->promised != own->promised || next->accepted != own->accepted ||
         next->proposed_id != own->proposed_id || next->existing_id != own->existing_id) {
-        initial->writing = true;
-        initial->job = (struct job){.run = write_work, .done = write_done};
-        node->host->submit(node->host, LANE_LOG, &initial->job);
+        records_write(node, &formation_record, next, sizeof *next);
     } else if (creation_is_initial_member(node)) {
         initial->not_before = now_of(initial) + RETRY_MS;
         creation_write_chosen(node);

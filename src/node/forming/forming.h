@@ -41,10 +41,7 @@ struct initial_node {
     uint64_t advance_at, not_before;
     char reported[768]; /* the text that was logged last */
 
-    bool writing;
-    struct job job;
-    struct formation next;
-    int result;
+    struct formation next; /* takes effect once it is written */
 };
 
 /* The initial state that the node had at its start. */

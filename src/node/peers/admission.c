@@ -1,5 +1,4 @@
 /* admission: which nodes may link to this one, and how it adopts the id of its cluster. */
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -166,13 +165,6 @@ int node_check_welcome(struct node *node, const struct identity *from, uint64_t 
     return result;
 }
 
-struct adoption {
-    struct job job;
-    struct node *node;
-    struct cluster_ids replaces;
-    int result;
-};
-
 int admission_write_cluster(struct node *node) {
     int result;
 
@@ -186,32 +178,18 @@ int admission_write_cluster(struct node *node) {
     return store_space_error(result);
 }
 
-static void run_adoption(struct job *job) {
-    struct adoption *adoption = container_of(job, struct adoption, job);
-
-    adoption->node->directory.replaces = adoption->replaces;
-    adoption->node->peers->cluster_unwritten = true;
-    adoption->result = admission_write_cluster(adoption->node);
+static int write_adoption(struct node *node, const void *replaces) {
+    node->directory.replaces = *(const struct cluster_ids *)replaces;
+    node->peers->cluster_unwritten = true;
+    return admission_write_cluster(node);
 }
 
-static void adoption_done(struct job *job) {
-    struct adoption *adoption = container_of(job, struct adoption, job);
-
-    /* Without space the next write to the log, which waits for space, tries again. */
-    if (adoption->result < 0 && adoption->result != -ENOSPC)
-        node_fatal(adoption->node, "Cannot write the cluster id", adoption->result);
-    free(adoption);
-}
-
+/* Without space the next write to the log, which waits for space, tries again. */
 static void save_cluster(struct node *node) {
-    struct adoption *adoption = xmalloc(sizeof *adoption);
+    static const struct node_record record = {
+        .file = "identity", .lane = LANE_LOG, .write = write_adoption, .is_awaited = true};
 
-    *adoption = (struct adoption){
-        .job = {.run = run_adoption, .done = adoption_done},
-        .node = node,
-        .replaces = node->identity.replaces,
-    };
-    node->host->submit(node->host, LANE_LOG, &adoption->job);
+    records_write(node, &record, &node->identity.replaces, sizeof node->identity.replaces);
 }
 
 /*

@@ -22,7 +22,6 @@
  * A copy records durably that it is one. The original continues to acknowledge writes, so the copy
  * must not replace it later either.
  */
-#include <errno.h>
 #include <string.h>
 
 #include "base/defect.h"
@@ -204,21 +203,19 @@ void copies_begin(struct node *node) {
     copies_update(node);
 }
 
-static void note_work(struct job *job) {
-    struct node *node = container_of(job, struct peers, copies.job)->node;
-
-    node->peers->copies.result = directory_set_copy(&node->directory);
+static int write_mark(struct node *node, const void *content) {
+    (void)content;
+    return directory_set_copy(&node->directory);
 }
 
-static void note_done(struct job *job) {
-    struct node *node = container_of(job, struct peers, copies.job)->node;
-    int result = node->peers->copies.result;
-
-    /* Without disk space, the next start detects the copy again. */
-    if (result < 0 && result != -ENOSPC && result != -EDQUOT)
-        node_fatal(node, "Cannot mark the data directory as a copy", result);
+/* Without disk space the node stops anyway, and its next start detects the copy again. */
+static void marked(struct node *node, bool is_written) {
+    (void)is_written;
     node->peers->copies.noted = true;
 }
+
+static const struct node_record copy_record = {
+    .file = "identity", .lane = LANE_LOG, .write = write_mark, .done = marked};
 
 void copies_found(struct node *node, const char *why) {
     struct copies *copies = &node->peers->copies;
@@ -233,8 +230,7 @@ void copies_found(struct node *node, const char *why) {
                  "%s This node (%s) is stopping and will not start with this directory again. To "
                  "use the data in a separate cluster, run `raftkvd --recover %s`.",
                  why, node->identity.peer_address, node->identity.name);
-    copies->job = (struct job){.run = note_work, .done = note_done};
-    node->host->submit(node->host, LANE_LOG, &copies->job);
+    records_write(node, &copy_record, NULL, 0);
 }
 
 static bool is_this_incarnation(const struct node *node, const struct identity *there) {

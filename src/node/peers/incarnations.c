@@ -74,26 +74,14 @@ static char *format(struct node *node) {
     return text;
 }
 
-static void write_work(struct job *job) {
-    struct incarnations *file = container_of(job, struct incarnations, job);
-    const struct node *node = container_of(file, struct peers, incarnations)->node;
-
-    file->result = store_replace_file(node->directory.path, RUNS_FILE, file->text);
+/* A hello may have arrived during the write. */
+static void saved(struct node *node, bool is_written) {
+    (void)is_written;
+    incarnations_save(node);
 }
 
-static void write_done(struct job *job) {
-    struct incarnations *file = container_of(job, struct incarnations, job);
-    struct node *node = container_of(file, struct peers, incarnations)->node;
-
-    file->writing = false;
-    /* Without disk space, the next change writes the file. */
-    if (file->result < 0 && file->result != -ENOSPC && file->result != -EDQUOT)
-        node_fatal(node, "Cannot write the file `runs`", file->result);
-    else if (file->result < 0)
-        free(TAKE(file->text));
-    else
-        incarnations_save(node);
-}
+static const struct node_record runs_record = {
+    .file = RUNS_FILE, .lane = LANE_BACKGROUND, .done = saved};
 
 static bool is_alone(const struct node *node) {
     struct configuration members;
@@ -106,7 +94,7 @@ void incarnations_save(struct node *node) {
     struct incarnations *file = &node->peers->incarnations;
     _cleanup_free_ char *text = NULL;
 
-    if (file->writing || node->stopping)
+    if (records_is_writing(node, &runs_record) || node->stopping)
         return;
     text = format(node);
     /* An empty file tells a damaged node that it has no member to wait for. */
@@ -117,9 +105,7 @@ void incarnations_save(struct node *node) {
         return;
     free(file->text);
     file->text = TAKE(text);
-    file->writing = true;
-    file->job = (struct job){.run = write_work, .done = write_done};
-    node->host->submit(node->host, LANE_BACKGROUND, &file->job);
+    records_write_text(node, &runs_record, file->text);
 }
 
 bool incarnations_file_is_missing(const struct node *node) {
@@ -127,7 +113,7 @@ bool incarnations_file_is_missing(const struct node *node) {
 }
 
 void incarnations_save_again(struct node *node) {
-    if (node->peers->incarnations.writing || !node->peers->incarnations.text)
+    if (records_is_writing(node, &runs_record) || !node->peers->incarnations.text)
         return;
     free(TAKE(node->peers->incarnations.text));
     incarnations_save(node);

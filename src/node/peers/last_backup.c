@@ -52,31 +52,18 @@ void last_backup_note(void *data, uint64_t time) {
     last->time = time;
 }
 
-static void write_work(struct job *job) {
-    struct peers *peers = container_of(job, struct peers, last_backup.job);
-
-    peers->last_backup.result =
-        store_replace_file(peers->node->directory.path, LAST_BACKUP_FILE, peers->last_backup.text);
-}
-
-static void write_done(struct job *job) {
-    struct last_backup *last = container_of(job, struct last_backup, job);
-
-    free(TAKE(last->text));
-    if (last->result < 0)
-        last->saved = 0;
-}
-
 static void save(struct node *node) {
+    static const struct node_record record = {
+        .file = LAST_BACKUP_FILE, .lane = LANE_BACKGROUND, .is_optional = true};
     struct last_backup *last = &node->peers->last_backup;
+    _cleanup_free_ char *text = NULL;
 
-    if (last->text || last->saved == last->time)
+    if (last->saved == last->time || records_is_writing(node, &record))
         return;
     last->saved = last->time;
-    last->text =
+    text =
         xasprintf("cluster=%" PRIu64 "\ntime=%" PRIu64 "\n", node->identity.cluster_id, last->time);
-    last->job = (struct job){.run = write_work, .done = write_done};
-    node->host->submit(node->host, LANE_BACKGROUND, &last->job);
+    records_write_text(node, &record, text);
 }
 
 static void send_to(struct node *node, uint64_t member_id) {

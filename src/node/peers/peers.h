@@ -44,9 +44,6 @@ struct incarnations {
     struct past_incarnation past[MEMBERS_MAX];
     size_t count;
     char *text; /* the content of the file, as last read or written */
-    bool writing;
-    struct job job;
-    int result;
 };
 
 /* For so long, a leader relies on the barrier that a node's question has caused, and the node asks
@@ -91,10 +88,7 @@ struct announce_replies {
 };
 
 struct removal {
-    bool writing;
-    struct job job;
     uint64_t index; /* of the configuration that removed this node */
-    int result;
 };
 
 struct copies {
@@ -103,8 +97,6 @@ struct copies {
     bool asking;
     uint64_t ask_at;
     bool found, noted; /* this node is a copy; that is recorded on disk */
-    struct job job;
-    int result;
 
     /* The check whether a member's last known incarnation is alive when a later one connects. */
     bool examining;
@@ -174,17 +166,12 @@ struct relocation {
     struct redirection redirections[MEMBERS_MAX];
     size_t count;
     bool changed; /* since the file was written */
-    char *text;   /* that is being written; NULL: none */
-    struct job job;
-    int result;
 };
 
 struct second_cluster {
     uint64_t new_until;   /* 0 unless this incarnation created the cluster */
     uint64_t original_id; /* of the other cluster; 0: none was found */
     bool recorded;        /* the attempt to write that to the disk has ended */
-    struct job job;
-    int result;
 
     /* While this node is empty: the cluster that last called it as a member, and when. */
     uint64_t caller_id, called_at;
@@ -202,9 +189,6 @@ struct last_backup {
     uint64_t time;
     uint64_t saved;    /* in the file, or being written to it */
     uint64_t share_at; /* when to send it to the members again */
-    char *text;        /* that is being written; NULL: none */
-    struct job job;
-    int result;
 };
 
 /* Another member's last request for a repair. */

@@ -9,14 +9,12 @@
  * redirects a link abandons the addresses of all others that are neither listed nor connected, and
  * does not dial them again. The file `addresses` keeps this across restarts.
  */
-#include <errno.h>
 #include <inttypes.h>
 #include <string.h>
 #include <sys/param.h>
 
 #include "base/address.h"
 #include "node/peers/peers.h"
-#include "store/fs/space.h"
 #include "store/fs/sync.h"
 
 #define ADDRESSES_FILE "addresses"
@@ -99,38 +97,22 @@ void relocation_note_hello(struct node *node, const struct identity *from) {
 
 /* ---- the file: lines "MEMBER=CONFIGURED ADDRESS", with "-" for an abandoned one ---- */
 
-static void write_work(struct job *job) {
-    struct peers *peers = container_of(job, struct peers, relocation.job);
-
-    peers->relocation.result =
-        store_replace_file(peers->node->directory.path, ADDRESSES_FILE, peers->relocation.text);
-}
-
-static void write_done(struct job *job) {
-    struct peers *peers = container_of(job, struct peers, relocation.job);
-    int result = store_space_error(peers->relocation.result);
-
-    free(TAKE(peers->relocation.text));
-    /* Without disk space, the next change writes the file. */
-    if (result < 0 && result != -ENOSPC)
-        node_fatal(peers->node, "Cannot write the file `" ADDRESSES_FILE "`", result);
-}
-
 /* On the log lane, so that it precedes the entries that the new links bring. */
+static const struct node_record addresses_record = {.file = ADDRESSES_FILE, .lane = LANE_LOG};
+
 static void save(struct node *node) {
     struct relocation *relocation = &node->peers->relocation;
+    _cleanup_free_ char *text = xstrdup("");
 
     relocation->changed = false;
-    relocation->text = xstrdup("");
     for (size_t i = 0; i < relocation->count; i++) {
         const struct redirection *each = &relocation->redirections[i];
-        _cleanup_free_ char *before = relocation->text;
+        _cleanup_free_ char *before = text;
 
-        relocation->text = xasprintf("%s%016" PRIx64 "=%s %s\n", before, each->id, each->configured,
-                                     each->address[0] ? each->address : "-");
+        text = xasprintf("%s%016" PRIx64 "=%s %s\n", before, each->id, each->configured,
+                         each->address[0] ? each->address : "-");
     }
-    relocation->job = (struct job){.run = write_work, .done = write_done};
-    node->host->submit(node->host, LANE_LOG, &relocation->job);
+    records_write_text(node, &addresses_record, text);
 }
 
 static void parse_line(struct relocation *relocation, char *line) {
@@ -160,7 +142,7 @@ void relocation_load(struct node *node) {
 void relocation_flush(struct node *node) {
     const struct relocation *relocation = &node->peers->relocation;
 
-    if (relocation->changed && !relocation->text)
+    if (relocation->changed && !records_is_writing(node, &addresses_record))
         save(node);
 }
 

@@ -3,8 +3,6 @@
  * (src/raft/removing.c) or because it asked (announce.c), remembers that durably. Started again it
  * waits to be added, and takes no further notice of its removal.
  */
-#include <errno.h>
-
 #include "node/peers/peers.h"
 
 void removal_begin(struct node *node) {
@@ -22,24 +20,12 @@ void removal_begin(struct node *node) {
                      : "waiting to be added again");
 }
 
-/* Beside the cluster's id, which is in the same file. */
-static void run_note(struct job *job) {
-    struct node *node = container_of(job, struct peers, removal.job)->node;
-
-    node->peers->removal.result =
-        directory_set_removed(&node->directory, node->peers->removal.index);
+static int write_removal(struct node *node, const void *index) {
+    return directory_set_removed(&node->directory, *(const uint64_t *)index);
 }
 
-static void note_done(struct job *job) {
-    struct peers *peers = container_of(job, struct peers, removal.job);
-    struct node *node = peers->node;
-
-    peers->removal.writing = false;
-    /* Without space it is not remembered: who is started again is told once more. */
-    if (peers->removal.result < 0 && peers->removal.result != -ENOSPC &&
-        peers->removal.result != -EDQUOT)
-        node_fatal(node, "Cannot record the removal of this node", peers->removal.result);
-}
+static const struct node_record removal_record = {
+    .file = "identity", .lane = LANE_LOG, .write = write_removal};
 
 void removal_note(struct node *node) {
     struct removal *removal = &node->peers->removal;
@@ -49,10 +35,8 @@ void removal_note(struct node *node) {
     if (!member_is_removed(node->member) && removal->index == 0)
         return;
     member_get_view(node->member, &view);
-    if (removal->writing || removal->index == view.removed_index)
+    if (records_is_writing(node, &removal_record) || removal->index == view.removed_index)
         return;
     removal->index = view.removed_index;
-    removal->writing = true;
-    removal->job = (struct job){.run = run_note, .done = note_done};
-    node->host->submit(node->host, LANE_LOG, &removal->job);
+    records_write(node, &removal_record, &removal->index, sizeof removal->index);
 }

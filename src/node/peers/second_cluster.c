@@ -8,7 +8,6 @@
  * member and a new address each replace that configuration. A node that gets such a connection
  * while it is still empty does not create a cluster in the first place.
  */
-#include <errno.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -55,22 +54,18 @@ static bool replaces(const struct node *node, const struct identity *from,
            (is_new || strcmp(expected->address, members.servers[0].peer_address) == 0);
 }
 
-static void record_work(struct job *job) {
-    struct node *node = container_of(job, struct peers, second.job)->node;
-
-    node->peers->second.result =
-        directory_set_second_cluster(&node->directory, node->peers->second.original_id);
+static int write_mark(struct node *node, const void *original_id) {
+    return directory_set_second_cluster(&node->directory, *(const uint64_t *)original_id);
 }
 
-static void record_done(struct job *job) {
-    struct node *node = container_of(job, struct peers, second.job)->node;
-    int result = node->peers->second.result;
-
-    /* Without disk space the node stops anyway, and detects this again after its next start. */
-    if (result < 0 && result != -ENOSPC && result != -EDQUOT)
-        node_fatal(node, "Cannot mark the data directory as that of a second cluster", result);
+/* Without disk space the node stops anyway, and detects this again after its next start. */
+static void marked(struct node *node, bool is_written) {
+    (void)is_written;
     node->peers->second.recorded = true;
 }
+
+static const struct node_record second_cluster_record = {
+    .file = "identity", .lane = LANE_LOG, .write = write_mark, .done = marked};
 
 /* An earlier release would take a request for a repair for one to join. */
 void second_cluster_note_caller(struct node *node, const struct identity *from) {
@@ -132,6 +127,5 @@ void node_misdialled(struct node *node, const struct identity *from, const struc
     journal_with(LOG_ERR, event.fields,
                  "Stopping, because %s at %s expects member %016" PRIx64 " at this address. %s",
                  from->name, from->peer_address, expected->member_id, why.message);
-    second->job = (struct job){.run = record_work, .done = record_done};
-    node->host->submit(node->host, LANE_LOG, &second->job);
+    records_write(node, &second_cluster_record, &from->cluster_id, sizeof from->cluster_id);
 }

@@ -141,12 +141,6 @@ struct measure {
     struct histogram write_latency; /* us, of a write to the log */
 };
 
-struct lineage_file {
-    unsigned writes; /* in flight */
-    char *unwritten; /* the text of the last one, if that has failed */
-    uint64_t retry_at;
-};
-
 struct saved_commit {
     struct log_position taken; /* the last that was given to the log lane */
     uint64_t due_at;           /* 0: there is no later one */
@@ -193,7 +187,6 @@ struct storage {
     struct merge merge;
     struct compaction compaction;
     struct install install;
-    struct lineage_file lineage;
     struct saved_commit saved_commit;
     struct space space;
     struct data_quota quota;
@@ -257,10 +250,6 @@ int lineage_file_read(const char *directory, uint64_t cluster_id, uint64_t membe
                       struct buffer *ret);
 /* Implements member_effects.save_lineage(). */
 void lineage_file_save(void *data, struct bytes lineage);
-void lineage_file_tick(struct node *node);
-uint64_t lineage_file_deadline(const struct node *node);
-bool lineage_file_busy(const struct node *node);
-void lineage_file_deinit(struct node *node);
 
 /* saved_commit.c */
 /* For a write to the log, which must pass the result to log_store_set_committed(). */

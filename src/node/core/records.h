@@ -1,0 +1,37 @@
+/*
+ * records: writes the small files of the data directory while the node runs. The writes of one lane
+ * keep their order, so a record on the log lane is durable before any later entry is.
+ *
+ * If the disk is full or the directory is missing, the newest content of each record is written
+ * again later. Any other error ends the process.
+ */
+#pragma once
+
+#include "base/host.h"
+
+struct node;
+
+/* A constant for each record. Its address identifies the record. */
+struct node_record {
+    const char *file;
+    enum lane lane;
+    /* Runs on the lane, and returns 0 or a negative errno. NULL: the content is the file's text. */
+    int (*write)(struct node *node, const void *content);
+    /* Runs on the loop after each attempt. May be NULL. */
+    void (*done)(struct node *node, bool is_written);
+    bool is_optional; /* no error ends the process */
+    bool is_awaited;  /* the caller cannot go on without it, and makes the next attempt itself */
+};
+
+/* Both copy the content, and queue a write at once. A caller whose record can change while the disk
+ * hangs must limit that queue with records_is_writing(). */
+void records_write(struct node *node, const struct node_record *record, const void *content,
+                   size_t size);
+void records_write_text(struct node *node, const struct node_record *record, const char *text);
+/* Whether a write of this record is on its lane. */
+bool records_is_writing(const struct node *node, const struct node_record *record);
+
+void records_tick(struct node *node);
+uint64_t records_deadline(const struct node *node);
+bool records_busy(const struct node *node);
+void records_deinit(struct node *node);
