@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "proto/reason.h"
 
 const char *health_state_name(Raftkv__V1__HealthState state) {
     switch (state) {
@@ -135,6 +136,21 @@ static const char *repair_of(const Raftkv__V1__MemberStatus *member) {
             strcmp(member->alarms[i]->name, alarm_name(ALARM_REPAIR_BLOCKED)) == 0)
             return member->alarms[i]->message;
     return NULL;
+}
+
+Raftkv__V1__RepairReason health_repair_reason(const Raftkv__V1__MemberStatus *member) {
+    const char *message = repair_of(member) ?: "";
+
+    if (member->repair_reason != REPAIR_REASON(NONE))
+        return member->repair_reason;
+    if (!health_has_alarm(member, ALARM_REPAIRING) &&
+        !health_has_alarm(member, ALARM_REPAIR_BLOCKED))
+        return REPAIR_REASON(NONE);
+    if (strstr(message, HAS_LATER_WRITES))
+        return REPAIR_REASON(LATER_WRITES);
+    if (strstr(message, CAUSE_EMPTY_DIRECTORY))
+        return REPAIR_REASON(EMPTY_DIRECTORY);
+    return REPAIR_REASON(DAMAGE);
 }
 
 Raftkv__V1__Health *health_withhold(const Raftkv__V1__MemberStatus *self, const char *standing) {

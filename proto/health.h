@@ -7,12 +7,8 @@
 #include <stdbool.h>
 
 #include "base/cluster/alarm.h"
+#include "base/released_phrases.h"
 #include "proto/unpack.h"
-
-/* MemberStatus.error of a member that has a link, and so may only be slow. */
-#define HEALTH_ANSWER_IS_LATE "it did not answer in time"
-/* How a problem or warning about a setting that should be the same on all members begins. */
-#define HEALTH_SETTINGS_DIFFER "the members have different "
 
 /*
  * Takes a response to a status request with `cluster`. A member is behind if it has not applied
@@ -33,12 +29,8 @@ bool health_has_alarm(const Raftkv__V1__MemberStatus *member, enum alarm alarm);
  * no majority. */
 bool health_lacks_space(const Raftkv__V1__StatusResponse *status);
 
-/* How the alarm of a repair begins if the node has no data at all. */
-#define CAUSE_EMPTY_DIRECTORY "the data directory is empty"
-/* In the alarm repair-blocked of an intact member that waits for another one, after that one's
- * name. */
-#define HAS_LATER_WRITES "has writes that this node lacks"
-
-/* The reason in `not_ready` of a member that runs with a damaged file of keys or values. */
-#define HEALTH_KEYS_UNREADABLE "some keys cannot be read, because a file is damaged"
+/* MemberStatus.repair_reason, or what follows from the alarms of a member that is too old for it.
+ */
+Raftkv__V1__RepairReason health_repair_reason(const Raftkv__V1__MemberStatus *member);
+/* Whether it runs with a damaged file of keys or values. */
 bool health_has_unreadable_keys(const Raftkv__V1__MemberStatus *member);

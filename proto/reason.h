@@ -5,6 +5,7 @@
 #include "raftkv.pb-c.h"
 
 #define REASON(name) RAFTKV__V1__ERROR_REASON__ERROR_REASON_##name
+#define REPAIR_REASON(name) RAFTKV__V1__REPAIR_REASON__REPAIR_REASON_##name
 
 static inline int failure_add_reason(struct failure *failure, unsigned reason, int code) {
     if (failure)

@@ -230,7 +230,8 @@ void enum_word(const ProtobufCEnumDescriptor *type, unsigned index,
 
 bool enum_has_fallback(const ProtobufCEnumDescriptor *type) {
     return type == &raftkv__v1__role__descriptor || type == &raftkv__v1__state__descriptor ||
-           type == &raftkv__v1__health_state__descriptor;
+           type == &raftkv__v1__health_state__descriptor ||
+           type == &raftkv__v1__repair_reason__descriptor;
 }
 
 static void list_append(struct buffer *list, const char *text) {

@@ -15,8 +15,6 @@
 #include "base/error.h"
 #include "proto/unpack.h"
 
-/* Ends the message of an error if the request may still take effect. */
-#define BUS_OUTCOME_UNKNOWN " The outcome is unknown: the write may or may not take effect."
 /* The members of the tuple for a SnapshotProgress. */
 #define BUS_PROGRESS_TYPES "stttut"
 

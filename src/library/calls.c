@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/limits.h"
+#include "base/released_phrases.h"
 #include "library/client.h"
 
 enum {
@@ -387,10 +388,8 @@ static bool fits(const struct raftkv_pending *call, const Raftkv__V1__Response *
 /* A node cannot tell a request that is newer than itself from one without a body, and reports the
  * latter. Only the text distinguishes that from the other uses of the error code. */
 static void explain_unknown_request(const struct raftkv_pending *call, Raftkv__V1__Error *error) {
-    static const char no_body[] = "The request has no body ";
-
     if ((int)error->code != ERROR_UNSUPPORTED || !request_kind(call->kind) ||
-        strncmp(error->message, no_body, strlen(no_body)) != 0)
+        strncmp(error->message, REQUEST_HAS_NO_BODY, strlen(REQUEST_HAS_NO_BODY)) != 0)
         return;
     /* The parts of a response are in an arena, and are not freed one by one. */
     error->message = too_old_message(call->needs_leader);

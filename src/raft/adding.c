@@ -12,7 +12,6 @@
 
 #include "base/address.h"
 #include "base/defect.h"
-#include "proto/health.h"
 #include "raft/member_internal.h"
 
 /* ---- awaiting the promotion ---- */
@@ -84,8 +83,7 @@ static int check_free(const struct configuration *configuration, const struct se
 
 /* If the file becomes readable again, the node returns under an id that has no relation to this. */
 static bool stands_in_without_identity(const struct repair_request *repair) {
-    return repair->stands_in && repair->cluster_id == 0 &&
-           strcmp(repair->cause, CAUSE_EMPTY_DIRECTORY) != 0;
+    return repair->stands_in && repair->cluster_id == 0 && !repair->is_empty;
 }
 
 static int check_identity(const struct member *member, const struct change *change,

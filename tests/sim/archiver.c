@@ -3,8 +3,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "backup/format/clock_step.h"
 #include "backup/format/shared_name.h"
+#include "base/released_phrases.h"
 #include "clients.h"
 #include "model_history.h"
 #include "model_times.h"

@@ -6,8 +6,8 @@
 #include "backup/archive/merge.h"
 #include "backup/archive/route.h"
 #include "backup/archive/skew.h"
-#include "backup/format/clock_step.h"
 #include "base/cleanup.h"
+#include "base/released_phrases.h"
 
 /* One attempt, on one route. */
 struct replay {

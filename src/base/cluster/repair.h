@@ -31,6 +31,7 @@ struct repair_request {
     uint32_t count;
     uint64_t clock;
     bool stands_in, by_name;
+    bool is_empty; /* the cause is that the node has started without any data */
     char cause[REPAIR_TEXT_SIZE], obstacle[REPAIR_TEXT_SIZE];
 };
 

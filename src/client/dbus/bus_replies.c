@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/released_phrases.h"
 
 typedef Raftkv__V1__Request Request;
 typedef Raftkv__V1__Response Response;

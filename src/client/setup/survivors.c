@@ -6,6 +6,7 @@
 #include "base/saved_endpoints.h"
 #include "client/setup/machine.h"
 #include "proto/health.h"
+#include "proto/reason.h"
 
 enum { POLL_INTERVAL_US = 200 * 1000 };
 
@@ -60,25 +61,18 @@ bool survivors_is_this_node(const struct new_node *node, const char *name, const
 
 /* ---- one member ---- */
 
-static bool alarm_says(const MemberStatus *member, const char *text) {
-    for (size_t i = 0; i < member->n_alarms; i++)
-        if (strstr(member->alarms[i]->message, text))
-            return true;
-    return false;
-}
-
 static bool is_damaged(const MemberStatus *member) {
     return health_has_alarm(member, ALARM_DATA_DIFFERS) ||
            health_has_alarm(member, ALARM_FILE_DAMAGED) ||
            health_has_alarm(member, ALARM_REPAIRING) ||
            (health_has_alarm(member, ALARM_REPAIR_BLOCKED) &&
-            !alarm_says(member, HAS_LATER_WRITES));
+            health_repair_reason(member) != REPAIR_REASON(LATER_WRITES));
 }
 
 /* A stand-in reports neither the cluster nor the log of the damaged member. */
 static bool hides_log(const MemberStatus *member) {
     return member->cluster_id == 0 && is_damaged(member) &&
-           !alarm_says(member, CAUSE_EMPTY_DIRECTORY);
+           health_repair_reason(member) != REPAIR_REASON(EMPTY_DIRECTORY);
 }
 
 /* As in an election (dissertation, section 3.6.1). Older members report no term. */

@@ -5,10 +5,9 @@
 #include <string.h>
 
 #include "base/address.h"
+#include "base/released_phrases.h"
 #include "base/without_const.h"
-
-/* Releases before 0.3.0 refuse a host name with the same words. */
-#define NAME_REFUSED "The peer sent a node name that is not allowed."
+#include "proto/reason.h"
 
 /* protobuf-c's strings are not const; nothing writes to them while a message is packed. */
 static char *text(const char *string) {
@@ -66,10 +65,19 @@ static void put_repair(Raftkv__V1__Identity *message, const struct repair_reques
     message->repair_by_name = request->by_name;
     message->repair_cause = without_const(request->cause);
     message->repair_obstacle = without_const(request->obstacle);
+    if (request->damage != DAMAGE_NONE)
+        message->repair_reason =
+            request->is_empty ? REPAIR_REASON(EMPTY_DIRECTORY) : REPAIR_REASON(DAMAGE);
 }
 
 static enum damage get_damage(uint32_t number) {
     return number <= DAMAGE_MEMBER ? (enum damage)number : DAMAGE_NONE;
+}
+
+static bool reports_empty_directory(const Raftkv__V1__Identity *message) {
+    if (message->repair_reason == REPAIR_REASON(NONE))
+        return strcmp(message->repair_cause, CAUSE_EMPTY_DIRECTORY) == 0;
+    return message->repair_reason == REPAIR_REASON(EMPTY_DIRECTORY);
 }
 
 static void get_repair(const Raftkv__V1__Identity *message, struct repair_request *ret) {
@@ -81,6 +89,7 @@ static void get_repair(const Raftkv__V1__Identity *message, struct repair_reques
         .clock = message->repair_clock,
         .stands_in = message->repair_stands_in,
         .by_name = message->repair_by_name,
+        .is_empty = reports_empty_directory(message),
     };
     repair_set_text(ret->cause, message->repair_cause);
     repair_set_text(ret->obstacle, message->repair_obstacle);

@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "base/defect.h"
+#include "base/released_phrases.h"
 #include "node/peers/peers.h"
-#include "proto/health.h"
 
 enum {
     REACHABLE_MS = 10 * 1000, /* a refused node dials again several times within this time */

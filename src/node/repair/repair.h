@@ -62,9 +62,10 @@ struct repair {
     struct last_repair last;
     uint64_t look_at;
     uint64_t stuck_since; /* in RECEIVING, with a leader that cannot send its state; 0: it is not */
-    bool has_alarm;       /* one of those of a repair */
-    bool has_made_room;   /* or has tried to, since the node was opened */
-    uint64_t cleared;     /* the revision that has ended the alarm data-differs; 0: none yet */
+    Raftkv__V1__RepairReason reason; /* for the status; changes together with the alarms */
+    bool has_alarm;                  /* one of those of a repair */
+    bool has_made_room;              /* or has tried to, since the node was opened */
+    uint64_t cleared; /* the revision that has ended the alarm data-differs; 0: none yet */
 
     /* Of a stand-in: an empty node that runs while the member's directory is closed. */
     struct directory damaged; /* holds the lock */

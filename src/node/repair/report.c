@@ -10,6 +10,7 @@
 #include "node/repair/repair.h"
 #include "node/storage/storage.h"
 #include "node/transfer/transfer.h"
+#include "proto/reason.h"
 
 enum { BLOCKED_AFTER_MS = 5000 }; /* longer than an election takes */
 
@@ -98,12 +99,28 @@ static enum alarm describe(struct node *node, char **ret) {
     return ALARM_REPAIRED;
 }
 
+static Raftkv__V1__RepairReason reason_of(const struct repair_request *request) {
+    return request->is_empty ? REPAIR_REASON(EMPTY_DIRECTORY) : REPAIR_REASON(DAMAGE);
+}
+
+/* In the order of describe(). */
+static Raftkv__V1__RepairReason find_reason(const struct node *node) {
+    if (repair_is_pending(node->repair))
+        return reason_of(&node->identity.repair);
+    if (node->peers->witnesses.blocker[0])
+        return REPAIR_REASON(LATER_WRITES);
+    if (repair_is_receiving(node->repair))
+        return reason_of(&node->repair->last.request);
+    return REPAIR_REASON(NONE);
+}
+
 void repair_report(struct node *node) {
     static const enum alarm alarms[] = {ALARM_REPAIR_BLOCKED, ALARM_REPAIRING, ALARM_REPAIRED};
     const struct repair_request *request = &node->identity.repair;
     _cleanup_free_ char *message = NULL;
     enum alarm raised = describe(node, &message);
 
+    node->repair->reason = find_reason(node);
     node->repair->has_alarm = raised != ALARM_COUNT;
     for (size_t i = 0; i < sizeof alarms / sizeof *alarms; i++)
         service_set_alarm(node->service, alarms[i], alarms[i] == raised ? message : NULL);

@@ -2,13 +2,13 @@
 #include <sys/param.h>
 
 #include "base/defect.h"
+#include "base/released_phrases.h"
 #include "node/forming/forming.h"
 #include "node/node.h"
 #include "node/peers/peers.h"
 #include "node/repair/repair.h"
 #include "node/storage/storage.h"
 #include "node/transfer/transfer.h"
-#include "proto/health.h"
 #include "proto/requests.h"
 #include "service/condition.h"
 
@@ -59,6 +59,7 @@ static void update_request(struct node *node) {
         .damage = find_damage(node, &cause),
         .cluster_id = node->identity.cluster_id,
         .member_id = node->identity.member_id,
+        .is_empty = !node->peers->outdated && has_lost_directory(node),
     };
 
     if (request.damage == DAMAGE_NONE ||

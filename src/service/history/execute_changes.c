@@ -2,8 +2,8 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
-#include "backup/format/clock_step.h"
 #include "base/defect.h"
+#include "base/released_phrases.h"
 #include "kv/mvcc/change_page.h"
 #include "metrics/statistics.h"
 #include "proto/bytes.h"

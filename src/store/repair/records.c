@@ -1,9 +1,11 @@
 /* Reads and writes the files `repair` and `repair.wanted`. */
 #include <inttypes.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "base/released_phrases.h"
 #include "base/store_text.h"
 #include "store/fs/files.h"
 #include "store/fs/sync.h"
@@ -11,7 +13,7 @@
 
 /* Both files have the keys `final` and `time`, each with its own meaning. */
 static bool parse(const char *text, struct repair_request *request, bool *flag, uint64_t *time) {
-    uint64_t damage, count, final;
+    uint64_t damage, count, final, empty;
 
     if (store_text_get_number(text, "damage", &damage) < 0 || damage > DAMAGE_MEMBER ||
         store_text_get_number(text, "cluster", &request->cluster_id) < 0 ||
@@ -21,6 +23,9 @@ static bool parse(const char *text, struct repair_request *request, bool *flag, 
         store_text_get_number(text, "time", time) < 0 ||
         store_text_get(text, "cause", request->cause, sizeof request->cause) < 0)
         return false;
+    if (store_text_get_number(text, "empty", &empty) < 0) /* written before release 0.7.0 */
+        empty = strcmp(request->cause, CAUSE_EMPTY_DIRECTORY) == 0;
+    request->is_empty = empty != 0;
     request->damage = (enum damage)damage;
     request->count = (uint32_t)count;
     *flag = final != 0;
@@ -30,9 +35,9 @@ static bool parse(const char *text, struct repair_request *request, bool *flag, 
 static char *format(const struct repair_request *request, bool flag, uint64_t time) {
     check(request->damage != DAMAGE_NONE);
     return xasprintf("damage=%d\ncluster=%" PRIu64 "\nmember=%" PRIu64 "\ncount=%" PRIu32
-                     "\nfinal=%d\ntime=%" PRIu64 "\ncause=%s\n",
+                     "\nfinal=%d\ntime=%" PRIu64 "\ncause=%s\nempty=%d\n",
                      (int)request->damage, request->cluster_id, request->member_id, request->count,
-                     flag, time, request->cause);
+                     flag, time, request->cause, request->is_empty);
 }
 
 /* Release 0.4.0 neither writes nor reads these keys. */

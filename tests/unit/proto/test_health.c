@@ -9,6 +9,7 @@
 
 #include "base/without_const.h"
 #include "proto/health.h"
+#include "proto/reason.h"
 
 enum { COUNT = 5, APPLIED = 100 };
 
@@ -183,8 +184,36 @@ static void settings_are_compared_among_the_members_that_report_them(void **stat
     assert_health("degraded", 2, "different CRLs (b: none, c: none, e: 1)");
 }
 
+static void the_text_of_an_alarm_counts_only_if_a_member_sends_no_reason(void **state) {
+    static const struct {
+        const char *message;
+        Raftkv__V1__RepairReason reason;
+    } released[] = {
+        {"log/floor is missing. Asking the leader for a repair.", REPAIR_REASON(DAMAGE)},
+        {"the data directory is empty. Waiting for a leader", REPAIR_REASON(EMPTY_DIRECTORY)},
+        {"b has writes that this node lacks, so this node", REPAIR_REASON(LATER_WRITES)},
+    };
+    Raftkv__V1__Alarm alarm, *alarms = &alarm;
+    Raftkv__V1__MemberStatus member = members[0];
+
+    (void)state;
+    assert_int_equal(health_repair_reason(&member), REPAIR_REASON(NONE));
+    raftkv__v1__alarm__init(&alarm);
+    alarm.name = without_const(alarm_name(ALARM_REPAIR_BLOCKED));
+    member.alarms = &alarms;
+    member.n_alarms = 1;
+    for (size_t i = 0; i < sizeof released / sizeof *released; i++) {
+        alarm.message = without_const(released[i].message);
+        member.repair_reason = REPAIR_REASON(NONE);
+        assert_int_equal(health_repair_reason(&member), released[i].reason);
+        member.repair_reason = REPAIR_REASON(DAMAGE);
+        assert_int_equal(health_repair_reason(&member), REPAIR_REASON(DAMAGE));
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(the_text_of_an_alarm_counts_only_if_a_member_sends_no_reason, setup),
         cmocka_unit_test_setup(only_voters_count_toward_the_tolerated_failures, setup),
         cmocka_unit_test_setup(every_alarm_degrades_and_the_severe_ones_cost_a_voter, setup),
         cmocka_unit_test_setup(slow_disks_everywhere_are_no_outage_but_full_ones_are, setup),

@@ -1,6 +1,7 @@
 #include "api/dbus/core/errors.h"
 
 #include "base/memory.h"
+#include "base/released_phrases.h"
 #include "proto/dbus/text.h"
 #include "proto/dbus/mapping.h"
 

@@ -1,0 +1,28 @@
+/*
+ * Words by which released programs recognize a message. Rewording one would break only clusters of
+ * mixed versions and existing files, so a test has their literal text. Do not add to them: send an
+ * enum beside a message that a program must recognize.
+ */
+#pragma once
+
+/* Up to release 0.6.0, these two take the place of RepairReason. The first is the cause of a
+ * repair, and begins its alarm. The second follows a member's name in the alarm repair-blocked. */
+#define CAUSE_EMPTY_DIRECTORY "the data directory is empty"
+#define HAS_LATER_WRITES "has writes that this node lacks"
+
+/* MemberStatus.error of a member that has a link, and so may only be slow. */
+#define HEALTH_ANSWER_IS_LATE "it did not answer in time"
+/* MemberStatus.not_ready of a member that runs with a damaged file of keys or values. */
+#define HEALTH_KEYS_UNREADABLE "some keys cannot be read, because a file is damaged"
+/* Begins a problem or warning about a setting that should be the same on all members. */
+#define HEALTH_SETTINGS_DIFFER "the members have different "
+
+/* Begins the reason for a gap in an archive if a clock caused it. An archiver stores the node's
+ * error message as that reason (docs/internals/disk-format.md). */
+#define CLOCK_WAS_SET "The cluster's clock was set"
+/* Ends the message of a D-Bus error if the request may still take effect. */
+#define BUS_OUTCOME_UNKNOWN " The outcome is unknown: the write may or may not take effect."
+/* Begins the error for a request that is newer than the node. */
+#define REQUEST_HAS_NO_BODY "The request has no body "
+/* Releases before 0.3.0 refuse a host name with these words too. */
+#define NAME_REFUSED "The peer sent a node name that is not allowed."
