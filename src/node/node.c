@@ -41,7 +41,8 @@ static void update_peers(struct node *node) {
     struct peer peers[MEMBERS_MAX];
     size_t count = 0;
 
-    if (node->peers->copies.undecided || member_peers_version(node->member) == node->peers->version)
+    if (!member_has_right(node->member, MAY_LINK) ||
+        member_peers_version(node->member) == node->peers->version)
         return;
     node->peers->version = member_peers_version(node->member);
     member_peers(node->member, &configuration);

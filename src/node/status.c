@@ -15,7 +15,8 @@ struct node_facts status_get_facts(void *data, const struct member_view *view) {
     uint64_t background = MAX(ages[LANE_MERGE], ages[LANE_BACKGROUND]);
 
     return (struct node_facts){
-        .duplicate = node->peers->copies.found || node->peers->second.original_id != 0,
+        .duplicate = member_is_restricted(node->member, RESTRICTION_IS_COPY) ||
+                     member_is_restricted(node->member, RESTRICTION_SECOND_CLUSTER),
         .rolled_back = rollback_is_suspected(node),
         .in_repair = node_is_in_repair(node),
         .damaged = node->storage->scrubbing.status.affects_keys,

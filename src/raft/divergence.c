@@ -223,13 +223,6 @@ bool divergence_withholds_vote(struct member *member, const struct raft_message 
     return message->type == RAFT_REQUEST_VOTE_RESULT && message->request_vote_result.vote_granted;
 }
 
-void member_supersede(struct member *member) {
-    member->divergence.superseded = member->held = member->abstains = true;
-    if (libraft_followed_leader(&member->raft) != 0)
-        libraft_forget_leader(&member->raft);
-    member_changed(member);
-}
-
 void divergence_log_forgotten(struct member *member, uint64_t id) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_ROLLBACK_ACCEPTED);
     const char *name = configuration_name_of(&member->committed, id);

@@ -18,8 +18,8 @@ enum {
 static bool can_run(const struct member *member) {
     const struct raft_server *self = member_newest_server(member, member->id);
 
-    return self && self->role == RAFT_VOTER && !member->abstains && !member->expelled &&
-           !member->snapshot.installing;
+    return self && self->role == RAFT_VOTER && member_has_right(member, MAY_VOTE) &&
+           !member->expelled && !member->snapshot.installing;
 }
 
 static bool is_active(const struct member *member) {

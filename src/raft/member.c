@@ -167,6 +167,9 @@ static void step_message(struct member *member, struct raft_message *message) {
         .receive = {.message = message},
     };
 
+    check(member_has_right(member, MAY_REPLICATE));
+    check(message->type != RAFT_REQUEST_VOTE || member_has_right(member, MAY_VOTE) ||
+          member_is_leader(member));
     /* raft takes the entries' memory over (or hands it back in the update), but never their array.
      */
     member_step(member, &event);
@@ -207,7 +210,7 @@ static void settle_change(struct member *member, const struct raft_message *next
 
 /* Whether this member stays out of elections and so of this one. */
 static bool stays_out_of(const struct member *member, const struct raft_message *message) {
-    return member->abstains && member->state != MEMBER_LEADER &&
+    return !member_has_right(member, MAY_VOTE) && member->state != MEMBER_LEADER &&
            (message->type == RAFT_REQUEST_VOTE || message->type == RAFT_TIMEOUT_NOW);
 }
 
@@ -259,7 +262,7 @@ int member_receive(struct member *member, uint64_t from, const Raftkv__V1__PeerM
     enum guard_verdict verdict;
     int result;
 
-    if (member->failed || member->divergence.superseded)
+    if (member->failed || !member_has_right(member, MAY_REPLICATE))
         return 0;
     verdict = divergence_check(member, from, peer, ret_reason);
     if (verdict != GUARD_PASS) {
@@ -328,7 +331,8 @@ static uint64_t raft_deadline(const struct member *member) {
     uint64_t due = failover_timeout(member) ?: raft_timeout(&member->raft);
     bool leads = member_is_leader(member);
 
-    if (member->expelled || (!leads && (member->abstains || !write_vote_durable(member))))
+    if (member->expelled ||
+        (!leads && (!member_has_right(member, MAY_VOTE) || !write_vote_durable(member))))
         return UINT64_MAX;
     if (!leads && due < member->election_not_before)
         due = member->election_not_before;
@@ -405,11 +409,6 @@ void member_loaded(struct member *member, uint64_t cookie, uint64_t first_index,
 
 /* ---- what others decide ---- */
 
-void member_hold(struct member *member, bool held) {
-    member->held = held || member->divergence.superseded;
-    member_changed(member);
-}
-
 void member_set_capacity(struct member *member, uint16_t capacity) {
     member->space.capacity = capacity;
     space_advance(member);
@@ -420,11 +419,6 @@ void member_set_capacity(struct member *member, uint16_t capacity) {
 void member_require_protocol(struct member *member, uint32_t protocol) {
     if (protocol > member->membership.required_protocol)
         member->membership.required_protocol = protocol;
-}
-
-void member_abstain(struct member *member, bool abstains) {
-    member->abstains = abstains || member->divergence.superseded;
-    member_changed(member);
 }
 
 void member_close_door(struct member *member) {

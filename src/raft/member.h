@@ -146,16 +146,11 @@ bool member_is_leader(const struct member *member);
 uint16_t member_capacity(const struct member *member);
 /* Raises member_view.access_revision, which a leader announces to its followers. */
 void member_note_access(struct member *member, uint64_t revision);
-/* While it is held it serves nothing, though it may lead: a sole voter elects itself at its start.
- */
-void member_hold(struct member *member, bool held);
 /* Nodes that speak only older versions of the peers' protocol are not added any more. */
 void member_require_protocol(struct member *member, uint32_t protocol);
 /* The protocol version that a node needs to read the configurations in this member's log, including
  * former ones. */
 uint32_t member_names_protocol(const struct member *member);
-/* While it abstains it neither votes nor calls an election, but follows a leader. */
-void member_abstain(struct member *member, bool abstains);
 /* Adds the fields of a message in the journal that is about elections, members or snapshots: the
  * term, and the name of the member that it is about (NULL: none). */
 void member_event(struct journal_event *event, const struct member *member, const char *about);

@@ -16,6 +16,7 @@
 #include "raft/guard.h"
 #include "raft/libraft.h"
 #include "raft/lineage.h"
+#include "raft/restrictions.h"
 #include "raft/standing.h"
 
 enum {
@@ -157,7 +158,6 @@ struct divergence {
     uint64_t saved_term;   /* the newest that was given to save_lineage() */
     uint64_t term_id;      /* while this member leads */
     uint64_t contradicted; /* as in struct standing */
-    bool superseded;       /* the same */
     struct log_position required; /* see member_require_log() */
     struct complaints complaints;
 };
@@ -267,7 +267,8 @@ struct member {
     bool raft_initialised;
     bool stepping;
     bool door_closed;
-    bool held, abstains; /* member_hold(), member_abstain() */
+    unsigned restrictions; /* a bit for each active enum restriction */
+    unsigned forbidden;    /* the rights that those forbid */
     bool failed;         /* a fatal error was reported: nothing more is done */
     uint64_t id;
     uint64_t reservation_id; /* as in its own struct server */

@@ -23,6 +23,7 @@ lib_raft = static_library(
     'repairing.c',
     'replacement.c',
     'reserving.c',
+    'restrictions.c',
     'send.c',
     'snapshot.c',
     'space.c',

@@ -438,7 +438,7 @@ static void flush_sender(struct member *member, struct sender *sender, uint64_t 
 
 static bool may_send(const struct member *member) {
     return member_is_leader(member) && write_vote_durable(member) && !member->failed &&
-           !member->divergence.superseded;
+           member_has_right(member, MAY_REPLICATE);
 }
 
 void send_flush(struct member *member) {

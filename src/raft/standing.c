@@ -127,7 +127,9 @@ void member_update_standing(struct member *member, struct standing *standing) {
     standing->configuration_index = configuration_index;
     standing->accepted = member_is_accepted(member);
     standing->contradicted = member->divergence.contradicted;
-    standing->superseded = member->divergence.superseded;
+    standing->superseded = member_is_restricted(member, RESTRICTION_SUPERSEDED);
+    check(standing->commit_index <= standing->last_index);
+    check(!standing->superseded || !standing->accepted);
 }
 
 struct log_position member_last_committed(struct member *member) {

@@ -30,8 +30,6 @@ bool member_log_is_before(const struct member *member, struct log_position posit
 bool member_has_writes_from(struct member *member, uint64_t index);
 /* The member helps to elect no log that ends before this position, including its own. */
 void member_require_log(struct member *member, struct log_position position);
-/* For the rest of its run, the member serves nothing and ignores all messages. */
-void member_supersede(struct member *member);
 
 /* For a log that is closed. The standing lists no members. */
 void standing_of_lineage(const struct lineage *lineage, struct standing *ret);

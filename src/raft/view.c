@@ -72,7 +72,7 @@ void member_get_view(const struct member *member, struct member_view *ret) {
         .last_index = member->entries.last_index,
         .leader_last_index =
             member->leader_log.term == member->raft.current_term ? member->leader_log.index : 0,
-        .serving = member->serving && !member->held,
+        .serving = member->serving && member_has_right(member, MAY_SERVE),
         .growth_refused = member->state == MEMBER_LEADER && member->space.growth_refused,
         /* The entry that names a successor follows all that its predecessor has shown. */
         .readable =
@@ -92,7 +92,7 @@ void member_get_view(const struct member *member, struct member_view *ret) {
 }
 
 bool member_is_accepted(const struct member *member) {
-    return leader_of(member) != 0 && !member->divergence.superseded &&
+    return leader_of(member) != 0 && member_has_right(member, MAY_REPLICATE) &&
            entries_term(&member->entries, member->applied_index) == member->raft.current_term;
 }
 

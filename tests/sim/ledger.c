@@ -189,7 +189,7 @@ void ledger_look(const struct machine *machine) {
         holder->applied = member->applied_index;
         holder->newest = newest_until(machine, member->applied_index);
     }
-    if (machine->node->peers->outdated && holder->newest)
+    if (rollback_is_outdated(machine->node) && holder->newest)
         holder->given_up = holder->newest;
     if (member_is_leader(member) && holder->led_term_id != member_term_id(member)) {
         holder->led_term_id = member_term_id(member);

@@ -129,7 +129,7 @@ int node_admit(struct node *node, const struct identity *from, uint64_t expected
         return failure_set(failure, ERROR_UNAVAILABLE, "%s waits for a repair.",
                            node->identity.name);
     }
-    if (node->peers->copies.undecided)
+    if (!member_has_right(node->member, MAY_LINK))
         return failure_set(failure, ERROR_UNAVAILABLE,
                            "%s is still checking whether its data directory is a copy.",
                            node->identity.name);

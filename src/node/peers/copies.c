@@ -182,24 +182,20 @@ static bool is_elsewhere(const struct node *node, char *ret_address) {
 }
 
 void copies_update(struct node *node) {
-    struct copies *copies = &node->peers->copies;
     const struct announcement *announcement = &node->peers->announcement;
     uint64_t now = node->host->now(node->host);
     char address[ADDRESS_MAX + 1];
     bool abstains =
         is_elsewhere(node, address) && now < announcement->begun + announcement->patience;
 
-    if (abstains == copies->abstains)
-        return;
-    copies->abstains = abstains;
-    member_abstain(node->member, abstains);
+    member_restrict(node->member, RESTRICTION_MOVED, abstains);
 }
 
 void copies_begin(struct node *node) {
     char address[ADDRESS_MAX + 1];
 
-    node->peers->copies.undecided = is_elsewhere(node, address);
-    member_hold(node->member, node->peers->copies.undecided);
+    check(node->peers->known_count == 0); /* a copy must not have met any member */
+    member_restrict(node->member, RESTRICTION_MAY_BE_COPY, is_elsewhere(node, address));
     copies_update(node);
 }
 
@@ -211,6 +207,7 @@ static int write_mark(struct node *node, const void *content) {
 /* Without disk space the node stops anyway, and its next start detects the copy again. */
 static void marked(struct node *node, bool is_written) {
     (void)is_written;
+    check(member_is_restricted(node->member, RESTRICTION_IS_COPY));
     node->peers->copies.noted = true;
 }
 
@@ -218,13 +215,11 @@ static const struct node_record copy_record = {
     .file = "identity", .lane = LANE_LOG, .write = write_mark, .done = marked};
 
 void copies_found(struct node *node, const char *why) {
-    struct copies *copies = &node->peers->copies;
     struct journal_event event = JOURNAL_EVENT(MESSAGE_NODE_IS_COPY);
 
-    if (copies->found)
+    if (member_is_restricted(node->member, RESTRICTION_IS_COPY))
         return;
-    copies->found = copies->undecided = true;
-    member_hold(node->member, true);
+    member_restrict(node->member, RESTRICTION_IS_COPY, true);
     member_event_at(&event, node->member, node->identity.name, node->identity.peer_address);
     journal_with(LOG_ERR, event.fields,
                  "%s This node (%s) is stopping and will not start with this directory again. To "
@@ -256,7 +251,7 @@ static bool is_admitted(const struct node *node) {
 /* The members refuse the node that came second, and the leader will stop it. If this one stopped
  * too, neither would be left. */
 static bool came_first(const struct node *node, const struct identity *other) {
-    return !node->peers->copies.undecided && other->protocol >= PROTOCOL_V8 &&
+    return member_has_right(node->member, MAY_LINK) && other->protocol >= PROTOCOL_V8 &&
            !other->standing.accepted && is_admitted(node);
 }
 
@@ -266,23 +261,24 @@ static void answered(void *data, const struct identity *there, const struct fail
     struct failure found;
 
     (void)failure;
+    check(copies->asking);
     copies->asking = false;
     copies->ask_at = node->host->now(node->host) + PAUSE_MS;
     if (there && there->member_id == node->identity.member_id &&
         !is_this_incarnation(node, there) && !came_first(node, there)) {
         say_copy(there->name, there->peer_address, &found);
         copies_found(node, found.message);
-    } else if (copies->undecided && !copies->found) {
-        copies->undecided = false;
-        member_hold(node->member, false);
     }
+    member_restrict(node->member, RESTRICTION_MAY_BE_COPY, false);
 }
 
 uint64_t copies_deadline(const struct node *node) {
     const struct copies *copies = &node->peers->copies;
 
-    if (copies->asking || copies->found || node->stopping ||
-        (!copies->undecided && !node->peers->announcement.misplaced))
+    if (copies->asking || member_is_restricted(node->member, RESTRICTION_IS_COPY) ||
+        node->stopping ||
+        (!member_is_restricted(node->member, RESTRICTION_MAY_BE_COPY) &&
+         !node->peers->announcement.misplaced))
         return UINT64_MAX;
     return copies->ask_at;
 }

@@ -9,6 +9,7 @@
 #include "base/complaints.h"
 #include "node/core/core.h"
 #include "node/peers/handshake.h"
+#include "raft/restrictions.h"
 #include "raft/standing.h"
 
 enum {
@@ -92,11 +93,9 @@ struct removal {
 };
 
 struct copies {
-    bool abstains;  /* from elections */
-    bool undecided; /* this node may be a copy, and takes no part in the cluster yet */
     bool asking;
     uint64_t ask_at;
-    bool found, noted; /* this node is a copy; that is recorded on disk */
+    bool noted; /* the attempt to mark the directory as a copy has ended */
 
     /* The check whether a member's last known incarnation is alive when a later one connects. */
     bool examining;
@@ -169,9 +168,8 @@ struct relocation {
 };
 
 struct second_cluster {
-    uint64_t new_until;   /* 0 unless this incarnation created the cluster */
-    uint64_t original_id; /* of the other cluster; 0: none was found */
-    bool recorded;        /* the attempt to write that to the disk has ended */
+    uint64_t new_until; /* 0 unless this incarnation created the cluster */
+    bool recorded;      /* the attempt to mark the directory has ended */
 
     /* While this node is empty: the cluster that last called it as a member, and when. */
     uint64_t caller_id, called_at;
@@ -248,8 +246,7 @@ struct peers {
     struct last_backup last_backup;
     struct repair_replies repairs;
     struct callers callers;
-    bool outdated;        /* the leader has found this data directory out of date */
-    bool has_lost_writes; /* with that: it may have acknowledged writes that the cluster lacks */
+    bool has_lost_writes; /* an outdated directory may have writes that the cluster lacks */
 };
 
 /* admission.c */
@@ -362,6 +359,7 @@ bool rollback_has_other_history(const struct node *node);
 void rollback_update(struct node *node);
 /* The leader has replied that this data directory is out of date. */
 void rollback_note_outdated(struct node *node, const struct announce_reply *reply);
+bool rollback_is_outdated(const struct node *node);
 void rollback_note_admitted(struct node *node, const struct identity *from);
 /* Whether to admit an outdated incarnation nevertheless. Otherwise records the refusal. */
 bool rollback_allows(struct node *node, const struct identity *from);

@@ -251,7 +251,7 @@ uint64_t relocation_deadline(const struct node *node) {
     uint64_t heard;
 
     if (relocation->hint_count == 0 || node->identity.cluster_id == 0 || node->stopping ||
-        node->peers->copies.undecided || member_is_leader(node->member))
+        !member_has_right(node->member, MAY_LINK) || member_is_leader(node->member))
         return UINT64_MAX;
     member_get_statistics(node->member, &statistics);
     heard = MAX(statistics.leader_heard, node->peers->announcement.begun);

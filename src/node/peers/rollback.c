@@ -30,8 +30,12 @@ bool rollback_has_other_history(const struct node *node) {
     return node->identity.standing.contradicted != 0 || node->identity.standing.superseded;
 }
 
+bool rollback_is_outdated(const struct node *node) {
+    return member_is_restricted(node->member, RESTRICTION_OUTDATED);
+}
+
 bool rollback_is_suspected(const struct node *node) {
-    return node->peers->rollback.is_refused || node->peers->outdated ||
+    return node->peers->rollback.is_refused || rollback_is_outdated(node) ||
            rollback_has_other_history(node);
 }
 
@@ -70,9 +74,9 @@ char *rollback_advise_salvage(const struct node *node, const char *directory) {
 }
 
 void rollback_note_outdated(struct node *node, const struct announce_reply *reply) {
-    node->peers->outdated = true;
+    check(reply->outdated && node->repair_policy != REPAIR_NO);
     node->peers->has_lost_writes = rollback_has_lost_writes(node, reply);
-    member_abstain(node->member, true);
+    member_restrict(node->member, RESTRICTION_OUTDATED, true);
 }
 
 /* An admitted member stays in the list until there is a leader, so that all voters' surveys have
@@ -107,7 +111,12 @@ static struct outdated_member *find(const struct node *node, uint64_t id) {
     return NULL;
 }
 
-/* A successor has no member list yet, but has the file `runs` of its predecessor's image. */
+/*
+ * The exceptions are for a machine that was restored in its place. A node at another address may be
+ * a clone beside its original, and both could vote. So the address must match the configuration and
+ * the last hello, as far as this node has them. An empty successor has neither, and refuses members
+ * only because it has inherited the file `runs`. It has no vote, so it may admit any of them.
+ */
 static bool is_at_own_address(struct node *node, const struct identity *from) {
     const struct known_member *known = known_find(node, from->member_id);
     struct configuration members;
@@ -175,10 +184,16 @@ static bool has_newest_log(const struct survey *survey, const struct standing *s
 
 static void allow(struct node *node, const struct surveyed_voter *voter, const char *name) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_ROLLBACK_ACCEPTED);
+    const struct survey *survey = &node->peers->rollback.survey;
     struct outdated_member *other = find(node, voter->id);
 
     if (!other || other->nonce != voter->nonce || other->state != OUTDATED_REFUSED)
         return;
+    /* A leader repairs the member instead. And with the newest log at one end, the new link carries
+     * no vote for a log that lacks a committed entry. */
+    check(!member_is_leader(node->member));
+    check(has_newest_log(survey, &node->identity.standing) ||
+          has_newest_log(survey, &voter->standing));
     other->state = OUTDATED_ALLOWED;
     member_event(&event, node->member, name);
     journal_with(LOG_WARNING, event.fields,

@@ -105,7 +105,6 @@ static void note_call_while_empty(struct node *node, const struct identity *from
 
 void node_misdialled(struct node *node, const struct identity *from, const struct peer *expected) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_SECOND_CLUSTER);
-    struct second_cluster *second = &node->peers->second;
     struct failure why;
 
     if (from->cluster_id != 0)
@@ -117,11 +116,11 @@ void node_misdialled(struct node *node, const struct identity *from, const struc
     if (node->identity.cluster_id == 0 && from->cluster_id != 0 &&
         strcmp(expected->name, node->identity.name) == 0)
         note_call_while_empty(node, from, expected);
-    if (second->original_id != 0 || !replaces(node, from, expected) ||
-        DEFECT(SECOND_CLUSTER_SERVES))
+    if (member_is_restricted(node->member, RESTRICTION_SECOND_CLUSTER) ||
+        !replaces(node, from, expected) || DEFECT(SECOND_CLUSTER_SERVES))
         return;
-    second->original_id = from->cluster_id;
-    member_hold(node->member, true);
+    check(from->cluster_id != 0 && from->cluster_id != node->identity.cluster_id);
+    member_restrict(node->member, RESTRICTION_SECOND_CLUSTER, true);
     directory_explain_second_cluster(node->identity.name, from->cluster_id, &why);
     member_event_at(&event, node->member, from->name, from->peer_address);
     journal_with(LOG_ERR, event.fields,

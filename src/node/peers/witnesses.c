@@ -168,6 +168,7 @@ static void require_newest_log(struct node *node) {
             awaited = &witnesses->all[i];
         }
     }
+    check(!awaited || (awaited->is_voter && !awaited->standing.superseded));
     if (!DEFECT(SURVIVOR_OUTVOTED) && !DEFECT(OLDER_IMAGE_ELECTED))
         member_require_log(node->member, awaited ? required : (struct log_position){0});
     if (witnesses->awaited == 0)
@@ -190,7 +191,10 @@ static void supersede(struct node *node, const struct witness *witness) {
         "on %s. First save the writes of the other side there, with " SALVAGE_COMMAND,
         witness->name, witness->address, witness->name);
 
-    member_supersede(node->member);
+    /* The order of the lists is strict, so two sides never stop each other. */
+    check(!witness->standing.superseded);
+    check(node->identity.standing.configuration_index < witness->standing.configuration_index);
+    member_restrict(node->member, RESTRICTION_SUPERSEDED, true);
     member_update_standing(node->member, &node->identity.standing);
     other_cluster_raise(node, witness->name, witness->address, message);
     member_event(&event, node->member, witness->name);

@@ -34,7 +34,7 @@ static bool is_abandoned_successor(const struct node *node) {
 static enum damage find_damage(const struct node *node, const char **ret_cause) {
     const struct scrub_status *scrub = &node->storage->scrubbing.status;
 
-    if (node->peers->outdated || is_abandoned_successor(node)) {
+    if (rollback_is_outdated(node) || is_abandoned_successor(node)) {
         *ret_cause = "the data directory is out of date";
         return DAMAGE_MEMBER;
     }
@@ -59,11 +59,11 @@ static void update_request(struct node *node) {
         .damage = find_damage(node, &cause),
         .cluster_id = node->identity.cluster_id,
         .member_id = node->identity.member_id,
-        .is_empty = !node->peers->outdated && has_lost_directory(node),
+        .is_empty = !rollback_is_outdated(node) && has_lost_directory(node),
     };
 
     if (request.damage == DAMAGE_NONE ||
-        !(node->peers->outdated || node_can_spare(node, request.member_id))) {
+        !(rollback_is_outdated(node) || node_can_spare(node, request.member_id))) {
         node->identity.repair = (struct repair_request){0};
         repair_enter(node->repair, last_repair_is_unfinished(&node->repair->last) ? REPAIR_RECEIVING
                                                                                   : REPAIR_HEALTHY);
@@ -166,7 +166,7 @@ static void advance_voter(struct node *node) {
         node->identity.repair.damage = DAMAGE_STATE;
         repair_set_text(node->identity.repair.cause, repair->wanted.request.cause);
     }
-    if (node->peers->outdated)
+    if (rollback_is_outdated(node))
         repair_close_member(node, DAMAGE_MEMBER, node->identity.member_id);
     else if (!repair->wanted.unusable &&
              node_now(node) >= MAX(repair->found_at, repair->answered_at) + REPAIR_STAND_IN_MS)
@@ -195,7 +195,8 @@ static void advance_member(struct node *node) {
     update_request(node);
     if (should_make_room(node))
         repair_make_room(node);
-    else if (node->peers->outdated) /* the cluster refuses it, so it needs no permission to stop */
+    else if (rollback_is_outdated(
+                 node)) /* the cluster refuses it, so it needs no permission to stop */
         repair_close_member(node, DAMAGE_MEMBER, node->identity.member_id);
     else if (node->repair->phase == REPAIR_ASKING)
         repair_ask(node);

@@ -111,7 +111,7 @@ void repair_close_member(struct node *node, enum damage damage, uint64_t member_
     repair->wanted.request.damage = damage;
     repair->wanted.request.member_id = member_id;
     if (damage == DAMAGE_MEMBER) /* see wanted_repair_is_final() */
-        repair->wanted.unusable = node->peers->outdated || repair->wanted.granted_at != 0;
+        repair->wanted.unusable = rollback_is_outdated(node) || repair->wanted.granted_at != 0;
     if (node->peers->has_lost_writes)
         repair->wanted.diverged_at = node->host->wall_clock(node->host) ?: 1;
     repair->wanted.log_only = false;

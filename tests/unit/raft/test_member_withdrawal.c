@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "raft/restrictions.h"
 #include "tests/support/worlds/member_world.h"
 
 static struct world_proposal proposals[2];
@@ -219,7 +220,7 @@ static void the_state_is_not_sent_while_a_healthier_voter_can_send_its_own(void 
     world_propose(first, &proposals[1]);
     world_pass(ELECTION_MS);
     world_compact(first, 0);
-    member_abstain(member_of(other(2)), true); /* so that the transfer fails */
+    member_restrict(member_of(other(2)), RESTRICTION_MOVED, true); /* so that the transfer fails */
     member_set_impairment(member_of(first), IMPAIRMENT_DATA_DIFFERS, true);
     world_node(other(1))->cut = false;
     world_pass(5 * ELECTION_MS);
@@ -291,8 +292,8 @@ static void a_tie_breaker_with_the_only_complete_log_runs_at_once(void **state) 
 
 static void a_tie_breaker_waits_longer_after_each_failed_transfer(void **state) {
     (void)state;
-    member_abstain(member_of(other(1)), true);
-    member_abstain(member_of(other(2)), true);
+    member_restrict(member_of(other(1)), RESTRICTION_MOVED, true);
+    member_restrict(member_of(other(2)), RESTRICTION_MOVED, true);
     avoid(first);
     world_pass(100 * ELECTION_MS); /* with pauses of 10, 20, 40 and 80 */
     assert_int_equal(member_of(first)->statistics.transfers_failed, 4);
@@ -354,6 +355,22 @@ static void an_impaired_voter_keeps_its_leader_after_an_election_that_never_bega
 
 #define WITH(voters, test) cmocka_unit_test_setup_teardown(test, start_##voters, world_teardown)
 
+static void the_end_of_one_restriction_does_not_lift_another(void **state) {
+    struct member *leader = member_of(first), *follower = member_of(other(1));
+
+    (void)state;
+    member_restrict(leader, RESTRICTION_MAY_BE_COPY, true);
+    member_restrict(leader, RESTRICTION_SECOND_CLUSTER, true);
+    member_restrict(leader, RESTRICTION_MAY_BE_COPY, false);
+    assert_false(view_of(first).serving);
+    assert_true(member_has_right(leader, MAY_LINK));
+
+    member_restrict(follower, RESTRICTION_MOVED, true);
+    member_restrict(follower, RESTRICTION_OUTDATED, true);
+    member_restrict(follower, RESTRICTION_MOVED, false);
+    assert_false(member_has_right(follower, MAY_VOTE));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         WITH(three, a_leader_whose_disk_hangs_hands_over_and_ends_its_requests),
@@ -375,6 +392,7 @@ int main(void) {
         WITH(two, a_tie_breaker_leads_long_enough_to_remove_its_predecessor),
         WITH(three, a_tie_breaker_with_the_only_complete_log_runs_at_once),
         WITH(three, a_tie_breaker_waits_longer_after_each_failed_transfer),
+        WITH(three, the_end_of_one_restriction_does_not_lift_another),
         WITH(three, L41_a_follower_that_lost_confirmed_entries_gets_them_from_the_same_leader),
         WITH(three, L38_a_leader_is_elected_although_votes_take_longer_than_the_timeout),
         WITH(three, L39_followers_get_heartbeats_while_a_change_waits_for_the_disk),
