@@ -1260,12 +1260,21 @@ An operation's members are _key_, _value_, and its options with "-" replaced by 
 
 These variables override *raftkv-client.conf*(5).
 
+When *raftkvctl* runs a command, as *lock* and *watch* do, it passes its own endpoints and credentials in these variables. Whatever
+a *raftkvctl* in that command names itself takes precedence over them: an option, a variable with another value, or a setting in the file of
+its own *--config*= or _$RAFTKV\_CONFIG_. If that file has only other endpoints, the credentials from the parent's options and files are
+not used. With *--endpoints*= alone they are, so that the command can ask another member. A command that names another user or
+certificate does not use the parent's login.
+
 *leave*, *recover* and *certificate rotate* act on this machine. They refuse to run if a variable selects another cluster. *leave* also
 refuses if one selects another node or another user's files. To proceed, name the target with *--name*= or, for *leave*, *--directory*=. *init* and *join* use only
 _$RAFTKV\_TLS_.
 
 _RAFTKV_ENDPOINTS_
 	The default for *--endpoints*=. Ignored with *--bus*=.
+
+_RAFTKV_INHERITED_
+	Records which variables a command has inherited from *raftkvctl*. Do not set it yourself.
 
 _RAFTKV_MEMBERS_FILE_
 	Set by *lock*, *elect* and *watch* for their command. Through it, *raftkvctl* and *libraftkv*(3) also find the members that have joined

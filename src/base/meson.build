@@ -29,6 +29,7 @@ lib_base = static_library(
     'escape.c',
     'file.c',
     'histogram.c',
+    'inherited.c',
     'journal.c',
     'memory.c',
     'moment.c',

@@ -95,6 +95,7 @@ lib_client = static_library(
     'settings/local_admin.c',
     'settings/local_route.c',
     'settings/own_target.c',
+    'settings/parent_route.c',
     'settings/settings.c',
     'setup/addresses.c',
     'setup/contact.c',

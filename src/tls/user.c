@@ -5,6 +5,7 @@
 
 #include "base/environment.h"
 #include "base/file.h"
+#include "base/inherited.h"
 #include "base/memory.h"
 
 #define OF_MACHINE "/etc/raftkv/client"
@@ -47,8 +48,20 @@ static const char *named_key(void) {
     return environment_value(TLS_VARIABLE_KEY);
 }
 
+static bool is_own_variable(const char *name) {
+    return environment_value(name) && inheritance_of(name) == NOT_INHERITED;
+}
+
+/* The directory overrides named files, unless only the directory is inherited from raftkvctl. */
+static const char *named_directory(void) {
+    if (inheritance_of("RAFTKV_TLS") != NOT_INHERITED &&
+        (is_own_variable(TLS_VARIABLE_AUTHORITY) || is_own_variable(TLS_VARIABLE_CERTIFICATE)))
+        return NULL;
+    return environment_value("RAFTKV_TLS");
+}
+
 struct tls_choice tls_choice_of_environment(void) {
-    return (struct tls_choice){.directory = environment_value("RAFTKV_TLS"),
+    return (struct tls_choice){.directory = named_directory(),
                                .authority = environment_value(TLS_VARIABLE_AUTHORITY),
                                .certificate = environment_value(TLS_VARIABLE_CERTIFICATE),
                                .key = named_key()};

@@ -12,6 +12,7 @@
 #include "client/settings/local_admin.h"
 #include "client/settings/local_route.h"
 #include "client/settings/own_target.h"
+#include "client/settings/parent_route.h"
 #include "tls/user.h"
 
 static void report(void *data, int priority, const char *file, unsigned line, const char *message) {
@@ -49,14 +50,15 @@ static void choose_tls(struct route *route, bool writes_tls) {
         route->login.tls.directory = settings->tls;
 }
 
-static int read_files(struct invocation *invocation, const struct arguments *arguments,
+static int read_files(struct invocation *invocation, struct arguments *arguments,
                       struct route *route) {
     if ((arguments->cert || arguments->key) && !arguments->tls.certificate != !arguments->tls.key)
         return fail_usage(invocation, "--cert and --key must be given together.");
-    if (route->config && strcmp(route->config, CONFIG_NONE) == 0)
-        return 0;
-    if (client_options_load(&route->settings, route->config, report, NULL) != 0)
+    if ((!route->config || strcmp(route->config, CONFIG_NONE) != 0) &&
+        client_options_load(&route->settings, route->config, report, NULL) != 0)
         return EXIT_STATUS_USAGE;
+    parent_route_drop_overridden(arguments, &route->settings);
+    route->login.tls = arguments->tls;
     choose_tls(route, arguments->flags & COMMAND_TLS_FILES);
     return 0;
 }
@@ -139,7 +141,7 @@ static void warn_of_own_certificate(const struct route *route) {
         warning("Root's certificate %s. To replace it, run " REPLACE_ADMIN_CERTIFICATE ".", defect);
 }
 
-static int resolve_local_command(struct invocation *invocation, const struct arguments *arguments,
+static int resolve_local_command(struct invocation *invocation, struct arguments *arguments,
                                  struct route *route) {
     int status = require_user(invocation, arguments);
 
@@ -150,8 +152,8 @@ static int resolve_local_command(struct invocation *invocation, const struct arg
     return status;
 }
 
-int route_resolve(struct invocation *invocation, const struct arguments *arguments,
-                  struct route *route) {
+static int resolve(struct invocation *invocation, struct arguments *arguments,
+                   struct route *route) {
     int status;
 
     route->config = arguments->config;
@@ -176,4 +178,11 @@ int route_resolve(struct invocation *invocation, const struct arguments *argumen
     else
         local_route_certify(arguments, route);
     return 0;
+}
+
+int route_resolve(struct invocation *invocation, const struct arguments *arguments,
+                  struct route *route) {
+    struct arguments effective = *arguments; /* loses the inherited settings that do not apply */
+
+    return resolve(invocation, &effective, route);
 }

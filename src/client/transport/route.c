@@ -9,6 +9,7 @@
 
 #include "base/cleanup.h"
 #include "base/environment.h"
+#include "base/inherited.h"
 #include "base/saved_endpoints.h"
 #include "library/internal.h"
 
@@ -28,34 +29,48 @@ void route_deinit(struct route *route) {
     free(route->members_file);
 }
 
+static enum inheritance source_of(const char *variable, const char *value) {
+    const char *found = getenv(variable);
+
+    if (!found || strcmp(found, value) != 0)
+        return INHERITED_FROM_ROUTE;
+    return inheritance_of(variable) ?: INHERITED_FROM_USER;
+}
+
+static void export_text(char **record, const char *variable, const char *value) {
+    if (value)
+        inheritance_pass(record, variable, value, source_of(variable, value));
+}
+
 /* The path is made absolute, because the child may change its directory. `word` is no path. */
-static void export_path(const char *variable, const char *path, const char *word) {
+static void export_path(char **record, const char *variable, const char *path, const char *word) {
     _cleanup_free_ char *absolute = path ? absolute_path(path) : NULL;
 
     if (path)
-        setenv(variable, strcmp(path, word) == 0 ? word : absolute, true);
+        inheritance_pass(record, variable, strcmp(path, word) == 0 ? word : absolute,
+                         source_of(variable, path));
 }
 
 /* A pipe has no real path, and the child could not read it again. */
-static void export_config(const char *config) {
+static void export_config(char **record, const char *config) {
     _cleanup_free_ char *real = config ? realpath(config, NULL) : NULL;
 
     if (config)
-        export_path("RAFTKV_CONFIG", real ? config : CONFIG_NONE, CONFIG_NONE);
+        export_path(record, "RAFTKV_CONFIG", real ? config : CONFIG_NONE, CONFIG_NONE);
 }
 
-static void export_tls(const struct tls_choice *tls) {
+static void export_tls(char **record, const struct tls_choice *tls) {
     /* Under its earlier name, a child can override the key with either. */
     const char *key_variable =
         environment_value(TLS_VARIABLE_KEY_FILE) ? TLS_VARIABLE_KEY_FILE : TLS_VARIABLE_KEY;
 
     if (!tls->directory)
         unsetenv("RAFTKV_TLS");
-    export_path("RAFTKV_TLS", tls->directory, TLS_OF_NOBODY);
-    export_path(TLS_VARIABLE_AUTHORITY, tls->authority, "");
-    export_path(TLS_VARIABLE_CERTIFICATE, tls->certificate, "");
+    export_path(record, "RAFTKV_TLS", tls->directory, TLS_OF_NOBODY);
+    export_path(record, TLS_VARIABLE_AUTHORITY, tls->authority, "");
+    export_path(record, TLS_VARIABLE_CERTIFICATE, tls->certificate, "");
     if (tls->certificate)
-        export_path(key_variable, tls->key, "");
+        export_path(record, key_variable, tls->key, "");
 }
 
 /* Replaces the file at once, so that no child reads half of it. */
@@ -71,30 +86,32 @@ static void write_members(const char *members) {
     exported.members = xstrdup(members);
 }
 
-static void export_endpoints(const char *endpoints) {
+static void export_endpoints(char **record, const char *endpoints) {
     _cleanup_free_ char *path = NULL;
 
     free(exported.endpoints);
     exported.endpoints = xstrdup(endpoints);
     for (char *space = exported.endpoints; (space = strchr(space, ' '));)
         *space = ',';
-    setenv("RAFTKV_ENDPOINTS", exported.endpoints, true);
+    export_text(record, "RAFTKV_ENDPOINTS", exported.endpoints);
     write_members("");
     path = xasprintf("/proc/%d/fd/%d", (int)getpid(), exported.fd);
     setenv(INHERITED_MEMBERS_VARIABLE, path, true);
 }
 
 void route_export(const struct route *route) {
+    _cleanup_free_ char *record = NULL;
+
     if (route->bus)
         return;
-    export_config(route->config);
-    export_tls(&route->login.tls);
+    export_config(&record, route->config);
+    export_tls(&record, &route->login.tls);
     /* Without a certificate in a file, the child may prefer D-Bus. */
     if (!route->is_local || !route->login.certify)
-        export_endpoints(route->endpoints);
-    if (route->login.user)
-        setenv("RAFTKV_USER", route->login.user, true);
-    export_path("RAFTKV_PASSWORD_FILE", route->password_file, "-");
+        export_endpoints(&record, route->endpoints);
+    export_text(&record, "RAFTKV_USER", route->login.user);
+    export_path(&record, "RAFTKV_PASSWORD_FILE", route->password_file, "-");
+    setenv(INHERITED_VARIABLE, record ?: "", true);
 }
 
 void route_export_members(const struct raftkv_client *client) {

@@ -158,6 +158,55 @@ def test_join_saves_the_members_in_an_order_that_varies(machines):
     assert any(first_endpoint(number) != one for number in range(1, 30))
 
 
+# A command that raftkvctl has started
+
+
+SHOP_VARIABLES = f"RAFTKV_CACERT={SHOP}/ca.crt RAFTKV_CERT={SHOP}/tls.crt RAFTKV_KEY_FILE={SHOP}/tls.key"
+AS_SHOP, ELSEWHERE = f"--config={SHOP}/client.conf", "--config=/etc/plain.conf"
+
+
+@pytest.mark.parametrize(
+    ("lines", "node", "user"),
+    [
+        ([AS_SHOP, ELSEWHERE], "db-4", ""),
+        ([AS_SHOP, "RAFTKV_CONFIG=/etc/plain.conf"], "db-4", ""),
+        ([f"{FILES} {BOB}", ELSEWHERE], "db-4", ""),
+        ([f"RAFTKV_ENDPOINTS={ONE}", ELSEWHERE], "db-4", ""),
+        ([f"RAFTKV_TLS=no {ELSEWHERE}", AS_SHOP], MEMBER, "shop"),
+        ([f"RAFTKV_TLS={SHOP} --endpoints={ONE}", "--config=/etc/three.conf"], "db-3", "shop"),
+        ([AS_SHOP, f"RAFTKV_ENDPOINTS={ONE} --config=/etc/three.conf"], "db-1", "admin"),
+        ([f"{BOB} --config=/etc/three.conf", "--config=/etc/three.conf"], "db-3", "bob"),
+        ([f"{BOB} --endpoints={THREE}", f"--endpoints={ONE}"], "db-1", "bob"),
+        ([f"{BOB} --endpoints={THREE}", "--config=none"], "db-3", "bob"),
+        ([f"{BOB} --endpoints={THREE}", AS_SHOP], MEMBER, "shop"),
+        ([f"{BOB} --endpoints={THREE}", FILES], "db-3", "shop"),
+        ([f"--endpoints={THREE}", "--config=/etc/bob.conf"], "db-3", "bob"),
+        ([f"--endpoints={THREE} --config=/etc/bob.conf", f"RAFTKV_TLS={SHOP}"], "db-3", "shop"),
+        ([f"RAFTKV_TLS=no {ELSEWHERE}", f"{SHOP_VARIABLES} --endpoints={ONE}"], "db-1", "shop"),
+        ([f"{FILES} {BOB}", ELSEWHERE, ""], "db-4", ""),
+        ([AS_SHOP, ELSEWHERE, f"RAFTKV_CONFIG={SHOP}/client.conf"], MEMBER, "shop"),
+    ],
+)
+def test_what_a_child_names_overrides_what_it_inherits(machines, lines, node, user):
+    """Each line has the variables and options of one raftkvctl, which runs the next one under a lock."""
+
+    def start_of(line):
+        words = line.split()
+        return ["env", *(w for w in words if w[0] != "-"), RAFTKVCTL, *(w for w in words if w[0] == "-")]
+
+    def ask(command):
+        parents = [word for line in lines[:-1] for word in (*start_of(line), "lock", "parent", "--")]
+        words = [*machine.enter, *parents, *start_of(lines[-1]), "--output=json", command]
+        result = run(*words, variables=machine.variables)
+        assert result.returncode == 0, result.stderr
+        return json.loads(result.stdout)
+
+    machine = machines["joined"]
+    machine.ok("role", "set", "app", "read-write:app/", "read-write:locks/")
+    write(machine.directory / "etc/bob.conf", "[Client]", "User=bob", "PasswordFile=/etc/password")
+    assert re.fullmatch(node, ask("status")["node"]) and ask("whoami")["user"] == user
+
+
 # Commands that act on this machine
 
 

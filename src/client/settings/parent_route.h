@@ -1,0 +1,12 @@
+/* parent_route: what a command keeps of the route of the raftkvctl that has started it. */
+#pragma once
+
+#include "client/core/options.h"
+
+/*
+ * Removes the inherited settings that would override what the command names itself, from the
+ * arguments and, for its own children, from the environment. `settings` are those of its files.
+ * Nothing is freed, so `arguments` should be a shallow copy.
+ */
+void parent_route_drop_overridden(struct arguments *arguments,
+                                  const struct client_options *settings);
