@@ -30,6 +30,9 @@ the terminal or into a pipe.
 On a terminal, control characters in values are escaped. Control characters are always escaped in
 tables, JSON and messages. Output to a pipe is plain text in a stable format.
 
+Errors do not repeat values or passwords. If a token or the contents of a file are given in place of a name, messages have
+"(not shown)" instead.
+
 After a common error, and when *status* shows an alarm, a line on standard error that starts with "raftkvctl: hint:" says what to
 do next. Scripts should rely on the exit status, not on messages.
 

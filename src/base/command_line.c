@@ -7,7 +7,10 @@
 #include "base/check.h"
 #include "base/memory.h"
 
+#define USE_DASHES "Put \"--\" before an argument that starts with \"-\"."
+
 enum {
+    OPTION_LENGTH_MAX = 64,
     FIRST_LONG = 256, /* getopt's code for options[0] */
     HELP_WIDTH = 100,
     HELP_COLUMN = 29, /* where the description of an option starts */
@@ -66,13 +69,25 @@ static int index_of(const struct command_line *line, int code) {
     return index;
 }
 
-static int refuse_unknown(const struct command_line *line, const char *word) {
+/* Anything else is probably a value that starts with a dash, such as a key in PEM format. */
+static bool looks_like_option(const char *word) {
+    size_t length = strcspn(word, "=");
+
+    return strspn(word, "-") <= 2 && length <= OPTION_LENGTH_MAX &&
+           strspn(word, "abcdefghijklmnopqrstuvwxyz0123456789-_") == length;
+}
+
+static int refuse_unknown(const struct command_line *line, int at) {
+    const char *word = line->argv[at];
+
     fprintf(stderr, "%s: ", line->program);
     if (optopt >= FIRST_LONG)
         fprintf(stderr, "--%s does not take a value.", line->options[optopt - FIRST_LONG].name);
+    else if (count_matches(line, word) < 2 &&
+             (line->expects_value || (word[1] == '-' && !looks_like_option(word))))
+        fprintf(stderr, "Argument %d is not a known option. " USE_DASHES, at);
     else if (word[1] != '-')
-        fprintf(stderr, "Unknown option -%c. Put \"--\" before an argument that starts with \"-\".",
-                optopt);
+        fprintf(stderr, "Unknown option -%c. " USE_DASHES, optopt);
     else
         fprintf(stderr, "%s option %.*s.", count_matches(line, word) > 1 ? "Ambiguous" : "Unknown",
                 (int)strcspn(word, "="), word);
@@ -133,7 +148,7 @@ static int read_option(struct command_line *line, char **ret_value) {
     int at = optind, code = call_getopt(line, line->argc), index;
 
     if (code == '?')
-        return refuse_unknown(line, line->argv[at]);
+        return refuse_unknown(line, at);
     if (code == ':')
         return refuse_missing_value(line, index_of(line, optopt));
     index = index_of(line, code);

@@ -35,12 +35,13 @@ struct command_option {
 };
 
 struct command_line {
-    /* Set by the caller. `excluded` and `command` may change after an argument. */
+    /* Set by the caller. `excluded`, `command` and `expects_value` may change after an argument. */
     const char *program;
     const char *command; /* the subcommand, for messages; NULL: none */
     const struct command_option *options;
     int options_count;
     bool excluded[COMMAND_LINE_OPTIONS_MAX]; /* options[i] is not allowed */
+    bool expects_value;                      /* the next argument may be a secret */
     int argc;
     char **argv;
 

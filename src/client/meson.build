@@ -89,6 +89,7 @@ lib_client = static_library(
     'output/output_stats.c',
     'output/progress.c',
     'output/safe_stream.c',
+    'output/secrets.c',
     'output/table.c',
     'output/text.c',
     'output/unified.c',

@@ -28,6 +28,7 @@
 #include "client/core/option_rules.h"
 #include "client/core/point.h"
 #include "client/output/safe_stream.h"
+#include "client/output/secrets.h"
 #include "client/settings/settings.h"
 #include "tls/user.h"
 
@@ -161,6 +162,7 @@ int main(int argc, char **argv) {
     int status = EXIT_STATUS_USAGE;
 
     progress_init();
+    secrets_init(argv);
     raw_stderr = stderr;
     stderr = safe_stream_open(raw_stderr); /* glibc allows this assignment */
     atexit(restore_stderr);

@@ -145,8 +145,8 @@ static void refuse_key(struct config_parser *parser, const char *file, unsigned 
     else if (!is_equals)
         config_report(parser, LOG_ERR, file, line, INVALID_LINE);
     else if (!section[0])
-        config_report(parser, LOG_WARNING, file, line, "%.100s= is outside any section, ignored",
-                      name);
+        config_report(parser, LOG_WARNING, file, line,
+                      "the setting is outside any section, ignored");
     else if (section_is_known)
         config_report(parser, LOG_WARNING, file, line, "unknown key %.100s= in [%s], ignored", name,
                       section);

@@ -118,7 +118,7 @@ const struct command commands[] = {
      .examples = "raftkvctl put app/colour blue\n"
                  "raftkvctl put app/owner alice --if-absent\n"
                  "raftkvctl put app/host --file=/etc/hostname",
-     .flags = COMMAND_ANY_MEMBER},
+     .flags = COMMAND_ANY_MEMBER | COMMAND_TAKES_VALUE},
     {"get", "[KEY]", "Print the value of a key",
      "Prints the value, followed by a newline. On a terminal, a value that is not text is escaped. "
      "With --prefix instead of KEY, get works like list and accepts the same options.",

@@ -7,6 +7,7 @@
 #include "client/core/hints.h"
 #include "client/output/json.h"
 #include "client/output/output_health.h"
+#include "client/output/secrets.h"
 #include "client/output/text.h"
 #include "proto/health.h"
 
@@ -134,6 +135,7 @@ static void output_led(const struct output *output,
 /* `error` is NULL if no node could be reached. `health` may be NULL. */
 static void output_unhealthy(const struct output *output, const char *error, const char *message,
                              const Raftkv__V1__Health *health) {
+    _cleanup_free_ char *shown = secrets_conceal(message);
     struct json_object *object;
 
     if (!output->json)
@@ -141,7 +143,7 @@ static void output_unhealthy(const struct output *output, const char *error, con
     object = json_object_new_object();
     json_add_boolean(object, "healthy", false);
     json_object_object_add(object, "error", error ? json_object_new_string(error) : NULL);
-    json_add_string(object, "message", message);
+    json_add_string(object, "message", shown);
     json_add_health(object, health);
     json_print(output, object);
 }

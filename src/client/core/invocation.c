@@ -7,6 +7,7 @@
 #include "client/core/hints.h"
 #include "client/core/invocation.h"
 #include "client/dbus/bus.h"
+#include "client/output/secrets.h"
 #include "client/output/text.h"
 #include "proto/bytes.h"
 
@@ -76,8 +77,10 @@ int fail_call(struct invocation *invocation, int r, const Response *response,
 }
 
 void command_failure_print(struct command_failure *failure, FILE *file) {
-    if (failure->message)
-        fprintf(file, "raftkvctl: %s\n", failure->message);
+    _cleanup_free_ char *shown = failure->message ? secrets_conceal(failure->message) : NULL;
+
+    if (shown)
+        fprintf(file, "raftkvctl: %s\n", shown);
     if (failure->unreachable)
         hint_for_unreachable(file, failure->message, failure->endpoints_origin);
     else if (failure->code != ERROR_OK)

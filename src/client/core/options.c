@@ -2,7 +2,6 @@
 
 #include <ctype.h>
 #include <errno.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -13,6 +12,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/saved_endpoints.h"
+#include "client/output/notice.h"
 #include "client/transport/transport.h"
 
 enum {
@@ -26,18 +26,8 @@ static const struct command_option descriptions[OPTION_COUNT] = {
 #include "client/core/option_table.h"
 };
 
-static int wrong(const char *format, ...) __attribute__((format(printf, 1, 2)));
-
-static int wrong(const char *format, ...) {
-    va_list list;
-
-    va_start(list, format);
-    fputs("raftkvctl: ", stderr);
-    vfprintf(stderr, format, list);
-    fputc('\n', stderr);
-    va_end(list);
-    return -EINVAL;
-}
+/* Do not repeat an option's value: in "put KEY --lease $UNSET VALUE", it is that of the key. */
+#define wrong(...) (notice(__VA_ARGS__), -EINVAL)
 
 const char *option_name(enum option_id id) {
     return descriptions[id].name;
@@ -112,7 +102,7 @@ static int parse_number(const char *option, const char *text, uint64_t *ret) {
     uint64_t number = number_parse(text);
 
     if (number == 0)
-        return wrong("--%s must be a positive integer, not \"%s\".", option, text);
+        return wrong("--%s must be a positive integer.", option);
     *ret = number;
     return 0;
 }
@@ -122,7 +112,7 @@ static int parse_account(const char *option, const char *text, uint32_t *ret) {
     int r = parse_number(option, text, &number);
 
     if (r == 0 && number >= UINT32_MAX)
-        return wrong("--%s must be a Unix user ID below %u, not \"%s\".", option, UINT32_MAX, text);
+        return wrong("--%s must be a Unix user ID below %u.", option, UINT32_MAX);
     if (r == 0)
         *ret = (uint32_t)number;
     return r;
@@ -132,7 +122,7 @@ static int parse_port(const char *option, const char *text, uint16_t *ret) {
     uint64_t number = number_parse(text);
 
     if (number == 0 || number > UINT16_MAX)
-        return wrong("--%s must be a port from 1 to %d, not \"%s\".", option, UINT16_MAX, text);
+        return wrong("--%s must be a port from 1 to %d.", option, UINT16_MAX);
     *ret = (uint16_t)number;
     return 0;
 }
@@ -150,7 +140,7 @@ static int parse_point(const char *option, const char *text, struct point *ret) 
     if (reason)
         return wrong("--%s: %s", option, reason);
     if (!point_parse(text, now, ret))
-        return wrong("--%s must be %s, not \"%s\".", option, POINT_RULE, text);
+        return wrong("--%s must be %s.", option, POINT_RULE);
     return 0;
 }
 
@@ -158,8 +148,8 @@ static int parse_ttl(const char *option, const char *text, uint64_t *ret) {
     uint64_t milliseconds = time_parse(text);
 
     if (milliseconds == 0)
-        return wrong("--%s must be a number of seconds or a duration such as 2min, not \"%s\".",
-                     option, text);
+        return wrong("--%s must be a number of seconds or a duration such as 2min.",
+                     option);
     *ret = milliseconds;
     return 0;
 }
@@ -169,7 +159,7 @@ static int parse_span(const char *option, const char *text, uint64_t *ret) {
     uint64_t milliseconds = time_parse(text);
 
     if (milliseconds == 0 || !isalpha((unsigned char)text[strlen(text) - 1]))
-        return wrong("--%s must be a positive duration with a unit, such as 7d or 6h, not \"%s\".", option, text);
+        return wrong("--%s must be a positive duration with a unit, such as 7d or 6h.", option);
     *ret = milliseconds;
     return 0;
 }
@@ -179,8 +169,8 @@ static int parse_timeout(const char *option, const char *text, uint32_t *ret) {
 
     if (!(seconds >= 0.001 && seconds <= REQUEST_TIMEOUT_MAX_MS / 1000.0))
         return wrong("--%s must be 0.001 to %d seconds (units such as 500ms or 2min are "
-                     "allowed), not \"%s\".",
-                     option, REQUEST_TIMEOUT_MAX_MS / 1000, text);
+                     "allowed).",
+                     option, REQUEST_TIMEOUT_MAX_MS / 1000);
     *ret = (uint32_t)(seconds * 1000 + 0.5);
     return 0;
 }
@@ -189,7 +179,7 @@ static int parse_output(const char *option, const char *text, bool *ret_json) {
     bool json = strcmp(text, "json") == 0;
 
     if (!json && strcmp(text, "table") != 0)
-        return wrong("--%s must be table or json, not \"%s\".", option, text);
+        return wrong("--%s must be table or json.", option);
     *ret_json = json;
     return 0;
 }
@@ -203,6 +193,8 @@ static int parse_endpoints(const char *option, const char *text, char **list) {
     while ((endpoint = endpoint_next(&rest))) {
         if (strchr(endpoint, '@')) /* do not echo USER:PASSWORD@HOST */
             return wrong("An endpoint must be HOST:PORT, without a user. Use --user=NAME.");
+        if (!strchr(endpoint, ':'))
+            return wrong("Invalid endpoint without a port: expected HOST:PORT.");
         if (!address_valid(endpoint))
             return wrong("Invalid endpoint \"%s\": expected HOST:PORT.", endpoint);
         endpoint_list_add(list, endpoint);
@@ -301,6 +293,8 @@ static int parse_command(struct arguments *arguments, struct command_line *line)
             continue;
         }
         arguments->positional[arguments->positional_count++] = word;
+        line->expects_value = arguments->positional_count == 1 &&
+                              (arguments->command->flags & COMMAND_TAKES_VALUE);
         if (!line->options_ended)
             arguments->command_at++;
     }

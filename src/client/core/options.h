@@ -53,6 +53,7 @@ enum command_flag {
     COMMAND_RARE = 1 << 5,        /* it is listed by "help more" */
     COMMAND_OWN_CLUSTER = 1 << 6, /* it changes this machine's cluster, and can reach no other */
     COMMAND_OWN_FILES = 1 << 7,   /* it deletes this machine's node, or else the caller's files */
+    COMMAND_TAKES_VALUE = 1 << 8, /* its second argument is a value, which may be secret */
 };
 
 /*

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "base/spelling.h"
 #include "client/core/options.h"
+#include "client/output/notice.h"
 
 #define USE(command) "Use \"raftkvctl " command "\""
 
@@ -112,8 +113,7 @@ int command_report_unknown(const struct command *commands, const char *name, con
     _cleanup_free_ char *suggestion = suggest_commands(commands, name);
 
     if (!etcdctl_name_report(name, action))
-        fprintf(stderr, "raftkvctl: Unknown command \"%s\".%s See \"raftkvctl help\".\n", name,
-                suggestion);
+        notice("Unknown command \"%s\".%s See \"raftkvctl help\".", name, suggestion);
     return -EINVAL;
 }
 

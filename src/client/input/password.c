@@ -123,6 +123,8 @@ static char *read_from_file(const char *path, bool is_new, struct failure *failu
     if (r < 0 && is_token(path))
         return refuse(failure, "password file",
                       "expected the path of a file, not the token itself");
+    if (r == -ENOENT && path[0] != '/') /* it may be the password itself */
+        return refuse(failure, "password file", strerror(-r));
     if (r < 0)
         return refuse(failure, source, strerror(-r));
     return parse_line(&line, source, is_new, failure);

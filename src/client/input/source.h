@@ -45,7 +45,8 @@ void source_skip(struct source *source, size_t size);
  * source_peek(). */
 int source_skip_blanks(struct source *source, bool lines);
 
-/* ERROR_INVALID_ARGUMENT, with a message that begins with the place. */
+/* ERROR_INVALID_ARGUMENT, with a message that begins with the place. It must not quote the input,
+ * because a misplaced word may be part of a value. */
 int fail_at(struct failure *failure, struct place place, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Reports input that is valid but probably not what was meant. */

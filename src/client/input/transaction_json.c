@@ -94,10 +94,8 @@ static int take(void *data, struct place place, const char *member, bool is_elem
     struct part part;
 
     if (!is_compare && !is_otherwise && strcmp(member, "operations") != 0)
-        return fail_at(
-            failure, place,
-            "Unknown member \"%s\". A transaction accepts compares, operations and otherwise.",
-            member);
+        return fail_at(failure, place,
+                       "Unknown member. A transaction accepts compares, operations and otherwise.");
     if (!is_element)
         return fail_type(place, member, "an array", failure);
     if (transaction_check_parts(transaction, failure) != 0)

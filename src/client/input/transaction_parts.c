@@ -86,9 +86,8 @@ int transaction_add_operation(Transaction *transaction, bool otherwise, struct p
 
     while (strcmp(kind->name, name) != 0)
         if (++kind == operation_kinds + sizeof operation_kinds / sizeof *operation_kinds)
-            return fail_at(
-                failure, place,
-                "Unknown operation \"%s\". The operations are put, get, delete and list.", name);
+            return fail_at(failure, place,
+                           "Unknown operation. The operations are put, get, delete and list.");
     operation = (Operation *)message_new(&raftkv__v1__transaction_operation__descriptor);
     *ret = (struct part){kind, place, message_new(kind->descriptor)};
     operation->body_case = kind->body;
@@ -132,8 +131,7 @@ static ProtobufCMessage *range_of(const struct part *part) {
     return &delete->range->base;
 }
 
-static int fail_unknown(const struct part *part, struct place place, const char *name,
-                        struct failure *failure) {
+static int fail_unknown(const struct part *part, struct place place, struct failure *failure) {
     char allowed[256] = "";
 
     for (const char *const *member = part->kind->members; *member; member++) {
@@ -141,8 +139,8 @@ static int fail_unknown(const struct part *part, struct place place, const char 
         if (member[1])
             strcat(allowed, member[2] ? ", " : " and ");
     }
-    return fail_at(failure, place, "%s does not accept \"%s\", only %s.",
-                   part->kind == &compare_kind ? "A comparison" : part->kind->name, name, allowed);
+    return fail_at(failure, place, "%s accepts only %s.",
+                   part->kind == &compare_kind ? "A comparison" : part->kind->name, allowed);
 }
 
 int part_find(const struct part *part, struct place place, const char *name, struct member *ret,
@@ -153,7 +151,7 @@ int part_find(const struct part *part, struct place place, const char *name, str
     while (*known && strcmp(*known, name) != 0)
         known++;
     if (!*known)
-        return fail_unknown(part, place, name, failure);
+        return fail_unknown(part, place, failure);
     if (part->kind->body == RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE &&
         strcmp(name, "key") != 0 && strcmp(name, "previous") != 0)
         member.message = range_of(part);

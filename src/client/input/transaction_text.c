@@ -208,8 +208,8 @@ static int set_member(const struct member *member, const struct word *word,
     errno = 0;
     number = strtoull(text, &end, 10);
     if (*text < '0' || *text > '9' || *end || errno || !member_set_number(member, number))
-        return fail_at(failure, word->place, "%s must be %s, not \"%s\".", member->field->name,
-                       member_describe_number(member), text);
+        return fail_at(failure, word->place, "%s must be %s.", member->field->name,
+                       member_describe_number(member));
     return 0;
 }
 

@@ -7,9 +7,22 @@
 #include <systemd/sd-journal.h>
 #include <unistd.h>
 
+#include "base/check.h"
 #include "base/memory.h"
+#include "client/output/secrets.h"
 
 const char *notice_program = "raftkvctl";
+
+void notice(const char *format, ...) {
+    _cleanup_free_ char *message = NULL, *shown = NULL;
+    va_list arguments;
+
+    va_start(arguments, format);
+    check(vasprintf(&message, format, arguments) >= 0);
+    va_end(arguments);
+    shown = secrets_conceal(message);
+    fprintf(stderr, "%s: %s\n", notice_program, shown);
+}
 
 /* See $JOURNAL_STREAM in systemd.exec(5). */
 static bool logs_to_journal(void) {

@@ -9,8 +9,8 @@
 /* The name with which messages begin. */
 extern const char *notice_program;
 
-/* Print one line on standard error. The format is a string literal. */
-#define notice(format, ...) fprintf(stderr, "%s: " format "\n", notice_program, ##__VA_ARGS__)
+/* Print one line on standard error, without secrets. The format is a string literal. */
+void notice(const char *format, ...) __attribute__((format(printf, 1, 2)));
 #define warning(...) notice("warning: " __VA_ARGS__)
 
 /* For services. Sends the message to the journal if standard error goes there, and prints it

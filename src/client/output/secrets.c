@@ -1,0 +1,76 @@
+#include "client/output/secrets.h"
+
+#include <stdbool.h>
+#include <string.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+#include "base/cluster/invitation_token.h"
+#include "base/escape.h"
+#include "base/memory.h"
+#include "base/token.h"
+
+/* A shorter match may be an ordinary word, or the prefix of all tokens. */
+enum { MATCH_MIN = 16 };
+
+static char *const *command_words;
+
+void secrets_init(char *const *argv) {
+    command_words = argv;
+}
+
+static bool is_secret(const char *text) {
+    return strchr(text, '\n') || text[strspn(text, "[ ")] == '{' || strstr(text, "-----BEGIN") ||
+           strstr(text, TOKEN_PREFIX) || strstr(text, INVITATION_TOKEN_PREFIX);
+}
+
+/* Some messages have a question mark for each character that is not printable. */
+static size_t common_length(const char *text, const char *secret) {
+    size_t length = 0;
+
+    while (secret[length] && (text[length] == secret[length] || text[length] == '?'))
+        length++;
+    return length;
+}
+
+static void conceal(char **message, const char *secret) {
+    _cleanup_(buffer_deinit) struct buffer result = BUFFER_NULL;
+    _cleanup_free_ char *escaped = NULL;
+
+    if (!is_secret(secret))
+        return;
+    escaped = text_escape((const uint8_t *)secret, strlen(secret));
+    for (const char *at = *message; *at;) {
+        size_t length = MAX(common_length(at, secret), common_length(at, escaped));
+
+        if (length < MATCH_MIN) {
+            buffer_append(&result, at++, 1);
+            continue;
+        }
+        buffer_append_text(&result, "(not shown)");
+        at += length;
+    }
+    buffer_append(&result, "", 1);
+    free(*message);
+    *message = xstrdup((const char *)result.data);
+}
+
+/* For a word of the form NAME=VALUE, whose name has this prefix. */
+static void conceal_value(char **message, const char *word, const char *prefix) {
+    const char *equals = strchr(word, '=');
+
+    if (equals && strncmp(word, prefix, strlen(prefix)) == 0)
+        conceal(message, equals + 1);
+}
+
+char *secrets_conceal(const char *message) {
+    char *result = xstrdup(message);
+
+    for (char *const *word = command_words; word && *word; word++) {
+        conceal(&result, *word);
+        conceal_value(&result, *word, "--");
+    }
+    for (char **variable = environ; *variable; variable++)
+        conceal_value(&result, *variable, "RAFTKV_");
+    return result;
+}
