@@ -732,7 +732,7 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 		Print the value of the elected candidate. Fails with NotFound if there is none.
 
 	*--follow*
-		Wait until a candidate is elected and print its value. Then print a line for every change, until SIGTERM or SIGINT, or
+		Wait until a candidate is elected and print its value. Then print a line whenever the candidate or its value changes, until SIGTERM or SIGINT, or
 		until the output is closed. When no candidate is left, the line is empty; in JSON, it is an object with _elected_
 		set to false and _revision_.
 

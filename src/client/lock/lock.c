@@ -77,7 +77,7 @@ struct follower {
     struct invocation *invocation;
     struct raftkv_mirror *mirror;
     bool started;
-    uint64_t shown; /* the create revision of the candidate printed last; 0: none */
+    struct raftkv_item shown; /* the candidate printed last; zeroed: none */
 };
 
 /* `item` is NULL if no candidate is elected. */
@@ -98,21 +98,30 @@ static void print_line(const struct output *output, const struct raftkv_item *it
     }
 }
 
+static bool is_shown(const struct raftkv_item *shown, const struct raftkv_item *item) {
+    if (!item)
+        return shown->create_revision == 0;
+    return item->create_revision == shown->create_revision &&
+           bytes_compare((struct bytes){item->value.data, item->value.size},
+                         (struct bytes){shown->value.data, shown->value.size}) == 0;
+}
+
 /* The first line is always a candidate: scripts use "| head -n 1" to wait for one. */
 static void on_exact(void *data, uint64_t revision) {
     struct follower *follower = data;
     const struct output *output = &follower->invocation->output;
     const struct raftkv_item *item = raftkv_mirror_oldest(follower->mirror);
-    uint64_t elected = item ? item->create_revision : 0;
+    bool has_changed = !is_shown(&follower->shown, item);
 
-    if (follower->started && elected == follower->shown)
+    if (follower->started && !has_changed)
         return;
     if (!item && output->terminal)
         notice("nobody is elected.");
-    if (elected != follower->shown)
+    if (has_changed)
         print_line(output, item, revision);
     follower->started = true;
-    follower->shown = elected;
+    item_deinit(&follower->shown);
+    follower->shown = item ? item_duplicate(item) : (struct raftkv_item){0};
 }
 
 /* Until a signal arrives, the output is closed or the mirror fails. */
@@ -150,6 +159,7 @@ static int follow(struct invocation *invocation, const char *folder) {
     if (raftkv_mirror_failure(follower.mirror))
         r = transport_tcp_result(client, raftkv_mirror_failure(follower.mirror), &failure);
     raftkv_mirror_free(follower.mirror);
+    item_deinit(&follower.shown);
     return fail_call(invocation, r, NULL, &failure);
 }
 

@@ -138,6 +138,18 @@ def test_an_election_has_one_winner_whom_others_follow(cluster: Cluster, directo
         assert follower.end() == 0
 
 
+def test_a_follower_prints_each_new_value_of_the_winner(cluster: Cluster, directory: Path) -> None:
+    ctl(cluster, "put", "elections/values/winner", "one")
+    words = [RAFTKVCTL, endpoints(cluster), "elect", "values", "--follow"]
+    with Program(directory, "follower", *words) as follower:
+        follower.lines(1)
+        for candidate, value in ("winner", "one"), ("next", "waits"), ("winner", "two"), ("next", "two"):
+            ctl(cluster, "put", f"elections/values/{candidate}", value)
+        ctl(cluster, "delete", "elections/values/winner")
+        ctl(cluster, "delete", "elections/values/next")
+        assert follower.lines(4) == ["one", "two", "two", ""]
+
+
 def test_only_the_keys_of_a_longer_name_are_no_candidates(cluster: Cluster, directory: Path) -> None:
     lease = ctl(cluster, "lease", "grant", "1h").stdout.strip()
     ctl(cluster, "put", f"elections/db/users/{lease}", "nested", f"--lease={lease}")
