@@ -58,6 +58,8 @@ uint64_t answer_margin(uint64_t milliseconds);
 void watch_begin(struct raftkv_pending *call);
 /* Makes a started watch fail after this long without a node. By default it waits indefinitely. */
 void watch_set_limit(struct raftkv_pending *call, uint32_t milliseconds);
+/* Gives a watch without a node more time, because the caller has not run the client for so long. */
+void watch_extend_limit(struct raftkv_pending *call, uint64_t milliseconds);
 /* The result points into the message. */
 struct raftkv_item item_of(const Raftkv__V1__KeyValue *message);
 

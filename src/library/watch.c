@@ -48,6 +48,11 @@ void watch_set_limit(struct raftkv_pending *call, uint32_t milliseconds) {
     watch->limit_ms = milliseconds;
 }
 
+void watch_extend_limit(struct raftkv_pending *call, uint64_t milliseconds) {
+    if (call->deadline != LOOP_NEVER)
+        call_set_deadline(call, call->deadline + milliseconds);
+}
+
 bool watch_no_leader(const struct raftkv_pending *call) {
     return ((const struct watch *)call->owner)->no_leader;
 }

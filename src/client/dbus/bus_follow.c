@@ -275,6 +275,7 @@ int follow_over_bus(struct follow *follow, struct failure *failure) {
         if (!may_go_on(&f, r))
             break;
         r = follow_wait(follow, -1, transport_now() + DELAY_MS);
+        f.give_up += follow->paused_ms;
     } while (r == SILENT);
     follow->next = f.position.next;
     free(f.destination);

@@ -41,11 +41,24 @@ bool follow_flush(FILE *file) {
     return false;
 }
 
-int follow_wait(const struct follow *follow, int fd, uint64_t until) {
+/* Returns false to stop. */
+static bool wake_if_due(struct follow *follow) {
+    uint64_t start = transport_now();
+
+    if (follow->wake_at == 0 || follow->wake_at > start)
+        return true;
+    if (!follow->wake(follow->data))
+        return false;
+    follow->paused_ms += transport_now() - start;
+    return true;
+}
+
+int follow_wait(struct follow *follow, int fd, uint64_t until) {
     struct pollfd entries[] = {{.fd = fd, .events = POLLIN},
                                {.fd = follow->signals, .events = POLLIN},
                                {.fd = follow->output}};
 
+    follow->paused_ms = 0;
     for (;;) {
         uint64_t next = follow->wake_at > 0 && follow->wake_at < until ? follow->wake_at : until;
         int n = poll(entries, 3, (int)transport_left(next));
@@ -54,8 +67,7 @@ int follow_wait(const struct follow *follow, int fd, uint64_t until) {
             return -errno;
         if (n > 0 && (entries[1].revents || entries[2].revents))
             return ENDED;
-        if (follow->wake_at > 0 && transport_left(follow->wake_at) == 0 &&
-            !follow->wake(follow->data))
+        if (!wake_if_due(follow))
             return ENDED;
         if (n > 0)
             return 0;
@@ -116,6 +128,7 @@ int follow_over_tcp(struct follow *follow, struct failure *failure) {
     watch_set_limit(call, follow->timeout_ms);
     while (f.result == 0) {
         r = follow_wait(follow, raftkv_client_descriptor(client), transport_now() + FOREVER_MS);
+        watch_extend_limit(call, follow->paused_ms);
         login_refresh(&follow->route->login, client);
         if (r == 0)
             r = raftkv_client_process(client);

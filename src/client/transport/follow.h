@@ -31,6 +31,8 @@ struct follow {
     uint64_t wake_at;
     void *data;
 
+    /* How long `wake` ran in the last follow_wait(). That does not count towards the timeout. */
+    uint64_t paused_ms;
     bool started;
     bool no_leader; /* as last reported */
     uint64_t next;  /* after a failure: the first revision not delivered; 0: unknown */
@@ -50,7 +52,7 @@ int follow_over_tcp(struct follow *follow, struct failure *failure);
  * keep their action. `ret_mask` receives the previous mask, and may be NULL. */
 int follow_catch_signals(sigset_t *ret_mask);
 /* Waits until `fd` (-1: none) is readable. Returns 0, ENDED, or SILENT at the time `until`. */
-int follow_wait(const struct follow *follow, int fd, uint64_t until);
+int follow_wait(struct follow *follow, int fd, uint64_t until);
 /* Passes a response to the callbacks, except for its first `known` events. Returns 0 or ENDED. */
 int follow_deliver(struct follow *follow, const Raftkv__V1__WatchResponse *changes, size_t known);
 /* Returns false if the output fails. A reader that has gone leaves no error in the stream. */

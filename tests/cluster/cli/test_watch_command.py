@@ -308,3 +308,27 @@ def test_a_command_runs_at_the_start_and_once_for_a_burst_until_it_succeeds(clus
             put = client.put(b"burst/last", b"value").revision
             assert watching.lines(4)[2:] == [f"batch {deleted}", f"batch {put}"]
             assert watching.end() == 0
+
+
+def test_a_slow_command_does_not_use_up_the_time_for_reconnecting(make_cluster, directory):
+    """The command fails, and is repeated, until it finds the node stopped. That run outlasts the timeout."""
+    cluster = make_cluster(1)
+    [node] = cluster.nodes
+    slow = "echo slow; sleep 6; until [ -e started ]; do sleep 0.1; done"
+    script = f"echo $RAFTKV_EVENT; [ -e stopped ] || exit 1; [ -e started ] || {{ {slow}; }}"
+    words = ["watch", "key", "--timeout=6", "--initial", "--", "sh", "-c", script]
+    over_bus = [f"--bus={cluster.bus.address}", f"--node={node.name}"]
+    with (
+        Program(directory, "tcp", RAFTKVCTL, f"--endpoints={node.client_address}", *words) as tcp,
+        Program(directory, "bus", RAFTKVCTL, *over_bus, *words) as bus,
+    ):
+        wait_until("both have failed", lambda: all("status 1" in each.said() for each in (tcp, bus)))
+        node.kill()
+        (directory / "stopped").touch()
+        wait_until("both are slow", lambda: all("slow" in each.said() for each in (tcp, bus)))
+        node.start()
+        cluster.put(node, b"key", b"value")
+        (directory / "started").touch()
+        for each in tcp, bus:
+            wait_until("it has resumed or ended", lambda: "put\n" in each.said() or each.process.poll())
+            assert each.end() == 0, each.said()
