@@ -8,6 +8,8 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "client/commands/writes.h"
+#include "client/core/hints.h"
+#include "client/output/text.h"
 
 /* The condition of a put or delete. Returns `compare` filled in, or NULL when there is none. */
 static Raftkv__V1__Compare *condition_of(const struct arguments *arguments,
@@ -110,6 +112,8 @@ int run_delete(struct invocation *invocation, const struct arguments *arguments)
         output_delete_range(&invocation->output, response->delete_);
     else
         output_delete(&invocation->output, response->delete_, body.previous);
+    if (!body.range && !response->delete_->existed)
+        invocation->failure.advice = hint_for_prefix("delete", arguments->positional[0]);
     return 0;
 }
 
@@ -229,6 +233,19 @@ int run_list(struct invocation *invocation, const struct arguments *arguments) {
     return status;
 }
 
+static int get_key(struct invocation *invocation, const struct arguments *arguments) {
+    const char *key = arguments->positional[0];
+    _cleanup_free_ char *name = NULL, *message = NULL;
+    int status = run_exchange(invocation, arguments);
+
+    if (invocation->failure.code != ERROR_NOT_FOUND || !isatty(STDERR_FILENO))
+        return status;
+    name = text_escape((const uint8_t *)key, strlen(key));
+    message = TAKE(invocation->failure.message);
+    invocation->failure.advice = hint_for_prefix("get", key);
+    return fail_status(invocation, status, "%s: %s", name, message);
+}
+
 /* With --prefix= it is list, as people know it from other stores. */
 int run_get(struct invocation *invocation, const struct arguments *arguments) {
     bool has_key = arguments->positional_count > 0;
@@ -239,5 +256,5 @@ int run_get(struct invocation *invocation, const struct arguments *arguments) {
         return fail_usage(invocation, "get requires either KEY or --prefix=PREFIX.");
     if (has_key && lists)
         return fail_usage(invocation, "get accepts the options of list only with --prefix=PREFIX.");
-    return has_key ? run_exchange(invocation, arguments) : run_list(invocation, arguments);
+    return has_key ? get_key(invocation, arguments) : run_list(invocation, arguments);
 }

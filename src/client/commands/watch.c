@@ -11,6 +11,7 @@
 
 #include "base/memory.h"
 #include "client/commands/commands.h"
+#include "client/core/hints.h"
 #include "client/dbus/bus.h"
 #include "client/job/job.h"
 #include "client/output/text.h"
@@ -341,6 +342,11 @@ int run_watch(struct invocation *invocation, const struct arguments *arguments) 
                         "all keys.");
     if (!runs && (arguments->initial || arguments->batch_ms > 0))
         return fail_usage(invocation, "--initial and --batch require a command after \"--\".");
+    for (int i = 0; i < arguments->command_at; i++) {
+        _cleanup_free_ char *hint = hint_for_prefix("watch", arguments->positional[i]);
+
+        fputs(hint, stderr);
+    }
     if (runs)
         route_export(invocation->route);
     return run(&watch, &follow);

@@ -6,8 +6,10 @@
 #include "client/core/hints.h"
 
 #include <string.h>
+#include <unistd.h>
 
 #include "base/cluster/alarm.h"
+#include "base/memory.h"
 #include "client/output/text.h"
 #include "proto/health.h"
 
@@ -160,6 +162,20 @@ void hint_for_unreachable(FILE *file, const char *message, const char *origin) {
     print_hint(file, of_addresses, ERROR_OK, message);
     if (origin)
         fprintf(file, "raftkvctl: hint: %s\n", origin);
+}
+
+char *hint_for_prefix(const char *command, const char *key) {
+    size_t length = strlen(key);
+    _cleanup_free_ char *prefix = NULL;
+
+    if (length == 0 || !strchr("/*", key[length - 1]) || strcmp(key, "*") == 0 ||
+        !isatty(STDERR_FILENO))
+        return xstrdup("");
+    prefix = text_shell_word((const uint8_t *)key, length - (key[length - 1] == '*'));
+    return xasprintf(
+        "raftkvctl: hint: The argument names a single key. For all keys with that prefix, use "
+        "\"raftkvctl %s --prefix=%s\".\n",
+        command, prefix);
 }
 
 static bool any_member_has(const Raftkv__V1__StatusResponse *status, enum alarm alarm) {

@@ -42,7 +42,7 @@ static const struct translation {
     {"role", "grant-permission", USE("role set") " with all permissions of the role"},
     {"role", "revoke-permission", USE("role set") " with the remaining permissions"},
     {"set", NULL, USE("put")},
-    {"snapshot", "restore", "Use \"raftkvd --restore=FILE NAME\""},
+    {"snapshot", "restore", USE("init --restore=FILE")},
     {"snapshot", "save", USE("backup FILE") "; \"snapshot\" only compacts the log"},
     {"snapshot", "status", USE("check FILE")},
     {"user", "add", USE("user set") ", then \"user password\""},
@@ -68,6 +68,22 @@ bool etcdctl_name_report(const char *command, const char *action) {
     return false;
 }
 
+/* Tasks that have no command of that name. Some resemble one that does the opposite. */
+static const char *advice_for_task(const char *name) {
+    static const char *const tasks[][2] = {
+        {"edit", USE("get") ", and then \"put\" with the new value"},
+        {"export", USE("list --output=json") " or \"backup FILE\""},
+        {"restore", USE("revert") " for keys, or \"init --restore=FILE\" for a cluster"},
+        {"unlock",
+         "A lock is released when its command exits, or when its key below locks/ is deleted"},
+    };
+
+    for (size_t i = 0; i < sizeof tasks / sizeof *tasks; i++)
+        if (strcmp(tasks[i][0], name) == 0)
+            return tasks[i][1];
+    return NULL;
+}
+
 static bool is_transposition(const char *a, const char *b) {
     for (; *a && *a == *b; b++)
         a++;
@@ -76,7 +92,7 @@ static bool is_transposition(const char *a, const char *b) {
 
 /* The number of typos; an abbreviation counts as one. SIZE_MAX: the two are not similar. */
 static size_t dissimilarity(const char *typed, const char *name) {
-    enum { TYPOS_MAX = 2, PREFIX_MIN = 3 };
+    enum { LONG_NAME_MIN = 7, PREFIX_MIN = 3 };
     struct spelling_match match;
 
     if (strchr(name, ' ') || !spelling_compare(typed, name, &match))
@@ -85,8 +101,10 @@ static size_t dissimilarity(const char *typed, const char *name) {
         return 1;
     if (match.is_prefix && match.shorter >= PREFIX_MIN)
         return match.distance == 0 ? 0 : 1;
-    return match.distance <= TYPOS_MAX && match.distance < match.shorter ? match.distance
-                                                                         : SIZE_MAX;
+    /* Two changes in a short name, or at the start of one, usually make another word. */
+    if (match.distance == 2 && match.shorter >= LONG_NAME_MIN && typed[0] == name[0])
+        return 2;
+    return match.distance <= 1 && match.distance < match.shorter ? match.distance : SIZE_MAX;
 }
 
 /* Returns a space and a question that names the most similar commands, or "" (malloc'd). */
@@ -111,8 +129,11 @@ static char *suggest_commands(const struct command *commands, const char *typed)
 
 int command_report_unknown(const struct command *commands, const char *name, const char *action) {
     _cleanup_free_ char *suggestion = suggest_commands(commands, name);
+    const char *advice = advice_for_task(name);
 
-    if (!etcdctl_name_report(name, action))
+    if (advice)
+        notice("Unknown command \"%s\". %s.", name, advice);
+    else if (!etcdctl_name_report(name, action))
         notice("Unknown command \"%s\".%s See \"raftkvctl help\".", name, suggestion);
     return -EINVAL;
 }

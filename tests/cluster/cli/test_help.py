@@ -50,7 +50,8 @@ def test_the_examples_about_keys_run_in_order(cluster, tmp_path):
         ("add_voter a b", '"add-voter"'),
         ("transfer", '"transfer-leadership"'),
         ("help helth", '"health"'),
-        ("frobnicate", None),
+        ("certficat", '"certificate"'),
+        *((word, None) for word in "frobnicate export edit exit unlock uninvite save report login".split()),
     ],
 )
 def test_a_mistyped_command_gets_a_suggestion(line, suggestion):

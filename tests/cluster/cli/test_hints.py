@@ -5,6 +5,7 @@ import shutil
 from lib.certificates import Authority
 from lib.cluster import RAFTKVCTL, free_port, run
 from lib.secured import ask
+from lib.terminal import Terminal
 
 TOKEN = "raftkv-token-" + "0" * 64
 
@@ -66,3 +67,14 @@ def test_errors_of_a_plain_node(make_cluster, authority, directory):
     (directory / "wrong").write_text(TOKEN.replace("0", "1"))
     login = ["--user=alice", f"--password-file={directory}/wrong"]
     assert "user password" in hints(ask(node, "no", *login, "get", "k"))
+
+
+def test_only_a_terminal_is_shown_the_missing_key_and_the_option_for_a_prefix(make_cluster):
+    ctl = [RAFTKVCTL, f"--endpoints={make_cluster(1).nodes[0].client_address}"]
+    for command in ("get", "delete", "watch"):
+        for key in ("app/", "app/*"):
+            with Terminal(*ctl, command, key) as terminal:
+                terminal.wait_for(f'"raftkvctl {command} --prefix=app/"')
+    with Terminal("sh", "-c", 'colour=$("$@"); [ $? = 12 ]', "sh", *ctl, "get", "app/colour") as terminal:
+        assert "app/colour: NotFound" in terminal.wait() and "hint" not in terminal.text
+    assert "app/" not in run(*ctl, "get", "app/").stderr + run(*ctl, "delete", "app/").stderr

@@ -91,7 +91,7 @@ def test_a_harmless_option_gets_at_most_a_warning(ctl, line, warning):
         ("endpoint health", "raftkvctl health"),
         ("endpoint status", "raftkvctl status"),
         ("snapshot save file", "raftkvctl backup"),
-        ("snapshot restore file --data-dir=new", "raftkvd --restore"),
+        ("snapshot restore file --data-dir=new", "raftkvctl init --restore"),
         ("compaction 5", "raftkvctl compact"),
         ("defrag", "needs no defragmentation"),
         ("move-leader 1f", "raftkvctl transfer-leadership"),
