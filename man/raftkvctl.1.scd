@@ -471,7 +471,8 @@ unless it is a number.
 		Write only keys that do not exist. This also needs the permission to read them.
 
 	*--dry-run*
-		List the keys that would be created or overwritten, and write nothing. The JSON output is as for *revert*.
+		List the keys that would be created or overwritten, and write nothing. The JSON output is as for *revert*. Keys that already
+		have their value are only counted, as _rewrite_: the import writes them too, and watches report that.
 
 	*--skip*=_NUMBER_
 		Skip this many keys at the start of the input, to resume an import. With *--prefix*=, only the selected keys count.

@@ -67,6 +67,14 @@ static void note_progress(const struct import *import, uint64_t in_flight) {
         interruption_set("raftkvctl: No key was written.\n");
 }
 
+static enum key_action action_for(const struct batch_item *item, bool keeps_existing) {
+    if (item->state == BATCH_MISSING)
+        return ACTION_CREATE;
+    if (keeps_existing)
+        return ACTION_KEEP;
+    return item->state == BATCH_SAME ? ACTION_REWRITE : ACTION_OVERWRITE;
+}
+
 static int preview_batch(struct import *import) {
     bool keeps = import->invocation->arguments->keep_existing;
     struct batch *batch = import->batch;
@@ -74,12 +82,10 @@ static int preview_batch(struct import *import) {
 
     for (size_t i = 0; status == 0 && i < batch->count; i++) {
         const struct batch_item *item = &batch->items[i];
-        enum key_action action = item->state == BATCH_MISSING         ? ACTION_CREATE
-                                 : keeps || item->state == BATCH_SAME ? ACTION_KEEP
-                                                                      : ACTION_OVERWRITE;
+        enum key_action action = action_for(item, keeps);
 
         import->counts.of[action]++;
-        if (action != ACTION_KEEP)
+        if (action == ACTION_CREATE || action == ACTION_OVERWRITE)
             output_action(&import->changes, action, item->key);
     }
     return status;

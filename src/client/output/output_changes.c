@@ -79,6 +79,7 @@ static const struct {
     [ACTION_CREATE] = {.name = "create"},
     [ACTION_OVERWRITE] = {.name = "overwrite"},
     [ACTION_DELETE] = {.name = "delete"},
+    [ACTION_REWRITE] = {.name = "rewrite"},
     [ACTION_KEEP] = {.name = "keep"},
     [ACTION_SKIP_LEASE] = {"skip", "lease", "its lease has ended or is another user's"},
     [ACTION_SKIP_CHANGED] = {"skip", "changed", "it was written after the preview"},
@@ -145,7 +146,8 @@ void output_dry_run_end(struct output_changes *changes, const struct action_coun
     }
     object = json_object_new_object();
     for (int i = 0; i < ACTION_SKIP_CHANGED; i++) /* which only a write finds out */
-        json_add_number(object, actions[i].name, counts->of[i]);
+        if (i != ACTION_REWRITE || counts->of[i] > 0)
+            json_add_number(object, actions[i].name, counts->of[i]);
     print_element(changes, NULL);
     fputs(" ], \"counts\": ", output->file);
     json_print_part(output, object);

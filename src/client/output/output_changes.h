@@ -31,6 +31,7 @@ enum key_action {
     ACTION_CREATE,
     ACTION_OVERWRITE,
     ACTION_DELETE,
+    ACTION_REWRITE, /* with the same value; only import does that */
     ACTION_KEEP,
     ACTION_SKIP_LEASE,
     ACTION_SKIP_CHANGED,

@@ -491,6 +491,17 @@ def test_a_million_keys_take_bounded_memory(make_cluster):
 # import
 
 
+@pytest.mark.parametrize("options", [[], ["--keep-existing"]])
+def test_import_writes_as_many_keys_as_its_preview_counts(ctl, client, options):
+    put_all(client, {b"i/other": b"mine", b"i/same": b"1"})
+    before = client.list(b"i/").revision
+    export = json.dumps({"items": [{"key": f"i/{name}", "value": "1"} for name in ("new", "other", "same")]})
+    counts = ctl.json("import", "-", "--dry-run", *options, input=export)["counts"]
+    ctl("import", "-", *options, input=export)
+    written = sum(item.modify_revision > before for item in client.list(b"i/").items)
+    assert counts.pop("keep") == 3 - written and sum(counts.values()) == written
+
+
 def test_import_previews_its_writes_and_can_keep_existing_keys(ctl, client):
     before = {b"i/other": b"mine", b"i/same": b"1"}
     put_all(client, before)
@@ -500,7 +511,7 @@ def test_import_previews_its_writes_and_can_keep_existing_keys(ctl, client):
 
     lines = ctl("import", "-", "--dry-run", **export).stdout.splitlines()
     assert lines[0] == "create     i/new/0" and lines[-2] == "overwrite  i/other"
-    assert lines[-1] == "dry run: 600 keys to create, 1 to overwrite, 1 to keep, 1 to skip"
+    assert lines[-1] == "dry run: 600 keys to create, 1 to overwrite, 1 to rewrite, 1 to skip"
     counts = ctl.json("import", "-", "--dry-run", "--keep-existing", **export)["counts"]
     assert (counts["create"], counts["overwrite"], counts["keep"]) == (600, 0, 2) and stored(client) == before
     result = ctl("import", "-", "--keep-existing", **export)
