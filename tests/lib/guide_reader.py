@@ -4,7 +4,6 @@ import re
 
 from documents import blocks
 from lib.cluster import run
-from lib.machines import set_up
 
 
 def steps(text):
@@ -34,6 +33,12 @@ class GuideReader:
         if verb in ("start", "restart"):
             machine.launch(machine.name)
 
+    def set_up(self, name, words):
+        """Without systemd, the command is repeated once the node runs."""
+        machine = self.machines[name]
+        machine.launch(machine.ok(*words)["name"])
+        assert machine.ok(*words)["finished"]
+
     def type(self, name, command):
         """The command must succeed. Returns its output, unless it starts or stops a node."""
         program, *words = command.removesuffix(" > /dev/null").replace("TOKEN", self.token).split()
@@ -41,7 +46,7 @@ class GuideReader:
             self.systemctl(name, *words)
             return ""
         if words[0] == "init" or words == ["join", self.token]:
-            set_up(self.machines[name], *words)
+            self.set_up(name, words)
             return ""
         result = self.shell(name, command.replace("TOKEN", self.token))
         assert result.returncode == 0, f"{command}: {result.stderr}"
