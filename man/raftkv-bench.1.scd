@@ -16,6 +16,10 @@ connection each; more clients share 100 connections.
 *put* writes keys, *get* reads them, and *mixed* does both. *get* and *mixed* write all keys before the measurement starts. The keys
 remain in the cluster unless *--remove* is given.
 
+The warm-up is not counted. Latencies are recorded with an error of less than 1%, and failed requests are counted by error name. At the
+end, *raftkv-bench* waits up to 30 s for requests in flight. They count towards latency, but not towards throughput. Those that get no
+response are reported as the error _Unanswered_. _bench/report.h_ in the source describes the JSON output.
+
 # OPTIONS
 
 *--endpoints*=_HOST:PORT_,...

@@ -146,7 +146,7 @@ ones *--force* does not override. With *--force*, each overridden hazard is prin
 	For a node, run it as root. It saves the node's certificate and a copy of the CA with its key, writes _/etc/raftkv/NAME.conf_, and
 	enables and starts the unit. It then waits until the node is a voter, by default for up to an hour. It adds no node that cannot reach
 	the peer ports of the running members. If the node was removed, or its cluster was recovered or restored, it moves the old data to the
-	subdirectory _former_.
+	subdirectory _former_. On a machine without D-Bus, root also gets a certificate of _admin_.
 
 	For a user, it saves the key, the certificate and a _client.conf_, and starts a unit that renews the certificate and keeps the
 	endpoints current.
@@ -1346,7 +1346,7 @@ _RAFTKV_TLS_
 |  23
 :  Unauthenticated: a login or TLS is required, or the user name or password is invalid
 |  24
-:  PermissionDenied: the user is not allowed to do this
+:  PermissionDenied: the user is not allowed to do this; the message names any allowed part of a range
 |  25
 :  ConfigurationConflict: the configuration index is not the expected one
 |  26
