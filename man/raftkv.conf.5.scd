@@ -8,12 +8,16 @@ raftkv.conf - configuration of a raftkv node
 
 _/etc/raftkv/NAME.conf_
 
+_/etc/raftkv/conf.d/\*.conf_
+
 _/etc/raftkv/NAME.conf.d/\*.conf_
 
 # DESCRIPTION
 
-The node _NAME_ reads its configuration file, and then the drop-ins sorted by name. Later settings override earlier
-ones. A node that has never had a file listens on loopback and waits; any other refuses to start without one.
+The node _NAME_ reads its configuration file, then the drop-ins in _conf.d_, which apply to all nodes of the machine, and then
+its own drop-ins. Each directory is read in the order of the names, and later settings override earlier ones. _conf.d_ is not
+read for a file outside _/etc/raftkv_.
+A node that has never had a file listens on loopback and waits; any other refuses to start without one.
 Do not name a node _client_: _/etc/raftkv/client.conf_ is for
 *raftkv-client.conf*(5), and a node refuses a file with a [Client] section.
 
@@ -29,7 +33,37 @@ the node, and prints the value and origin of each key.
 A size is a number of bytes with an optional suffix B, K, M, G or T (base 1024). A time span is one or more numbers with
 a unit (ms, s, min, h, d), as in _1min 30s_. A number without a unit means seconds.
 
-Changes require a restart, unless the description of the key mentions a reload (*systemctl reload raftkv@NAME*).
+Changes require a restart, unless the description of the key mentions a reload (*systemctl reload raftkv.target*).
+
+# SHARED SETTINGS
+
+These keys should have the same value on all members, because any member may become the leader or answer a client:
+
+\[Node]
+	_AllowJoin_=, _EtcdTokenLifetimeSec_=, _EtcdTokenRenewal_=, _EtcdStatusRequiresUser_=, _EtcdAccessRules_=,
+	_EtcdMaxRequestBytes_=, _EtcdMaxTxnOps_=, _EtcdProgressSec_=
+
+\[Raft]
+	_ElectionTimeoutSec_=, _HeartbeatSec_=, _HistorySec_=, _HistoryRevisions_=, _HistoryBytes_=, _QuotaBytes_=, _AutoPromote_=,
+	_AutoPromoteAfterSec_=, _VerifySec_=
+
+\[TLS]
+	_ClientCertificates_=, _CertificateLifetimeSec_=, _CertificateUsers_=, _EtcdRules_=
+
+Each node takes them from its own files only. *raftkvctl health* warns of each value in effect that differs between members, and
+the alert RaftkvSettingsDiffer fires after 15 minutes. A difference does not fail *health --strict*, so that it cannot stall a
+rolling restart.
+
+*raftkvctl join* adds the values of the member that answers to _NAME.conf_. *raftkvctl init --restore* adds those in the backup,
+or in the archive's last base before the restored point. Both leave out defaults. They name each value that they do not copy, for
+one of these reasons:
+
+- One of the node's files already has the key, or has another key that rules the value out.
+- A restore finds an existing _NAME.conf_, which may be newer than the backup.
+- The key decides how certificates are checked, and the backup has no access control or is from a node without
+  _SigningDirectory_=.
+
+The copies stay when you remove a key from a drop-in. To return to the default, leave the key there with an empty value.
 
 # [NODE] SECTION
 
@@ -113,8 +147,8 @@ Changes require a restart, unless the description of the key mentions a reload (
 *AllowJoin*=
 	How this node handles join requests while it is the leader. _no_ refuses them. _ask_ holds them for an administrator to
 	accept or reject (see *raftkvctl member list --pending*). _nonvoter_ and _voter_ add the node automatically, so anyone who
-	can reach the peer port can become a member; with TLS, this requires a node certificate from a trusted CA. Use the same
-	setting on all nodes; raftkv does not check this. The leader logs the nodes that it accepts, and a refused node logs
+	can reach the peer port can become a member; with TLS, this requires a node certificate from a trusted CA.
+	The leader logs the nodes that it accepts, and a refused node logs
 	which member refused it. Default: _ask_.
 	Changes take effect on reload.
 
@@ -154,8 +188,8 @@ Changes require a restart, unless the description of the key mentions a reload (
 
 *EtcdTokenLifetimeSec*=
 	How long the etcd port accepts a token after the login that returned it. Clients then log in again; streams that are
-	already open continue. The members' clocks must differ by much less than this. 0 sets no limit. Use the same value on all
-	members. While a member runs 0.2.0 or earlier, this has an effect only with _EtcdAccessRules_=yes.
+	already open continue. The members' clocks must differ by much less than this. 0 sets no limit.
+	While a member runs 0.2.0 or earlier, this has an effect only with _EtcdAccessRules_=yes.
 	Takes a time span from 0s to 365d. Default: _0_.
 	Changes take effect on reload.
 
@@ -171,7 +205,7 @@ Changes require a restart, unless the description of the key mentions a reload (
 	may write all of its keys. Status, MemberList and Alarm need a user; with _ClientsOnEtcdPort_=,
 	so do the corresponding commands of *raftkvctl*. Users may read their own record and roles. AuthStatus needs no user.
 	A certificate names no user in JSON requests. Even without access control, only the leader accepts MoveLeader, and a
-	watch from a negative revision is canceled. Use the same value on all members. Default: _no_.
+	watch from a negative revision is canceled. Default: _no_.
 
 *EtcdLifecycle*=
 	If _yes_, the node answers on the etcd port and reports readiness only once it is a member, has a leader and has caught up. It
@@ -242,7 +276,7 @@ To change a member's addresses, see *Members* in *raftkv*(7).
 
 *ElectionTimeoutSec*=
 	How long a follower waits for a message from the leader before it starts an election. A shorter timeout speeds up
-	failover, but a slow network or disk is then more likely to cause needless elections. Use the same value on all nodes.
+	failover, but a slow network or disk is then more likely to cause needless elections.
 	A disk operation that takes longer than this, and than 500ms, raises the alarm _disk-slow_, and a leader then hands over
 	to a voter with a faster disk. Takes a time span from 50ms to 1min. Default: _1s_.
 
@@ -271,8 +305,8 @@ To change a member's addresses, see *Members* in *raftkv*(7).
 
 *HistorySec*=
 	How long a revision can still be read and watched after a later write. Unless this key is set, the last 10,000 changes stay
-	whatever their age, with the values that they replaced or deleted. Only the leader's setting applies, so use the same
-	value on all nodes. Takes a time span from 1s to 365d, or _infinity_, which leaves only _HistoryBytes_=, the
+	whatever their age, with the values that they replaced or deleted. Only the leader's setting applies.
+	Takes a time span from 1s to 365d, or _infinity_, which leaves only _HistoryBytes_=, the
 	free disk space and the compactions that clients request. Default: _15min_.
 	Changes take effect on reload.
 
@@ -291,7 +325,7 @@ To change a member's addresses, see *Members* in *raftkv*(7).
 *QuotaBytes*=
 	The maximum total size of the current keys and values, without their history; 0 sets no limit. A write that would grow the
 	data beyond it fails with NoSpace. The alarm _quota-near_ is raised at 80%. With _EtcdLifecycle_=yes, the quota is not
-	enforced while the data is already larger. The leader's setting decides about writes, so use the same value on all nodes.
+	enforced while the data is already larger. The leader's setting decides about writes.
 	Locks and elections have a reserve of 1/32 of the quota, from 16K to 16M. It is added to the quota, or with
 	_EtcdLifecycle_=yes taken out of it.
 	Takes a size from 0 to 1T. Default: _0_.
@@ -300,8 +334,8 @@ To change a member's addresses, see *Members* in *raftkv*(7).
 *AutoPromote*=
 	The number of responsive voters to maintain, preferably odd; 0 disables the feature. If there are fewer, the leader
 	replaces a voter that has not responded for *AutoPromoteAfterSec*=. It first promotes an up-to-date non-voter, and then
-	demotes the unresponsive member, which remains a non-voter when it returns. Only the leader's setting applies, so use
-	the same value on all nodes. Takes a whole number from 0 to 32. Default: _0_.
+	demotes the unresponsive member, which remains a non-voter when it returns. Only the leader's setting applies.
+	Takes a whole number from 0 to 32. Default: _0_.
 	Changes take effect on reload.
 
 *AutoPromoteAfterSec*=
@@ -388,7 +422,7 @@ unusable, the node keeps the current ones. systemd credentials change only at a 
 
 *EtcdRules*=
 	If _yes_, certificates are used and checked as etcd does, so that those of an etcd cluster work unchanged. All of the
-	following keys need this. Use the same value on all members. Default: _no_.
+	following keys need this. Default: _no_.
 
 	Only files that a key names are used. _Certificate_=, _Key_=, _Authority_= and _RevocationList_= are for peers; the keys
 	that start with _Etcd_ are for all clients. Either side may be without TLS. A node with a certificate for peers connects to
@@ -451,7 +485,7 @@ unusable, the node keeps the current ones. systemd credentials change only at a 
 # EXAMPLE
 
 *raftkvctl init* and *raftkvctl join* write a node's file, with its addresses and TLS. Put your own settings into a drop-in, such as
-_/etc/raftkv/db-1.conf.d/local.conf_. This one keeps a day of history, limits the data to 8 GiB, and serves metrics to this machine:
+_/etc/raftkv/conf.d/local.conf_. This one keeps a day of history, limits the data to 8 GiB, and serves metrics to this machine:
 
 ```
 [Node]

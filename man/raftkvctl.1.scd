@@ -107,7 +107,7 @@ ones *--force* does not override. With *--force*, each overridden hazard is prin
 		the CA of this machine, or else creates one and lists the users to invite again. Once an unfinished run has restored the data, the
 		command refuses a different backup or point. It always refuses on a machine that a running cluster lists as a member; to find that out,
 		it needs that cluster's CA or one of its certificates. The defaults of *--etcd-port*=, *--metrics-port*= and *--lifetime*=
-		come from the backup; a warning says if it lacks them.
+		come from the backup, as do the SHARED SETTINGS of *raftkv.conf*(5); a warning says if it lacks them.
 
 	*--min-revision*=_N_
 		With *--restore*=, make all new revisions higher than _N_ (at most 2^52). See *raftkvd*(8).
@@ -143,8 +143,8 @@ ones *--force* does not override. With *--force*, each overridden hazard is prin
 	Uses a token. If _TOKEN_ is "-", it is read from standard input, where other users cannot see it. The key is created on this machine,
 	and the token's secret is sent only to a node of the cluster that issued it.
 
-	For a node, run it as root. It saves the node's certificate and a copy of the CA with its key, writes _/etc/raftkv/NAME.conf_, and
-	enables and starts the unit. It then waits until the node is a voter, by default for up to an hour. It adds no node that cannot reach
+	For a node, run it as root. It saves the node's certificate and a copy of the CA with its key, writes _/etc/raftkv/NAME.conf_ with
+	the cluster's SHARED SETTINGS (*raftkv.conf*(5)), and enables and starts the unit. It then waits until the node is a voter, by default for up to an hour. It adds no node that cannot reach
 	the peer ports of the running members. If the node was removed, or its cluster was recovered or restored, it moves the old data to the
 	subdirectory _former_. On a machine without D-Bus, root also gets a certificate of _admin_.
 

@@ -21,7 +21,7 @@ raftkvd - a node of a replicated key-value store
 *raftkvd* runs the node _NAME_. It stores the log and the data in the node's data directory, replicates them within the
 cluster, and serves requests over TCP and D-Bus. See *raftkv*(7) for an overview.
 
-It reads _/etc/raftkv/NAME.conf_, then the drop-ins _/etc/raftkv/NAME.conf.d/\*.conf_; see *raftkv.conf*(5). All of
+It reads _/etc/raftkv/NAME.conf_, then the drop-ins in _/etc/raftkv/conf.d_ and _/etc/raftkv/NAME.conf.d_; see *raftkv.conf*(5). All of
 them are optional, but a file that is named with *--config* must exist. Once a node has run with a file, or only with
 drop-ins, it refuses to start or reload without them. To return to the defaults, leave an empty file.
 
@@ -35,7 +35,7 @@ cluster can add it with *raftkvctl member add*, and the method *CreateCluster* o
 
 To run a node as a service, use *systemctl enable --now raftkv@NAME*. The unit runs as the user raftkv and restarts the
 node after a failure, with no limit on the attempts. Its watchdog terminates the node if the event loop or the disk
-hangs for 30 seconds. *systemctl stop raftkv.target* stops all nodes on the machine.
+hangs for 30 seconds. *systemctl stop raftkv.target* stops all nodes on the machine, and *systemctl reload raftkv.target* reloads them.
 
 When started as root, *raftkvd* switches to the owner of the data directory before it writes anything. If the directory
 does not exist yet, it uses the owner of the parent directory. You can therefore alternate between running a node in a
@@ -153,7 +153,7 @@ writable by the user raftkv, and listed in ReadWritePaths=.
 
 # FILES
 
-_/etc/raftkv/NAME.conf_, _/etc/raftkv/NAME.conf.d/\*.conf_
+_/etc/raftkv/NAME.conf_, _/etc/raftkv/conf.d/\*.conf_, _/etc/raftkv/NAME.conf.d/\*.conf_
 	The configuration.
 
 _/etc/raftkv/NAME/tls.crt_, _tls.key_, _ca.crt_, _ca.crl_

@@ -39,6 +39,17 @@ groups:
             Do not stop a member. Run "raftkvctl status", and repair the members that it names. A cluster of
             two voters needs a third.
 
+      - alert: RaftkvSettingsDiffer
+        expr: max by (job) (raftkv_differing_settings) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The members have different settings or CRLs'
+          description: >-
+            The cluster's behavior depends on which member leads or answers. "raftkvctl health" names the
+            differences. Give all members the same values, as in guide/running.md.
+
       - alert: RaftkvNotReady
         expr: raftkv_ready == 0 and raftkv_voters > 0
         for: 2m

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/cluster/settings_text.h"
 #include "base/memory.h"
 #include "proto/reason.h"
 
@@ -279,44 +280,79 @@ static void add_link_problems(Raftkv__V1__Health *health, const Raftkv__V1__Stat
     }
 }
 
-/* What should be the same on all members. */
-static const struct shared_setting {
-    size_t offset; /* of a string in MemberStatus */
-    const char *name, *consequence;
-    bool only_warns; /* a rolling restart that changes it must not be held up */
-} shared_settings[] = {
-    {offsetof(Raftkv__V1__MemberStatus, quota), "quotas",
-     "only the leader's QuotaBytes= applies, and 0 is no limit", .only_warns = true},
-    {offsetof(Raftkv__V1__MemberStatus, revocations), "CRLs",
-     "a revoked certificate may still work on some of them", .only_warns = false},
-};
+/* Returns the member's value of a shared setting, or without a key, the summary of its CRLs. NULL:
+ * it reports none, because it is silent or runs an earlier release. */
+static const char *reported_value(const Raftkv__V1__MemberStatus *member, const char *key,
+                                  struct shared_setting *buffer) {
+    if (!key)
+        return member->revocations[0] ? member->revocations : NULL;
+    if (strlen(member->settings) >= SETTINGS_TEXT_SIZE ||
+        !settings_text_find(member->settings, key, buffer))
+        return NULL;
+    return shared_setting_describe(buffer);
+}
 
-static void compare_setting(Raftkv__V1__Health *health, const Raftkv__V1__StatusResponse *status,
-                            const struct shared_setting *setting) {
-    _cleanup_free_ char *values = NULL, *text = NULL;
-    const char *first = NULL;
+/* Lists the members with their reported_value() (malloc'd), or returns NULL if all agree. */
+static char *list_if_different(const Raftkv__V1__StatusResponse *status, const char *key) {
+    _cleanup_free_ char *list = NULL, *first = NULL;
     bool differs = false;
 
     for (size_t i = 0; i < status->n_members; i++) {
-        const Raftkv__V1__MemberStatus *member = status->members[i];
-        const char *value = *(char *const *)(const void *)((const char *)member + setting->offset);
-        char *before = values;
+        struct shared_setting buffer;
+        const char *value = reported_value(status->members[i], key, &buffer);
+        char *before = list;
 
-        if (!value[0])
+        if (!value)
             continue;
-        first = first ?: value;
+        first = first ?: xstrdup(value);
         differs |= strcmp(value, first) != 0;
-        values = xasprintf("%s%s%s: %s", before ?: "", before ? ", " : "", member->name, value);
+        list = xasprintf("%s%s%s: %s", before ?: "", before ? ", " : "", status->members[i]->name,
+                         value);
         free(before);
     }
-    if (!differs)
-        return;
-    text = xasprintf(HEALTH_SETTINGS_DIFFER "%s (%s); %s", setting->name, values,
-                     setting->consequence);
-    if (setting->only_warns)
-        add_warning(health, TAKE(text));
-    else
-        health_add_problem(health, "%s", text);
+    return differs ? TAKE(list) : NULL;
+}
+
+/* The keys to compare are those of the first member that reports any. */
+static const char *first_settings(const Raftkv__V1__StatusResponse *status) {
+    for (size_t i = 0; i < status->n_members; i++) {
+        const char *settings = status->members[i]->settings;
+
+        if (settings[0] && strlen(settings) < SETTINGS_TEXT_SIZE)
+            return settings;
+    }
+    return "";
+}
+
+/* A setting only gives a warning. Otherwise it would hold up the rolling restart that changes it,
+ * or the upgrade that first reveals it. */
+static void add_differences(Raftkv__V1__Health *health, const Raftkv__V1__StatusResponse *status) {
+    _cleanup_free_ char *crls = list_if_different(status, NULL);
+    struct shared_setting setting;
+
+    if (crls)
+        health_add_problem(health,
+                           HEALTH_SETTINGS_DIFFER
+                           "CRLs (%s); a revoked certificate may still work on some of them",
+                           crls);
+    for (const char *rest = first_settings(status); settings_text_next(&rest, &setting);) {
+        _cleanup_free_ char *values = list_if_different(status, setting.key);
+
+        if (values)
+            add_warning(health, xasprintf(HEALTH_SETTINGS_DIFFER "values of %s= (%s)", setting.key,
+                                          values));
+    }
+}
+
+size_t health_count_differences(const Raftkv__V1__StatusResponse *status) {
+    Raftkv__V1__Health *health = xmalloc(sizeof *health);
+    size_t count;
+
+    raftkv__v1__health__init(health);
+    add_differences(health, status);
+    count = health->n_problems + health->n_warnings;
+    raftkv__v1__health__free_unpacked(health, NULL);
+    return count;
 }
 
 /* The votes of sound voters that a member could get, including its own. */
@@ -362,8 +398,7 @@ Raftkv__V1__Health *health_judge(const Raftkv__V1__StatusResponse *status, uint6
         add_member_problems(health, &survey, status->members[i]);
         add_link_problems(health, status, &survey, status->members[i]);
     }
-    for (size_t i = 0; i < sizeof shared_settings / sizeof *shared_settings; i++)
-        compare_setting(health, status, &shared_settings[i]);
+    add_differences(health, status);
     if (undecided)
         health->state = RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNKNOWN;
     else if (unavailable)

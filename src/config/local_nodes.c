@@ -14,18 +14,13 @@
 #include "config/parser.h"
 #include "tls/tls.h"
 
-/* A node reports its own errors. */
-static void ignore_report(void *data, int priority, const char *file, unsigned line,
-                          const char *message) {
-    (void)data, (void)priority, (void)file, (void)line, (void)message;
-}
-
 static void note_node_key(void *data, const struct option_key *key, const struct options *options,
                           const char *file, unsigned line) {
     bool *has_node_key = data;
 
     (void)options, (void)line;
-    *has_node_key |= file && strcmp(key->section, "Node") == 0;
+    *has_node_key |= file && strcmp(key->section, "Node") == 0 &&
+                     strncmp(file, CONFIG_COMMON_DIRECTORY, strlen(CONFIG_COMMON_DIRECTORY)) != 0;
 }
 
 bool local_node_is_named_client(void) {
@@ -33,7 +28,7 @@ bool local_node_is_named_client(void) {
     bool has_node_key = false;
 
     return options_load_from(options, "client", CONFIG_DIRECTORY "/" CONFIG_CLIENT_FILE,
-                             ignore_report, &has_node_key, note_node_key) == 0 &&
+                             config_ignore_report, &has_node_key, note_node_key) == 0 &&
            has_node_key;
 }
 
@@ -49,7 +44,7 @@ static void read_node(const char *name, struct local_node *ret) {
     _cleanup_free_ struct options *options = xmalloc(sizeof *options);
 
     snprintf(ret->name, sizeof ret->name, "%s", name);
-    if (options_load(options, name, file, ignore_report, NULL) != 0)
+    if (options_load(options, name, file, config_ignore_report, NULL) != 0)
         return;
     ret->is_readable = true;
     memcpy(ret->listen_clients, options->listen_clients, sizeof ret->listen_clients);

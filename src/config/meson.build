@@ -10,6 +10,7 @@ lib_config = static_library(
     'options_change.c',
     'parser.c',
     'setup_options.c',
+    'shared_options.c',
   ],
   include_directories: includes,
 )

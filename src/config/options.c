@@ -440,6 +440,26 @@ static void settle_etcd_rules(struct loading *loading, const char *file) {
               "is newer than MaxVersion=");
 }
 
+static void settle_shared_keys(struct loading *loading, const char *file) {
+    settle_etcd_rules(loading, file);
+    settle_heartbeat(loading, file);
+    settle_auto_promote(loading, file);
+}
+
+bool options_try_value(struct options *options, const struct option_key *key, const char *value) {
+    _cleanup_(loading_deinit) struct loading trial = {.options = *options};
+
+    check(key->shared);
+    config_parser_init(&trial.parser, &schema, &trial.options, config_ignore_report, NULL);
+    if (value_set(&trial.options, key, value) < 0)
+        return false;
+    settle_shared_keys(&trial, "");
+    if (trial.parser.failed)
+        return false;
+    *options = trial.options;
+    return true;
+}
+
 /* ---- loading ---- */
 
 /* A file that was named explicitly must exist, and so must the target of a symbolic link. */
@@ -448,6 +468,12 @@ static bool is_left_out(const char *name, const char *file) {
     struct stat status;
 
     return standard && strcmp(file, standard) == 0 && lstat(file, &status) < 0 && errno == ENOENT;
+}
+
+static bool is_in_standard_directory(const char *file) {
+    size_t length = strlen(CONFIG_DIRECTORY "/");
+
+    return strncmp(file, CONFIG_DIRECTORY "/", length) == 0 && !strchr(file + length, '/');
 }
 
 int options_load(struct options *ret, const char *name, const char *file, option_report report_to,
@@ -467,6 +493,8 @@ int options_load_from(struct options *ret, const char *name, const char *file,
         config_parse_file(&loading.parser, file);
         loading.options.source = SOURCE_FILE;
     }
+    if (is_in_standard_directory(file))
+        config_parse_drop_ins(&loading.parser, CONFIG_COMMON_STEM);
     if (config_parse_drop_ins(&loading.parser, file) && loading.options.source == SOURCE_NONE)
         loading.options.source = SOURCE_DROP_INS;
     settle_name(&loading, name, file);
@@ -476,11 +504,9 @@ int options_load_from(struct options *ret, const char *name, const char *file,
     settle_advertised_etcd(&loading.options);
     settle_shared_port(&loading, file);
     settle_listeners(&loading, file);
-    settle_etcd_rules(&loading, file);
     settle_beginning(&loading, file);
     settle_initial_cluster(&loading, file);
-    settle_heartbeat(&loading, file);
-    settle_auto_promote(&loading, file);
+    settle_shared_keys(&loading, file);
     loading.options.history_bytes_is_set = loading.parser.places[KEY_HISTORY_BYTES].file;
     if (!loading.options.history_bytes_is_set && loading.options.etcd_lifecycle)
         loading.options.history_bytes = UINT64_C(2) << 30; /* etcd's default quota */

@@ -1,5 +1,5 @@
 /*
- * The configuration of a node: /etc/raftkv/NAME.conf and the drop-ins in NAME.conf.d/.
+ * The configuration of a node: /etc/raftkv/NAME.conf and the drop-ins in conf.d/ and NAME.conf.d/.
  */
 #pragma once
 
@@ -23,7 +23,7 @@ enum { OPTION_WORDS_SIZE = 4096 }; /* bytes for a list of names, with a comma be
 
 enum leadership { LEADERSHIP_ALLOW, LEADERSHIP_AVOID };
 
-/* Which files exist. SOURCE_FILE: the main one, with or without drop-ins. */
+/* Which of the node's own files exist. SOURCE_FILE: the main one, with or without drop-ins. */
 enum option_source { SOURCE_NONE, SOURCE_DROP_INS, SOURCE_FILE };
 
 struct options {
@@ -220,6 +220,7 @@ struct option_key {
     uint64_t maximum;     /* included */
     const char *sentence; /* what it is for */
     bool reloads;         /* can change while the node runs */
+    bool shared;          /* should be the same on all members; see config/shared_options.h */
     bool takes_infinity;  /* of spans: as SPAN_INFINITY */
     const char *const *choices; /* ends with NULL */
 };
@@ -249,14 +250,20 @@ void options_take_over(struct options *options, const struct options *newer,
  * wins, and an empty value goes back to the default. `name` is what the node was called on the
  * command line, or NULL when only [Node] Name= says it. Everything that is wrong is reported, not
  * only the first. Returns 0, or ERROR_INVALID_ARGUMENT when an error was reported; *ret is
- * untouched then. Only /etc/raftkv/NAME.conf may be missing.
+ * untouched then. Only /etc/raftkv/NAME.conf may be missing. A file in /etc/raftkv is followed by
+ * the drop-ins in /etc/raftkv/conf.d, before its own.
  */
 int options_load(struct options *ret, const char *name, const char *file, option_report report,
                  void *data);
 
-/* Where a value comes from: file and line, or NULL: it is the default. */
+/* Where a value comes from: file and line, or NULL: it is the default. The line is 0 unless a file
+ * has the key, perhaps with an empty value. */
 typedef void (*option_origin)(void *data, const struct option_key *key,
                               const struct options *options, const char *file, unsigned line);
 /* The same, and when nothing is wrong, origin() is called for each key. */
 int options_load_from(struct options *ret, const char *name, const char *file, option_report report,
                       void *data, option_origin origin);
+
+/* Sets a shared key. Returns false, and changes nothing, if the key does not allow the value or the
+ * other keys rule it out. */
+bool options_try_value(struct options *options, const struct option_key *key, const char *value);

@@ -48,6 +48,11 @@ void config_report(struct config_parser *parser, int priority, const char *file,
     parser->report(parser->report_data, priority, file, line, message);
 }
 
+void config_ignore_report(void *data, int priority, const char *file, unsigned line,
+                          const char *message) {
+    (void)data, (void)priority, (void)file, (void)line, (void)message;
+}
+
 /* ---- names ---- */
 
 static size_t find_key(const struct config_schema *schema, const char *section, const char *name) {

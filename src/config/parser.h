@@ -13,6 +13,9 @@
 
 #define CONFIG_DIRECTORY "/etc/raftkv"
 #define CONFIG_AUTHORITY_DIRECTORY CONFIG_DIRECTORY "/authority"
+/* The drop-ins for all nodes of a machine. */
+#define CONFIG_COMMON_STEM CONFIG_DIRECTORY "/conf"
+#define CONFIG_COMMON_DIRECTORY CONFIG_COMMON_STEM ".d"
 /* The parent of the default data directories. */
 #define CONFIG_DATA_DIRECTORY "/var/lib/raftkv"
 /* The file in a data directory that says whether the node had a configuration. */
@@ -26,6 +29,9 @@ enum { CONFIG_ALLOWED_SIZE = 256 };
 /* Reports an error (LOG_ERR) or a warning (LOG_WARNING) in a file. Line 0 is the whole file. */
 typedef void (*option_report)(void *data, int priority, const char *file, unsigned line,
                               const char *message);
+/* For callers that leave the reporting to the file's owner. */
+void config_ignore_report(void *data, int priority, const char *file, unsigned line,
+                          const char *message);
 
 struct config_key {
     const char *section, *name;

@@ -5,7 +5,6 @@
 
 #include "base/address.h"
 #include "base/memory.h"
-#include "config/option_values.h"
 #include "config/options.h"
 #include "config/parser.h"
 #include "tls/tls.h"
@@ -69,11 +68,4 @@ int setup_options_check_lifetime(uint64_t lifetime_ms, struct failure *failure) 
         return 0;
     return failure_set(failure, ERROR_INVALID_ARGUMENT, "--lifetime must be %s.",
                        option_allowed(key, allowed, sizeof allowed));
-}
-
-char *setup_options_lifetime_line(uint64_t lifetime_ms) {
-    char span[VALUE_TEXT_MAX];
-
-    return xasprintf("%s=%s\n", option_keys[KEY_TLS_CERTIFICATE_LIFETIME].name,
-                     span_format(lifetime_ms, span));
 }

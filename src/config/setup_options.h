@@ -27,5 +27,3 @@ int setup_options_load(struct setup_options *ret, const char *name, const char *
 
 /* Returns 0, or ERROR_INVALID_ARGUMENT unless CertificateLifetimeSec= accepts this value. */
 int setup_options_check_lifetime(uint64_t lifetime_ms, struct failure *failure);
-/* The line that sets it (malloc'd). */
-char *setup_options_lifetime_line(uint64_t lifetime_ms);

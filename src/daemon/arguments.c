@@ -78,13 +78,13 @@ static int help(void) {
 
         if (i == 0 || strcmp(key->section, option_keys[i - 1].section) != 0)
             printf("\n  [%s]\n", key->section);
-        printf("  %s=%s\n      %s%s\n", key->name, key->preset, key->sentence,
-               key->reloads ? " (reload)" : "");
+        printf("  %s=%s\n      %s%s%s\n", key->name, key->preset, key->sentence,
+               key->shared ? " (shared)" : "", key->reloads ? " (reload)" : "");
     }
     fputs("\n"
           "SIGHUP reloads the configuration. Keys marked (reload) take effect immediately; the "
           "others\n"
-          "require a restart.\n\n"
+          "require a restart. Keys marked (shared) should be the same on all members.\n\n"
           "Exit status:\n"
           "  0   success, or a clean shutdown\n"
           "  1   failure, or --verify found damage; see the journal\n"

@@ -31,6 +31,8 @@
 #include "daemon/source_record.h"
 #include "daemon/systemd/start_timeout.h"
 #include "node/node.h"
+#include "config/shared_options.h"
+#include "service/cluster/shared_settings.h"
 #include "service/condition.h"
 #include "service/monitor/probes.h"
 #include "service/service.h"
@@ -404,6 +406,16 @@ static struct node_options node_options(const struct options *options) {
     };
 }
 
+static void configure_service(struct daemon *daemon) {
+    struct service *service = node_service(daemon->node);
+    char shared[SETTINGS_TEXT_SIZE];
+
+    service_set_slow_threshold(service, daemon->options->slow_request);
+    service_set_verify_interval(service, daemon->options->verify_interval);
+    shared_options_format(daemon->options, shared);
+    service_set_shared_settings(service, shared);
+}
+
 /* As the user who reads them again at a reload. */
 static int open_certificates(struct daemon *daemon) {
     const struct options *options = daemon->options;
@@ -440,9 +452,8 @@ static int open_node(struct daemon *daemon) {
     guard_watch(options.data_directory, true, fatal);
     host_uv_set_node(&daemon->host, daemon->node);
     service_set_observer(node_service(daemon->node), status_changed, daemon);
-    service_set_verify_interval(node_service(daemon->node), daemon->options->verify_interval);
+    configure_service(daemon);
     service_set_doors(node_service(daemon->node), add_statistics, daemon);
-    service_set_slow_threshold(node_service(daemon->node), daemon->options->slow_request);
     certificates_watch(&daemon->certificates, node_service(daemon->node));
     renewal_start(&daemon->renewal, &daemon->host.host);
     rotating_start(&daemon->rotating, &daemon->ports, &daemon->renewal, &daemon->host.host, file);
@@ -494,8 +505,7 @@ static void told_to_reload(uv_signal_t *handle, int number) {
         reload_options(daemon->options, daemon->start->file, daemon->start->report)) {
         limits = node_options(options);
         node_set_limits(daemon->node, &limits);
-        service_set_slow_threshold(node_service(daemon->node), options->slow_request);
-        service_set_verify_interval(node_service(daemon->node), options->verify_interval);
+        configure_service(daemon);
         ports_reload(&daemon->ports, &newer);
         certificates_replace(&daemon->certificates, &newer);
         renewal_start(&daemon->renewal, &daemon->host.host);

@@ -24,6 +24,8 @@ const struct metric metric_registry[STATISTIC_COUNT] = {
     /* It is updated with `raftkv_health`. */
     GAUGE(TOLERATED_FAILURES, NONE, NULL, "raftkv_tolerated_failures",
           "How many more voters may fail before writes do"),
+    GAUGE(DIFFERING_SETTINGS, NONE, NULL, "raftkv_differing_settings",
+          "Shared settings in which the members differ; their CRLs count as one"),
     GAUGE(READY, NONE, NULL, "raftkv_ready", "1 if /readyz passes, otherwise 0"),
 
     /* ---- Leadership and replication ---- */

@@ -7,6 +7,7 @@ enum statistic {
     STATISTIC_ALARM,       /* by alarm */
     STATISTIC_HEALTH,      /* by state */
     STATISTIC_TOLERATED_FAILURES,
+    STATISTIC_DIFFERING_SETTINGS,
     STATISTIC_READY,
 
     STATISTIC_RAFT_HAS_LEADER,

@@ -552,6 +552,8 @@ void machine_start(struct machine *machine) {
     result = node_open(&machine->node, &machine->host.base, &options, &failure);
     if (result == 0)
         verifier_prepare(machine);
+    if (result == 0)
+        scrapes_prepare(machine);
     if (result == 0 && machine->etcd_access_rules)
         service_use_etcd_access_rules(node_service(machine->node));
     note_disk_trouble(machine);

@@ -216,6 +216,8 @@ foreach defect, how : {
   'commit-not-saved': ['400', '--images'],
   # Metrics wait for the log and state lanes without a limit. Symptom: a scrape is not answered in time.
   'scrape-waits-for-disk': ['30', '--faults=slow'],
+  # A member's status lacks its shared settings. Symptom: the metrics count no difference.
+  'settings-not-reported': ['30', '--faults=slow'],
   # A leader keeps leading with a slow or hanging disk. Symptom: writes do not resume in time.
   'hung-leader-stays': ['60', '--seconds=5'],
   # A leader keeps leading with the alarm data-differs. Symptom: it leads with data that differs.

@@ -1,8 +1,10 @@
 #include "scrapes.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "machine.h"
+#include "service/cluster/shared_settings.h"
 #include "service/monitor/probes.h"
 
 enum { SLOW_REQUEST_MS = 5000 };
@@ -12,8 +14,19 @@ static struct {
     uint64_t due;         /* on the machine's clock */
 } scrapes[MACHINES_MAX + 1];
 
+void scrapes_prepare(struct machine *machine) {
+    char text[64];
+
+    snprintf(text, sizeof text, "AllowJoin=ask HistorySec=%us", (unsigned)machine->number);
+    service_set_shared_settings(node_service(machine->node), text);
+}
+
 static void scraped(struct scrape *scrape, const char *text) {
     must(strstr(text, "\nraftkv_has_leader "), "a scrape lacks raftkv_has_leader");
+    /* To tolerate a failure, several members must have answered. */
+    must(!strstr(text, "\nraftkv_tolerated_failures 1\n") ||
+             strstr(text, "\nraftkv_differing_settings 1\n"),
+         "a scrape does not count the one setting that differs");
     scrape->done = NULL;
 }
 

@@ -3,6 +3,8 @@
 
 struct machine;
 
+/* Gives a node that has started two shared settings, of which one differs from all others. */
+void scrapes_prepare(struct machine *machine);
 /* Also turns on the sampling of slow requests, until the node restarts. */
 void scrapes_begin(struct machine *machine);
 /* Call it after the node's timers have run. */

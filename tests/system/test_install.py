@@ -138,7 +138,7 @@ def refuse_bad_tokens(site):
     assert "altered" in refusal(brief[:40] + ("a" if brief[40] != "a" else "b") + brief[41:])
     wait_until("it has expired", lambda: "expired" in first.run("raftkvctl", "invitation", "list"))
     assert "expired" in refusal(brief)
-    assert site.web.run("ls", "/etc/raftkv") == "db-4.conf.d\n"
+    assert site.web.run("ls", "/etc/raftkv") == "conf.d\ndb-4.conf.d\n"
 
 
 def refuse_a_foreign_token(site):

@@ -136,6 +136,31 @@ def test_the_target_starts_the_nodes_that_are_enabled(hosts, make_node):
     enabled.host.run("systemctl", "stop", "raftkv.target")
 
 
+def test_one_file_and_one_command_change_all_running_nodes(hosts, make_node):
+    host, file = hosts[0], "/etc/raftkv/conf.d/local.conf"
+    *running, stopped = [
+        make_node(name, host, settings=["Bootstrap=yes"], clients=port, peers=port + 1)
+        for name, port in (("left", 5711), ("right", 6711), ("resting", 7711))
+    ]
+    stopped.configure()
+    stopped.systemctl("enable")
+    try:
+        for node in running:
+            node.configure()
+            node.systemctl("start")
+        host.run("sh", "-c", f"printf '[Raft]\\nHistorySec=7h\\n' > {file}")
+        host.run("systemctl", "reload", "raftkv.target")
+        for node in running:
+            wait_until("it has the value", lambda: "HistorySec=7h is now" in host.run("journalctl", "-u", node.unit))
+        assert not stopped.is_active()
+        host.run("sh", "-c", f"echo QuotaBytes=much >> {file}")
+        host.fails("systemctl", "reload", "raftkv@*")
+        assert all(node.is_active() for node in running)
+    finally:
+        host.run("rm", "-f", file)
+        stopped.systemctl("disable")
+
+
 def test_the_journal_has_fields_and_a_catalog(hosts, make_node):
     node = make_node("alone", hosts[0], settings=["Bootstrap=yes"], clients=5711, peers=5712)
     node.configure()

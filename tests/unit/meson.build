@@ -56,7 +56,7 @@ unit_tests = [
 
   {
     'folder': 'daemon',
-    'names': ['option_values', 'options', 'options_files'],
+    'names': ['option_values', 'options', 'options_files', 'shared_options'],
     'link': [support['options'], lib_daemon, lib_base],
     'c_args': '-DEXAMPLE_CONFIGURATION="@0@/systemd/raftkv.conf.example"'.format(root),
   },

@@ -29,6 +29,7 @@
 
 #include "backup/format/snapshot.h"
 #include "base/cluster/cluster_ids.h"
+#include "base/cluster/settings_text.h"
 #include "base/error.h"
 #include "base/memory.h"
 
@@ -63,6 +64,7 @@ struct backup_header {
     bool stale;     /* no leader confirmed that it holds all acknowledged writes */
     struct backup_settings settings;
     struct cluster_ids replaces; /* as in struct identity */
+    char shared_settings[SETTINGS_TEXT_SIZE]; /* empty: unknown */
 };
 
 void backup_header_encode(const struct backup_header *header, struct buffer *buffer);

@@ -144,6 +144,8 @@ int backup_header_decode(struct backup_header *ret, const void *data, size_t siz
         cluster_ids_add_all(&header.replaces, message->replaced_clusters,
                             message->n_replaced_clusters);
         header.settings = decode_settings(message);
+        if (strlen(message->settings) < sizeof header.shared_settings)
+            strcpy(header.shared_settings, message->settings);
         snprintf(header.version, sizeof header.version, "%s", message->version);
         *ret = header;
     }

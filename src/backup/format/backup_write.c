@@ -40,6 +40,7 @@ void backup_header_encode(const struct backup_header *header, struct buffer *buf
     message.stale = header->stale;
     message.replaced_clusters = without_const(header->replaces.ids);
     message.n_replaced_clusters = header->replaces.count;
+    message.settings = without_const(header->shared_settings);
     if (header->settings.is_known) {
         message.authority.data = without_const(header->settings.authority);
         message.authority.len = sizeof header->settings.authority;

@@ -95,9 +95,10 @@ static int create_authority(struct task *task) {
     return authority_share(directory, &task->failure);
 }
 
-static int write_files(struct new_node *node, const char *own_directory, uint64_t lifetime_ms) {
+static int write_files(struct new_node *node, const char *own_directory,
+                       const struct inheritance *inheritance) {
     struct task *task = node->task;
-    int64_t lifetime = (int64_t)((lifetime_ms ? lifetime_ms : node->options.lifetime_ms) / 1000);
+    int64_t lifetime = (int64_t)((inheritance->lifetime_ms ?: node->options.lifetime_ms) / 1000);
     int r = marker_create(task, &node->marker, CERTIFICATE_NODE);
 
     if (r == 0 && task->arguments->restore)
@@ -113,7 +114,7 @@ static int write_files(struct new_node *node, const char *own_directory, uint64_
     if (r == 0)
         r = credentials_issue_administrator(task, own_directory, lifetime);
     if (r == 0)
-        r = new_node_configure(node, lifetime_ms);
+        r = new_node_configure(node, inheritance);
     return r != 0 ? r : former_forget_members(node, own_directory, node->options.client_address);
 }
 
@@ -217,7 +218,7 @@ static int set_up(struct new_node *node, const char *own_directory) {
     struct task *task = node->task;
     bool restores = task->arguments->restore;
     _cleanup_(restore_deinit) struct restore restore = {.node = node};
-    uint64_t lifetime_ms = task->arguments->lifetime_ms;
+    struct inheritance inheritance = {.lifetime_ms = task->arguments->lifetime_ms};
     int r;
 
     if (node->survey.unfinished == SETUP_INIT && node->survey.data != DATA_NONE)
@@ -231,9 +232,9 @@ static int set_up(struct new_node *node, const char *own_directory) {
     }
     if (restores) {
         restore_begin(&restore);
-        restore_inherit_settings(&restore, &lifetime_ms);
+        restore_inherit_settings(&restore, &inheritance);
     }
-    r = write_files(node, own_directory, lifetime_ms);
+    r = write_files(node, own_directory, &inheritance);
     if (r == 0 && (node->plan.steps & STEP_WRITE_DATA))
         r = restore_data(node);
     if (r == 0)

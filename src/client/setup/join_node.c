@@ -148,7 +148,11 @@ static int write_files(struct new_node *node, const struct invitation_token *tok
     if (!node->survey.has_file)
         node_addresses_inherit(node->task, &node->addresses, find_etcd_port(received),
                                received->metrics_port);
-    return new_node_configure(node, received->certificate_lifetime_ms);
+    if (!received->settings[0] && !node->survey.has_file)
+        notice("hint: The member that answered is too old to pass on its settings. " COPY_SETTINGS);
+    return new_node_configure(
+        node, &(struct inheritance){.settings = received->settings,
+                                    .lifetime_ms = received->certificate_lifetime_ms});
 }
 
 /* The node must first receive all data, which may take much longer than a request. */

@@ -3,6 +3,8 @@
 #include <stdio.h>
 
 #include "base/address.h"
+#include "base/cleanup.h"
+#include "base/file.h"
 #include "client/certificates/new_authority.h"
 #include "client/dbus/bus.h"
 #include "client/setup/credentials.h"
@@ -245,28 +247,66 @@ int new_node_choose_addresses(struct new_node *node, const char *member) {
     return r != 0 ? r : choose_identity(node);
 }
 
-int new_node_configure(struct new_node *node, uint64_t lifetime_ms) {
-    _cleanup_free_ char *settings = NULL, *name = NULL, *lifetime = NULL;
+static int create_file(struct new_node *node, const char *shared) {
     struct task *task = node->task;
+    _cleanup_free_ char *name = xasprintf("%s.conf", task->name);
+    _cleanup_free_ char *settings =
+        xasprintf("# You may edit this file; see raftkv.conf(5).\n"
+                  "[Node]\n%sRepair=empty\n\n[TLS]\nRequired=yes\nSigningDirectory=%s\n%s",
+                  node->addresses.settings, authority_directory(task->arguments), shared ?: "");
+    int r = task_write_configuration(task, CONFIG_DIRECTORY, name, settings);
+
+    if (r != 0)
+        return r;
+    task_report(task, "Wrote %s. Other nodes reach this one at %s.", node->file,
+                node->addresses.peer_address);
+    return 0;
+}
+
+/* In place, because the file may be a link or have an owner and a mode of its own. */
+static int extend_file(struct new_node *node, const char *shared) {
+    _cleanup_close_ int fd = open(node->file, O_WRONLY | O_APPEND | O_CLOEXEC);
+    off_t size = fd < 0 ? -1 : lseek(fd, 0, SEEK_END);
     int r;
+
+    if (size < 0)
+        return task_fail_errno(node->task, node->file);
+    r = fd_write(fd, (struct bytes){(const uint8_t *)shared, strlen(shared)});
+    if (r == 0 && fsync(fd) == 0)
+        return 0;
+    /* A part of a value could be valid too. */
+    if (r < 0 && ftruncate(fd, size) == 0)
+        errno = -r;
+    return task_fail_errno(node->task, node->file);
+}
+
+int new_node_configure(struct new_node *node, const struct inheritance *inheritance) {
+    _cleanup_(inherited_options_deinit) struct inherited_options inherited = {0};
+    _cleanup_free_ char *shared = NULL;
+    struct task *task = node->task;
+    int r = 0;
 
     if (node->survey.has_file && !node->options.renews_certificate)
         warning("Node %s does not use the CA in %s, so it cannot invite or renew, and ignores the "
                 "CRL there. Set SigningDirectory= in %s, and restart the node.",
                 task->name, authority_directory(task->arguments), node->file);
-    if (node->survey.has_file)
-        return 0;
-    if (lifetime_ms != 0 && lifetime_ms / 1000 != CERTIFICATE_LIFETIME_DEFAULT)
-        lifetime = setup_options_lifetime_line(lifetime_ms);
-    name = xasprintf("%s.conf", task->name);
-    settings = xasprintf("# You may edit this file; see raftkv.conf(5).\n"
-                         "[Node]\n%sRepair=empty\n\n[TLS]\nRequired=yes\nSigningDirectory=%s\n%s",
-                         node->addresses.settings, authority_directory(task->arguments),
-                         lifetime ? lifetime : "");
-    r = task_write_configuration(task, CONFIG_DIRECTORY, name, settings);
+    shared_options_inherit(task->name, node->file, inheritance, &inherited);
+    if (inherited.lines)
+        shared = xasprintf("\n# The cluster's shared settings. Files in " CONFIG_COMMON_DIRECTORY
+                           " override them.\n%s",
+                           inherited.lines);
+    if (!node->survey.has_file)
+        r = create_file(node, shared);
+    else if (shared)
+        r = extend_file(node, shared);
     if (r != 0)
         return r;
-    task_report(task, "Wrote %s. Other nodes reach this one at %s.", node->file,
-                node->addresses.peer_address);
+    if (inheritance->settings && inherited.copied)
+        notice("Copied the cluster's settings: %s.", inherited.copied);
+    if (inheritance->settings && inherited.differing)
+        warning("The %s has %s, but this node keeps other values. \"raftkvd --check-config %s\" "
+                "shows them.",
+                task->command == SETUP_JOIN ? "cluster" : "backup", inherited.differing,
+                task->name);
     return setup_options_load(&node->options, task->name, node->file, false, &task->failure);
 }

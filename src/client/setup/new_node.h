@@ -2,7 +2,7 @@
  * new_node: the node of a set-up command, and the steps that init and join have in common.
  *
  * A node's files are written in the order marker, TLS files, NAME.conf. That file requires TLS, so
- * the node never listens on the network without it. An existing NAME.conf is never changed.
+ * the node never listens on the network without it. An existing NAME.conf keeps all its lines.
  */
 #pragma once
 
@@ -10,6 +10,9 @@
 #include "client/setup/marker.h"
 #include "client/setup/plan.h"
 #include "config/setup_options.h"
+#include "config/shared_options.h"
+
+#define COPY_SETTINGS "Copy those under SHARED SETTINGS in raftkv.conf(5) yourself."
 
 /* From the file "identity" in the data directory. 0: none, or unknown. */
 struct data_identity {
@@ -52,8 +55,8 @@ int new_node_decide(struct new_node *node, int examined);
 /* Chooses the addresses and checks that they are free. With an existing file, checks that the
  * options agree with it instead. `member` is as for node_addresses_choose(). */
 int new_node_choose_addresses(struct new_node *node, const char *member);
-/* Writes NAME.conf unless it exists. 0 selects the default lifetime of certificates. */
-int new_node_configure(struct new_node *node, uint64_t lifetime_ms);
+/* Writes NAME.conf unless it exists, and gives it the cluster's shared settings. */
+int new_node_configure(struct new_node *node, const struct inheritance *inheritance);
 /* Starts the unit. Without systemd, sets the task's `awaits` unless the node is running. */
 int new_node_start(struct new_node *node);
 

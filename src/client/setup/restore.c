@@ -335,21 +335,27 @@ void restore_begin(const struct restore *restore) {
                 restore->summary.header.snapshot.index);
 }
 
-/* Options and drop-ins come first. */
-void restore_inherit_settings(const struct restore *restore, uint64_t *lifetime_ms) {
-    const struct backup_settings *settings = &restore->summary.header.settings;
+/* Options and drop-ins come first. So does an existing file, which may be newer than the backup. */
+void restore_inherit_settings(const struct restore *restore, struct inheritance *inheritance) {
+    const struct backup_header *header = &restore->summary.header;
+    const struct backup_settings *settings = &header->settings;
     struct new_node *node = restore->node;
 
+    inheritance->settings = header->shared_settings;
+    inheritance->only_compares = node->survey.has_file;
+    /* Without roles, only the demand for a certificate keeps strangers out. A cluster that had no
+     * CA from init has used certificates in another way, or not at all. */
+    inheritance->omits_tls = true;
     if (!settings->is_known || node->survey.has_file)
         return;
     node_addresses_inherit(node->task, &node->addresses, settings->etcd_port,
                            settings->metrics_port);
-    if (*lifetime_ms == 0 && node->options.lifetime_ms / 1000 == CERTIFICATE_LIFETIME_DEFAULT &&
+    if (inheritance->lifetime_ms == 0 &&
+        node->options.lifetime_ms / 1000 == CERTIFICATE_LIFETIME_DEFAULT &&
         setup_options_check_lifetime(settings->lifetime_ms, NULL) == 0)
-        *lifetime_ms = settings->lifetime_ms;
-    notice("hint: A backup holds the certificates' lifetime, and the etcd and metrics ports that "
-           "served other machines. Add any other settings to %s.",
-           node->file);
+        inheritance->lifetime_ms = settings->lifetime_ms;
+    if (!header->shared_settings[0])
+        notice("hint: This backup is too old to hold the cluster's settings. " COPY_SETTINGS);
 }
 
 /* Some users may already have certificates of its new CA. */

@@ -20,8 +20,8 @@ void restore_examine_cluster(struct restore *restore, const char *own_directory,
                              const char *caller);
 /* Reports the backup and what it cannot show, once the plan is accepted. */
 void restore_begin(const struct restore *restore);
-/* For a new NAME.conf: adds the backup's ports, and sets its lifetime if *lifetime_ms is 0. */
-void restore_inherit_settings(const struct restore *restore, uint64_t *lifetime_ms);
+/* For a new NAME.conf: adds the backup's ports, and says which of its settings to copy. */
+void restore_inherit_settings(const struct restore *restore, struct inheritance *inheritance);
 /* Sets aside what is in the way, and installs the saved CA. */
 int restore_prepare_files(struct new_node *node);
 /* Has raftkvd write the data. */

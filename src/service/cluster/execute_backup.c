@@ -27,14 +27,17 @@ static bool add_settings(const struct service *service, const struct service_bac
     _cleanup_(backup_header_deinit) struct backup_header header = {0};
     struct failure ignored;
 
-    if (!service->signer || backup->header_size == 0 ||
+    if (backup->header_size == 0 ||
         backup_header_decode(&header, backup->header, backup->header_size, &ignored) != 0)
         return false;
-    header.settings = (struct backup_settings){.is_known = true,
-                                               .lifetime_ms = service->signer->lifetime_ms,
-                                               .etcd_port = public_etcd_port(service),
-                                               .metrics_port = service->metrics_port};
-    memcpy(header.settings.authority, service->signer->fingerprint, SIGNER_HASH_SIZE);
+    if (service->signer) {
+        header.settings = (struct backup_settings){.is_known = true,
+                                                   .lifetime_ms = service->signer->lifetime_ms,
+                                                   .etcd_port = public_etcd_port(service),
+                                                   .metrics_port = service->metrics_port};
+        memcpy(header.settings.authority, service->signer->fingerprint, SIGNER_HASH_SIZE);
+    }
+    strcpy(header.shared_settings, service->shared_settings);
     backup_header_encode(&header, ret);
     return true;
 }

@@ -3,12 +3,14 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "base/defect.h"
 #include "base/memory.h"
 #include "base/version.h"
 #include "proto/copy.h"
 #include "proto/health.h"
 #include "service/cluster/cluster.h"
 #include "service/cluster/revocations.h"
+#include "service/cluster/shared_settings.h"
 #include "service/core/core.h"
 #include "service/core/forward.h"
 #include "service/core/response.h"
@@ -63,6 +65,8 @@ Raftkv__V1__MemberStatus *service_local_status(struct service *service) {
     status->avoids_leadership = view.impairments & IMPAIRMENT_AVOIDS;
     if (service->cluster->revocations[0])
         status->revocations = xstrdup(service->cluster->revocations);
+    if (!DEFECT(SETTINGS_NOT_REPORTED))
+        status->settings = xstrdup(service->shared_settings);
     if (not_ready)
         status->not_ready = xstrdup(not_ready);
     status->due_index = due_index(&service->due, service->host->now(service->host));
@@ -79,6 +83,10 @@ void service_set_unprotected(struct service *service) {
 
 void service_set_revocations(struct service *service, const char *summary) {
     snprintf(service->cluster->revocations, sizeof service->cluster->revocations, "%s", summary);
+}
+
+void service_set_shared_settings(struct service *service, const char *text) {
+    snprintf(service->shared_settings, sizeof service->shared_settings, "%s", text);
 }
 
 static void know_member(struct service *service, const struct server *server,

@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include "base/cluster/settings_text.h"
 #include "service/condition.h"
 #include "service/core/read_queue.h"
 #include "service/core/call.h"
@@ -40,6 +41,7 @@ struct service {
     bool asks_to_join;
     bool etcd_access_rules; /* never changes once there are requests */
     unsigned metrics_port;  /* for other machines; 0: none */
+    char shared_settings[SETTINGS_TEXT_SIZE];
     const struct identity *identity;
     const struct service_node *node;
     const struct signer *signer; /* NULL: this node cannot sign; a reload replaces it */

@@ -280,6 +280,7 @@ static void answer_use(struct call *call, const Raftkv__V1__Invitation *invitati
     body.n_members = members_describe(call->service, &descriptions);
     body.members = descriptions.pointers;
     body.metrics_port = call->service->metrics_port;
+    body.settings = call->service->shared_settings;
     body.cluster_id = call->service->identity->cluster_id;
     body.certificate_lifetime_ms = call->service->signer->lifetime_ms;
     audit_use(call, invitation);

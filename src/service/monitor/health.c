@@ -17,6 +17,7 @@ static void answered(void *data, const Raftkv__V1__Response *response) {
         return;
     raftkv__v1__health__free_unpacked(monitor->health.last, NULL);
     monitor->health.last = message_copy(&response->status->health->base);
+    monitor->health.differences = health_count_differences(response->status);
     monitor->health.time = service->host->now(service->host);
     monitor->health.done(service);
 }
@@ -49,4 +50,6 @@ void health_add_statistics(const struct service *service, struct statistics *sta
         statistics_add(statistics, STATISTIC_HEALTH, health_state_name(state),
                        health->state == state);
     statistics_add(statistics, STATISTIC_TOLERATED_FAILURES, NULL, health->tolerated_failures);
+    statistics_add(statistics, STATISTIC_DIFFERING_SETTINGS, NULL,
+                   service->monitor->health.differences);
 }

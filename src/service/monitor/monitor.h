@@ -19,6 +19,7 @@ struct monitor {
         struct call *call;        /* the status request in flight, or NULL */
         Raftkv__V1__Health *last; /* NULL: none has been answered */
         uint64_t time;            /* of `last` */
+        size_t differences;       /* between the members, at that time */
         void (*done)(struct service *service);
     } health;
     unsigned load_collections; /* clients requests that wait for other members */

@@ -239,17 +239,3 @@ def test_a_member_without_the_reserve_applies_locks_alike(make_cluster):
     with cluster.leader().client() as client:
         assert not client.status(cluster=True).health.warnings
         assert client.call("clients").missing_members == [old.name]
-
-
-def test_the_health_names_a_member_with_another_quota(make_cluster):
-    cluster = make_cluster(1, ["[Raft]", "QuotaBytes=30000", *PATIENT])
-    cluster.settings = PATIENT
-    new = cluster.make_node()
-    new.start()
-    cluster.add(new)
-
-    def is_reported():
-        result = run(RAFTKVCTL, f"--endpoints={new.client_address}", "health")
-        return result.returncode == 0 and "different quotas (nodeA: 30000, nodeB: 0)" in result.stderr
-
-    wait_until("the health reports it", is_reported)

@@ -128,14 +128,14 @@ def keys_of(raftkvd):
     return keys
 
 
-def keys_that_reload(raftkvd):
+def keys_marked(raftkvd, mark):
     heading, key, found = None, None, set()
     for line in output(raftkvd, "--help").splitlines():
         if bracket := re.match(r"  \[(\w+)\]$", line):
             heading = bracket[1]
         elif pair := re.match(r"  (\w+)=\S+$", line):
             key = pair[1]
-        elif line.startswith("      ") and line.endswith(" (reload)"):
+        elif line.startswith("      ") and f" ({mark})" in line:
             found.add((heading, key))
     return found
 
@@ -149,7 +149,9 @@ def allowed_values(raftkvd, heading, key, directory):
 
 def check_configuration(page, raftkvd):
     keys = keys_of(raftkvd)
-    reloaded = keys_that_reload(raftkvd)
+    reloaded = keys_marked(raftkvd, "reload")
+    listed = re.findall(r"_(\w+)_=", "".join(re.findall(r"^\t.*", section(page, "SHARED SETTINGS"), re.MULTILINE)))
+    yield from compare("raftkv.conf.5, SHARED SETTINGS", set(listed), {key for _, key in keys_marked(raftkvd, "shared")})
     explained = {}
     for name in re.findall(r"^# \[(\w+)\] SECTION$", page, re.MULTILINE):
         body = section(page, f"[{name}] SECTION")

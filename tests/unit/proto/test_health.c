@@ -172,16 +172,17 @@ static void settings_are_compared_among_the_members_that_report_them(void **stat
     Raftkv__V1__Health *health;
 
     (void)state;
-    members[1].quota = without_const("1000");
-    members[3].quota = without_const("0");
+    members[1].settings = without_const("AllowJoin=ask HistorySec=1d Newer=1 QuotaBytes=0");
+    members[3].settings = without_const("HistorySec= AllowJoin=ask QuotaBytes=\033[2J");
     members[1].revocations = members[2].revocations = without_const("none");
     assert_health("healthy", 2, NULL);
     health = health_judge(&status, 0);
     assert_int_equal(health->n_warnings, 1);
-    assert_non_null(strstr(health->warnings[0], "different quotas (b: 1000, d: 0)"));
+    assert_non_null(strstr(health->warnings[0], "values of HistorySec= (b: 1d, d: not set)"));
     raftkv__v1__health__free_unpacked(health, NULL);
     members[4].revocations = without_const("1");
     assert_health("degraded", 2, "different CRLs (b: none, c: none, e: 1)");
+    assert_int_equal(health_count_differences(&status), 2);
 }
 
 static void the_text_of_an_alarm_counts_only_if_a_member_sends_no_reason(void **state) {

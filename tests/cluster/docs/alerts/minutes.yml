@@ -210,6 +210,14 @@ tests:
         exp_samples: *bad
   - interval: 1m
     input_series:
+      - {series: 'raftkv_differing_settings{job="bad"}', values: '1x20'}
+      - {series: 'raftkv_differing_settings{job="good"}', values: '0x10 2x10'}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="RaftkvSettingsDiffer", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: *bad
+  - interval: 1m
+    input_series:
       - {series: 'raftkv_ready{job="bad"}', values: '0x9'}
       - {series: 'raftkv_ready{job="good"}', values: '1 1 0 0 1x5'}
       - {series: 'raftkv_voters{job="bad"}', values: '3x9'}
