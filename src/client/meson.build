@@ -114,6 +114,7 @@ lib_client = static_library(
     'setup/machine.c',
     'setup/marker.c',
     'setup/new_node.c',
+    'setup/origin.c',
     'setup/plan.c',
     'setup/program.c',
     'setup/recover.c',

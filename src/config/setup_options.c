@@ -52,6 +52,10 @@ int setup_options_load(struct setup_options *ret, const char *name, const char *
     strcpy(ret->data_directory, options->data_directory);
     strcpy(ret->peer_address, options->advertise_peers);
     strcpy(ret->client_address, options->advertise_clients);
+    strcpy(ret->listeners[NODE_PORT_CLIENTS], options->listen_clients);
+    strcpy(ret->listeners[NODE_PORT_PEERS], options->listen_peers);
+    strcpy(ret->listeners[NODE_PORT_ETCD], options->listen_etcd);
+    strcpy(ret->listeners[NODE_PORT_METRICS], options->listen_metrics);
     find_endpoint(options, ret->endpoint);
     ret->lifetime_ms = options->certificate_lifetime;
     ret->renews_certificate = options->signing_directory[0];

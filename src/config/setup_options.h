@@ -7,14 +7,23 @@
 #include "base/error.h"
 #include "base/limits.h"
 
+enum node_port {
+    NODE_PORT_CLIENTS,
+    NODE_PORT_PEERS,
+    NODE_PORT_ETCD,
+    NODE_PORT_METRICS,
+    NODE_PORT_COUNT
+};
+
 struct setup_options {
     char data_directory[PATH_MAX];
     char endpoint[ADDRESS_MAX + 1];       /* at which its own machine reaches the node */
     char peer_address[ADDRESS_MAX + 1];   /* the advertised one */
     char client_address[ADDRESS_MAX + 1]; /* likewise */
-    uint64_t lifetime_ms;                 /* of certificates */
-    bool renews_certificate;              /* it has SigningDirectory= */
-    bool admits_strangers;                /* clients without a certificate may connect */
+    char listeners[NODE_PORT_COUNT][LISTEN_ADDRESSES_MAX * (ADDRESS_MAX + 1)];
+    uint64_t lifetime_ms;    /* of certificates */
+    bool renews_certificate; /* it has SigningDirectory= */
+    bool admits_strangers;   /* clients without a certificate may connect */
 };
 
 /*

@@ -1,5 +1,8 @@
 #include "client/setup/addresses.h"
 
+#include <arpa/inet.h>
+#include <strings.h>
+
 #include "base/address.h"
 #include "client/setup/machine.h"
 
@@ -69,17 +72,19 @@ static int choose_hosts(struct task *task, const char *member, struct node_addre
 /* ---- ports ---- */
 
 struct port {
+    enum node_port kind;
     const char *name; /* in the keys Listen...= and Advertise...= */
     unsigned number;  /* 0: closed */
     bool on_loopback, is_advertised;
 };
 
 static struct port port_of_etcd(unsigned number) {
-    return (struct port){"Etcd", number, .on_loopback = true, .is_advertised = true};
+    return (struct port){NODE_PORT_ETCD, "Etcd", number, .on_loopback = true,
+                         .is_advertised = true};
 }
 
 static struct port port_of_metrics(unsigned number) {
-    return (struct port){"Metrics", number, .on_loopback = true};
+    return (struct port){NODE_PORT_METRICS, "Metrics", number, .on_loopback = true};
 }
 
 static void add_setting(struct node_addresses *addresses, const char *verb, const struct port *port,
@@ -122,6 +127,7 @@ static void add_port(struct node_addresses *addresses, const struct port *port) 
     if (port->is_advertised && (!listened || strcmp(addresses->advertised_host, listened) != 0))
         add_setting(addresses, "Advertise", port, advertised);
     word_list_add(&addresses->listeners, " ", list);
+    addresses->by_port[port->kind] = TAKE(list);
 }
 
 static bool is_free(const struct node_addresses *addresses, const struct port *port) {
@@ -164,8 +170,8 @@ int node_addresses_choose(struct task *task, const char *member, struct node_add
     const struct arguments *arguments = task->arguments;
     const unsigned clients = arguments->port ? arguments->port : ENDPOINT_DEFAULT_PORT;
     const struct port ports[] = {
-        {"Clients", clients, .on_loopback = true, .is_advertised = true},
-        {"Peers", clients + 1, .is_advertised = true},
+        {NODE_PORT_CLIENTS, "Clients", clients, .on_loopback = true, .is_advertised = true},
+        {NODE_PORT_PEERS, "Peers", clients + 1, .is_advertised = true},
         port_of_etcd(arguments->etcd_port),
         port_of_metrics(arguments->metrics_port),
     };
@@ -195,22 +201,41 @@ int node_addresses_choose(struct task *task, const char *member, struct node_add
     return 0;
 }
 
+static bool is_same_host(const char *a, const char *b) {
+    struct in6_addr first, second;
+
+    if (inet_pton(AF_INET6, a, &first) == 1 && inet_pton(AF_INET6, b, &second) == 1)
+        return memcmp(&first, &second, sizeof first) == 0;
+    return strcasecmp(a, b) == 0;
+}
+
 /* Where the node would listen on all addresses, 0.3.0 wrote one of them, which is accepted too. */
-bool node_addresses_are_in(const struct node_addresses *addresses, const char *text) {
-    _cleanup_free_ char *copy = xstrdup(addresses->settings);
+bool address_list_covers(const char *list, const char *wanted) {
+    char url[ADDRESS_MAX + 1], host[ADDRESS_MAX + 1], wanted_host[ADDRESS_MAX + 1];
+    unsigned port, wanted_port;
 
-    for (char *rest = copy, *line; *(line = strsep(&rest, "\n"));) {
-        char *wildcard = strstr(line, "=:");
-        const char *end = wildcard ? wildcard + 1 : "";
-        _cleanup_free_ char *start = xasprintf("\n%.*s", (int)(strlen(line) - strlen(end)), line);
-        const char *found = strstr(text, start);
+    if (address_split(wanted, wanted_host, &wanted_port) != 0)
+        return false;
+    while (address_list_next(&list, url)) {
+        const char *address = address_without_scheme(url, NULL);
 
-        if (!found)
-            return false;
-        found += strlen(start);
-        if (wildcard ? !memmem(found, strcspn(found, "\n"), end, strlen(end)) : *found != '\n')
-            return false;
+        if (address_split(address, host, &port) != 0 || port != wanted_port)
+            continue;
+        if (address_is_wildcard(address) || address_is_wildcard(wanted) ||
+            is_same_host(host, wanted_host))
+            return true;
     }
+    return false;
+}
+
+bool node_addresses_are_in(const struct node_addresses *addresses,
+                           const struct setup_options *options) {
+    char address[ADDRESS_MAX + 1];
+
+    for (enum node_port port = 0; port < NODE_PORT_COUNT; port++)
+        for (const char *rest = addresses->by_port[port] ?: ""; address_list_next(&rest, address);)
+            if (!address_list_covers(options->listeners[port], address))
+                return false;
     return true;
 }
 
@@ -220,4 +245,6 @@ void node_addresses_deinit(struct node_addresses *addresses) {
     free(addresses->settings);
     free(addresses->listeners);
     free(addresses->peer_address);
+    for (enum node_port port = 0; port < NODE_PORT_COUNT; port++)
+        free(addresses->by_port[port]);
 }

@@ -7,6 +7,7 @@
 #include "base/store_text.h"
 #include "client/setup/credentials.h"
 #include "client/setup/new_node.h"
+#include "client/setup/origin.h"
 #include "config/local_nodes.h"
 #include "config/parser.h"
 
@@ -107,17 +108,17 @@ int new_node_examine_data(struct new_node *node) {
     return 0;
 }
 
-/* NAME.conf may be edited, so the certificate decides. The comment counts too, because the
- * certificate may be replaced by hand, and so does the marker of a command that removes it. */
-static enum node_origin find_origin(const struct new_node *node) {
+/* The author of NAME.conf counts beside the certificate, which may be replaced by hand. So does the
+ * marker of a command that removes both. */
+static enum node_origin find_origin(const struct new_node *node, enum setup_command author) {
     enum setup_command unfinished = node->marker.left_by;
 
-    if (has_certificate_from_setup(node->marker.directory) ||
-        (node->text && strstr(node->text, CREATED_BY)) || unfinished == SETUP_JOIN ||
-        unfinished == SETUP_RESTORE || unfinished == SETUP_LEAVE ||
-        (unfinished == SETUP_INIT && !node->text))
+    if (has_certificate_from_setup(node->marker.directory) || author != SETUP_NONE ||
+        unfinished == SETUP_JOIN || unfinished == SETUP_RESTORE || unfinished == SETUP_LEAVE ||
+        (unfinished == SETUP_INIT && !node->survey.has_file))
         return NODE_FROM_SETUP;
-    return node->text || credentials_exist(node->marker.directory) ? NODE_BY_HAND : NODE_NO_FILES;
+    return node->survey.has_file || credentials_exist(node->marker.directory) ? NODE_BY_HAND
+                                                                              : NODE_NO_FILES;
 }
 
 static enum machine_ca find_authority(const char *directory) {
@@ -139,11 +140,11 @@ static void name_subjects(const struct new_node *node) {
 static int examine(struct new_node *node) {
     _cleanup_free_ char *configured = list_configured();
     struct survey *survey = &node->survey;
-    int r = new_node_examine_data(node);
+    enum setup_command author = SETUP_NONE;
+    int r = origin_load(node, &author) ?: new_node_examine_data(node);
 
-    survey->origin = find_origin(node);
-    survey->has_file = node->text;
-    survey->is_joined = node->text && strstr(node->text, CREATED_BY "join");
+    survey->origin = find_origin(node, author);
+    survey->is_joined = author == SETUP_JOIN;
     survey->unfinished = node->marker.left_by;
     survey->data_is_new = survey->data != DATA_NONE && marker_key_is_installed(&node->marker);
     survey->authority = find_authority(authority_directory(node->task->arguments));
@@ -158,12 +159,12 @@ int new_node_open(struct new_node *node, struct task *task) {
     int r = new_node_check_name(task->name, &task->failure);
 
     *node = (struct new_node){.task = task, .file = xasprintf("%s.conf", directory)};
+    node->survey.has_file = path_exists(node->file);
     if (r == 0)
         r = marker_load(task, directory, &node->marker);
     if (r == 0)
-        r = task_read(task, node->file, &node->text);
-    if (r == 0)
-        r = setup_options_load(&node->options, task->name, node->file, !node->text, &task->failure);
+        r = setup_options_load(&node->options, task->name, node->file, !node->survey.has_file,
+                               &task->failure);
     return r != 0 ? r : examine(node);
 }
 

@@ -13,6 +13,7 @@
 #include "client/setup/credentials.h"
 #include "client/setup/former.h"
 #include "client/setup/new_node.h"
+#include "client/setup/origin.h"
 #include "client/setup/removal.h"
 #include "client/setup/setup.h"
 #include "client/setup/survivors.h"
@@ -292,7 +293,7 @@ static int delete_files(struct leaving *leaving) {
     if (r == 0)
         r = remove_credentials(task, node->marker.directory, "the node's key and certificate");
     if (r == 0)
-        r = remove_file(task, node->file);
+        r = remove_file(task, node->file) ?: origin_remove(node);
     return r != 0 ? r : marker_remove(task, &node->marker, CERTIFICATE_NODE);
 }
 

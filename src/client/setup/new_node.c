@@ -9,6 +9,7 @@
 #include "client/dbus/bus.h"
 #include "client/setup/credentials.h"
 #include "client/setup/machine.h"
+#include "client/setup/origin.h"
 #include "client/setup/units.h"
 #include "config/parser.h"
 #include "tls/user.h"
@@ -20,7 +21,6 @@ void new_node_deinit(struct new_node *node) {
     node_addresses_deinit(&node->addresses);
     identity_deinit(&node->identity);
     free(node->file);
-    free(node->text);
 }
 
 int new_node_check_name(const char *name, struct failure *failure) {
@@ -185,7 +185,9 @@ static int check_file_agrees(struct new_node *node, const char *member) {
 
     if (r != 0)
         return r;
-    if ((!wanted.settings || node_addresses_are_in(&wanted, node->text)) &&
+    if (node_addresses_are_in(&wanted, &node->options) &&
+        (!task->arguments->addresses ||
+         address_list_covers(node->options.peer_address, wanted.peer_address)) &&
         (lifetime_ms == 0 || lifetime_ms == node->options.lifetime_ms))
         return 0;
     return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
@@ -284,8 +286,10 @@ int new_node_configure(struct new_node *node, const struct inheritance *inherita
     _cleanup_(inherited_options_deinit) struct inherited_options inherited = {0};
     _cleanup_free_ char *shared = NULL;
     struct task *task = node->task;
-    int r = 0;
+    int r = origin_save(node);
 
+    if (r != 0)
+        return r;
     if (node->survey.has_file && !node->options.renews_certificate)
         warning("Node %s does not use the CA in %s, so it cannot invite or renew, and ignores the "
                 "CRL there. Set SigningDirectory= in %s, and restart the node.",

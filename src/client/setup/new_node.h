@@ -24,7 +24,6 @@ struct new_node {
     struct task *task; /* has the name */
     struct marker marker;
     char *file;
-    char *text; /* of the file when the task began; NULL: it did not exist */
     struct setup_options options;
     struct data_identity data;
     struct survey survey;

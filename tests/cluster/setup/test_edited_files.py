@@ -1,0 +1,41 @@
+"""Set-up commands go by what a file means, however an editor or a tool has spelled it."""
+
+import re
+
+from lib.machines import form_cluster, refusal, write
+from lib.small_disks import needs_mounts
+
+pytestmark = needs_mounts
+
+ALREADY_EXISTS = 13
+
+SPELLINGS = {
+    "spaces": lambda text: re.sub(r"(?m)^(\w+)=", r"\1 = ", text),
+    "colons": lambda text: re.sub(r"(?m)^(\w+)=", r"\1: ", text),
+    "indentation": lambda text: re.sub(r"(?m)^(?=\w)", "\t", text),
+    "quotes": lambda text: re.sub(r'(?m)^(\w+)=([^"\n]*)$', r'\1="\2"', text),
+    "remarks": lambda text: re.sub(r"(?m)^\w+=.*", r"\g<0> ; not 192.0.2.99:4711", text),
+    "commas": lambda text: re.sub(r"(?m)=(\S+:4711) (\S+)$", r"=\2,\1", text),
+    "Windows": lambda text: "\ufeff" + text.replace("\n", "\r\n"),
+}
+COMMENTS = {
+    "none": lambda text: re.sub(r"(?m)^#.*\n", "", text),
+    "of join": lambda text: text.replace("raftkvctl init", "raftkvctl join"),
+    "of init": lambda text: text.replace("raftkvctl join", "raftkvctl init"),
+}
+
+
+def test_init_answers_the_same_for_every_spelling_of_a_nodes_file(network):
+    first, second = form_cluster(network, 2)
+    for machine, address, status in (first, "192.0.2.11", 0), (second, "192.0.2.12", ALREADY_EXISTS):
+        file = machine.etc / f"{machine.name}.conf"
+        original = file.read_text()
+        for name, edit in (SPELLINGS | COMMENTS).items():
+            file.write_text(edit(original))
+            assert machine.ctl("init", f"--address={address}").returncode == status, name
+            assert machine.ctl("init", f"--address={address}", "--port=5711").returncode == ALREADY_EXISTS, name
+
+    write(first.etc / "conf.d/ports.conf", "[Node]", "ListenMetrics=http://:4713")
+    first.ok("init", "--metrics-port=4713")
+    write(first.etc / "conf.d/ports.conf", "[Node]", "ListenPeers=192.0.2.11:5712")
+    assert "other settings" in refusal(first.ctl("init", "--address=192.0.2.11"), ALREADY_EXISTS)
