@@ -82,6 +82,7 @@ void status_fill(void *data, Raftkv__V1__MemberStatus *status) {
 
     status->free_bytes = node->storage->space.free == UINT64_MAX ? 0 : node->storage->space.free;
     status->state_bytes = state_get_room(node->state).bytes;
+    status->data_bytes = state_get_room(node->state).live_bytes;
     if (node->repair->phase == REPAIR_VOTING)
         fill_leader(node, status);
     history_fill_status(node, status);

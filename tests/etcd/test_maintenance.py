@@ -54,9 +54,13 @@ def test_leadership_moves(cluster, etcd):
     assert cluster.leader() is target
 
 
-def test_status_has_the_quota(make_cluster, connect):
+def test_status_has_the_quota_and_the_size_that_counts_against_it(make_cluster, connect):
     [node] = make_cluster(1, ["[Raft]", "QuotaBytes=1G"]).nodes
-    assert connect(node).call("Status").dbSizeQuota == 2**30
+    etcd = connect(node)
+    for _ in range(20):
+        etcd.call("Put", key=b"key", value=bytes(10_000))
+    status = etcd.call("Status")
+    assert (status.dbSize, status.dbSizeInUse, status.dbSizeQuota) == (10_003, 10_003, 2**30)
 
 
 def test_a_member_in_repair_keeps_its_client_url(make_cluster, connect):

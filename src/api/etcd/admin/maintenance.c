@@ -38,6 +38,7 @@ const char *etcd_alarm_name(Etcd__AlarmType alarm) {
 
 static void reply_status(struct etcd_call *call, const Raftkv__V1__Response *response) {
     const Raftkv__V1__MemberStatus *self = response->status->self;
+    const uint64_t quota = call->etcd->settings.quota_bytes;
     Etcd__DowngradeInfo downgrade;
     Etcd__StatusResponse reply;
     char texts[ALARM_TYPES + 1][64], *errors[ALARM_TYPES + 1];
@@ -48,9 +49,11 @@ static void reply_status(struct etcd_call *call, const Raftkv__V1__Response *res
     reply.storageversion = without_const(ETCD_CLUSTER_VERSION);
     etcd__downgrade_info__init(&downgrade);
     reply.downgradeinfo = &downgrade;
-    reply.dbsize = reply.dbsizeinuse = (int64_t)self->state_bytes ?: 1; /* etcdctl divides by it */
-    reply.dbsizequota =
-        (int64_t)call->etcd->settings.quota_bytes ?: reply.dbsize + (int64_t)self->free_bytes;
+    /* Tools compare the size with the quota, so it must be what the quota counts. etcdctl divides
+     * by it. */
+    reply.dbsize = reply.dbsizeinuse =
+        (int64_t)(quota > 0 ? self->data_bytes : self->state_bytes) ?: 1;
+    reply.dbsizequota = (int64_t)quota ?: reply.dbsize + (int64_t)self->free_bytes;
     reply.leader =
         service_public_id(call->etcd->service, service_position(call->etcd->service).leader);
     reply.raftindex = self->commit_index;
