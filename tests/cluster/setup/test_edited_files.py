@@ -33,7 +33,7 @@ def test_init_answers_the_same_for_every_spelling_of_a_nodes_file(network):
         for name, edit in (SPELLINGS | COMMENTS).items():
             file.write_text(edit(original))
             assert machine.ctl("init", f"--address={address}").returncode == status, name
-            assert machine.ctl("init", f"--address={address}", "--port=5711").returncode == ALREADY_EXISTS, name
+            assert machine.ctl("init", "--port=5711").returncode == ALREADY_EXISTS, name
 
     write(first.etc / "conf.d/ports.conf", "[Node]", "ListenMetrics=http://:4713")
     first.ok("init", "--metrics-port=4713")

@@ -63,7 +63,7 @@ def change(machine, *lines):
 
 def differences(machine):
     """A rolling restart goes on in spite of them."""
-    result = wait_until("a member may stop", lambda: (r := machine.ctl("health", "--strict")).returncode == 0 and r)
+    result = wait_until("it passes", lambda: (r := machine.ctl("health", "--strict")).returncode == 0 and r)
     return dict(re.findall(r"different values of (\w+)= \((.*)\)", result.stderr))
 
 
