@@ -66,6 +66,7 @@ lib_client = static_library(
     'input/transaction_json.c',
     'input/transaction_parts.c',
     'input/transaction_text.c',
+    'job/command.c',
     'job/descendants.c',
     'job/front.c',
     'job/supervisor.c',

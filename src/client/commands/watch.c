@@ -6,17 +6,15 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/param.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/memory.h"
 #include "client/commands/commands.h"
 #include "client/core/hints.h"
 #include "client/dbus/bus.h"
-#include "client/job/job.h"
+#include "client/job/command.h"
 #include "client/output/text.h"
 #include "client/transport/follow.h"
-#include "library/internal.h"
 #include "tls/user.h"
 
 /* The command that is run for each event. */
@@ -29,8 +27,7 @@ struct watch_command {
 };
 
 enum { VARIABLE_MAX = 64 * 1024 }; /* the kernel's limit is 128 KiB */
-enum { COMMAND_FAILED = 128 }; /* above the errnos of execvp(), below the statuses for signals */
-enum { RETRY_MIN_MS = 1000, RETRY_MAX_MS = 60000 };
+enum { COMMAND_FAILED = 1 };
 
 /* What the command runs for. */
 struct occasion {
@@ -115,51 +112,14 @@ static int make_input(const struct watch_command *command, const Raftkv__V1__Eve
 struct execution {
     const struct watch_command *command;
     const struct occasion *occasion;
-    int input;
 };
 
-static void report_failed(const struct execution *execution, int status) {
-    const struct watch_command *command = execution->command;
-    uint64_t revision = execution->occasion->revision;
-
-    if (WIFSIGNALED(status))
-        notice("%s was killed by a signal (%s), at revision %" PRIu64 ".", command->words[0],
-               strsignal(WTERMSIG(status)), revision);
-    else if (WEXITSTATUS(status) != 0)
-        notice("%s ended with status %d, at revision %" PRIu64 ".", command->words[0],
-               WEXITSTATUS(status), revision);
-}
-
-static void wait_for_descendants(struct job *job) {
-    uint64_t until = loop_now() + JOB_GRACE_MS;
-
-    while (job->has_children && loop_now() < until)
-        job_wait(job, -1, until);
-}
-
-/* Returns 0, COMMAND_FAILED, or the errno with which the command could not be started. */
-static int supervise(struct job *job, void *data) {
+/* Only for the command: the watch reads its own environment whenever it connects. */
+static int set_up_command(const void *data) {
     const struct execution *execution = data;
-    int r;
 
-    signal(SIGPIPE, SIG_DFL);
-    /* Only in this process: the watch reads its own environment whenever it connects. */
     set_environment(execution->command, execution->occasion);
-    r = job_start(job, execution->command->words, execution->input);
-    if (r < 0)
-        return -r;
-    while (job->command > 0 && !job_front_is_gone(job))
-        job_wait(job, -1, LOOP_NEVER);
-    r = job->wait_status != 0 ? COMMAND_FAILED : 0;
-    if (job->command == 0) {
-        report_failed(execution, job->wait_status);
-        if (job_was_interrupted(job))
-            wait_for_descendants(job);
-        else if (!execution->command->kill_descendants)
-            return r;
-    }
-    job_kill(job);
-    return r;
+    return 0;
 }
 
 /*
@@ -168,22 +128,25 @@ static int supervise(struct job *job, void *data) {
  * arrives meanwhile is forwarded, and raised again for the caller afterwards.
  */
 static int watch_command_run(const struct watch_command *command, const struct occasion *occasion) {
-    struct execution execution = {
-        .command = command, .occasion = occasion, .input = make_input(command, occasion->event)};
-    struct job job = {.mask = command->mask};
+    const struct job_command job = {.words = command->words,
+                                    .input = make_input(command, occasion->event),
+                                    .mask = command->mask,
+                                    .kill_descendants = command->kill_descendants,
+                                    .set_up = set_up_command,
+                                    .data = &(struct execution){command, occasion}};
+    _cleanup_free_ char *result = NULL;
+    struct job_outcome outcome;
     int r;
 
-    if (execution.input < 0)
-        return execution.input;
-    r = job_run(&job, supervise, &execution);
-    close(execution.input);
-    if (job.received)
-        raise(job.received);
-    if (r > 128) { /* the supervisor was killed, and the command with it */
-        report_failed(&execution, W_EXITCODE(0, SIGKILL));
-        return COMMAND_FAILED;
-    }
-    return r > 0 && r != COMMAND_FAILED ? -r : r;
+    if (job.input < 0)
+        return job.input;
+    r = job_command_run(&job, &outcome);
+    close(job.input);
+    if (r < 0 || outcome.wait_status == 0)
+        return r;
+    result = job_outcome_describe(&outcome);
+    notice("%s %s, at revision %" PRIu64 ".", command->words[0], result, occasion->revision);
+    return COMMAND_FAILED;
 }
 
 /* ---- the watch ---- */
@@ -218,7 +181,7 @@ static bool run_pending(void *data) {
         watch->retry_ms = watch->follow->wake_at = 0;
         return r == 0;
     }
-    watch->retry_ms = watch->retry_ms > 0 ? MIN(2 * watch->retry_ms, RETRY_MAX_MS) : RETRY_MIN_MS;
+    watch->retry_ms = job_retry_delay(watch->retry_ms);
     watch->follow->wake_at =
         transport_now() + MAX(watch->retry_ms, watch->invocation->arguments->batch_ms);
     return true;

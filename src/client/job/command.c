@@ -1,0 +1,126 @@
+#include "client/job/command.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/mman.h>
+#include <sys/param.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/memory.h"
+#include "client/job/job.h"
+#include "library/internal.h"
+
+enum { RETRY_MIN_MS = 1000, RETRY_MAX_MS = 60000 };
+enum { READ_SIZE = 4096, PIPE_READS_MAX = 256 };
+
+struct execution {
+    const struct job_command *command;
+    struct job_outcome *outcome; /* shared with the front */
+    int pipe;                    /* with the command's output, or -1 */
+};
+
+/* The supervisor keeps the writing end open, so the pipe is readable only if it has data. */
+static int redirect_output(struct execution *execution) {
+    int ends[2];
+
+    if (pipe2(ends, O_CLOEXEC) < 0 || fcntl(ends[0], F_SETFL, O_NONBLOCK) < 0 ||
+        dup2(ends[1], STDOUT_FILENO) < 0 || dup2(ends[1], STDERR_FILENO) < 0)
+        return -errno;
+    execution->pipe = ends[0];
+    return 0;
+}
+
+/* The reads are limited, so that endless output does not postpone the timeout. */
+static void take_output(const struct execution *execution) {
+    struct job_outcome *outcome = execution->outcome;
+
+    for (int i = 0; execution->pipe >= 0 && i < PIPE_READS_MAX; i++) {
+        char piece[READ_SIZE];
+        ssize_t size = read(execution->pipe, piece, sizeof piece);
+        size_t kept;
+
+        if (size <= 0)
+            return;
+        kept = MIN(outcome->output_size, JOB_OUTPUT_MAX - (size_t)size);
+        memmove(outcome->output, outcome->output + outcome->output_size - kept, kept);
+        memcpy(outcome->output + kept, piece, (size_t)size);
+        outcome->output_size = kept + (size_t)size;
+    }
+}
+
+static int start_command(struct job *job, struct execution *execution) {
+    const struct job_command *command = execution->command;
+    int r;
+
+    signal(SIGPIPE, SIG_DFL);
+    r = command->set_up(command->data);
+    if (r < 0)
+        return r;
+    r = command->captures_output ? redirect_output(execution) : 0;
+    if (r < 0)
+        return r;
+    return job_start(job, command->words, command->input);
+}
+
+static void wait_for_descendants(struct job *job) {
+    uint64_t until = loop_now() + JOB_GRACE_MS;
+
+    while (job->has_children && loop_now() < until)
+        job_wait(job, -1, until);
+}
+
+/* Returns 0, or the errno with which the command could not be started. */
+static int supervise(struct job *job, void *data) {
+    struct execution *execution = data;
+    const struct job_command *command = execution->command;
+    uint64_t deadline = command->timeout_ms > 0 ? loop_now() + command->timeout_ms : LOOP_NEVER;
+    int r = start_command(job, execution);
+
+    if (r < 0)
+        return -r;
+    while (job->command > 0 && !job_front_is_gone(job) && loop_now() < deadline) {
+        job_wait(job, execution->pipe, deadline);
+        take_output(execution);
+    }
+    execution->outcome->timed_out = job->command > 0;
+    if (job->command == 0) {
+        execution->outcome->wait_status = job->wait_status;
+        if (job_was_interrupted(job))
+            wait_for_descendants(job);
+        else if (!command->kill_descendants)
+            return 0;
+    }
+    job_kill(job);
+    return 0;
+}
+
+int job_command_run(const struct job_command *command, struct job_outcome *ret) {
+    struct execution execution = {.command = command, .pipe = -1};
+    struct job job = {.mask = command->mask};
+    int r;
+
+    execution.outcome =
+        mmap(NULL, sizeof *ret, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    if (execution.outcome == MAP_FAILED)
+        return -errno;
+    execution.outcome->wait_status = W_EXITCODE(0, SIGKILL); /* unless it is seen to exit */
+    r = job_run(&job, supervise, &execution);
+    *ret = *execution.outcome;
+    munmap(execution.outcome, sizeof *ret);
+    if (job.received)
+        raise(job.received);
+    if (r > 128) /* the supervisor was killed, and the command with it */
+        return 0;
+    return r > 0 ? -r : r;
+}
+
+char *job_outcome_describe(const struct job_outcome *outcome) {
+    if (WIFSIGNALED(outcome->wait_status))
+        return xasprintf("was killed by a signal (%s)", strsignal(WTERMSIG(outcome->wait_status)));
+    return xasprintf("ended with status %d", WEXITSTATUS(outcome->wait_status));
+}
+
+uint64_t job_retry_delay(uint64_t last_ms) {
+    return last_ms > 0 ? MIN(2 * last_ms, RETRY_MAX_MS) : RETRY_MIN_MS;
+}
