@@ -18,7 +18,7 @@ Given several endpoints, *raftkvctl* starts with the first, also dials the next 
 node that answers first. It moves on if a node reports that it did not execute the request. *get*, *list*, *status*, *members*,
 *verify-leader* and *health* also move on if a node stops responding; see ENDPOINTS in *libraftkv*(3).
 
-*put*, *delete*, *txn*, *import* and *revert* are retried in the same way. They take effect only once, because each write belongs to a session
+*put*, *delete*, *txn*, *import*, *revert* and *push* are retried in the same way. They take effect only once, because each write belongs to a session
 that lets the cluster detect duplicates. Opening the session costs one extra write per invocation, so use *txn* or *import* for many
 keys. There is no session over D-Bus, or if the cluster cannot grant one. *put*, *delete* and *txn* then report an unknown outcome
 instead of retrying. Membership changes with an unknown outcome are never retried.
@@ -52,7 +52,7 @@ file has data in _/var/lib/raftkv_, or if your earlier commands found something 
 _~/.local/state/raftkv/default-endpoint_ (or below _$XDG\_STATE\_HOME_) records that, until you remove it.
 
 If that node requires TLS and you lack the files for it, or your certificate has expired, *raftkvctl* acts as with *--bus=system*: anyone can see the status, and
-root can do everything. This does not apply to *lock* and *elect*, or if a user or a TLS directory is set.
+root can do everything. This does not apply to *lock*, *elect*, *push* and *pull*, or if a user or a TLS directory is set.
 
 On a node from *init* or *join*, root needs no certificate of its own. It signs one for the user admin in memory whenever
 it cannot use D-Bus: if you name members as endpoints or give *--user*=, if the command keeps running, or if the local node is
@@ -253,6 +253,10 @@ unless it is a number.
 
 	*--lease*=_ID_
 		Attach the key to this lease. A *put* without this option detaches the key from any lease.
+
+	*--ttl*=_SECONDS_
+		Attach the key to a lease of its own, with this time to live. Repeating the command renews that lease. A *put* with a
+		condition gets a new lease each time.
 
 *get* [_KEY_]
 	Prints the value, followed by a newline. On a terminal, a value that is not text is escaped. The result reflects every write
@@ -1318,7 +1322,7 @@ _RAFTKV_TLS_
 |  6
 :  *verify*: the data of a member differs; *diff*: there are differences
 |  7
-:  *verify*: a member could not be checked; *revert*: keys were skipped
+:  *verify*: a member could not be checked; *revert*, *push*: keys were skipped
 |  11
 :  InvalidArgument: the request or input is invalid
 |  12

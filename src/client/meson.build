@@ -28,6 +28,7 @@ lib_client = static_library(
     'commands/import.c',
     'commands/inspect.c',
     'commands/interruption.c',
+    'commands/key_lease.c',
     'commands/keys.c',
     'commands/lease.c',
     'commands/monitor.c',

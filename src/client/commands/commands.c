@@ -113,7 +113,7 @@ const struct command commands[] = {
      "\"-\". If an --if condition is false, nothing is written and the command fails with "
      "CompareFailed.",
      OPTIONS(OPTION_FILE, OPTION_IF_ABSENT, OPTION_IF_REVISION, OPTION_IF_VALUE, OPTION_PREVIOUS,
-             OPTION_LEASE),
+             OPTION_LEASE, OPTION_KEY_TTL),
      1, 2, run_put, GROUP_KEYS,
      .examples = "raftkvctl put app/colour blue\n"
                  "raftkvctl put app/owner alice --if-absent\n"
@@ -176,8 +176,8 @@ const struct command commands[] = {
      "watch resumes at another endpoint without losing or repeating a change. It runs until SIGINT "
      "or SIGTERM, or until its output is closed.\n\n"
      "If COMMAND is given, it runs once per change, with RAFTKV_EVENT, RAFTKV_KEY, RAFTKV_VALUE "
-     "and RAFTKV_REVISION in its environment and the value on its standard input. To keep a "
-     "generated file current, use --initial and --batch.",
+     "and RAFTKV_REVISION in its environment and the value on its standard input. To keep "
+     "files current, use \"raftkvctl pull\".",
      OPTIONS(OPTION_PREFIX, OPTION_FROM, OPTION_TO, OPTION_FROM_REVISION, OPTION_PREVIOUS,
              OPTION_KEYS_ONLY, OPTION_INITIAL, OPTION_BATCH, OPTION_KILL_DESCENDANTS),
      0, INT_MAX, run_watch, GROUP_KEYS,

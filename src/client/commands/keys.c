@@ -7,6 +7,7 @@
 #include "base/file.h"
 #include "base/limits.h"
 #include "base/memory.h"
+#include "client/commands/key_lease.h"
 #include "client/commands/writes.h"
 #include "client/core/hints.h"
 #include "client/output/text.h"
@@ -41,6 +42,12 @@ static int send_put(struct invocation *invocation, const char *key, ProtobufCBin
     body.only_if = condition_of(invocation->arguments, &compare);
     body.previous = invocation->arguments->previous;
     body.lease = invocation->arguments->lease;
+    if (invocation->arguments->key_ttl_ms > 0) {
+        /* A put whose condition is false must not prolong the existing key. */
+        r = key_lease_obtain(invocation, key, !body.only_if, &body.lease);
+        if (r != 0)
+            return r;
+    }
     r = write_once(invocation, REQUEST_OF(PUT, put, &body), &response);
     if (r == 0)
         output_put(&invocation->output, response->put, body.previous);

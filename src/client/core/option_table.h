@@ -133,7 +133,7 @@ OPTION(OPTION_YES, bool, yes, parse_flag, "yes", NULL, "Do not ask for confirmat
 OPTION(OPTION_SKIP, uint64_t, skip, parse_number, "skip", "NUMBER",
        "Skip this many keys at the start of the input", .repeat = REPEAT_OVERRIDES)
 
-/* ---- usage and watch ---- */
+/* ---- usage, watch and pull ---- */
 
 OPTION(OPTION_DEPTH, uint64_t, depth, parse_number, "depth", "NUMBER",
        "Group this many levels deep (default: 1)", .repeat = REPEAT_OVERRIDES)
@@ -151,6 +151,9 @@ OPTION(OPTION_BATCH, uint64_t, batch_ms, parse_ttl, "batch", "SECONDS",
 /* ---- leases, locks and elections ---- */
 
 OPTION(OPTION_LEASE, uint64_t, lease, parse_number, "lease", "ID", "Attach the key to this lease")
+OPTION(OPTION_KEY_TTL, uint64_t, key_ttl_ms, parse_ttl, "ttl", "SECONDS",
+       "Delete the key after this time, unless the put is repeated", .exact = true,
+       .repeat = REPEAT_OVERRIDES)
 OPTION(OPTION_TTL, uint64_t, ttl_ms, parse_ttl, "ttl", "SECONDS",
        "Time to live of the holder's lease (default: 10), or of an invitation (default: 1d)",
        .repeat = REPEAT_OVERRIDES)
