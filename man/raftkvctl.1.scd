@@ -580,6 +580,33 @@ unless it is a number.
 	*--keys-only*
 		Omit the values.
 
+## Configuration files
+
+A file is a key, and its bytes are the value. Both commands add a missing "/" to _PREFIX_, refuse an empty one, and work only over TCP.
+
+*push* _DIRECTORY_ _PREFIX_
+	Makes the keys below _PREFIX_ equal to the files, and writes only the differences. The summary, the question, the line on how
+	to undo it and the JSON output are those of *revert*. The JSON output also has _created_, and _to\_revision_ is the
+	revision of the push.
+
+	Anything named _.git_ is left out, and so are empty subdirectories and file modes. Keys with a lease are left alone. If a
+	file has the name of such a key, it is skipped, and the exit status is 7. Nothing is written if there is no file, or if one
+	is unreadable, larger than 4 MiB, or not a regular file.
+
+	Up to 500 changes and about 4 MiB are written in one revision. If the keys have changed since the summary, as by another push,
+	nothing is written, and the command fails with CompareFailed. To ensure that in a prefix of over 1,000 keys, a push that only
+	deletes also rewrites one unchanged key. A larger push prints a warning first, and is written as *revert* writes.
+
+	*--exclude*=_PATTERN_
+		Neither write nor delete what matches this pattern, as a whole key or as a path from _DIRECTORY_. If a subdirectory
+		matches, all that is below it is left out. May be repeated.
+
+	*--dry-run*
+		List what would be done to each key, and write nothing.
+
+	*--yes*
+		Do not ask for confirmation.
+
 ## Leases
 
 *lease* _ACTION_ [_SECONDS_|_ID_]

@@ -66,17 +66,20 @@ static size_t size_in(const struct batch *batch, const struct batch_item *item) 
     return batch->conditional ? batch_item_size(item) : item->key.size + item->value.size;
 }
 
+bool batch_has_key(const struct batch *batch, struct bytes key) {
+    for (size_t i = 0; i < batch->count; i++)
+        if (batch->items[i].key.size == key.size && bytes_compare(batch->items[i].key, key) == 0)
+            return true;
+    return false;
+}
+
 bool batch_can_take(const struct batch *batch, const struct batch_item *item) {
     size_t size = batch->bytes + size_in(batch, item);
 
     if (batch->conditional ? !batch_holds(batch->count + 1, size)
                            : batch->count == GROUP_ITEMS || size > PLAIN_BYTES_MAX)
         return batch->count == 0;
-    for (size_t i = 0; i < batch->count; i++)
-        if (batch->items[i].key.size == item->key.size &&
-            bytes_compare(batch->items[i].key, item->key) == 0)
-            return false;
-    return true;
+    return !batch_has_key(batch, item->key);
 }
 
 void batch_append(struct batch *batch, const struct batch_item *item) {
@@ -102,9 +105,8 @@ struct part {
     struct batch_item *item;
     struct nested nested;
     Compare compares[COMPARES_MAX], *compare_list[COMPARES_MAX];
-    Operation write, *write_list[1];
-    Raftkv__V1__PutRequest put;
-    Raftkv__V1__DeleteRequest delete;
+    struct batch_operation write;
+    Operation *write_list[1];
 };
 
 struct message {
@@ -134,7 +136,6 @@ static struct part *add_part(struct message *message, struct batch_item *item, b
     struct part *part = &message->parts[message->count];
 
     part->item = item;
-    part->write_list[0] = &part->write;
     message->part_list[message->count++] = nest(&part->nested, part->write_list, writes);
     part->nested.transaction.compares = part->compare_list;
     return part;
@@ -150,20 +151,21 @@ static Compare *add_compare(struct part *part, Raftkv__V1__Compare__TargetCase t
     return compare;
 }
 
-static void set_write(struct part *part) {
-    raftkv__v1__transaction_operation__init(&part->write);
-    raftkv__v1__put_request__init(&part->put);
-    raftkv__v1__delete_request__init(&part->delete);
-    part->put.key = part->delete.key = field_of(part->item->key);
-    part->put.value = field_of(part->item->value);
-    part->put.lease = part->item->lease;
-    if (part->item->deletes) {
-        part->write.body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE;
-        part->write.delete_ = &part->delete;
+Operation *batch_operation_set(struct batch_operation *write, const struct batch_item *item) {
+    raftkv__v1__transaction_operation__init(&write->operation);
+    raftkv__v1__put_request__init(&write->put);
+    raftkv__v1__delete_request__init(&write->delete);
+    write->put.key = write->delete.key = field_of(item->key);
+    write->put.value = field_of(item->value);
+    write->put.lease = item->lease;
+    if (item->deletes) {
+        write->operation.body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE;
+        write->operation.delete_ = &write->delete;
     } else {
-        part->write.body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT;
-        part->write.put = &part->put;
+        write->operation.body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT;
+        write->operation.put = &write->put;
     }
+    return &write->operation;
 }
 
 static Request *finish(struct message *message, bool in_groups) {
@@ -253,9 +255,9 @@ static bool add_writes(struct batch *batch, struct message *message) {
         if (item->outcome != BATCH_WRITTEN)
             continue;
         part = add_part(message, item, true);
-        set_write(part);
+        part->write_list[0] = batch_operation_set(&part->write, item);
         if (!batch->conditional) {
-            message->part_list[message->count - 1] = &part->write;
+            message->part_list[message->count - 1] = &part->write.operation;
         } else if (item->expected == 0 && batch->absent_since > 0) {
             add_compare(part, RAFTKV__V1__COMPARE__TARGET_ABSENT_SINCE)->absent_since =
                 batch->absent_since;
@@ -290,6 +292,14 @@ static enum error_code refusal_of(int r, const Response *response) {
     return response_code(response);
 }
 
+int batch_send(struct batch *batch, Request *request, Response **ret, struct failure *failure) {
+    int r = writes_try(&batch->writes, request, ret, failure);
+
+    batch->outcome_unknown =
+        r != 0 ? failure->outcome_unknown : (*ret)->error && (*ret)->error->outcome_unknown;
+    return r;
+}
+
 static int try_write(struct batch *batch, bool *ret_again) {
     struct invocation *invocation = batch->writes.invocation;
     _cleanup_free_ struct message *message = xcalloc(1, sizeof *message);
@@ -301,9 +311,7 @@ static int try_write(struct batch *batch, bool *ret_again) {
 
     if (message->count == 0)
         return 0;
-    r = writes_try(&batch->writes, finish(message, batch->conditional), &response, &failure);
-    batch->outcome_unknown =
-        r != 0 ? failure.outcome_unknown : response->error && response->error->outcome_unknown;
+    r = batch_send(batch, finish(message, batch->conditional), &response, &failure);
     refusal = batch->outcome_unknown ? ERROR_OK : refusal_of(r, response);
     if (needs_history && history_obstacle(refusal)) {
         warning("%s, so keys that were created and deleted again after the "

@@ -1,6 +1,6 @@
 /*
- * A batch is a set of writes that fits into one transaction. import and revert fill one, write it,
- * read the outcomes and clear it. Functions that return an int return an exit status.
+ * A batch is a set of writes that fits into one transaction. import, revert and push fill one,
+ * write it, read the outcomes and clear it. Functions that return an int return an exit status.
  */
 #pragma once
 
@@ -56,6 +56,7 @@ void batch_reset(struct batch *batch);
 size_t batch_item_size(const struct batch_item *item);
 bool batch_holds(uint64_t count, uint64_t size);
 
+bool batch_has_key(const struct batch *batch, struct bytes key);
 /* An empty batch takes any item. No batch takes a key twice. */
 bool batch_can_take(const struct batch *batch, const struct batch_item *item);
 /* Copies the key and value. */
@@ -65,6 +66,19 @@ void batch_append(struct batch *batch, const struct batch_item *item);
 int batch_write(struct batch *batch);
 /* Writes nothing. */
 int batch_compare(struct batch *batch);
+
+/* For a caller that builds its own transaction from the items. */
+struct batch_operation {
+    Raftkv__V1__TransactionOperation operation;
+    Raftkv__V1__PutRequest put;
+    Raftkv__V1__DeleteRequest delete;
+};
+
+/* The result points to the item's key and value. */
+Raftkv__V1__TransactionOperation *batch_operation_set(struct batch_operation *write,
+                                                      const struct batch_item *item);
+/* Like writes_try(), and sets `outcome_unknown`. */
+int batch_send(struct batch *batch, Request *request, Response **ret, struct failure *failure);
 
 /* The result has the ID 0 if the lease does not exist, or is not visible to the user. */
 int lease_look_up(struct invocation *invocation, uint64_t lease, struct lease_identity *ret);

@@ -185,6 +185,15 @@ const struct command commands[] = {
                  "raftkvctl watch app/colour -- systemctl reload shop\n"
                  "raftkvctl watch --prefix=app/ --initial --batch=3 -- ./write-config",
      .flags = COMMAND_ANY_MEMBER | COMMAND_KEEPS_RUNNING},
+    {"push", "DIRECTORY PREFIX", "Store a directory as keys",
+     "Makes the keys below PREFIX equal to the files in DIRECTORY, and writes only the differences. "
+     "It leaves out .git, and leaves keys with a lease alone. Shows a summary and asks before it "
+     "writes, and prints how to undo the result. Up to 500 changes and about 4 MiB are written in "
+     "one revision.",
+     OPTIONS(OPTION_EXCLUDE, OPTION_DRY_RUN, OPTION_YES), 2, 2, run_push, GROUP_KEYS,
+     .examples = "raftkvctl push ./sites nginx/\n"
+                 "raftkvctl push ./sites nginx/ --exclude='*.md' --yes",
+     .flags = COMMAND_ANY_MEMBER | COMMAND_NEEDS_TCP},
     {"diff", "[KEY]", "Show how keys have changed",
      "Compares KEY, or the keys selected by --prefix, --match and --exclude, between two points. A "
      "point is a revision or a time, and --to defaults to now. Text values are shown as a unified "

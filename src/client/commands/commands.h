@@ -36,6 +36,9 @@ int run_diff(struct invocation *invocation, const struct arguments *arguments);
 /* revert.c */
 int run_revert(struct invocation *invocation, const struct arguments *arguments);
 
+/* push.c */
+int run_push(struct invocation *invocation, const struct arguments *arguments);
+
 /* watch.c */
 int run_watch(struct invocation *invocation, const struct arguments *arguments);
 

@@ -101,20 +101,25 @@ static void count_step(struct revert_plan *plan, const struct plan_step *step) {
     }
 }
 
-enum key_action revert_action_of(const struct batch_item *item) {
+enum key_action revert_action_of(const struct revert_plan *plan, const struct batch_item *item) {
     if (item->deletes)
         return ACTION_DELETE;
-    return item->expected > 0 ? ACTION_OVERWRITE : ACTION_RESTORE;
+    if (item->expected > 0)
+        return ACTION_OVERWRITE;
+    return plan->pushes ? ACTION_CREATE : ACTION_RESTORE;
 }
 
 static int add_step(struct planner *planner, const Raftkv__V1__KeyValue *old,
                     const Raftkv__V1__KeyValue *current) {
     const ProtobufCBinaryData *key = old ? &old->key : &current->key;
     struct plan_step step = {.item = {.key = {key->data, key->len}, .deletes = !old}};
-    bool usable;
+    bool is_left_alone = planner->plan->pushes && current && current->lease > 0;
+    bool usable = false;
     int status;
 
     if (current && planner->plan->invocation->arguments->only_deleted)
+        return 0;
+    if (is_left_alone && !old)
         return 0;
     if (current)
         step.item.expected = current->modify_revision;
@@ -122,19 +127,30 @@ static int add_step(struct planner *planner, const Raftkv__V1__KeyValue *old,
         step.item.value = (struct bytes){old->value.data, old->value.len};
         step.item.lease = old->lease;
     }
-    status = check_lease(planner, old, &usable);
+    status = is_left_alone ? 0 : check_lease(planner, old, &usable);
     if (status != 0)
         return status;
-    step.action = usable ? revert_action_of(&step.item) : ACTION_SKIP_LEASE;
+    step.action = usable ? revert_action_of(planner->plan, &step.item) : ACTION_SKIP_LEASE;
     if (usable && current && current->lease != step.item.lease)
         broken_locks_add(&planner->plan->locks, current);
     count_step(planner->plan, &step);
     return store_step(planner->plan, planner->plan->store, &step);
 }
 
+static int add_steps(struct revert_plan *plan, struct comparison *comparison) {
+    struct planner planner = {.plan = plan, .before = &comparison->before};
+    int status = 0;
+
+    while (status == 0 && !comparison_ended(comparison)) {
+        status = add_step(&planner, comparison->old_item, comparison->new_item);
+        if (status == 0)
+            status = comparison_next(comparison);
+    }
+    return status;
+}
+
 int revert_plan_make(struct revert_plan *plan, struct invocation *invocation) {
     _cleanup_(comparison_close) struct comparison comparison = {0};
-    struct planner planner = {.plan = plan, .before = &comparison.before};
     int status = comparison_open(&comparison, invocation, invocation->arguments->to_point,
                                  (struct point){0});
 
@@ -151,11 +167,26 @@ int revert_plan_make(struct revert_plan *plan, struct invocation *invocation) {
                                         &comparison.before.source.point);
     if (status == 0)
         status = find_out_if_foreign(plan, &comparison.before);
-    while (status == 0 && !comparison_ended(&comparison)) {
-        status = add_step(&planner, comparison.old_item, comparison.new_item);
-        if (status == 0)
-            status = comparison_next(&comparison);
-    }
+    return status != 0 ? status : add_steps(plan, &comparison);
+}
+
+int revert_plan_make_push(struct revert_plan *plan, struct invocation *invocation,
+                          struct directory_keys *files) {
+    _cleanup_(comparison_close) struct comparison comparison = {0};
+    const uint64_t *counts = plan->counts.of;
+    int status = comparison_open_sorted(&comparison, invocation, files->sorted);
+
+    *plan = (struct revert_plan){
+        .invocation = invocation,
+        .pushes = true,
+        .preview_revision = comparison.after.revision,
+        .store = sorter_new(temporary_directory(), SORTER_MEMORY_DEFAULT),
+    };
+    if (status != 0)
+        return status;
+    status = add_steps(plan, &comparison);
+    plan->keys_without_lease =
+        files->count - counts[ACTION_CREATE] - counts[ACTION_SKIP_LEASE] + counts[ACTION_DELETE];
     return status;
 }
 
@@ -181,7 +212,8 @@ int revert_plan_next(struct revert_plan *plan, struct plan_step *ret) {
 int revert_plan_postpone(struct revert_plan *plan, const struct batch_item *item) {
     if (plan->postponed_steps++ == 0)
         plan->postponed = sorter_new(temporary_directory(), SORTER_MEMORY_DEFAULT);
-    return store_step(plan, plan->postponed, &(struct plan_step){revert_action_of(item), *item});
+    return store_step(plan, plan->postponed,
+                      &(struct plan_step){revert_action_of(plan, item), *item});
 }
 
 void revert_plan_resume(struct revert_plan *plan) {

@@ -1,13 +1,14 @@
 /*
- * The writes that bring the selected keys back to a point. The plan holds the old values, beyond a
- * limit in temporary files, so the history is not needed once it is made. Functions that return an
- * int return an exit status.
+ * The writes that bring the selected keys back to a point or, for push, to the files of a
+ * directory. The plan holds the values, beyond a limit in temporary files, so the history is not
+ * needed once it is made. Functions that return an int return an exit status.
  */
 #pragma once
 
 #include "base/sorter.h"
 #include "client/commands/batch.h"
 #include "client/commands/revert_locks.h"
+#include "client/compare/directory_keys.h"
 #include "client/output/output_changes.h"
 
 enum { PLAN_EXAMPLES_MAX = 20 };
@@ -23,7 +24,9 @@ struct revert_plan {
     uint64_t to_revision;
     bool has_points; /* the old keys are from the history or an archive, and not from a backup */
     bool foreign;    /* they are another cluster's */
-    uint64_t preview_revision; /* at which the current keys were read */
+    bool pushes;     /* they are files, and current keys with a lease are left alone */
+    uint64_t preview_revision;   /* at which the current keys were read */
+    uint64_t keys_without_lease; /* how many were selected then; only for push */
     struct action_counts counts;
     uint64_t steps;
     uint64_t writes, writes_size; /* as for batch_holds() */
@@ -40,6 +43,8 @@ struct revert_plan {
 
 /* Takes the keys and the point from the arguments. */
 int revert_plan_make(struct revert_plan *plan, struct invocation *invocation);
+int revert_plan_make_push(struct revert_plan *plan, struct invocation *invocation,
+                          struct directory_keys *files);
 /* Call it once for each step. They are in key order, and valid until the next call. */
 int revert_plan_next(struct revert_plan *plan, struct plan_step *ret);
 int revert_plan_postpone(struct revert_plan *plan, const struct batch_item *item);
@@ -48,4 +53,4 @@ void revert_plan_resume(struct revert_plan *plan);
 void revert_plan_deinit(struct revert_plan *plan);
 
 /* The action of an item that is written. */
-enum key_action revert_action_of(const struct batch_item *item);
+enum key_action revert_action_of(const struct revert_plan *plan, const struct batch_item *item);

@@ -56,6 +56,16 @@ int comparison_open(struct comparison *comparison, struct invocation *invocation
     return comparison_next(comparison);
 }
 
+int comparison_open_sorted(struct comparison *comparison, struct invocation *invocation,
+                           struct sorter *before) {
+    int status = key_stream_open_sorted(&comparison->before, invocation, before);
+
+    if (status != 0)
+        return status;
+    status = key_stream_open_cluster(&comparison->after, invocation, (struct point){0});
+    return status != 0 ? status : comparison_next(comparison);
+}
+
 void comparison_close(struct comparison *comparison) {
     key_stream_close(&comparison->before);
     key_stream_close(&comparison->after);

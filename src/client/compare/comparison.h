@@ -21,6 +21,9 @@ struct comparison {
  * the latest state. */
 int comparison_open(struct comparison *comparison, struct invocation *invocation, struct point from,
                     struct point to);
+/* The same for the keys of a sorter, which is borrowed, and the cluster's latest state. */
+int comparison_open_sorted(struct comparison *comparison, struct invocation *invocation,
+                           struct sorter *before);
 /* Moves to the next key whose existence, value or lease differs. */
 int comparison_next(struct comparison *comparison);
 void comparison_close(struct comparison *comparison);

@@ -35,6 +35,7 @@ static int call_for_page(struct key_stream *stream, Response **ret, struct failu
 
     get.key = list.prefix = bytes_field(prefix.data, prefix.size);
     get.revision = list.revision = stream->page_revision;
+    list.keys_only = stream->names_only;
     list.limit = LIST_ITEMS_MAX;
     if (stream->page)
         list.continuation = stream->page->list->continuation;
@@ -103,6 +104,13 @@ static int advance_in_cluster(struct key_stream *stream) {
     return 0;
 }
 
+static int start_in_cluster(struct key_stream *stream) {
+    int status = read_page(stream);
+
+    stream->revision = stream->page_revision;
+    return status != 0 ? status : key_stream_advance(stream);
+}
+
 int key_stream_open_cluster(struct key_stream *stream, struct invocation *invocation,
                             struct point point) {
     uint64_t revision;
@@ -112,9 +120,12 @@ int key_stream_open_cluster(struct key_stream *stream, struct invocation *invoca
         return status;
     *stream = (struct key_stream){
         .invocation = invocation, .is_latest = revision == 0, .page_revision = revision};
-    status = read_page(stream);
-    stream->revision = stream->page_revision;
-    return status != 0 ? status : key_stream_advance(stream);
+    return start_in_cluster(stream);
+}
+
+int key_stream_open_names(struct key_stream *stream, struct invocation *invocation) {
+    *stream = (struct key_stream){.invocation = invocation, .is_latest = true, .names_only = true};
+    return start_in_cluster(stream);
 }
 
 /* ---- a backup or an archive ---- */
@@ -214,14 +225,39 @@ int key_stream_open_source(struct key_stream *stream, struct invocation *invocat
     return key_stream_advance(stream);
 }
 
-/* ---- both ---- */
+/* ---- a sorter ---- */
+
+static int advance_in_sorter(struct key_stream *stream) {
+    struct failure failure = {0};
+    struct bytes key, value;
+    int r = sorter_next(stream->sorted, &key, &value, &failure);
+
+    stream->item = NULL;
+    if (r != 0)
+        return r == ERROR_NOT_FOUND ? 0 : fail_result(stream->invocation, r, &failure);
+    stream->record.key = bytes_field(key.data, key.size);
+    stream->record.value = bytes_field(value.data, value.size);
+    stream->item = &stream->record;
+    return 0;
+}
+
+int key_stream_open_sorted(struct key_stream *stream, struct invocation *invocation,
+                           struct sorter *sorted) {
+    *stream = (struct key_stream){
+        .invocation = invocation, .sorted = sorted, .record = RAFTKV__V1__KEY_VALUE__INIT};
+    return advance_in_sorter(stream);
+}
+
+/* ---- all ---- */
 
 int key_stream_advance(struct key_stream *stream) {
     int status;
 
+    if (stream->sorted)
+        return advance_in_sorter(stream);
     do
         status = stream->path ? advance_in_source(stream) : advance_in_cluster(stream);
-    while (status == 0 && stream->item &&
+    while (status == 0 && stream->item && !stream->names_only &&
            !selection_contains(stream->invocation->arguments,
                                (struct bytes){stream->item->key.data, stream->item->key.len}));
     return status;

@@ -1,10 +1,11 @@
 /*
- * The selected keys of the cluster at one revision, or of a backup or an archive, in ascending
- * order. Functions that return an int return an exit status.
+ * The selected keys of the cluster at one revision, or of a backup, an archive or a sorter, in
+ * ascending order. Functions that return an int return an exit status.
  */
 #pragma once
 
 #include "backup/backup_source.h"
+#include "base/sorter.h"
 #include "client/core/invocation.h"
 
 /* What tells a lease from another one with the same ID. The fields are those of raftkv.v1.Lease. */
@@ -24,20 +25,26 @@ struct key_stream {
     Raftkv__V1__KeyValue record;
     struct buffer leases; /* struct lease_identity, by ID */
 
-    bool is_latest;
+    struct sorter *sorted; /* borrowed */
+
+    bool is_latest, names_only;
     uint64_t page_revision;
     Response *page;
     size_t next; /* in the page */
 };
 
 /*
- * Both move to the first key. An empty point is the latest state. If the cluster compacts that
+ * All move to the first key. An empty point is the latest state. If the cluster compacts that
  * while it is being read, the stream continues at a later revision, and `revision` stays the first.
  */
 int key_stream_open_cluster(struct key_stream *stream, struct invocation *invocation,
                             struct point point);
 int key_stream_open_source(struct key_stream *stream, struct invocation *invocation,
                            const char *path, struct point point);
+int key_stream_open_sorted(struct key_stream *stream, struct invocation *invocation,
+                           struct sorter *sorted);
+/* The cluster's latest keys without their values, including those that a pattern leaves out. */
+int key_stream_open_names(struct key_stream *stream, struct invocation *invocation);
 int key_stream_advance(struct key_stream *stream);
 /* The lease of a backup or an archive, or NULL. */
 const struct lease_identity *key_stream_find_lease(const struct key_stream *stream, uint64_t id);

@@ -95,3 +95,9 @@ char *selection_words(const struct arguments *arguments) {
     buffer_append(&words, "", 1);
     return (char *)words.data;
 }
+
+char *selection_folder(const char *prefix) {
+    if (!*prefix)
+        return NULL;
+    return xasprintf("%s%s", prefix, prefix[strlen(prefix) - 1] == '/' ? "" : "/");
+}

@@ -16,3 +16,6 @@ bool selection_contains(const struct arguments *arguments, struct bytes key);
 const char *selection_explain_empty(const struct arguments *arguments);
 /* The selection as words for a shell, which must come last in a command. Malloc'd. */
 char *selection_words(const struct arguments *arguments);
+
+/* The PREFIX of push or pull, with a final slash. Returns a malloc'd string, or NULL for "". */
+char *selection_folder(const char *prefix);

@@ -101,6 +101,8 @@ void output_action(struct output_changes *changes, enum key_action action, struc
         if (action == ACTION_SKIP_LEASE && changes->foreign)
             fputs("  (its lease is from another cluster and cannot be used here)",
                   changes->output->file);
+        else if (action == ACTION_SKIP_LEASE && changes->pushes)
+            fputs("  (the key has a lease)", changes->output->file);
         else if (actions[action].explanation)
             fprintf(changes->output->file, "  (%s)", actions[action].explanation);
         fputc('\n', changes->output->file);
@@ -163,14 +165,18 @@ char *revert_undo_describe(const char *selection, uint64_t revision) {
 
 void output_revert_end(struct output_changes *changes, const struct revert_result *result) {
     const uint64_t *done = result->done.of;
-    uint64_t reverted = done[ACTION_RESTORE] + done[ACTION_OVERWRITE] + done[ACTION_DELETE];
+    uint64_t written =
+        done[ACTION_RESTORE] + done[ACTION_CREATE] + done[ACTION_OVERWRITE] + done[ACTION_DELETE];
     uint64_t skipped = done[ACTION_SKIP_LEASE] + done[ACTION_SKIP_CHANGED];
     FILE *file = changes->output->file;
 
     if (changes->output->json) {
         print_element(changes, NULL);
+        fputs(" ]", file);
+        if (changes->pushes)
+            fprintf(file, ", \"created\": %" PRIu64, done[ACTION_CREATE]);
         fprintf(file,
-                " ], \"restored\": %" PRIu64 ", \"overwritten\": %" PRIu64 ", \"deleted\": %" PRIu64
+                ", \"restored\": %" PRIu64 ", \"overwritten\": %" PRIu64 ", \"deleted\": %" PRIu64
                 ", \"to_revision\": %" PRIu64 ", \"preview_revision\": %" PRIu64
                 ", \"undo_revision\": %" PRIu64 ", \"finished\": %s }\n",
                 done[ACTION_RESTORE], done[ACTION_OVERWRITE], done[ACTION_DELETE],
@@ -180,9 +186,12 @@ void output_revert_end(struct output_changes *changes, const struct revert_resul
     }
     if (!result->finished)
         return;
-    fprintf(file, "reverted %" PRIu64 " %s", reverted, keys_word(reverted));
+    fprintf(file, "%s %" PRIu64 " %s", changes->pushes ? "pushed" : "reverted", written,
+            keys_word(written));
     if (skipped > 0)
         fprintf(file, ", skipped %" PRIu64, skipped);
+    if (changes->pushes && written > 0)
+        fprintf(file, ", revision %" PRIu64, result->to_revision);
     fputc('\n', file);
     if (result->undo_revision > 0) {
         _cleanup_free_ char *undo = revert_undo_describe(result->selection, result->undo_revision);

@@ -18,6 +18,7 @@ struct output_changes {
     const struct output *output;
     bool dry_run; /* for revert and import */
     bool foreign; /* the old keys of a revert are another cluster's */
+    bool pushes;  /* they are files; the JSON result also has "created" */
     struct json_array array;
 };
 

@@ -1,0 +1,225 @@
+/* A plan is written in batches. Each write requires that its key is still as the plan has found it.
+ */
+#include "client/commands/plan_run.h"
+
+#include <inttypes.h>
+#include <unistd.h>
+
+#include "client/commands/interruption.h"
+#include "client/compare/selection.h"
+#include "client/input/confirmation.h"
+
+struct plan_writer {
+    struct invocation *invocation;
+    struct revert_plan *plan;
+    const struct plan_options *options;
+    struct batch *batch;
+    struct output_changes changes;
+    struct revert_result result;
+    uint64_t steps_done;
+};
+
+/* ---- before the first write ---- */
+
+int plan_check_terminal(struct invocation *invocation) {
+    const struct arguments *arguments = invocation->arguments;
+
+    if (arguments->yes || arguments->dry_run || isatty(STDIN_FILENO) == 1)
+        return 0;
+    return fail_usage(
+        invocation,
+        "%s asks for confirmation, but standard input is not a terminal. Use --dry-run "
+        "to see what it would do, and --yes to do it.",
+        arguments->command->name);
+}
+
+static int show_plan(struct plan_writer *writer) {
+    for (uint64_t i = 0; i < writer->plan->steps; i++) {
+        struct plan_step step;
+        int status = revert_plan_next(writer->plan, &step);
+
+        if (status != 0)
+            return status;
+        output_action(&writer->changes, step.action, step.item.key);
+    }
+    output_dry_run_end(&writer->changes, &writer->plan->counts);
+    fflush(writer->invocation->output.file);
+    broken_locks_warn(&writer->plan->locks, writer->invocation->arguments);
+    return 0;
+}
+
+static bool is_confirmed(const struct revert_plan *plan, const char *heading) {
+    struct output_changes examples = {.output = &(struct output){.file = stderr},
+                                      .foreign = plan->foreign,
+                                      .pushes = plan->pushes};
+    _cleanup_free_ char *counts = action_counts_describe(&plan->counts);
+
+    progress_end();
+    for (uint64_t i = 0; i < plan->steps && i < PLAN_EXAMPLES_MAX; i++)
+        output_action(&examples, plan->examples[i].action, buffer_bytes(&plan->examples[i].key));
+    if (plan->steps > PLAN_EXAMPLES_MAX)
+        fprintf(stderr, "... and %" PRIu64 " more, which --dry-run lists.\n",
+                plan->steps - PLAN_EXAMPLES_MAX);
+    fprintf(stderr, "%s: %s, in %s.\n", heading, counts,
+            batch_holds(plan->writes, plan->writes_size) ? "one transaction"
+                                                         : "several transactions");
+    broken_locks_warn(&plan->locks, plan->invocation->arguments);
+    return confirmation_ask(stderr);
+}
+
+/* ---- writing ---- */
+
+static void note_progress(const struct plan_writer *writer, bool may_have_written) {
+    uint64_t revision = writer->result.undo_revision;
+    _cleanup_free_ char *undo = NULL;
+
+    if (revision == 0 && !may_have_written) {
+        interruption_set("raftkvctl: No key was written.\n");
+        return;
+    }
+    undo =
+        revert_undo_describe(writer->result.selection, revision ?: writer->plan->preview_revision);
+    interruption_set("raftkvctl: At least %" PRIu64 " of %" PRIu64
+                     " keys are done.\nTo finish: %s\n%s",
+                     writer->steps_done, writer->plan->steps, writer->options->finish, undo);
+}
+
+static void finish_step(struct plan_writer *writer, enum key_action action, struct bytes key) {
+    if (action == ACTION_SKIP_LEASE || action == ACTION_SKIP_CHANGED)
+        output_action(&writer->changes, action, key);
+    writer->result.done.of[action]++;
+    writer->steps_done++;
+}
+
+static bool has_outcome(const struct batch *batch, enum batch_outcome outcome) {
+    for (size_t i = 0; i < batch->count; i++)
+        if (batch->items[i].outcome == outcome)
+            return true;
+    return false;
+}
+
+static int write_batch(struct plan_writer *writer) {
+    struct revert_result *result = &writer->result;
+    struct batch *batch = writer->batch;
+    bool is_first = result->undo_revision == 0;
+    int status;
+
+    note_progress(writer, true);
+    status =
+        writer->options->write ? writer->options->write(batch, writer->plan) : batch_write(batch);
+    if (is_first && status == 0 && has_outcome(batch, BATCH_WRITTEN))
+        result->undo_revision = batch->revision - 1;
+    /* A transaction that is sent again without a session conflicts with its own first attempt. */
+    if (status == 0 && has_outcome(batch, BATCH_CONFLICT)) {
+        status = batch_compare(batch);
+        batch->outcome_unknown = status != 0;
+    }
+    if (is_first && batch->outcome_unknown)
+        result->undo_revision = writer->plan->preview_revision;
+    for (size_t i = 0; status == 0 && i < batch->count; i++) {
+        const struct batch_item *item = &batch->items[i];
+        enum key_action action = revert_action_of(writer->plan, item);
+
+        if (item->outcome == BATCH_NO_SPACE) {
+            status = revert_plan_postpone(writer->plan, item);
+            continue;
+        }
+        if (item->outcome == BATCH_LEASE_GONE)
+            action = ACTION_SKIP_LEASE;
+        else if (item->outcome == BATCH_CONFLICT && item->state != BATCH_SAME)
+            action = ACTION_SKIP_CHANGED;
+        else if (item->outcome == BATCH_CONFLICT && is_first)
+            result->undo_revision = writer->plan->preview_revision;
+        finish_step(writer, action, item->key);
+    }
+    batch_reset(batch);
+    note_progress(writer, false);
+    fflush(writer->invocation->output.file); /* a signal would lose the skipped keys */
+    progress_count(writer->options->activity, writer->steps_done, writer->plan->steps, "keys");
+    return status;
+}
+
+static int write_steps(struct plan_writer *writer, uint64_t count) {
+    int status = 0;
+
+    for (uint64_t i = 0; status == 0 && i < count; i++) {
+        struct plan_step step;
+
+        status = revert_plan_next(writer->plan, &step);
+        if (status == 0 && step.action == ACTION_SKIP_LEASE) {
+            finish_step(writer, step.action, step.item.key);
+            continue;
+        }
+        if (status == 0 && !batch_can_take(writer->batch, &step.item))
+            status = write_batch(writer);
+        if (status == 0)
+            batch_append(writer->batch, &step.item);
+    }
+    return status != 0 ? status : write_batch(writer);
+}
+
+/* A batch for which there is no space waits until the end, since later ones may free some. */
+static int write_plan(struct plan_writer *writer) {
+    struct revert_plan *plan = writer->plan;
+    int status;
+
+    writer->batch->tolerates_no_space =
+        plan->counts.of[ACTION_OVERWRITE] + plan->counts.of[ACTION_DELETE] > 0;
+    status = write_steps(writer, plan->steps);
+    if (status != 0 || plan->postponed_steps == 0)
+        return status;
+    writer->batch->tolerates_no_space = false;
+    revert_plan_resume(plan);
+    return write_steps(writer, plan->postponed_steps);
+}
+
+static int carry_out(struct plan_writer *writer) {
+    struct revert_result *result = &writer->result;
+    _cleanup_free_ char *selection = selection_words(writer->invocation->arguments);
+    int status;
+
+    result->selection = selection;
+    writer->batch = batch_new(writer->invocation, true);
+    writer->batch->absent_since = writer->plan->preview_revision;
+    note_progress(writer, false);
+    interruption_catch_signals(writer->invocation->arguments->command->name);
+    status = write_plan(writer);
+    result->to_revision = writer->plan->to_revision;
+    if (writer->plan->pushes && status == 0)
+        result->to_revision = writer->batch->revision ?: writer->plan->preview_revision;
+    writer->batch = batch_free(writer->batch);
+
+    result->preview_revision = writer->plan->preview_revision;
+    result->finished = status == 0;
+    output_revert_end(&writer->changes, result);
+    if (status != 0)
+        writer->invocation->failure.advice = xstrdup(interruption_text());
+    else if (result->done.of[ACTION_SKIP_LEASE] + result->done.of[ACTION_SKIP_CHANGED] > 0)
+        status = EXIT_STATUS_INCOMPLETE;
+    return status;
+}
+
+int plan_run(struct revert_plan *plan, int status, const struct plan_options *options) {
+    struct invocation *invocation = plan->invocation;
+    const struct arguments *arguments = invocation->arguments;
+    struct plan_writer writer = {
+        .invocation = invocation,
+        .plan = plan,
+        .options = options,
+        .changes = {.output = &invocation->output,
+                    .dry_run = arguments->dry_run,
+                    .foreign = plan->foreign,
+                    .pushes = plan->pushes},
+    };
+
+    if (status == 0 && arguments->dry_run)
+        return show_plan(&writer);
+    if (status != 0 ||
+        !(arguments->yes || plan->writes == 0 || is_confirmed(plan, options->heading))) {
+        invocation->failure.advice = xstrdup("raftkvctl: No key was written.\n");
+        return status ?: EXIT_STATUS_LOCAL;
+    }
+    if (arguments->yes)
+        broken_locks_warn(&plan->locks, arguments);
+    return carry_out(&writer);
+}

@@ -1,0 +1,59 @@
+/* push: makes the keys below a prefix equal to a directory. It is a revert to the files. */
+#include <inttypes.h>
+
+#include "client/commands/plan_run.h"
+#include "client/commands/push_atomic.h"
+#include "client/compare/directory_keys.h"
+#include "client/compare/selection.h"
+#include "client/output/text.h"
+
+static char *describe_command(const struct arguments *arguments) {
+    const struct arguments excluding = {.exclude = arguments->exclude};
+    const char *path = arguments->positional[0], *prefix = arguments->positional[1];
+    _cleanup_free_ char *options = selection_words(&excluding);
+    _cleanup_free_ char *from = text_shell_word((const uint8_t *)path, strlen(path));
+    _cleanup_free_ char *to = text_shell_word((const uint8_t *)prefix, strlen(prefix));
+
+    return xasprintf("raftkvctl push %s%s%s%s %s", options, *options ? " " : "",
+                     *path == '-' || *prefix == '-' ? "-- " : "", from, to);
+}
+
+static int push_keys(struct invocation *invocation, struct directory_keys *keys,
+                     const char *finish) {
+    _cleanup_(revert_plan_deinit) struct revert_plan plan = {0};
+    _cleanup_free_ char *heading = xasprintf("Push to %s", keys->selection.prefix);
+    struct plan_options options = {.heading = heading, .activity = "pushing", .finish = finish};
+    int status = revert_plan_make_push(&plan, invocation, keys);
+
+    if (batch_holds(plan.writes, plan.writes_size))
+        options.write = push_write_atomically;
+    else if (status == 0)
+        warning("These %" PRIu64 " changes need several transactions, because one holds %d keys "
+                "and about 4 MiB. A pull may see the revisions in between.",
+                plan.writes, BATCH_ITEMS_MAX);
+    return plan_run(&plan, status, &options);
+}
+
+int run_push(struct invocation *invocation, const struct arguments *arguments) {
+    _cleanup_(directory_keys_deinit) struct directory_keys keys = {0};
+    _cleanup_free_ char *prefix = selection_folder(arguments->positional[1]);
+    _cleanup_free_ char *finish = describe_command(arguments);
+    struct failure failure = {0};
+    int status;
+
+    if (!prefix)
+        return fail_usage(invocation, "push does not accept the empty PREFIX \"\".");
+    if (invocation->route->bus)
+        return fail_usage(invocation, "push works only over TCP; remove --bus=.");
+    status = plan_check_terminal(invocation);
+    if (status != 0)
+        return status;
+    status =
+        fail_result(invocation, directory_keys_read(&keys, arguments, prefix, &failure), &failure);
+    if (status != 0)
+        return status;
+    invocation->arguments = &keys.selection;
+    status = push_keys(invocation, &keys, finish);
+    invocation->arguments = arguments;
+    return status;
+}

@@ -1,0 +1,20 @@
+/* The files of a directory as keys, for push. */
+#pragma once
+
+#include "base/sorter.h"
+#include "client/core/options.h"
+
+/* Zeroed, it is empty. */
+struct directory_keys {
+    struct sorter *sorted;
+    uint64_t count;
+    /* The command line, with the keys selected as for revert: by --prefix, and by --exclude
+     * patterns that match whole keys. */
+    struct arguments selection;
+};
+
+/* Reads the directory that the first argument names. `prefix` is borrowed. Returns 0, or another
+ * value with a failure that names the file. */
+int directory_keys_read(struct directory_keys *keys, const struct arguments *arguments,
+                        const char *prefix, struct failure *failure);
+void directory_keys_deinit(struct directory_keys *keys);

@@ -1,0 +1,77 @@
+#include "client/input/walk.h"
+
+#include <errno.h>
+#include <fcntl.h>
+
+#include "base/cleanup.h"
+
+int failure_at_path(struct failure *failure, int r, const char *top, const char *path) {
+    failure_set(failure, ERROR_INTERNAL, "%.200s%s%.250s: %s.", top, path ? "/" : "", path ?: "",
+                strerror(-r));
+    return r;
+}
+
+int walk_entry_open(const struct walk_entry *entry) {
+    int type = S_ISDIR(entry->status.stx_mode) ? O_DIRECTORY : O_NONBLOCK | O_NOCTTY;
+    int fd = openat(entry->at, entry->name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC | type);
+
+    return fd < 0 ? -errno : fd;
+}
+
+static int is_child(const struct dirent *entry) {
+    return strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0;
+}
+
+static int compare_names(const struct dirent **a, const struct dirent **b) {
+    return strcmp((*a)->d_name, (*b)->d_name);
+}
+
+static int walk_contents(int fd, const struct walk_entry *parent, const struct directory_walk *walk,
+                         struct failure *failure);
+
+static int walk_one(struct walk_entry *entry, const struct directory_walk *walk,
+                    struct failure *failure) {
+    _cleanup_close_ int fd = -1;
+    int r;
+
+    if (statx(entry->at, entry->name, AT_SYMLINK_NOFOLLOW, STATX_BASIC_STATS, &entry->status) < 0)
+        return -errno;
+    r = walk->visit(walk->data, entry, failure);
+    if (r != 0 || entry->skip || !S_ISDIR(entry->status.stx_mode))
+        return r;
+    fd = walk_entry_open(entry);
+    if (fd < 0)
+        return fd;
+    r = walk_contents(fd, entry, walk, failure);
+    if (r != 0 || !walk->leave)
+        return r;
+    return walk->leave(walk->data, entry, failure);
+}
+
+/* `parent` is NULL at the top. */
+static int walk_contents(int fd, const struct walk_entry *parent, const struct directory_walk *walk,
+                         struct failure *failure) {
+    _cleanup_free_ struct dirent **names = NULL;
+    int count = scandirat(fd, ".", &names, is_child, compare_names), r = 0;
+
+    if (count < 0)
+        return failure_at_path(failure, -errno, walk->top, parent ? parent->path : NULL);
+    for (int i = 0; i < count && r == 0; i++) {
+        const char *name = names[i]->d_name;
+        _cleanup_free_ char *path = parent ? xasprintf("%s/%s", parent->path, name) : xstrdup(name);
+        struct walk_entry entry = {
+            .at = fd, .name = name, .path = path, .depth = parent ? parent->depth + 1 : 0};
+
+        r = walk_one(&entry, walk, failure);
+        if (r < 0 && failure->code == ERROR_OK)
+            failure_at_path(failure, r, walk->top, path);
+    }
+    for (int i = 0; i < count; i++)
+        free(names[i]);
+    return r;
+}
+
+int directory_walk(int fd, const struct directory_walk *walk, struct failure *failure) {
+    failure->code = ERROR_OK;
+    return walk_contents(fd, NULL, walk, failure);
+}

@@ -1,0 +1,41 @@
+/*
+ * Visits everything below a directory, in the same order each time. It follows no symbolic link,
+ * even if another user changes the tree meanwhile.
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <sys/stat.h>
+
+#include "base/error.h"
+
+/* Of the directories between a pushed or pulled file and the top. Each takes a descriptor. */
+enum { FILE_DEPTH_MAX = 64 };
+
+struct walk_entry {
+    int at; /* the directory that holds it */
+    const char *name;
+    const char *path; /* from the top */
+    unsigned depth;   /* the slashes in the path */
+    struct statx status;
+    bool skip; /* set by `visit`, to leave out a directory's contents */
+};
+
+/* The functions return 0 to continue, a negative errno, or an error code with the failure. */
+struct directory_walk {
+    int (*visit)(void *data, struct walk_entry *entry, struct failure *failure);
+    /* Called after the contents of a directory. May be NULL. */
+    int (*leave)(void *data, struct walk_entry *entry, struct failure *failure);
+    void *data;
+    const char *top; /* for messages */
+};
+
+/* Returns the first result that is not 0. The failure explains a negative errno too. */
+int directory_walk(int fd, const struct directory_walk *walk, struct failure *failure);
+
+/* Opens a file or directory for reading, without following a link or waiting for a FIFO. Returns
+ * the descriptor or a negative errno. */
+int walk_entry_open(const struct walk_entry *entry);
+
+/* Explains the negative errno `r` for a path below `top`, and returns `r`. `path` may be NULL. */
+int failure_at_path(struct failure *failure, int r, const char *top, const char *path);
