@@ -114,6 +114,9 @@ _/etc/raftkv/NAME.conf_
 _/etc/raftkv/client.conf_
 	Where *raftkvctl* connects, and as whom. See *raftkv-client.conf*(5).
 
+_/etc/raftkv/pull/NAME.conf_
+	The settings of _raftkv-pull@NAME.service_. See *pull* in *raftkvctl*(1).
+
 _/usr/share/doc/raftkv_
 	Guides, design documents, and an example configuration with all keys and their defaults. Read the guide
 	_upgrades_ before you install a new release.

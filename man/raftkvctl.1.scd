@@ -607,6 +607,38 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 	*--yes*
 		Do not ask for confirmation.
 
+*pull* _PREFIX_ _DIRECTORY_ [*--* _COMMAND_...]
+	Replaces _DIRECTORY_, in one step, with a file for each key below _PREFIX_, and prints the revision. The JSON output has
+	_revision_, _files_ and _changed_. All values are held in memory. Unchanged files keep their modification time.
+
+	The old version stays if there is no key (NotFound), or if a key cannot be a file (InvalidArgument): it is below another key,
+	has a NUL byte, is more than 64 directories deep, or has a part that is empty, ".", "..", or longer than 255 bytes. It also
+	stays, with exit status 1, if *--prepare*= or a write fails, or if _DIRECTORY_ has a file that *pull* has not written.
+
+	Files get the owner, group, mode, ACL and SELinux label of _DIRECTORY_, without the permission to execute. A missing
+	_DIRECTORY_ is created with mode 755, less the umask. It must not be a mount point or a symbolic link, and its file system must
+	support RENAME\_EXCHANGE, which NFS does not. Beside it, the private directory _.NAME.raftkv_ holds the state and the previous
+	version. Delete that when you no longer pull.
+
+	_COMMAND_ runs after the files have changed, without a time limit. If it fails, the exit status is 1. Until it has succeeded,
+	each later *pull* repeats it. Both commands find the revision in *$RAFTKV\_REVISION*.
+
+	*--prepare*=_COMMAND_
+		Run this shell command in each new version, which is rejected if the command fails or exceeds *--timeout*=. The last 8 KiB
+		of its output are shown. In a private mount namespace, it also sees the new version at the path of _DIRECTORY_. Root needs
+		CAP\_SYS\_ADMIN for that, and other users need user namespaces; otherwise *pull* prints a warning at the start.
+
+		It may create, change and delete files, and create relative symbolic links that stay inside. It may also change modes, but
+		not beyond that of _DIRECTORY_.
+
+	*--follow*
+		Keep running until SIGINT or SIGTERM, also through outages and a restore of the cluster. Changes are combined until
+		there is a pause of 0.1 s, for at most 2 s. A failed step is repeated after 1 s, and then less often, down to once a minute.
+
+	_raftkv-pull@NAME.service_ runs *pull --follow* as root. It reads _PREFIX=_, _DIRECTORY=_, and optionally _PREPARE=_, the shell
+	command _COMMAND=_, _TIMEOUT=_ and the variables of *ENVIRONMENT* from _/etc/raftkv/pull/NAME.conf_. The unit has started
+	once the directory holds a revision. Its status quotes the output of a failed check only if all users can read the directory.
+
 ## Leases
 
 *lease* _ACTION_ [_SECONDS_|_ID_]

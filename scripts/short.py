@@ -16,6 +16,8 @@ FILES = {
     "cluster": [
         "tests/cluster/cli/test_commands_over_bus.py",
         "tests/cluster/cli/test_locks.py",
+        "tests/cluster/configuration/test_pull.py",
+        "tests/cluster/configuration/test_push.py",
         "tests/cluster/interfaces/test_bus.py",
         "tests/cluster/interfaces/test_etcd_port.py",
         "tests/cluster/keys/test_consistency.py",

@@ -7,6 +7,7 @@
 #include "client/core/help.h"
 #include "client/core/option_rules.h"
 #include "client/lock/lock.h"
+#include "client/pull/pull.h"
 #include "client/setup/setup.h"
 #include "client/singleton/singleton.h"
 
@@ -194,6 +195,17 @@ const struct command commands[] = {
      .examples = "raftkvctl push ./sites nginx/\n"
                  "raftkvctl push ./sites nginx/ --exclude='*.md' --yes",
      .flags = COMMAND_ANY_MEMBER | COMMAND_NEEDS_TCP},
+    {"pull", "PREFIX DIRECTORY [-- COMMAND...]", "Copy keys to a directory",
+     "Replaces DIRECTORY, in one step, with a file for each key below PREFIX. The files get the "
+     "directory's owner, group and permissions. --prepare runs in the new version first, and may "
+     "generate or delete files. If it fails or exceeds --timeout, the old version stays.\n\n"
+     "COMMAND runs if the files have changed, and is repeated until it succeeds. "
+     "raftkv-pull@.service runs pull as a service.",
+     OPTIONS(OPTION_FOLLOW, OPTION_PREPARE), 2, INT_MAX, run_pull, GROUP_KEYS,
+     .examples = "raftkvctl pull nginx/ ./copy\n"
+                 "raftkvctl pull nginx/ /etc/nginx/shared --prepare='nginx -t' -- nginx -s reload",
+     .flags = COMMAND_ANY_MEMBER | COMMAND_NEEDS_TCP,
+     .variant = {OPTION_FOLLOW, COMMAND_ANY_MEMBER | COMMAND_NEEDS_TCP | COMMAND_KEEPS_RUNNING}},
     {"diff", "[KEY]", "Show how keys have changed",
      "Compares KEY, or the keys selected by --prefix, --match and --exclude, between two points. A "
      "point is a revision or a time, and --to defaults to now. Text values are shown as a unified "

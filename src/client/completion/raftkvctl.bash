@@ -72,7 +72,8 @@ _raftkvctl() {
         await | cancel) offer=(-W "$(__raftkvctl_listed operations)") ;;
         'invitation revoke') offer=(-W "$(__raftkvctl_listed invitation list)") ;;
         archive | backup | check | import | 'backup-etcd '* | 'certificate '*) offer=(-f) ;;
-        'lock '* | 'elect '*) compopt -o default ;; # a command follows "--"
+        'lock '* | 'elect '* | 'pull '*' '*) compopt -o default ;; # a command follows "--"
+        push | 'pull '*) offer=(-d) ;;
         *' '*) ;;
         *) offer=(-W "$(__raftkvctl_verbs "${positional[0]}")") ;;
         esac

@@ -147,6 +147,8 @@ OPTION(OPTION_INITIAL, bool, initial, parse_flag, "initial", NULL,
 OPTION(OPTION_BATCH, uint64_t, batch_ms, parse_ttl, "batch", "SECONDS",
        "Collect changes for this long, and run the command once for all", .exact = true,
        .repeat = REPEAT_OVERRIDES)
+OPTION(OPTION_PREPARE, const char *, prepare, parse_text, "prepare", "COMMAND",
+       "Check and complete each new version with this shell command", .exact = true)
 
 /* ---- leases, locks and elections ---- */
 

@@ -2,7 +2,6 @@
 
 import json
 import os
-import pty
 import random
 import re
 import shlex
@@ -11,69 +10,19 @@ import subprocess
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 
 import pytest
 
 from documents import blocks, commands, document
 from lib import figures
 from lib.backup_file import make_backup
-from lib.cluster import RAFTKVCTL, assert_no_complaint, environment, run
-from lib.processes import start_child
+from lib.cluster import run
+from lib.ctl import Ctl, over_tcp
 from lib.protocol import raftkv, snapshot
-from lib.waiting import LIMIT, SANITIZED, wait_until
+from lib.waiting import SANITIZED, wait_until
 
 DIFFERS, INCOMPLETE = 6, 7
-
-
-class Ctl:
-    def __init__(self, *where):
-        self.where = where
-
-    def __call__(self, *words, status=0, **options):
-        result = run(RAFTKVCTL, *self.where, *map(str, words), **options)
-        assert result.returncode == status, result.stdout + result.stderr
-        return result
-
-    def json(self, *words, **options):
-        return json.loads(self("--output=json", *words, **options).stdout)
-
-    @contextmanager
-    def asking(self, *words):
-        """A revert that waits at its question."""
-        keyboard, terminal = pty.openpty()
-        with start_child(
-            [RAFTKVCTL, *self.where, "revert", *words], stdin=terminal, stdout=subprocess.PIPE, bufsize=0,
-            stderr=subprocess.PIPE, env=environment(),
-        ) as process:  # fmt: skip
-            try:
-                yield Question(process, keyboard)
-            finally:
-                process.kill()
-                os.close(keyboard)
-                os.close(terminal)
-
-
-class Question:
-    def __init__(self, process, keyboard):
-        self.process, self.keyboard, self.summary = process, keyboard, ""
-        while not self.summary.endswith("[y/N] "):
-            part = process.stderr.read(4096)
-            assert part, self.summary
-            self.summary += part.decode()
-
-    def answer(self, text="y"):
-        os.write(self.keyboard, f"{text}\n".encode())
-
-    def result(self, status):
-        output, errors = (part.decode() for part in self.process.communicate(timeout=LIMIT))
-        assert_no_complaint(errors)
-        assert self.process.returncode == status, errors
-        return output, errors
-
-
-def over_tcp(*nodes):
-    return Ctl("--endpoints=" + ",".join(node.client_address for node in nodes))
 
 
 def over_bus(node):

@@ -38,3 +38,6 @@ executable(
 
 # For test_handshakes.py.
 shared_module('held-signatures', 'held_signatures.c', name_prefix: '', dependencies: cc.find_library('dl', required: false))
+
+# For test_pull_faults.py.
+shared_module('pull-faults', 'pull_faults.c', name_prefix: '', c_args: '-fno-sanitize=all')

@@ -1,0 +1,153 @@
+#include "client/pull/hooks.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <sched.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+
+#include "base/cleanup.h"
+#include "base/file.h"
+#include "base/without_const.h"
+
+struct hook_run {
+    const struct pull_hooks *hooks;
+    uint64_t revision;
+    struct prepare_options options;
+};
+
+/* ---- the mount namespace ---- */
+
+static int write_setting(const char *path, const char *text) {
+    _cleanup_close_ int fd = open(path, O_WRONLY | O_CLOEXEC);
+
+    return fd < 0 ? -errno : fd_write(fd, text_bytes(text));
+}
+
+/* The process keeps its IDs; see user_namespaces(7). */
+static int enter_user_namespace(void) {
+    _cleanup_free_ char *user = xasprintf("%u %u 1", geteuid(), geteuid());
+    _cleanup_free_ char *group = xasprintf("%u %u 1", getegid(), getegid());
+    int r;
+
+    if (unshare(CLONE_NEWUSER) < 0)
+        return -errno;
+    r = write_setting("/proc/self/uid_map", user);
+    if (r < 0)
+        return r;
+    r = write_setting("/proc/self/setgroups", "deny");
+    if (r < 0)
+        return r;
+    return write_setting("/proc/self/gid_map", group);
+}
+
+/* Mounts the working directory at `path`, for this process and its children. In a user namespace,
+ * root could not open the files of other users, so it does not use one. */
+static int mount_privately(const char *path) {
+    int r = geteuid() == 0 ? 0 : enter_user_namespace();
+
+    if (r < 0)
+        return r;
+    if (unshare(CLONE_NEWNS) < 0 || mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) < 0 ||
+        mount(".", path, NULL, MS_BIND, NULL) < 0 || chdir(path) < 0)
+        return -errno;
+    return 0;
+}
+
+/* Returns 0 or an errno. */
+static int try_namespace(const char *path, int work) {
+    pid_t child;
+    int status;
+
+    signal(SIGCHLD, SIG_DFL);
+    child = fork();
+    if (child == 0)
+        _exit(fchdir(work) < 0 ? errno : -mount_privately(path));
+    if (child < 0 || TEMP_FAILURE_RETRY(waitpid(child, &status, 0)) < 0)
+        return errno;
+    return WIFEXITED(status) ? WEXITSTATUS(status) : EPERM; /* a seccomp filter may kill it */
+}
+
+void pull_hooks_probe(struct pull_hooks *hooks, int work) {
+    int error = hooks->prepare ? try_namespace(hooks->directory, work) : 0;
+
+    hooks->has_namespace = error == 0;
+    if (error != 0)
+        service_log(LOG_WARNING, NULL,
+                    "warning: No private mount namespace is available (%s), so --prepare sees the "
+                    "old files at %s. It must check those in its working directory instead.",
+                    strerror(error), hooks->directory);
+}
+
+/* ---- running ---- */
+
+static int set_environment(const void *data) {
+    const struct hook_run *run = data;
+    _cleanup_free_ char *revision = xasprintf("%" PRIu64, run->revision);
+
+    unsetenv("NOTIFY_SOCKET");
+    return setenv("RAFTKV_REVISION", revision, true) < 0 ? -errno : 0;
+}
+
+static int enter_candidate(const void *data) {
+    const struct hook_run *run = data;
+    int r = set_environment(run);
+
+    if (r < 0)
+        return r;
+    umask(run->options.umask);
+    if (fchdir(run->options.candidate) < 0)
+        return -errno;
+    return run->hooks->has_namespace ? mount_privately(run->hooks->directory) : 0;
+}
+
+static int run_hook(const char *name, const struct job_command *command,
+                    struct job_outcome *outcome, struct failure *failure) {
+    _cleanup_free_ char *result = NULL;
+    int r = job_command_run(command, outcome);
+
+    if (r < 0)
+        return failure_set(failure, ERROR_INTERNAL, "%s cannot be started: %s: %s.", name,
+                           command->words[0], strerror(-r));
+    if (outcome->timed_out)
+        return failure_set(failure, ERROR_TIMEOUT,
+                           "%s did not finish within %g s (--timeout=), and was killed.", name,
+                           (double)command->timeout_ms / 1000);
+    if (outcome->wait_status == 0)
+        return 0;
+    result = job_outcome_describe(outcome);
+    return failure_set(failure, ERROR_INTERNAL, "%s %s.", name, result);
+}
+
+int pull_hooks_prepare(const struct pull_hooks *hooks, uint64_t revision,
+                       struct prepare_options options, struct job_outcome *outcome,
+                       struct failure *failure) {
+    _cleanup_close_ int input = open("/dev/null", O_RDONLY | O_CLOEXEC);
+    const struct job_command command = {
+        .words = (char *[]){"/bin/sh", "-c", without_const(hooks->prepare), NULL},
+        .input = input,
+        .mask = hooks->mask,
+        .timeout_ms = hooks->invocation->arguments->timeout_ms,
+        .kill_descendants = true, /* nothing may write to the candidate once it is accepted */
+        .captures_output = true,
+        .set_up = enter_candidate,
+        .data = &(struct hook_run){hooks, revision, options},
+    };
+
+    return run_hook("--prepare", &command, outcome, failure);
+}
+
+int pull_hooks_run_command(const struct pull_hooks *hooks, uint64_t revision,
+                           struct failure *failure) {
+    const struct job_command command = {
+        .words = hooks->command,
+        .input = -1,
+        .mask = hooks->mask,
+        .set_up = set_environment,
+        .data = &(struct hook_run){.hooks = hooks, .revision = revision},
+    };
+    struct job_outcome outcome;
+
+    return hooks->command ? run_hook("The command", &command, &outcome, failure) : 0;
+}

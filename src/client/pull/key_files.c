@@ -1,0 +1,116 @@
+#include "client/pull/key_files.h"
+
+#include <errno.h>
+#include <limits.h>
+
+#include "base/cleanup.h"
+#include "base/escape.h"
+#include "base/file.h"
+#include "client/input/walk.h"
+
+/* Further keys are only counted, so that the message fits into a failure. */
+enum { NAMED_SIZE_MAX = 440 };
+
+#define KEY_EACH(item, mirror)                                                                    \
+    for (const struct raftkv_item *(item) = raftkv_mirror_next(mirror, (struct raftkv_bytes){0}); \
+         (item); (item) = raftkv_mirror_next(mirror, (item)->key))
+
+/* Why this part of a key cannot be the name of a file or directory, or NULL. */
+static const char *fault_of_part(const uint8_t *part, size_t size) {
+    if (size == 0)
+        return "has an empty part";
+    if (size <= 2 && memcmp(part, "..", size) == 0)
+        return "has the part . or ..";
+    if (size > NAME_MAX)
+        return "has a part of more than 255 bytes";
+    return memchr(part, '\0', size) ? "has a NUL byte" : NULL;
+}
+
+/* Returns a malloc'd phrase, or NULL if the key can be a file. */
+static char *fault_of_key(struct key_files keys, struct bytes key) {
+    size_t start = strlen(keys.prefix);
+
+    if (key.size < start || memcmp(key.data, keys.prefix, start) != 0)
+        return xstrdup("is not below the prefix");
+    for (unsigned depth = 0; depth <= FILE_DEPTH_MAX; depth++) {
+        const uint8_t *slash = memchr(key.data + start, '/', key.size - start);
+        size_t end = slash ? (size_t)(slash - key.data) : key.size;
+        const char *fault = fault_of_part(key.data + start, end - start);
+
+        if (fault)
+            return xstrdup(fault);
+        if (!slash)
+            return NULL;
+        if (raftkv_mirror_get(keys.mirror, (struct raftkv_bytes){key.data, end})) {
+            _cleanup_free_ char *other = escape_excerpt((struct bytes){key.data, end});
+
+            return xasprintf("is below the file %s", other);
+        }
+        start = end + 1;
+    }
+    return xasprintf("is more than %d directories deep", FILE_DEPTH_MAX);
+}
+
+int key_files_check(struct key_files keys, struct failure *failure) {
+    _cleanup_(buffer_deinit) struct buffer named = BUFFER_NULL;
+    size_t count = 0, unnamed = 0;
+    char rest[48] = "";
+
+    KEY_EACH(item, keys.mirror) {
+        const struct bytes key = {item->key.data, item->key.size};
+        _cleanup_free_ char *fault = fault_of_key(keys, key), *name = NULL, *phrase = NULL;
+
+        count++;
+        if (!fault)
+            continue;
+        name = escape_excerpt(key);
+        phrase = xasprintf("%s%s %s", named.size > 0 ? "; " : "", name, fault);
+        if (named.size > 0 && named.size + strlen(phrase) > NAMED_SIZE_MAX)
+            unnamed++;
+        else
+            buffer_append_text(&named, phrase);
+    }
+    if (count == 0)
+        return failure_set(failure, ERROR_NOT_FOUND, "There is no key below %s.", keys.prefix);
+    if (named.size == 0)
+        return 0;
+    if (unnamed > 0)
+        snprintf(rest, sizeof rest, "; and %zu more", unnamed);
+    return failure_set(failure, ERROR_INVALID_ARGUMENT, "Some keys cannot be files: %.*s%s.",
+                       (int)named.size, (const char *)named.data, rest);
+}
+
+static int create_parents(int directory, char *path) {
+    for (char *slash = strchr(path, '/'); slash; slash = strchr(slash + 1, '/')) {
+        *slash = '\0';
+        if (mkdirat(directory, path, 0777) < 0 && errno != EEXIST)
+            return -errno;
+        *slash = '/';
+    }
+    return 0;
+}
+
+static int write_key_file(int directory, char *path, struct bytes value) {
+    _cleanup_close_ int fd = -1;
+    int r = create_parents(directory, path);
+
+    if (r < 0)
+        return r;
+    fd = openat(directory, path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
+    return fd < 0 ? -errno : fd_write(fd, value);
+}
+
+int key_files_write(struct key_files keys, int directory, const char *top,
+                    struct failure *failure) {
+    const size_t skipped = strlen(keys.prefix);
+
+    KEY_EACH(item, keys.mirror) {
+        _cleanup_free_ char *path = xasprintf("%.*s", (int)(item->key.size - skipped),
+                                              (const char *)item->key.data + skipped);
+        int r = write_key_file(directory, path, (struct bytes){item->value.data, item->value.size});
+
+        if (r < 0)
+            return failure_at_path(failure, r, top, path);
+    }
+    return 0;
+}

@@ -1,0 +1,104 @@
+#include "client/pull/permissions.h"
+
+#include <errno.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+/* With an ACL, the group bits of the mode are its mask. Copying the mode alone would give the whole
+ * group what was meant for one user. */
+#define ACL "system.posix_acl_access"
+#define DEFAULT_ACL "system.posix_acl_default"
+#define LABEL "security.selinux"
+
+static int error_unless_absent(void) {
+    return errno == ENODATA || errno == EOPNOTSUPP ? 0 : -errno;
+}
+
+static int read_attribute(int fd, const char *name, struct buffer *value) {
+    ssize_t size = fgetxattr(fd, name, NULL, 0);
+
+    value->size = 0;
+    if (size > 0)
+        size = fgetxattr(fd, name, buffer_reserve(value, (size_t)size), (size_t)size);
+    if (size < 0)
+        return error_unless_absent();
+    value->size = (size_t)size;
+    return 0;
+}
+
+int file_permissions_read(struct file_permissions *permissions, int fd) {
+    struct stat status;
+    int r;
+
+    if (fstat(fd, &status) < 0)
+        return -errno;
+    permissions->owner = status.st_uid;
+    permissions->group = status.st_gid;
+    permissions->mode = status.st_mode;
+    r = read_attribute(fd, ACL, &permissions->acl);
+    if (r < 0)
+        return r;
+    r = read_attribute(fd, LABEL, &permissions->label);
+    if (r < 0 || !S_ISDIR(status.st_mode))
+        return r;
+    return read_attribute(fd, DEFAULT_ACL, &permissions->default_acl);
+}
+
+static int change_attribute(int fd, const char *name, const struct buffer *from,
+                            const struct buffer *to) {
+    if (bytes_compare(buffer_bytes(from), buffer_bytes(to)) == 0)
+        return 0;
+    if (to->size == 0)
+        return fremovexattr(fd, name) < 0 ? error_unless_absent() : 0;
+    return fsetxattr(fd, name, to->data, to->size, 0) < 0 ? -errno : 0;
+}
+
+static int change_permissions(int fd, const struct file_permissions *from,
+                              const struct file_permissions *to, mode_t mode) {
+    int r;
+
+    if ((from->owner != to->owner || from->group != to->group) &&
+        fchown(fd, to->owner, to->group) < 0)
+        return -errno;
+    r = to->label.size > 0 ? change_attribute(fd, LABEL, &from->label, &to->label) : 0;
+    if (r < 0)
+        return r;
+    r = change_attribute(fd, ACL, &from->acl, &to->acl);
+    if (r < 0)
+        return r;
+    /* Setting an ACL also sets the mode. */
+    if (((from->mode & ALLPERMS) != mode || to->acl.size > 0) && fchmod(fd, mode) < 0)
+        return -errno;
+    return 0;
+}
+
+int file_permissions_copy(const struct file_permissions *permissions, int fd) {
+    _cleanup_(file_permissions_deinit) struct file_permissions own = {0};
+    int r = file_permissions_read(&own, fd);
+
+    if (r < 0)
+        return r;
+    r = change_attribute(fd, DEFAULT_ACL, &own.default_acl, &permissions->default_acl);
+    if (r < 0)
+        return r;
+    return change_permissions(fd, &own, permissions, permissions->mode & ALLPERMS);
+}
+
+int file_permissions_inherit(const struct file_permissions *permissions, int fd) {
+    _cleanup_(file_permissions_deinit) struct file_permissions own = {0};
+    int r = file_permissions_read(&own, fd);
+    mode_t mode = own.mode & permissions->mode & ACCESSPERMS;
+
+    if (r < 0)
+        return r;
+    if (S_ISDIR(own.mode))
+        mode |= permissions->mode & (S_ISGID | S_ISVTX);
+    return change_permissions(fd, &own, permissions, mode);
+}
+
+void file_permissions_deinit(struct file_permissions *permissions) {
+    buffer_deinit(&permissions->acl);
+    buffer_deinit(&permissions->default_acl);
+    buffer_deinit(&permissions->label);
+}

@@ -1,0 +1,27 @@
+/* What pull tells its user: results on standard output, problems on standard error or in the
+ * journal, and both in the status of its unit. */
+#pragma once
+
+#include "client/pull/update.h"
+
+enum pull_step { PULL_READ, PULL_UPDATE, PULL_COMMAND, PULL_STEP_COUNT };
+
+/* Set the first two members, and zero the rest. */
+struct pull_report {
+    const struct output *output;
+    const struct pull_target *target;
+
+    char *problems[PULL_STEP_COUNT]; /* NULL: none */
+    char *excerpt;                   /* of the output of a failed --prepare= */
+    char *status;                    /* as last sent */
+};
+
+/* Sets the step's problem, or with NULL ends it. Logs it unless it is the same as before. */
+void pull_report_problem(struct pull_report *report, enum pull_step step, const char *problem);
+/* `failure` is NULL if the update has succeeded. */
+void pull_report_update(struct pull_report *report, const struct pull_update *update,
+                        const struct failure *failure);
+/* Also reports that the unit is ready, if the directory holds a revision. `activity` is a sentence,
+ * or NULL. */
+void pull_report_status(struct pull_report *report, const char *activity);
+void pull_report_deinit(struct pull_report *report);

@@ -1,0 +1,367 @@
+/*
+ * A version's manifest is renamed as the version advances, which needs no free space:
+ *
+ * 1. NEXT is synced before the switch.
+ * 2. One rename exchanges the candidate and the directory.
+ * 3. NEXT becomes INSTALLED. After a crash, its digest tells whether step 2 has happened.
+ * 4. INSTALLED becomes CURRENT once the command has succeeded.
+ */
+#include "client/pull/target.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <poll.h>
+#include <sys/file.h>
+
+#include "base/cleanup.h"
+#include "client/input/walk.h"
+#include "client/pull/manifest.h"
+
+/* The entries of the work directory. */
+#define NEXT "next"
+#define INSTALLED "installed"
+#define CURRENT "current"
+#define CANDIDATE "candidate"     /* after a switch, the old version, which readers may have open */
+#define PERMISSIONS "permissions" /* an empty directory with those of the target */
+#define LINK "link"
+
+/* After a kill, the lock is held until the commands of that pull have been killed too. */
+enum { LOCK_WAIT_MS = 5000, LOCK_POLL_MS = 20 };
+
+static int open_directory_at(int at, const char *name) {
+    int fd = openat(at, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+
+    return fd < 0 ? -errno : fd;
+}
+
+static int open_or_create(int at, const char *name, mode_t mode) {
+    if (mkdirat(at, name, mode) < 0 && errno != EEXIST)
+        return -errno;
+    return open_directory_at(at, name);
+}
+
+static int fail_in_work(const struct pull_target *target, int r, const char *name,
+                        struct failure *failure) {
+    return failure_at_path(failure, r, target->work_path, name);
+}
+
+/* ---- the directory ---- */
+
+static int open_target(const struct pull_target *target) {
+    int fd = open_directory_at(target->parent, target->name);
+
+    if (fd != -ENOENT)
+        return fd;
+    if (renameat(target->work, PERMISSIONS, target->parent, target->name) < 0 && errno != ENOENT)
+        return -errno;
+    return open_or_create(target->parent, target->name, 0755);
+}
+
+int pull_target_read_permissions(const struct pull_target *target,
+                                 struct file_permissions *permissions, struct failure *failure) {
+    _cleanup_close_ int fd = open_target(target), saved = -1;
+    int r = fd < 0 ? fd : file_permissions_read(permissions, fd);
+
+    if (r < 0)
+        return failure_at_path(failure, r, target->path, NULL);
+    saved = open_or_create(target->work, PERMISSIONS, 0700);
+    r = saved < 0 ? saved : file_permissions_copy(permissions, saved);
+    if (r == -EPERM)
+        return failure_set(failure, ERROR_PERMISSION_DENIED,
+                           "This user cannot give files the owner and group of %s. Run pull as "
+                           "that owner, or as root.",
+                           target->path);
+    return r < 0 ? fail_in_work(target, r, PERMISSIONS, failure) : 0;
+}
+
+static int refuse_file(const struct pull_target *target, const char *path,
+                       struct failure *failure) {
+    return failure_set(failure, ERROR_ALREADY_EXISTS,
+                       "%s has a file that pull has not written, and would delete: %s. Move such "
+                       "files away, or pull into another directory.",
+                       target->path, path);
+}
+
+/* ---- the manifests ---- */
+
+/* The switch must be on disk before the manifest says so. */
+static int note_installed(const struct pull_target *target) {
+    if (fsync(target->parent) < 0 || renameat(target->work, NEXT, target->work, INSTALLED) < 0 ||
+        fsync(target->work) < 0)
+        return -errno;
+    return 0;
+}
+
+static int settle_switch(const struct pull_target *target, const struct inventory *files) {
+    _cleanup_(pull_manifest_deinit) struct pull_manifest next = {0};
+    int r = pull_manifest_load(&next, target->work, NEXT);
+
+    if (r == -ENOENT)
+        return 0;
+    if (r < 0 && r != -EBADMSG)
+        return r;
+    if (r == 0 && inventory_digests_equal(next.digest, files->digest))
+        return note_installed(target);
+    return unlinkat(target->work, NEXT, 0) < 0 ? -errno : 0;
+}
+
+static int read_state(struct pull_target *target, struct inventory *files,
+                      struct pull_manifest *manifest, struct failure *failure) {
+    _cleanup_close_ int fd = open_target(target);
+    int r;
+
+    if (fd < 0)
+        return failure_at_path(failure, fd, target->path, NULL);
+    r = inventory_take(files, fd, target->path, failure);
+    if (r != 0)
+        return r;
+    r = settle_switch(target, files);
+    if (r < 0)
+        return fail_in_work(target, r, NEXT, failure);
+    r = pull_manifest_load(manifest, target->work, INSTALLED);
+    target->command_due = r == 0;
+    if (r == -ENOENT)
+        r = pull_manifest_load(manifest, target->work, CURRENT);
+    if (r == -EBADMSG)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "%s is damaged. Delete it, and empty %s.", target->work_path,
+                           target->path);
+    if (r < 0 && r != -ENOENT)
+        return fail_in_work(target, r, NULL, failure);
+    if (files->count == 0 && manifest->paths.size > 0) { /* the directory has been emptied */
+        target->revision = 0;
+        target->command_due = false;
+    } else if (target->revision == 0) {
+        target->revision = manifest->revision;
+    }
+    return 0;
+}
+
+int pull_target_examine(struct pull_target *target, struct inventory *files,
+                        struct failure *failure) {
+    _cleanup_(pull_manifest_deinit) struct pull_manifest manifest = {0};
+    int r = read_state(target, files, &manifest, failure);
+    const char *unlisted;
+
+    if (r != 0)
+        return r;
+    unlisted = pull_manifest_find_unlisted(&manifest, files);
+    return unlisted ? refuse_file(target, unlisted, failure) : 0;
+}
+
+int pull_target_note_command_done(struct pull_target *target, struct failure *failure) {
+    target->command_due = false;
+    if (renameat(target->work, INSTALLED, target->work, CURRENT) < 0 || fsync(target->work) < 0)
+        return fail_in_work(target, -errno, INSTALLED, failure);
+    return 0;
+}
+
+/* ---- opening ---- */
+
+static int locate(struct pull_target *target, const char *path, struct failure *failure) {
+    _cleanup_free_ char *first = xstrdup(path), *second = xstrdup(path), *parent = NULL;
+    const char *name = basename(first), *above = dirname(second);
+
+    if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || strcmp(name, "/") == 0)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "pull replaces its directory, so \"%s\" cannot be used. Give the "
+                           "directory's name.",
+                           path);
+    parent = realpath(above, NULL);
+    if (!parent)
+        return failure_at_path(failure, -errno, above, NULL);
+    target->parent = open_directory_at(AT_FDCWD, parent);
+    if (target->parent < 0)
+        return failure_at_path(failure, target->parent, parent, NULL);
+    above = strcmp(parent, "/") == 0 ? "" : parent;
+    target->path = xasprintf("%s/%s", above, name);
+    target->work_path = xasprintf("%s/.%s.raftkv", above, name);
+    target->name = target->path + strlen(above) + 1;
+    return 0;
+}
+
+static int check_replaceable(const struct pull_target *target, struct failure *failure) {
+    struct statx status;
+
+    if (statx(target->parent, target->name, AT_SYMLINK_NOFOLLOW, STATX_TYPE, &status) < 0)
+        return errno == ENOENT ? 0 : failure_at_path(failure, -errno, target->path, NULL);
+    if (S_ISLNK(status.stx_mode))
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "%s is a symbolic link. Name the directory that it leads to.",
+                           target->path);
+    if (!S_ISDIR(status.stx_mode))
+        return failure_at_path(failure, -ENOTDIR, target->path, NULL);
+    if (status.stx_attributes & STATX_ATTR_MOUNT_ROOT)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "%s is a mount point, which pull cannot replace. Use a directory "
+                           "inside it, such as %s/current.",
+                           target->path, target->path);
+    return 0;
+}
+
+static int refuse_any_file(void *target, struct walk_entry *entry, struct failure *failure) {
+    return S_ISDIR(entry->status.stx_mode) ? 0 : refuse_file(target, entry->path, failure);
+}
+
+/* A wrong directory, such as /usr, is refused without reading it or leaving anything beside it. */
+static int check_first_use(struct pull_target *target, struct failure *failure) {
+    const struct directory_walk walk = {
+        .visit = refuse_any_file, .data = target, .top = target->path};
+    _cleanup_close_ int fd = open_directory_at(target->parent, target->name);
+
+    if (fd < 0 || access(target->work_path, F_OK) == 0)
+        return 0;
+    return directory_walk(fd, &walk, failure);
+}
+
+static int open_work(struct pull_target *target, struct failure *failure) {
+    struct file_permissions private = {.owner = geteuid(), .group = getegid(), .mode = 0700};
+    struct stat status;
+    int r;
+
+    target->work = open_or_create(target->parent, strrchr(target->work_path, '/') + 1, 0700);
+    if (target->work < 0)
+        return failure_set(failure, ERROR_INTERNAL,
+                           "pull needs the work directory %s beside its directory: %s.",
+                           target->work_path, strerror(-target->work));
+    if (fstat(target->work, &status) < 0 || status.st_uid != geteuid())
+        return failure_set(failure, ERROR_PERMISSION_DENIED,
+                           "%s belongs to another user. Run pull as that user.", target->work_path);
+    for (int waited = 0; flock(target->work, LOCK_EX | LOCK_NB) < 0; waited += LOCK_POLL_MS) {
+        if (errno != EWOULDBLOCK)
+            return fail_in_work(target, -errno, NULL, failure);
+        if (waited >= LOCK_WAIT_MS)
+            return failure_set(failure, ERROR_BUSY, "Another pull is running for %s.",
+                               target->path);
+        poll(NULL, 0, LOCK_POLL_MS);
+    }
+    r = file_permissions_copy(&private, target->work); /* without the parent's default ACL */
+    if (r == 0 && fsync(target->parent) < 0)
+        r = -errno;
+    return r < 0 ? fail_in_work(target, r, NULL, failure) : 0;
+}
+
+int pull_target_open(struct pull_target *target, const char *path, struct failure *failure) {
+    _cleanup_(pull_manifest_deinit) struct pull_manifest manifest = {0};
+    _cleanup_(inventory_deinit) struct inventory files = {0};
+    int r = locate(target, path, failure);
+
+    if (r != 0)
+        return r;
+    r = check_replaceable(target, failure);
+    if (r != 0)
+        return r;
+    r = check_first_use(target, failure);
+    if (r != 0)
+        return r;
+    r = open_work(target, failure);
+    if (r != 0)
+        return r;
+    return read_state(target, &files, &manifest, failure);
+}
+
+void pull_target_close(struct pull_target *target) {
+    close_descriptor(&target->work);
+    close_descriptor(&target->parent);
+    free(target->path);
+    free(target->work_path);
+    *target = PULL_TARGET_NULL;
+}
+
+/* ---- the candidate ---- */
+
+static int remove_file(void *data, struct walk_entry *entry, struct failure *failure) {
+    (void)data, (void)failure;
+    entry->skip = entry->depth == 0 && strcmp(entry->name, CANDIDATE) != 0;
+    if (entry->skip)
+        return 0;
+    if (entry->status.stx_attributes & STATX_ATTR_MOUNT_ROOT)
+        return -EBUSY;
+    if (!S_ISDIR(entry->status.stx_mode))
+        return unlinkat(entry->at, entry->name, 0) < 0 ? -errno : 0;
+    if ((entry->status.stx_mode & S_IRWXU) != S_IRWXU)
+        (void)fchmodat(entry->at, entry->name, S_IRWXU, AT_SYMLINK_NOFOLLOW);
+    return 0;
+}
+
+static int remove_directory(void *data, struct walk_entry *entry, struct failure *failure) {
+    (void)data, (void)failure;
+    return unlinkat(entry->at, entry->name, AT_REMOVEDIR) < 0 ? -errno : 0;
+}
+
+static int remove_candidate(const struct pull_target *target, struct failure *failure) {
+    const struct directory_walk walk = {
+        .visit = remove_file, .leave = remove_directory, .top = target->work_path};
+
+    /* Until the last switch is on disk, a power failure could bring the old version back. */
+    if (faccessat(target->work, NEXT, F_OK, 0) == 0 && fsync(target->parent) < 0)
+        return failure_at_path(failure, -errno, target->path, NULL);
+    return directory_walk(target->work, &walk, failure);
+}
+
+void pull_target_drop_candidate(const struct pull_target *target) {
+    struct failure ignored; /* the next candidate reports it */
+
+    remove_candidate(target, &ignored);
+}
+
+int pull_target_new_candidate(const struct pull_target *target, int *ret_fd,
+                              struct failure *failure) {
+    int r = remove_candidate(target, failure), fd;
+
+    if (r != 0)
+        return r;
+    fd = open_or_create(target->work, CANDIDATE, 0700);
+    if (fd < 0)
+        return fail_in_work(target, fd, CANDIDATE, failure);
+    *ret_fd = fd;
+    return 0;
+}
+
+/* The directory's owner may have replaced the file, so the link is checked before it is used. */
+bool pull_target_reuse_file(const struct pull_target *target, const struct inventory_file *file,
+                            int at, const char *name) {
+    _cleanup_free_ char *path = xasprintf("%s/%s", target->name, file->path);
+    struct stat status;
+
+    if (linkat(target->parent, path, target->work, LINK, 0) == 0 &&
+        fstatat(target->work, LINK, &status, AT_SYMLINK_NOFOLLOW) == 0 &&
+        status.st_ino == file->inode && renameat(target->work, LINK, at, name) == 0)
+        return true;
+    (void)unlinkat(target->work, LINK, 0);
+    return false;
+}
+
+static int exchange_directories(const struct pull_target *target) {
+    if (renameat2(target->work, CANDIDATE, target->parent, target->name, RENAME_EXCHANGE) == 0)
+        return 0;
+    if (errno != EXDEV)
+        return -errno;
+    /* overlayfs cannot move a directory of a container's image, but can replace an empty one. */
+    return renameat(target->work, CANDIDATE, target->parent, target->name) < 0 ? -EXDEV : 0;
+}
+
+int pull_target_switch(struct pull_target *target, uint64_t revision, const struct inventory *files,
+                       struct failure *failure) {
+    int r = pull_manifest_save(target->work, NEXT, revision, files);
+
+    if (r == 0 && fsync(target->work) < 0)
+        r = -errno;
+    if (r < 0)
+        return fail_in_work(target, r, NEXT, failure);
+    r = exchange_directories(target);
+    if (r == -EINVAL || r == -EXDEV)
+        return failure_set(failure, ERROR_UNSUPPORTED,
+                           "The file system of %s cannot exchange it with another directory. Use a "
+                           "local one, such as ext4, XFS, Btrfs or tmpfs.",
+                           target->path);
+    if (r < 0)
+        return failure_at_path(failure, r, target->path, NULL);
+    target->revision = revision;
+    r = note_installed(target);
+    if (r < 0)
+        return fail_in_work(target, r, NEXT, failure);
+    target->command_due = true;
+    return 0;
+}

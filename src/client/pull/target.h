@@ -1,0 +1,43 @@
+/*
+ * The directory that pull manages, and the private work directory beside it. Functions that return
+ * an int return 0, or another value with the failure.
+ */
+#pragma once
+
+#include "client/pull/inventory.h"
+#include "client/pull/permissions.h"
+
+struct pull_target {
+    char *path, *work_path; /* absolute */
+    const char *name;       /* the last part of `path` */
+    int parent, work;       /* `work` is locked */
+
+    uint64_t revision; /* that the directory holds; 0: none */
+    bool command_due;  /* the files have changed, and no command has succeeded since */
+};
+
+#define PULL_TARGET_NULL ((struct pull_target){.parent = -1, .work = -1})
+
+/* Creates what is missing, and completes a switch that was interrupted. */
+int pull_target_open(struct pull_target *target, const char *path, struct failure *failure);
+void pull_target_close(struct pull_target *target);
+
+/* Reads the directory's permissions. If it has been deleted, it is created with the last ones. */
+int pull_target_read_permissions(const struct pull_target *target,
+                                 struct file_permissions *permissions, struct failure *failure);
+/* Lists the directory, and refuses a file that pull has not written. */
+int pull_target_examine(struct pull_target *target, struct inventory *files,
+                        struct failure *failure);
+
+/* Creates an empty candidate. The caller closes *ret_fd. */
+int pull_target_new_candidate(const struct pull_target *target, int *ret_fd,
+                              struct failure *failure);
+void pull_target_drop_candidate(const struct pull_target *target);
+/* Makes `name` in the candidate's directory `at` a hard link to a file of the directory. Returns
+ * false, and changes nothing, if that is not possible. */
+bool pull_target_reuse_file(const struct pull_target *target, const struct inventory_file *file,
+                            int at, const char *name);
+/* Replaces the directory with the candidate, which must be on disk. */
+int pull_target_switch(struct pull_target *target, uint64_t revision, const struct inventory *files,
+                       struct failure *failure);
+int pull_target_note_command_done(struct pull_target *target, struct failure *failure);

@@ -1,0 +1,115 @@
+"""A directory that is pushed to a prefix of its own, and pulled into another."""
+
+import os
+import shutil
+import socket
+import uuid
+from contextlib import contextmanager, suppress
+
+from lib.cluster import RAFTKVCTL, assert_no_complaint, environment
+from lib.ctl import over_tcp
+from lib.processes import start_child
+from lib.waiting import LIMIT, wait_until
+
+
+def write_tree(directory, files):
+    shutil.rmtree(directory, ignore_errors=True)
+    directory.mkdir()
+    for name, contents in files.items():
+        (directory / name).parent.mkdir(parents=True, exist_ok=True)
+        (directory / name).write_bytes(contents.encode(errors="surrogateescape"))
+    return directory
+
+
+def read_tree(directory):
+    """Reads through one descriptor, so a switch meanwhile does not matter."""
+    files, top = {}, os.open(directory, os.O_RDONLY)
+    try:
+        for place, _, names, fd in os.fwalk(dir_fd=top):
+            for name in names:
+                with open(os.open(name, os.O_RDONLY, dir_fd=fd), "rb") as file:
+                    files[f"{place}/{name}"[2:]] = file.read().decode(errors="surrogateescape")
+    finally:
+        os.close(top)
+    return files
+
+
+class Site:
+    def __init__(self, cluster, directory):
+        self.cluster, self.directory, self.ctl = cluster, directory, over_tcp(*cluster.nodes)
+        self.prefix = f"{uuid.uuid4().hex[:8]}/"
+        self.source, self.target, self.log = directory / "source", directory / "target", directory / "runs"
+        self.log.touch()
+        self.command = ["--", "sh", "-c", f"echo $RAFTKV_REVISION >> {self.log}"]
+
+    def push(self, files, *words, **options):
+        return self.ctl("push", write_tree(self.source, files), self.prefix, "--yes", *words, **options)
+
+    def pull(self, *words, **options):
+        return self.ctl("pull", self.prefix, self.target, *words, **options)
+
+    def items(self):
+        listed = self.ctl.json("list", self.prefix)["items"]
+        return {item["key"].removeprefix(self.prefix): item for item in listed}
+
+    def keys(self):
+        return {name: item["value"] for name, item in self.items().items()}
+
+    def files(self):
+        return read_tree(self.target)
+
+    def runs(self):
+        return self.log.read_text().split()
+
+    def wait_for(self, files):
+        def arrived():
+            with suppress(FileNotFoundError):
+                return self.files() == files
+
+        wait_until(f"the directory has {files}", arrived)
+
+    @contextmanager
+    def following(self, *words, **variables):
+        follower = Follower(self, words, variables)
+        try:
+            yield follower
+            if follower.process.returncode is None:
+                follower.process.terminate()
+                assert follower.process.wait(LIMIT) == 0
+        finally:
+            follower.kill()
+            follower.socket.close()
+            print(follower.said())
+        assert_no_complaint(follower.said())
+
+
+class Follower:
+    """pull --follow, as systemd sees it."""
+
+    def __init__(self, site, words, variables):
+        address = uuid.uuid4().hex
+        self.socket, self.state = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM), {}
+        self.socket.bind(f"\0{address}")
+        self.socket.setblocking(False)
+        self.output = site.directory / "output"
+        command = [RAFTKVCTL, *site.ctl.where, "pull", site.prefix, site.target, "--follow", *words]
+        variables = environment(**{"NOTIFY_SOCKET": f"@{address}", **variables})
+        with self.output.open("w") as file:
+            self.process = start_child(command, env=variables, stdout=file, stderr=file)
+
+    def said(self):
+        return self.output.read_text()
+
+    def status(self):
+        with suppress(BlockingIOError):
+            while True:
+                self.state.update(line.split("=", 1) for line in self.socket.recv(4096).decode().splitlines())
+        return self.state.get("STATUS", "")
+
+    def wait_for(self, text):
+        wait_until(f"the status has {text!r}", lambda: text in self.status())
+        return self.state["STATUS"]
+
+    def kill(self):
+        self.process.kill()
+        self.process.wait(LIMIT)
