@@ -227,11 +227,16 @@ class BenchSide(Side):
     program = ""
     state_directory = ""  # within a data directory: the data without the log
 
+    @property
+    def environment(self) -> dict[str, str]:
+        """For the programs of the build."""
+        tls = str(self.directory / "user") if self.tls else "no"
+        return {**os.environ, "RAFTKV_TLS": tls, "RAFTKV_CONFIG": "none"}
+
     def call(self, program: str, *words: str) -> subprocess.CompletedProcess[bytes]:
         """Runs a program of the build."""
-        variables = {**os.environ, "RAFTKV_TLS": str(self.directory / "user") if self.tls else "no"}
-        variables["RAFTKV_CONFIG"] = "none"
-        return subprocess.run([self.options.build / program, *words], capture_output=True, env=variables)
+        command = [self.options.build / program, *words]
+        return subprocess.run(command, capture_output=True, env=self.environment)
 
     def background_work(self) -> dict[str, float]:
         """How often the first node has done each kind of it."""
