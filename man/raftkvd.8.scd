@@ -10,9 +10,9 @@ raftkvd - a node of a replicated key-value store
 
 *raftkvd* *--verify* _NAME_|_DATA-DIR_
 
-*raftkvd* *--restore*=_PATH_ [*--until*=_POINT_] [*--min-revision*=_N_] [*--continue-revisions*] _NAME_
+*raftkvd* *--restore*=_PATH_ [*--until*=_POINT_] [*--min-revision*=_N_] [*--continue-revisions*] [*--replaces*=_IDS_] _NAME_
 
-*raftkvd* *--recover* [*--yes*] [*--min-revision*=_N_] _NAME_
+*raftkvd* *--recover* [*--yes*] [*--min-revision*=_N_] [*--replaces*=_IDS_] _NAME_
 
 *raftkvd* *--salvage*=_FILE_ _NAME_|_DATA-DIR_
 
@@ -106,6 +106,11 @@ terminal and as a service.
 	normally starts at a number that grows with the time, and is above any revision of the old one. If the clock is
 	evidently wrong, *raftkvd* skips at least 2^40 revisions and prints a warning. Give a number above the highest revision
 	that any client has seen.
+
+*--replaces*=_IDS_
+	With *--restore*= or *--recover*: the clusters that clients refuse once they have met the new one, as up to 16 IDs with commas
+	between them. Use *none* for a test. The default is the cluster of the data and those that it has replaced, or *none* if most of
+	its members accept connections.
 
 *--continue-revisions*
 	With *--restore*=, start just above the revision of the data, or above *--min-revision*, and not at a number with 14

@@ -27,6 +27,7 @@ enum {
     SALVAGE,
     MINIMUM,
     CONTINUE,
+    REPLACES,
     YES,
     VERSION,
     HELP,
@@ -60,6 +61,9 @@ static const struct command_option options[OPTIONS_COUNT] = {
     [CONTINUE] = {"continue-revisions",
                   .help = "With --restore: start just above the revision of the data, if that was "
                           "the last one"},
+    [REPLACES] = {"replaces", "IDS",
+                  .help = "With --restore or --recover: the clusters that clients are to refuse "
+                          "afterwards, or none for a test. The default is that of the data"},
     [YES] = {"yes", .help = "Do not ask for confirmation with --recover"},
     [VERSION] = {"version", .help = "Show the versions of raftkvd and its libraries"},
     [HELP] = {"help", .help = "Show this help"},
@@ -161,6 +165,15 @@ static int min_revision_parse(struct arguments *arguments, const char *text) {
     return -1;
 }
 
+static int replaces_parse(struct arguments *arguments, const char *text) {
+    if (!cluster_ids_parse(text, &arguments->replaces))
+        return wrong("--replaces must be none, or up to 16 cluster IDs of 16 hexadecimal digits, "
+                     "separated by commas, not",
+                     text);
+    arguments->has_replaces = true;
+    return -1;
+}
+
 static int until_parse(struct arguments *arguments, const char *text) {
     const int64_t now = time(NULL);
     _cleanup_free_ char *reason = point_explain(text, now);
@@ -177,6 +190,9 @@ static int check(const struct arguments *arguments) {
     if (arguments->min_revision > 0 && arguments->work != WORK_RESTORE &&
         arguments->work != WORK_RECOVER)
         return wrong("--min-revision= requires --restore= or --recover", NULL);
+    if (arguments->has_replaces && arguments->work != WORK_RESTORE &&
+        arguments->work != WORK_RECOVER)
+        return wrong("--replaces= requires --restore= or --recover", NULL);
     if (!point_is_empty(arguments->until) && arguments->work != WORK_RESTORE)
         return wrong("--until= requires --restore=", NULL);
     if (arguments->continues_revisions && arguments->work != WORK_RESTORE)
@@ -235,6 +251,9 @@ int arguments_parse(struct arguments *ret, int argc, char **argv) {
             break;
         case CONTINUE:
             ret->continues_revisions = true;
+            break;
+        case REPLACES:
+            status = replaces_parse(ret, value);
             break;
         case YES:
             ret->yes = true;

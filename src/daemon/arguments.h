@@ -4,6 +4,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/cluster/cluster_ids.h"
 #include "base/moment.h"
 
 enum { EXIT_WRONG_USAGE = 2 }; /* EXIT_INVALIDARGUMENT of systemd */
@@ -22,6 +23,8 @@ struct arguments {
     bool yes;              /* WORK_RECOVER: don't ask */
     uint64_t min_revision; /* WORK_RESTORE, WORK_RECOVER; 0: not given */
     bool continues_revisions; /* WORK_RESTORE */
+    bool has_replaces;        /* WORK_RESTORE, WORK_RECOVER */
+    struct cluster_ids replaces;
 };
 
 /*

@@ -101,6 +101,7 @@ static int run_tool(const struct options *options, const struct arguments *argum
         .initial_cluster = options->initial_cluster[0] != '\0',
         .min_revision = arguments->min_revision,
         .continues_revisions = arguments->continues_revisions,
+        .replaces = arguments->has_replaces ? &arguments->replaces : NULL,
     });
 
     /* Messages advise these tools, whichever program has started the node. */

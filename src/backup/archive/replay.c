@@ -270,7 +270,11 @@ int archive_replay(const char *path, struct point point, int fd,
         position.time = route.position.time;
         warn_of_other_timelines(&archive, &route.base, context);
     }
-    *ret = (struct archive_point){route.base.cluster_id, position, newest_of(&archive),
-                                  last_revision_of(&archive, &route.base), doubtful};
+    *ret = (struct archive_point){route.base.cluster_id,
+                                  position,
+                                  newest_of(&archive),
+                                  last_revision_of(&archive, &route.base),
+                                  doubtful,
+                                  archive.files[archive.count - 1].cluster_id};
     return 0;
 }

@@ -15,7 +15,8 @@ struct archive_point {
     struct archive_position position;
     struct archive_position newest; /* the highest revision and the latest time of any file */
     uint64_t last_revision;         /* of this cluster, in the point's timeline or a later one */
-    bool doubtful_time; /* the point is a time, and the cluster's clock was set afterwards */
+    bool doubtful_time;       /* the point is a time, and the cluster's clock was set afterwards */
+    uint64_t last_cluster_id; /* that of the archive's last timeline */
 };
 
 /*

@@ -1,6 +1,6 @@
 lib_tools = static_library(
   'tools',
-  'tools.c',
+  ['original.c', 'tools.c'],
   link_with: lib_backup_source,
   dependencies: [dep_proto, libraft],
   include_directories: includes,

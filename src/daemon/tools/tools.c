@@ -16,6 +16,7 @@
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/temporary.h"
+#include "daemon/tools/original.h"
 #include "store/fs/owner.h"
 #include "offline/offline.h"
 #include "store/fs/sync.h"
@@ -192,6 +193,7 @@ static int restore(const struct tool_options *options, const struct backup_sourc
     struct failure failure = {0};
     int r;
 
+    identity.replaces = options->replaces ? *options->replaces : original_of_restore(source);
     /* Clients have seen the revisions that are left out. */
     revision.later_revision = source->point.newest.revision;
     revision.later_time = source->point.newest.time;
@@ -284,6 +286,8 @@ static int recover_opened(const struct tool_options *options, struct offline *of
         return EXIT_FAILURE;
     }
     revision = revision_options_now(options);
+    identity.replaces =
+        options->replaces ? *options->replaces : original_of_recovery(offline);
     r = offline_recover(offline, &identity, &revision, &start, &failure);
     if (r != 0)
         return refuse(r, &failure);

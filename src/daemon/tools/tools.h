@@ -7,6 +7,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/cluster/cluster_ids.h"
 #include "base/moment.h"
 
 struct tool_options {
@@ -17,6 +18,7 @@ struct tool_options {
     bool initial_cluster;  /* InitialCluster= is set */
     uint64_t min_revision; /* for a restore or a recovery; 0: not given */
     bool continues_revisions; /* for a restore */
+    const struct cluster_ids *replaces; /* for a restore or a recovery; NULL: not given */
 };
 
 /* Each prints results on stdout and errors on stderr, and returns the exit status. */

@@ -1,0 +1,37 @@
+#include "backup/origin.h"
+
+#include <string.h>
+
+#include "base/address.h"
+
+/* docs/internals/disk-format.md has the encoding of a configuration. */
+size_t backup_members(const struct backup_header *header,
+                      struct backup_member ret[static MEMBERS_MAX]) {
+    enum { HEADER_SIZE = 1 + 8, ID_SIZE = 8, END_SIZE = 1 + 1 };
+    const struct snapshot_header *snapshot = &header->snapshot;
+    size_t at = HEADER_SIZE + ID_SIZE, count = 0;
+
+    for (; count < MEMBERS_MAX && at < snapshot->configuration_size; count++) {
+        _cleanup_free_ char *text = xasprintf("%.*s", (int)(snapshot->configuration_size - at),
+                                              (const char *)snapshot->configuration + at);
+        struct backup_member *member = &ret[count];
+        const char *rest = text;
+
+        at += strlen(text) + END_SIZE + ID_SIZE;
+        if (!address_list_next(&rest, member->name) ||
+            !address_list_next(&rest, member->peer_address) ||
+            !address_list_next(&rest, member->client_address) ||
+            !address_valid(member->client_address))
+            break;
+    }
+    return count;
+}
+
+struct cluster_ids backup_clusters(const struct backup_source *source,
+                                   const struct backup_header *header) {
+    struct cluster_ids clusters = header->replaces;
+
+    cluster_ids_add(&clusters, header->cluster_id);
+    cluster_ids_add(&clusters, source->point.last_cluster_id);
+    return clusters;
+}
