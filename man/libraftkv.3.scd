@@ -75,8 +75,8 @@ longer if the nodes are busy, as when thousands of clients connect at once.
 
 A client has one list of endpoints: those that it was given, and the members of their cluster, which it learns while it is in use.
 *raftkv_client_set_follow_members*() turns the learning off. The client dials the given endpoints in order and the others in random order, and uses
-the node that answers first. A node of another cluster is used only if its address was given and all others have failed, as after a
-restore. If all attempts fail, the most specific error is reported, such as a TLS error rather than a refused connection.
+the node that answers first. A node of another cluster is used only if that cluster replaces the known one, or if its address was given
+and all others have failed. If all attempts fail, the most specific error is reported, such as a TLS error rather than a refused connection.
 
 The next attempt starts when one fails, or after about 0.25 s. Earlier ones continue, and the delay grows with their number. It is
 longer for a client that has only watches. An address that is not known to be a member's may be a load balancer, so it is dialed again
@@ -206,6 +206,19 @@ _/usr/share/doc/libraftkv-dev/examples/leader.c_.
 
 *raftkv_encoded_request*() sends any request of the client protocol, including those that have no function of their own, such as
 membership changes, backups and statistics. Encode it with any protobuf library, using _/usr/share/libraftkv-dev/raftkv.proto_.
+
+# REPLACED CLUSTERS
+
+A recovered or restored cluster tells its clients which clusters it replaces. From then on, they treat the nodes of those as
+unreachable, even if the program has named them. A client that knows of any needs one more round trip to connect to a single endpoint.
+
+For later runs, the client creates the empty file _replaced-clusters/ID_ in the first of these directories that its user owns and can write:
+
+. that of its TLS files; if the files are named one by one, only if it has a _client.conf_ from *raftkvctl join*
+. _$XDG\_STATE\_HOME/raftkv_, by default _~/.local/state/raftkv_
+. _$STATE\_DIRECTORY/raftkv_, for a unit with *StateDirectory*=
+
+It looks in all of them. If it can write to none, it remembers the clusters only until it is freed.
 
 # ENVIRONMENT
 

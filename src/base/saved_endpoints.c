@@ -136,10 +136,10 @@ char *saved_endpoints_find(const char *directory) {
     return saved_endpoints_read(endpoints) ?: saved_members_read(members);
 }
 
-char *inherited_members_read(void) {
+static char *load_inherited(void) {
     const char *path = environment_value(INHERITED_MEMBERS_VARIABLE);
     const char *endpoints = environment_value("RAFTKV_ENDPOINTS");
-    _cleanup_free_ char *first_line = NULL, *text = NULL;
+    _cleanup_free_ char *first_line = NULL;
     struct stat status;
 
     /* The path is in /proc. After the parent's end it may lead to another process's pipe. */
@@ -147,8 +147,19 @@ char *inherited_members_read(void) {
         status.st_uid != geteuid())
         return NULL;
     first_line = xasprintf("%s\n", endpoints);
-    text = load(path, first_line);
+    return load(path, first_line);
+}
+
+char *inherited_members_read(void) {
+    _cleanup_free_ char *text = load_inherited();
+
     return list_in(text, SETTING);
+}
+
+struct cluster_ids inherited_replaced_read(void) {
+    _cleanup_free_ char *text = load_inherited();
+
+    return cluster_ids_find_replaced(text ?: "");
 }
 
 /* ---- following the members ---- */

@@ -12,6 +12,8 @@
 
 #include <stdbool.h>
 
+#include "base/cluster/cluster_ids.h"
+
 #define SAVED_ENDPOINTS_FILE "client.conf"
 #define SAVED_MEMBERS_FILE "members"
 /* The start of the comment in client.conf. */
@@ -44,9 +46,10 @@ char *saved_members_revise(const char *path, const char *members);
 /*
  * The environment of a command of "raftkvctl lock" or "watch" cannot change. So this variable names
  * a file that its parent keeps current, with the $RAFTKV_ENDPOINTS that it has set in the first
- * line, and the members in the second.
+ * line, the members in the second, and the replaced clusters that it knows in the third.
  */
 #define INHERITED_MEMBERS_VARIABLE "RAFTKV_MEMBERS_FILE"
-#define INHERITED_MEMBERS_FORMAT "%s\nEndpoints=%s\n"
+#define INHERITED_MEMBERS_FORMAT "%s\nEndpoints=%s\nreplaces=%s\n"
 /* Returns those members, or NULL if there are none or $RAFTKV_ENDPOINTS has been changed. */
 char *inherited_members_read(void);
+struct cluster_ids inherited_replaced_read(void);

@@ -8,11 +8,14 @@
 
 #include "base/address.h"
 #include "base/cleanup.h"
+#include "base/file.h"
 #include "base/memory.h"
 #include "base/store_text.h"
 #include "config/options.h"
 #include "config/parser.h"
 #include "tls/tls.h"
+
+enum { IDENTITY_SIZE_MAX = 4096 };
 
 static void note_node_key(void *data, const struct option_key *key, const struct options *options,
                           const char *file, unsigned line) {
@@ -42,13 +45,17 @@ static bool has_tls(const struct options *options) {
 static void read_node(const char *name, struct local_node *ret) {
     _cleanup_free_ char *file = xasprintf(CONFIG_DIRECTORY "/%s.conf", name);
     _cleanup_free_ struct options *options = xmalloc(sizeof *options);
+    _cleanup_free_ char *rehearsal =
+        xasprintf(CONFIG_DIRECTORY "/%s/" LOCAL_REHEARSAL_DIRECTORY, name);
 
     snprintf(ret->name, sizeof ret->name, "%s", name);
+    ret->is_rehearsal = access(rehearsal, F_OK) == 0;
     if (options_load(options, name, file, config_ignore_report, NULL) != 0)
         return;
     ret->is_readable = true;
     memcpy(ret->listen_clients, options->listen_clients, sizeof ret->listen_clients);
     memcpy(ret->advertise_clients, options->advertise_clients, sizeof ret->advertise_clients);
+    memcpy(ret->data_directory, options->data_directory, sizeof ret->data_directory);
     ret->has_tls = has_tls(options);
     ret->allows_plain = options->allow_plain;
     ret->requires_certificate = options->client_certificates == TLS_REQUIRES_CERTIFICATE;
@@ -74,12 +81,22 @@ size_t local_nodes_list(struct local_node **ret) {
     return count;
 }
 
+uint64_t local_node_cluster_id(const struct local_node *node) {
+    _cleanup_free_ char *path = xasprintf("%s/" DIRECTORY_IDENTITY, node->data_directory);
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+    uint64_t cluster_id = 0;
+
+    if (file_load(path, O_NONBLOCK, IDENTITY_SIZE_MAX, &text) == 0)
+        (void)store_text_get_cluster_id((const char *)text.data, &cluster_id);
+    return cluster_id;
+}
+
 /* A directory that was moved aside has another name inside. Only root can see that. */
 static bool is_member_without_file(const char *name) {
     _cleanup_free_ char *file = xasprintf(CONFIG_DIRECTORY "/%s.conf", name);
     _cleanup_free_ char *path = xasprintf(CONFIG_DATA_DIRECTORY "/%s/" DIRECTORY_IDENTITY, name);
     _cleanup_close_ int fd = -1;
-    char identity[4096] = "", owner[MEMBER_NAME_MAX + 1];
+    char identity[IDENTITY_SIZE_MAX] = "", owner[MEMBER_NAME_MAX + 1];
     uint64_t cluster_id;
 
     if (!member_name_valid(name) || access(file, F_OK) == 0)

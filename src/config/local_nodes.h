@@ -1,23 +1,32 @@
 /* What a client can learn about the nodes of its machine from their files in /etc/raftkv. */
 #pragma once
 
+#include <limits.h>
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include "base/limits.h"
 
+/* In the directory of a node that was restored only as a test. */
+#define LOCAL_REHEARSAL_DIRECTORY "rehearsal"
+
 struct local_node {
     char name[MEMBER_NAME_MAX + 1];
+    bool is_rehearsal;
     bool is_readable; /* false: its files are unreadable or invalid, and the rest is not set */
     char listen_clients[LISTEN_ADDRESSES_MAX * (ADDRESS_MAX + 1)];
     char advertise_clients[ADDRESS_MAX + 1];
     bool has_tls;
     bool allows_plain;
     bool requires_certificate;
+    char data_directory[PATH_MAX];
 };
 
 /* Returns the number of configured nodes, running or not, and a malloc'd array sorted by name. */
 size_t local_nodes_list(struct local_node **ret);
+/* Reads its data directory. 0: it is in no cluster, or the caller may not know. */
+uint64_t local_node_cluster_id(const struct local_node *node);
 /* The name (malloc'd) of a member that has data in the default place but no NAME.conf, or NULL. */
 char *local_node_without_file(void);
 

@@ -17,6 +17,8 @@ static void dispatch(struct raftkv_client *client) {
     if (!client->current)
         return;
     members_check(client->current);
+    if (client->current->needs_cluster_id)
+        return;
     while ((call = login_next_call(client->current)) && probe_permits(client->current, call))
         connection_send_call(client->current, call);
 }
@@ -86,6 +88,7 @@ static void on_turned(struct loop *loop) {
     } while (!TAILQ_EMPTY(&client->ended));
     client->after_callback = LIST_EMPTY(&client->sessions) ? NULL : after_callback;
     spare_trim(client);
+    replaced_turn(client);
     trials_turn(client, now);
     leader_check(client, now);
     dispatch(client);
@@ -131,6 +134,7 @@ int raftkv_client_new(struct raftkv_client **ret, const char *endpoints) {
     client->deadline = LOOP_NEVER;
     client->timeout_ms = TIMEOUT_DEFAULT_MS;
     client->follow_members = true;
+    client->replaced = &client->own_replaced;
     client->failure.message = "";
     *ret = client;
     return 0;
@@ -225,6 +229,10 @@ void raftkv_client_set_tls(struct raftkv_client *client, const char *authority,
 
 void client_set_tls_choice(struct raftkv_client *client, const struct tls_choice *choice) {
     client->files.choice = choice;
+}
+
+void client_set_replaced_memory(struct raftkv_client *client, struct replaced_memory *memory) {
+    client->replaced = memory;
 }
 
 const char *client_known_members(const struct raftkv_client *client) {

@@ -118,7 +118,7 @@ enum endpoint_origin {
 };
 
 /* Where an attempt has failed, from the least telling error to the most. */
-enum stage { STAGE_DIAL, STAGE_ANSWER, STAGE_CLUSTER, STAGE_TLS };
+enum stage { STAGE_DIAL, STAGE_ANSWER, STAGE_CLUSTER, STAGE_REPLACED, STAGE_TLS };
 
 struct endpoint {
     TAILQ_ENTRY(endpoint) entry;
@@ -199,6 +199,10 @@ struct connection {
     uint64_t members_heard; /* `heard` at the last answer to that */
     bool in_no_cluster;     /* according to that answer */
 
+    uint64_t cluster_id;         /* 0: unknown */
+    bool needs_cluster_id;       /* calls wait for it, because the cluster may be a replaced one */
+    struct cluster_ids replaces; /* according to the node */
+
     bool logs_in;           /* a login or its probe is in flight, ... */
     uint64_t login_started; /* ... since this time */
     uint64_t login_id;      /* calls from this id on were sent as the user; 0: not logged in */
@@ -216,7 +220,8 @@ struct raftkv_client {
     struct list candidates;           /* in the order of the endpoints */
     uint64_t names_at;                /* when to check for lookups that are due */
     char *members; /* their client addresses, separated by spaces; NULL: unknown */
-    uint64_t cluster_id, configuration_index; /* of those members */
+    uint64_t cluster_id, configuration_index;       /* of those members */
+    struct replaced_memory *replaced, own_replaced; /* see client_set_replaced_memory() */
 
     /* The search for a node. */
     struct endpoint *preferred; /* to be dialed at once, or NULL */
@@ -441,6 +446,17 @@ struct raftkv_pending *members_ask(struct connection *connection, uint32_t timeo
                                    call_taker take);
 /* Updates the endpoints from the answer, if the client follows the members. */
 void members_learn(struct connection *connection, const Raftkv__V1__MembersResponse *response);
+
+/* ---- replaced.c ---- */
+
+/* Call for a response that names replaced clusters. */
+void replaced_learn(struct connection *connection, const Raftkv__V1__Response *response);
+/* Whether the client may have to refuse a cluster. It also takes over those of a parent process. */
+bool replaced_are_known(struct raftkv_client *client);
+/* Notes the node's cluster. If that was replaced, closes the connection and returns true. */
+bool replaced_refuse(struct connection *connection, uint64_t cluster_id);
+/* Call in each turn, before sending: leaves the clusters that have turned out to be replaced. */
+void replaced_turn(struct raftkv_client *client);
 
 /* ---- wait.c ---- */
 

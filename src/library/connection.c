@@ -252,6 +252,8 @@ static void take_response(struct connection *connection, const uint8_t *data, si
         refuse_answer(connection, reason);
         return;
     }
+    if (response->n_replaced_clusters > 0)
+        replaced_learn(connection, response);
     call = find(connection, response->id);
     if (call && call->size >= RECEIPT_REQUEST_MIN)
         connection->receipt_at = 0;

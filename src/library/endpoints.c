@@ -1,6 +1,5 @@
 /* The list of hosts and ports at which a client may find a node. */
 #include <errno.h>
-#include <libgen.h>
 #include <string.h>
 
 #include "base/address.h"
@@ -8,7 +7,6 @@
 #include "base/environment.h"
 #include "base/saved_endpoints.h"
 #include "library/client.h"
-#include "tls/user.h"
 
 #define DEFAULT_ENDPOINT "127.0.0.1:4711"
 
@@ -126,13 +124,9 @@ void endpoints_deinit(struct raftkv_client *client) {
 
 /* Those next to the client's TLS files. */
 static char *read_saved(const struct raftkv_client *client) {
-    _cleanup_free_ char *place = NULL;
+    _cleanup_free_ char *directory = secure_files_directory(&client->files);
 
-    if (!client->files.given)
-        place = tls_directory_of_user(client->files.choice);
-    else if (client->files.authority)
-        place = xstrdup(client->files.authority);
-    return place ? saved_endpoints_find(client->files.given ? dirname(place) : place) : NULL;
+    return directory ? saved_endpoints_find(directory) : NULL;
 }
 
 static void add_list(struct raftkv_client *client, const char *list, enum endpoint_origin origin) {

@@ -9,6 +9,7 @@
 #include "library/ordered.h"
 #include "library/position.h"
 #include "library/raftkv.h"
+#include "library/replaced_files.h"
 #include "library/response.h"
 #include "library/secure.h"
 #include "proto/requests.h"
@@ -87,6 +88,18 @@ int client_wait_until(struct raftkv_client *client, bool (*done)(const void *dat
                       const void *data, int milliseconds);
 /* The members' client addresses, separated by spaces (malloc'd), or NULL if there are none. */
 char *members_list_addresses(const Raftkv__V1__MembersResponse *response);
+
+/* ---- replaced clusters (replaced.c) ---- */
+
+struct replaced_memory {
+    struct cluster_ids known;
+    const char *fallback; /* as in struct replaced_places */
+};
+
+/* Uses this memory, which must outlive the client, instead of its own. With NULL, the client
+ * neither remembers nor refuses replaced clusters. */
+void client_set_replaced_memory(struct raftkv_client *client, struct replaced_memory *memory);
+struct cluster_ids response_replaced_clusters(const Raftkv__V1__Response *response);
 
 /* ---- sessions, locks and mirrors ---- */
 

@@ -69,7 +69,14 @@ static void take_members(void *data, Raftkv__V1__Response **response,
 
     connection->members_heard = connection->heard;
     connection->members_at = needs_login(failure) ? LOOP_NEVER : loop_now() + INTERVAL_MS;
-    if (!failure && connection->client->current == connection)
+    /* The node refuses the calls for the same reason, and they should report that. */
+    if (needs_login(failure))
+        connection->needs_cluster_id = false;
+    if (failure && connection->needs_cluster_id)
+        client_lost(connection, failure, false);
+    if (failure || replaced_refuse(connection, (*response)->members->cluster_id))
+        return;
+    if (connection->client->current == connection)
         members_learn(connection, (*response)->members);
 }
 
@@ -89,8 +96,8 @@ void members_check(struct connection *connection) {
         !TAILQ_EMPTY(&client->waiting) ||
         (!TAILQ_EMPTY(&connection->watches) && connection->heard > connection->members_heard);
 
-    if (!client->follow_members || !is_busy || connection->logs_in ||
-        connection->members_at > loop_now())
+    if (!(client->follow_members || connection->needs_cluster_id) || !is_busy ||
+        connection->logs_in || connection->members_at > loop_now())
         return;
     connection->members_at = LOOP_NEVER;
     members_ask(connection, QUESTION_MS, take_members);

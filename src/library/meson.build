@@ -25,6 +25,8 @@ lib_library = static_library(
     'pace.c',
     'position.c',
     'probe.c',
+    'replaced.c',
+    'replaced_files.c',
     'requests.c',
     'response.c',
     'search.c',

@@ -1,6 +1,7 @@
 #include "library/secure.h"
 
 #include <errno.h>
+#include <libgen.h>
 #include <openssl/evp.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -36,6 +37,15 @@ void secure_files_deinit(struct secure_files *files) {
     free(files->certificate);
     free(files->key);
     tls_credentials_free(files->parsed);
+}
+
+char *secure_files_directory(const struct secure_files *files) {
+    const struct tls_choice choice = files->choice ? *files->choice : tls_choice_of_environment();
+    _cleanup_free_ char *authority = copy(files->given ? files->authority : choice.authority);
+
+    if (!files->given && (choice.directory || !authority))
+        return tls_directory_of_user(&choice);
+    return authority ? xstrdup(dirname(authority)) : NULL;
 }
 
 static int load(struct tls_credentials **ret, const struct secure_files *files,

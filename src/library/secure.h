@@ -24,6 +24,8 @@ struct secure_files {
 void secure_files_set(struct secure_files *files, const char *authority, const char *certificate,
                       const char *key);
 void secure_files_deinit(struct secure_files *files);
+/* The directory that has the CA file (malloc'd), or NULL. */
+char *secure_files_directory(const struct secure_files *files);
 
 /* Starts TLS with this address. The files are read each time, so that changes apply to the next
  * connection. *ret is NULL if TLS is not configured. Returns 0 or an error about the files. */

@@ -22,6 +22,7 @@ static struct raftkv_client *spare_new(const struct raftkv_client *client) {
         return NULL;
     endpoints_copy(spare, client);
     raftkv_client_set_follow_members(spare, false);
+    spare->replaced = client->replaced;
     spare->files.choice = files->choice;
     if (files->given)
         raftkv_client_set_tls(spare, files->authority, files->certificate, files->key);

@@ -9,7 +9,8 @@
  * 3. The first connection to pass becomes the current one, and the other attempts are cancelled.
  *
  * A trial has no timeout, because a new connection would start at the end of a busy node's queue.
- * With only one candidate, it is just the TLS handshake, if any, until a node has been silent.
+ * With only one candidate, it is just the TLS handshake, if any, until a node has been silent
+ * or a cluster has been replaced.
  */
 #include "library/client.h"
 
@@ -95,15 +96,15 @@ static bool all_others_have_failed(const struct connection *connection) {
     return true;
 }
 
-/* A restore gives the cluster a new id. So another cluster is accepted at an address that the user
- * has chosen, but only when the known cluster cannot be reached. While a name is being looked up,
- * its old addresses may belong to somebody else. */
+/* A restore gives the cluster a new id. A cluster that does not name the known one as replaced is
+ * accepted at an address that the user has chosen, but only when the known cluster cannot be
+ * reached. While a name is being looked up, its old addresses may belong to somebody else. */
 static bool is_acceptable(const struct connection *connection, const Raftkv__V1__Response *response,
                           const struct failure *failure) {
     const struct raftkv_client *client = connection->client;
     const struct candidate *candidate = candidate_of(connection);
 
-    if (client->cluster_id == 0 ||
+    if (client->cluster_id == 0 || cluster_ids_have(&connection->replaces, client->cluster_id) ||
         (!failure && response->members->cluster_id == client->cluster_id))
         return true;
     return candidate && candidate->endpoint->origin >= ORIGIN_SAVED &&
@@ -123,6 +124,11 @@ static void take_members(void *data, Raftkv__V1__Response **response,
         client_lost(connection, failure, false);
         return;
     }
+    if (!failure && replaced_refuse(connection, (*response)->members->cluster_id))
+        return;
+    /* members_check() asks again after the login. */
+    if (connection->needs_cluster_id)
+        connection->members_at = 0;
     if (!is_acceptable(connection, *response, failure)) {
         failure_set(&foreign, ERROR_UNAVAILABLE, "%s is not known to be in the same cluster.",
                     connection->address);
@@ -154,7 +160,8 @@ void trial_begin(struct connection *connection) {
 
     connection->on_trial = true;
     connection->trial = (struct trial){.started = now, .report_at = now + OVERDUE_MS};
-    if (has_no_alternative(connection)) {
+    connection->needs_cluster_id = replaced_are_known(connection->client);
+    if (!connection->needs_cluster_id && has_no_alternative(connection)) {
         connection->trial.awaits_handshake = true;
         return;
     }

@@ -2,8 +2,10 @@
 
 RAFTKV_BUILD names the build directory whose programs are tested; scripts/test sets it."""
 
+import os
 import shutil
 import signal
+import tempfile
 from contextlib import ExitStack
 
 import pytest
@@ -45,6 +47,14 @@ def pytest_sessionstart(session):
     for program in (RAFTKVD, RAFTKVCTL, RAFTKV_BENCH):
         if not program.exists():
             pytest.exit(f"{program} is missing: build it, or set RAFTKV_BUILD", returncode=2)
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_protocol():
+    """What clients remember, such as replaced clusters, must reach neither other tests nor the user's home."""
+    with tempfile.TemporaryDirectory(prefix="raftkv-state-", ignore_cleanup_errors=True) as state:
+        os.environ["XDG_STATE_HOME"] = state
+        yield
 
 
 @pytest.hookimpl(hookwrapper=True)

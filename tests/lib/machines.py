@@ -61,7 +61,7 @@ class Machine(Namespaces):
         self.bus, self.nodes = Bus() if with_bus else None, {}
         self.variables = {
             "HOME": str(self.home), "XDG_CONFIG_HOME": "", "RAFTKV_CONFIG": "", "RAFTKV_TLS": "",
-            "PATH": f"{RAFTKVD.parent}:{os.environ['PATH']}",
+            "XDG_STATE_HOME": "", "PATH": f"{RAFTKVD.parent}:{os.environ['PATH']}",
             "DBUS_SYSTEM_BUS_ADDRESS": self.bus.address if with_bus else f"unix:path={directory}/no-bus",
         }  # fmt: skip
         # An empty /run hides the real machine's systemd.
@@ -213,3 +213,9 @@ def add_user(network, member, name, role="app"):
     machine = network.add(with_bus=False)
     machine.ok("join", member.ok("invite", f"--user={name}", f"--role={role}")["token"])
     return machine
+
+
+def files_of(*directories):
+    """The contents and modes of all files below the directories."""
+    paths = (path for directory in directories for path in directory.rglob("*") if path.is_file())
+    return {path: (path.read_bytes(), path.stat().st_mode) for path in paths}

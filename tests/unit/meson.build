@@ -202,6 +202,7 @@ foreach row : unit_tests
       executable(program, sources, objects: row.get('objects', []), c_args: [unoptimized, row.get('c_args', [])], kwargs: options),
       suite: row.get('suite', 'unit'),
       timeout: row.get('timeout', 120),
+      env: {'XDG_STATE_HOME': meson.current_build_dir() / 'state'}, # not the user's replaced clusters
     )
     if name in rare_defects and not get_option('fuzz')
       defect = rare_defects[name][0]

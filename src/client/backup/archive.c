@@ -20,6 +20,7 @@
 #include "client/backup/archive_upkeep.h"
 #include "client/backup/backup.h"
 #include "client/output/notice.h"
+#include "library/internal.h"
 
 typedef Raftkv__V1__ChangePosition Position;
 
@@ -574,6 +575,8 @@ int run_archive(struct invocation *invocation, const struct arguments *arguments
                                             : strerror(-r));
     if (archive_open(&archiver.archive, path, &failure) != 0)
         return fail_with(invocation, &failure);
+    /* Its unit may permit no other writes. */
+    login_replaced_memory()->fallback = path;
     block_signals(&signals);
     sd_notify(0, "READY=1");
     if (archiver.route.login.password)

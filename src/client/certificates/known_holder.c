@@ -74,7 +74,7 @@ static struct holder_record ask_node(const char *node, const struct identity *ho
     if (record.state != HOLDER_UNCHECKED || !own_directory ||
         setup_options_load(&options, node, file, false, &ignored) != 0)
         return record;
-    return ask(transport_tcp_new_with(options.endpoint, tls, deadline), holder);
+    return ask(transport_tcp_new_local(options.endpoint, tls, deadline), holder);
 }
 
 struct holder_record holder_look_up(const struct identity *holder, const char *own_directory) {

@@ -15,6 +15,7 @@
 #include "client/dbus/bus.h"
 #include "client/settings/local_admin.h"
 #include "config/parser.h"
+#include "library/internal.h"
 #include "tls/certificates/files.h"
 #include "tls/certificates/signer.h"
 #include "tls/user.h"
@@ -144,7 +145,7 @@ static bool default_port_is_closed(void) {
 /* A node that is only slow or busy has not refused. */
 static bool default_refuses(const struct route *route) {
     uint64_t deadline = transport_now() + TRANSPORT_PROBE_MS;
-    int r = transport_probe(transport_tcp_new_with(ENDPOINT_DEFAULT, route->login.tls, 0), NULL);
+    int r = transport_probe(transport_tcp_new_local(ENDPOINT_DEFAULT, route->login.tls, 0), NULL);
 
     return r == ERROR_UNAUTHENTICATED || (r < 0 && transport_left(deadline) > 0);
 }
@@ -171,7 +172,8 @@ static enum verdict check_administrator(const struct route *route, uint32_t time
 /* Whether an endpoint has a certificate of this machine's CA. It is sent no password. */
 static bool answers_as_member(const struct route *route, const struct local_node *node,
                               uint32_t timeout_ms) {
-    _cleanup_(route_deinit) struct route trial = {.endpoints = xstrdup(route->endpoints)};
+    _cleanup_(route_deinit) struct route trial = {.endpoints = xstrdup(route->endpoints),
+                                                  .login.accepts_replaced = true};
     struct transport *transport = route_connect(&trial, MIN(timeout_ms, MEMBER_PROBE_MS));
     struct failure ignored;
     int r;
@@ -185,7 +187,7 @@ static bool answers_as_member(const struct route *route, const struct local_node
 static bool answers_at_default(const struct route *route, const struct local_node *node) {
     _cleanup_(response_free) Response *response = NULL;
     int r =
-        transport_probe(transport_tcp_new_with(ENDPOINT_DEFAULT, route->login.tls, 0), &response);
+        transport_probe(transport_tcp_new_local(ENDPOINT_DEFAULT, route->login.tls, 0), &response);
 
     return r == 0 && response->status->self &&
            strcmp(response->status->self->name, node->name) == 0;
@@ -275,13 +277,23 @@ static bool has_chosen_tls(const struct route *route) {
     return tls_choice_is_made(&route->login.tls) || tls_directory_of_unit();
 }
 
+/* D-Bus would reach it, whereas TCP leads to the new cluster or to the reason for the refusal. */
+static bool is_in_replaced_cluster(const struct local_node *node) {
+    const struct replaced_places places = {0};
+    _cleanup_free_ char *paths = NULL;
+
+    if (replaced_files_exist(&places))
+        paths = replaced_files_find(&places, local_node_cluster_id(node));
+    return paths;
+}
+
 /* D-Bus comes first, because root needs no user there. But it leads to no other member. */
 static bool prefers_bus(const struct arguments *arguments, const struct route *route,
                         const struct local_node *node) {
     enum bus_presence presence = bus_probe(BUS, node->name, BUS_PROBE_MS);
     bool serves = presence == BUS_READY || (presence == BUS_LEADERLESS && arguments->stale);
 
-    if (presence == BUS_ABSENT)
+    if (presence == BUS_ABSENT || (route->login.certify && is_in_replaced_cluster(node)))
         return false;
     if (!route->login.certify || !(arguments->flags & COMMAND_ANY_MEMBER))
         return true;
@@ -326,7 +338,7 @@ static void route_to(const struct arguments *arguments, struct route *route,
         replace(&route->endpoints, endpoint_of(node));
     if (lacks_files && local_admin_is_available())
         route->members_file = members_file_of(node);
-    else if (node->has_tls && !lacks_files)
+    else if (node->has_tls && !lacks_files && !node->is_rehearsal)
         route->members_file = find_members_file(route);
     if (route->members_file && (arguments->flags & COMMAND_ANY_MEMBER))
         add_saved_members(&route->endpoints, route->members_file, node);

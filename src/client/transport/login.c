@@ -6,6 +6,12 @@
 #include "base/token.h"
 #include "library/internal.h"
 
+struct replaced_memory *login_replaced_memory(void) {
+    static struct replaced_memory memory;
+
+    return &memory;
+}
+
 int login_new_client(const struct login *login, const char *endpoints, struct raftkv_client **ret,
                      struct failure *failure) {
     int r = raftkv_client_new(ret, endpoints);
@@ -15,6 +21,8 @@ int login_new_client(const struct login *login, const char *endpoints, struct ra
         return r;
     }
     raftkv_client_set_follow_members(*ret, login && login->follows_members);
+    client_set_replaced_memory(*ret,
+                               login && login->accepts_replaced ? NULL : login_replaced_memory());
     if (!login)
         return 0;
     raftkv_client_set_user(*ret, login->user, login->password);

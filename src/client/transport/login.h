@@ -9,9 +9,10 @@
 #include "tls/user.h"
 
 struct login {
-    const char *user;     /* NULL: no login */
-    char *password;       /* malloc'd */
-    bool follows_members; /* the endpoints stand for their cluster, not for particular nodes */
+    const char *user;      /* NULL: no login */
+    char *password;        /* malloc'd */
+    bool follows_members;  /* the endpoints stand for their cluster, not for particular nodes */
+    bool accepts_replaced; /* clusters, for a command that works on this machine's node */
     struct tls_choice tls;
     /* Supplies a certificate that is in no file; may be NULL. */
     void (*certify)(const struct login *login, struct raftkv_client *client);
@@ -22,6 +23,9 @@ struct login {
  * negative errno with the failure. */
 int login_new_client(const struct login *login, const char *endpoints, struct raftkv_client **ret,
                      struct failure *failure);
+
+/* What all clients of this process know of replaced clusters (library/internal.h). */
+struct replaced_memory *login_replaced_memory(void);
 
 /* Keeps that certificate current. A command that runs for long calls this in its loop. */
 void login_refresh(const struct login *login, struct raftkv_client *client);

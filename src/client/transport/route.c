@@ -78,7 +78,8 @@ static void write_members(const char *members) {
     _cleanup_close_ int fd = memfd_create("members", MFD_CLOEXEC);
 
     if (fd < 0 || fchmod(fd, 0400) < 0 ||
-        dprintf(fd, INHERITED_MEMBERS_FORMAT, exported.endpoints, members) < 0)
+        dprintf(fd, INHERITED_MEMBERS_FORMAT, exported.endpoints, members,
+                cluster_ids_format(&login_replaced_memory()->known).text) < 0)
         return;
     exported.fd =
         exported.fd < 0 ? fcntl(fd, F_DUPFD_CLOEXEC, 3) : dup3(fd, exported.fd, O_CLOEXEC);

@@ -137,3 +137,10 @@ struct transport *transport_tcp_new_with(const char *endpoints, struct tls_choic
     base->login = &t->own_login;
     return base;
 }
+
+struct transport *transport_tcp_new_local(const char *endpoint, struct tls_choice tls, uint64_t deadline) {
+    struct transport *base = transport_tcp_new_with(endpoint, tls, deadline);
+
+    container_of(base, struct tcp_transport, base)->own_login.accepts_replaced = true;
+    return base;
+}

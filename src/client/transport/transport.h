@@ -42,6 +42,8 @@ struct transport *transport_tcp_new(const char *const *endpoints, size_t count, 
 /* The same for a list, without a login. The paths of the TLS files must outlive the transport. */
 struct transport *transport_tcp_new_with(const char *endpoints, struct tls_choice tls,
                                          uint64_t deadline);
+/* The same for this machine's node, even if its cluster has been replaced. */
+struct transport *transport_tcp_new_local(const char *endpoint, struct tls_choice tls, uint64_t deadline);
 /* The endpoints of a TCP transport, followed by the members that it has learned (malloc'd). */
 char *transport_tcp_endpoints(struct transport *transport);
 /* The libraftkv client of a TCP transport, which keeps owning it. Returns 0 or a negative errno. */

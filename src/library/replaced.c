@@ -1,0 +1,109 @@
+/*
+ * replaced: keeps a client away from clusters that a recovery or a restore has replaced.
+ *
+ * 1. A node of the new cluster names the old ones in its first response on a connection. The client
+ *    saves them before the program sees that response.
+ * 2. A client that knows of any asks each node for its cluster before it sends a call. The old
+ *    nodes know nothing of their replacement, and may run any release.
+ *
+ * Revisions cannot tell the clusters apart, because --continue-revisions repeats them.
+ */
+#include <inttypes.h>
+
+#include "base/saved_endpoints.h"
+#include "library/client.h"
+#include "tls/user.h"
+
+/* A named CA file may be in a directory of the system or of another program. */
+static bool is_directory_of_raftkv(const struct secure_files *files, const char *directory) {
+    _cleanup_free_ char *chosen = files->given ? NULL : tls_directory_of_user(files->choice);
+    _cleanup_free_ char *path = xasprintf("%s/" SAVED_ENDPOINTS_FILE, directory);
+    _cleanup_free_ char *endpoints = saved_endpoints_read(path);
+
+    return chosen || endpoints;
+}
+
+static struct replaced_places places_of(const struct raftkv_client *client, const char *tls) {
+    return (struct replaced_places){.tls = tls, .fallback = client->replaced->fallback};
+}
+
+static void save(const struct raftkv_client *client, const struct cluster_ids *clusters) {
+    _cleanup_free_ char *tls = secure_files_directory(&client->files);
+    struct replaced_places places = places_of(client, tls);
+
+    places.only_reads_tls = tls && !is_directory_of_raftkv(&client->files, tls);
+    /* A program without a writable directory remembers them while it runs. */
+    (void)replaced_files_save(&places, clusters);
+}
+
+struct cluster_ids response_replaced_clusters(const Raftkv__V1__Response *response) {
+    struct cluster_ids clusters = {0};
+
+    cluster_ids_add_all(&clusters, response->replaced_clusters, response->n_replaced_clusters);
+    return clusters;
+}
+
+void replaced_learn(struct connection *connection, const Raftkv__V1__Response *response) {
+    struct raftkv_client *client = connection->client;
+
+    if (!client->replaced || connection->replaces.count > 0)
+        return;
+    connection->replaces = response_replaced_clusters(response);
+    cluster_ids_add_all(&client->replaced->known, connection->replaces.ids,
+                        connection->replaces.count);
+    save(client, &connection->replaces);
+}
+
+bool replaced_are_known(struct raftkv_client *client) {
+    _cleanup_free_ char *tls = secure_files_directory(&client->files);
+    const struct cluster_ids inherited = inherited_replaced_read();
+    struct replaced_places places;
+
+    if (!client->replaced)
+        return false;
+    cluster_ids_add_all(&client->replaced->known, inherited.ids, inherited.count);
+    places = places_of(client, tls);
+    return client->replaced->known.count > 0 || replaced_files_exist(&places);
+}
+
+static int check_cluster(const struct connection *connection, struct failure *failure) {
+    const struct raftkv_client *client = connection->client;
+    _cleanup_free_ char *tls = secure_files_directory(&client->files);
+    const struct replaced_places places = places_of(client, tls);
+    _cleanup_free_ char *paths = replaced_files_find(&places, connection->cluster_id);
+    bool is_in_memory = cluster_ids_have(&client->replaced->known, connection->cluster_id);
+
+    if (!paths && !is_in_memory)
+        return 0;
+    return failure_set(failure, ERROR_UNAVAILABLE,
+                       "%s is in cluster %016" PRIx64
+                       ", which a recovery or a restore has replaced. "
+                       "To go back to it on purpose, stop the new cluster%s%s%s.",
+                       connection->address, connection->cluster_id, paths ? " and delete " : "",
+                       paths ?: "", is_in_memory ? ", then restart this program" : "");
+}
+
+bool replaced_refuse(struct connection *connection, uint64_t cluster_id) {
+    struct failure failure = {0};
+
+    connection->cluster_id = cluster_id;
+    connection->needs_cluster_id = false;
+    if (!connection->client->replaced || check_cluster(connection, &failure) == 0)
+        return false;
+    connection->stage = STAGE_REPLACED;
+    connection->has_answered = false; /* so that its address counts as failed */
+    client_lost(connection, &failure, false);
+    return true;
+}
+
+void replaced_turn(struct raftkv_client *client) {
+    struct connection *connection, *next;
+
+    if (!client->replaced || client->replaced->known.count == 0)
+        return;
+    for (connection = TAILQ_FIRST(&client->connections); connection; connection = next) {
+        next = TAILQ_NEXT(connection, entry);
+        if (cluster_ids_have(&client->replaced->known, connection->cluster_id))
+            replaced_refuse(connection, connection->cluster_id);
+    }
+}

@@ -1,0 +1,27 @@
+/*
+ * replaced_files: remembers across restarts which clusters were replaced. Each has an empty file,
+ * replaced-clusters/ID, so processes need no lock, and the user goes back by deleting a file.
+ *
+ * All of these directories are read, and the first that the caller owns and can write gets the
+ * record: that of the TLS files, the user's state directory, $STATE_DIRECTORY/raftkv, the fallback.
+ */
+#pragma once
+
+#include "base/cluster/cluster_ids.h"
+
+#define REPLACED_DIRECTORY "replaced-clusters"
+
+/* The paths may be NULL. */
+struct replaced_places {
+    const char *tls;
+    bool only_reads_tls;
+    const char *fallback;
+};
+
+/* False if there is certainly no record. */
+bool replaced_files_exist(const struct replaced_places *places);
+/* Returns the paths of this cluster's records for a message (malloc'd), or NULL if there is none.
+ */
+char *replaced_files_find(const struct replaced_places *places, uint64_t cluster_id);
+/* Records the clusters durably. Returns false if no directory can take them. */
+bool replaced_files_save(const struct replaced_places *places, const struct cluster_ids *clusters);
