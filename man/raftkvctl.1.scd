@@ -36,6 +36,11 @@ Errors do not repeat values or passwords. If a token or the contents of a file a
 After a common error, and when *status* shows an alarm, a line on standard error that starts with "raftkvctl: hint:" says what to
 do next. Scripts should rely on the exit status, not on messages.
 
+# REPLACED CLUSTERS
+
+Once you have used a recovered or restored cluster, your commands over TCP refuse the one that it replaces, even with *--endpoints*=.
+The error names the files to delete if you want to go back. *libraftkv*(3) says where they are kept.
+
 # THE LOCAL NODE
 
 If no endpoint is set, *raftkvctl* connects to 127.0.0.1:4711. If nothing listens there and _/etc/raftkv_ configures exactly one
@@ -43,8 +48,7 @@ node, it connects to that node's address instead. It never chooses among several
 
 Commands for keys, leases and locks, and *archive*, continue with other members if the local node fails. With a certificate from *init* or *join*, they
 also start while it is down: _raftkv-renew@.service_ and each successful command save the members' addresses in the file _members_
-next to the certificate. *init*, *join* and *recover* delete the addresses of an earlier cluster, and replace them in a _client.conf_
-from *join*. On a machine without data, *join* may leave that file unchanged, because it can belong to another cluster.
+next to the certificate. *init* and *join* delete the addresses of an earlier cluster, and replace them in that cluster's _client.conf_.
 Other commands, such as *status*, ask only the local node.
 
 A command does not change its cluster because a node is down. So it stays with 127.0.0.1:4711 if a member without a configuration
@@ -108,6 +112,11 @@ ones *--force* does not override. With *--force*, each overridden hazard is prin
 		command refuses a different backup or point. It always refuses on a machine that a running cluster lists as a member; to find that out,
 		it needs that cluster's CA or one of its certificates. The defaults of *--etcd-port*=, *--metrics-port*= and *--lifetime*=
 		come from the backup, as do the SHARED SETTINGS of *raftkv.conf*(5); a warning says if it lacks them.
+
+	*--rehearse*
+		With *--restore*=, only test the backup: replace no cluster, and leave your certificate and _client.conf_ alone. This is the default
+		for a new node while the original cluster serves. Reach the node with *--config*=_/etc/raftkv/NAME/rehearsal/client.conf_.
+		*leave* deletes only what the rehearsal has created.
 
 	*--min-revision*=_N_
 		With *--restore*=, make all new revisions higher than _N_ (at most 2^52). See *raftkvd*(8).

@@ -134,6 +134,7 @@ lib_client = static_library(
     'setup/plan.c',
     'setup/program.c',
     'setup/recover.c',
+    'setup/rehearsal.c',
     'setup/removal.c',
     'setup/restore.c',
     'setup/rotate.c',

@@ -87,6 +87,21 @@ void new_authority_find_rotation(struct rotation *rotation) {
     globfree(&found);
 }
 
+/* The machine's CA is then only a copy, and the directory has the files for the real cluster. */
+static bool is_beside_rehearsal(const char *directory) {
+    _cleanup_free_ struct local_node *nodes = NULL;
+    size_t count = local_nodes_list(&nodes);
+
+    for (size_t i = 0; i < count; i++) {
+        _cleanup_free_ char *own =
+            xasprintf(CONFIG_DIRECTORY "/%s/" LOCAL_REHEARSAL_DIRECTORY, nodes[i].name);
+
+        if (!nodes[i].is_rehearsal || strcmp(own, directory) == 0)
+            return false;
+    }
+    return count > 0;
+}
+
 void new_authority_take_local(const char *directory) {
     _cleanup_free_ char *history = certificate_path(CONFIG_AUTHORITY_DIRECTORY, FILE_REPLACED);
     _cleanup_(rotation_deinit) struct rotation rotation = {0};
@@ -99,7 +114,7 @@ void new_authority_take_local(const char *directory) {
     new_authority_find_rotation(&rotation);
     if (rotation.message || access(history, R_OK) == 0)
         own = load_own(directory);
-    if (!own)
+    if (!own || is_beside_rehearsal(directory))
         return;
     /* In this order, because the node may be moving a CRL from the first file to the second. */
     r = crls_load(CONFIG_AUTHORITY_DIRECTORY, &crls, &failure)

@@ -43,7 +43,7 @@ const struct command commands[] = {
      "in --authority, applications keep their certificates. --force sets existing data aside.",
      OPTIONS(OPTIONS_OF_NEW_NODE, OPTION_NODE_NAME, OPTION_LIFETIME, OPTION_DIRECTORY,
              OPTION_RESTORE, OPTION_RESTORE_UNTIL, OPTION_SAVED_AUTHORITY, OPTION_RESTORE_MINIMUM,
-             OPTION_CONTINUE_REVISIONS, OPTION_FORCE),
+             OPTION_CONTINUE_REVISIONS, OPTION_REHEARSE, OPTION_FORCE),
      0, 0, run_init, GROUP_SETUP,
      .examples = "raftkvctl init\n"
                  "raftkvctl init --restore=/srv/raftkv.backup --authority=/srv/authority\n"

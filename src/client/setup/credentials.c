@@ -47,7 +47,8 @@ enum own_certificate credentials_examine(struct task *task, const char *director
         return OWN_FOREIGN;
     certificate_summarize(certificate, &summary);
     is_administrator = strcmp(summary.identity.name, ADMINISTRATOR) == 0;
-    if (authority_load(authority_directory(task->arguments), &authority, &ignored) == 0 &&
+    if (authority_load(task->arguments->saved_authority ?: authority_directory(task->arguments),
+                       &authority, &ignored) == 0 &&
         certificate_is_signed_by(certificate, authority.certificate))
         return is_administrator ? OWN_ADMINISTRATOR : OWN_USER;
     terms = certificate_terms(certificate, 0);

@@ -15,7 +15,8 @@
 bool credentials_exist(const char *directory);
 /* Whether the directory's ca.crt has the CA of the token. */
 bool credentials_trust(const char *directory, const struct invitation_token *token);
-/* Compares the caller's certificate with this machine's CA. */
+/* Compares the caller's certificate with this machine's CA, or the one that it is to get from
+ * --authority=. */
 enum own_certificate credentials_examine(struct task *task, const char *directory);
 /* Once the machine has its CA: whether the caller's certificate is to be set aside. */
 bool credentials_are_leftover(struct task *task, const char *directory);

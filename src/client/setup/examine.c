@@ -94,6 +94,7 @@ int new_node_examine_data(struct new_node *node) {
         return r;
     data->is_foreign =
         store_text_get(text, "name", name, sizeof name) < 0 || strcmp(name, node->task->name) != 0;
+    data->replaces = cluster_ids_find_replaced(text);
     (void)store_text_get_number(text, "member", &data->member_id);
     if (store_text_get_number(text, "incarnation", &data->incarnation) < 0)
         data->member_id = 0;
@@ -145,6 +146,7 @@ static int examine(struct new_node *node) {
 
     survey->origin = find_origin(node, author);
     survey->is_joined = author == SETUP_JOIN;
+    survey->was_rehearsal = access(node->rehearsal, F_OK) == 0;
     survey->unfinished = node->marker.left_by;
     survey->data_is_new = survey->data != DATA_NONE && marker_key_is_installed(&node->marker);
     survey->authority = find_authority(authority_directory(node->task->arguments));
@@ -160,6 +162,7 @@ int new_node_open(struct new_node *node, struct task *task) {
 
     *node = (struct new_node){.task = task, .file = xasprintf("%s.conf", directory)};
     node->survey.has_file = path_exists(node->file);
+    node->rehearsal = xasprintf("%s/" LOCAL_REHEARSAL_DIRECTORY, directory);
     if (r == 0)
         r = marker_load(task, directory, &node->marker);
     if (r == 0)

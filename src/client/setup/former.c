@@ -14,6 +14,7 @@
 #include "client/setup/credentials.h"
 #include "client/setup/program.h"
 #include "client/setup/removal.h"
+#include "library/internal.h"
 
 enum {
     BLOCK_SIZE = 512,               /* of st_blocks */
@@ -225,16 +226,17 @@ int former_copy_credentials(struct task *task, const char *directory, char **ret
 
 /* Otherwise the caller's client.conf is for a cluster that this node had nothing to do with. */
 static bool takes_caller_along(const struct new_node *node, const char *directory) {
-    _cleanup_free_ char *former = xasprintf("%s/" DATA_FILE_FORMER, node->options.data_directory);
+    _cleanup_free_ char *endpoints = saved_endpoints_find(directory);
     struct task *task = node->task;
 
     if (credentials_are_leftover(task, directory))
         return true;
     return credentials_examine(task, directory) != OWN_FOREIGN &&
-           (task->command != SETUP_JOIN || path_exists(former));
+           (task->command != SETUP_JOIN ||
+            endpoint_list_has(endpoints, node->options.client_address));
 }
 
-/* A full home directory must not hold up a recovery, so a failure is only a warning. */
+/* A full home directory must not hold up a restore, so a failure is only a warning. */
 static void change_endpoints(struct task *task, const char *directory, const char *members) {
     _cleanup_free_ char *path = xasprintf("%s/" SAVED_ENDPOINTS_FILE, directory);
     _cleanup_free_ char *earlier = saved_endpoints_read(path);
@@ -260,4 +262,11 @@ int former_forget_members(const struct new_node *node, const char *own_directory
         change_endpoints(node->task, own_directory, members);
     /* Even if it may be the list of the machine's other node: the next command saves it again. */
     return remove_saved_members(node->task, own_directory);
+}
+
+/* The state directory comes first, because it counts whichever TLS files a command uses. */
+void former_refuse_clusters(const struct cluster_ids *replaced, const char *own_directory) {
+    if (!replaced_files_save(&(struct replaced_places){.fallback = own_directory}, replaced))
+        warning("Your commands may reach the old cluster if it returns, because its replacement "
+                "cannot be recorded in your home directory.");
 }

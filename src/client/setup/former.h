@@ -27,3 +27,5 @@ int former_copy_credentials(struct task *task, const char *directory, char **ret
  * client.conf in it gets `members`, the client addresses of the new cluster. */
 int former_forget_members(const struct new_node *node, const char *own_directory,
                           const char *members);
+/* Makes the caller's commands refuse these clusters, even before they have met the new one. */
+void former_refuse_clusters(const struct cluster_ids *replaced, const char *own_directory);

@@ -14,6 +14,7 @@
 #include "client/certificates/issuer.h"
 #include "client/setup/credentials.h"
 #include "client/setup/former.h"
+#include "client/setup/rehearsal.h"
 #include "client/setup/restore.h"
 #include "client/setup/machine.h"
 #include "client/setup/new_node.h"
@@ -65,6 +66,7 @@ static int examine(struct restore *restore, const char *own_directory) {
     _cleanup_free_ char *caller = NULL;
     int r;
 
+    survey->wants_rehearsal = task->arguments->rehearse;
     survey->own = credentials_examine(task, own_directory);
     r = (restores ? restore_examine_source(restore) : 0) ?: new_node_choose_addresses(node, NULL);
     if (r != 0 || plan_make(task->command, survey).steps == 0)
@@ -99,8 +101,11 @@ static int write_files(struct new_node *node, const char *own_directory,
                        const struct inheritance *inheritance) {
     struct task *task = node->task;
     int64_t lifetime = (int64_t)((inheritance->lifetime_ms ?: node->options.lifetime_ms) / 1000);
-    int r = marker_create(task, &node->marker, CERTIFICATE_NODE);
+    bool rehearses = node->plan.steps & STEP_REHEARSE;
+    int r = rehearses ? rehearsal_begin(node) : rehearsal_end(node);
 
+    if (r == 0)
+        r = marker_create(task, &node->marker, CERTIFICATE_NODE);
     if (r == 0 && task->arguments->restore)
         r = restore_prepare_files(node);
     if (r == 0)
@@ -115,7 +120,11 @@ static int write_files(struct new_node *node, const char *own_directory,
         r = credentials_issue_administrator(task, own_directory, lifetime);
     if (r == 0)
         r = new_node_configure(node, inheritance);
-    return r != 0 ? r : former_forget_members(node, own_directory, node->options.client_address);
+    if (r != 0)
+        return r;
+    if (rehearses)
+        return rehearsal_configure(node, lifetime);
+    return former_forget_members(node, own_directory, node->options.client_address);
 }
 
 /* ---- the cluster ---- */
@@ -214,6 +223,26 @@ static void expect_open_cluster(void) {
 
 /* ---- the command ---- */
 
+static int finish(struct new_node *node, const char *own_directory) {
+    struct task *task = node->task;
+    bool rehearses = node->plan.steps & STEP_REHEARSE;
+    int r = rehearses ? 0 : credentials_keep_renewed(task, own_directory);
+
+    if (r != 0)
+        return r;
+    r = marker_remove(task, &node->marker, CERTIFICATE_NODE);
+    if (r != 0)
+        return r;
+    if (rehearses) {
+        rehearsal_report(node);
+        return 0;
+    }
+    if (!task->arguments->saved_authority)
+        notice("hint: " SAVE_AUTHORITY);
+    task_report(task, "%s is ready. To add a node, run \"raftkvctl invite NAME\".", task->name);
+    return 0;
+}
+
 static int set_up(struct new_node *node, const char *own_directory) {
     struct task *task = node->task;
     bool restores = task->arguments->restore;
@@ -234,25 +263,21 @@ static int set_up(struct new_node *node, const char *own_directory) {
         restore_begin(&restore);
         restore_inherit_settings(&restore, &inheritance);
     }
+    if (node->plan.steps & STEP_REHEARSE)
+        own_directory = node->rehearsal;
     r = write_files(node, own_directory, &inheritance);
     if (r == 0 && (node->plan.steps & STEP_WRITE_DATA))
-        r = restore_data(node);
-    if (r == 0)
-        r = new_node_start(node);
+        r = restore_data(&restore);
+    if (r != 0)
+        return r;
+    former_refuse_clusters(&node->data.replaces, own_directory);
+    r = new_node_start(node);
     if (r != 0 || task->awaits)
         return r;
     expect_open_cluster();
     r = restores ? restore_report(node, own_directory) : set_up_cluster(node, own_directory);
     may_be_open = r != 0;
-    if (r == 0)
-        r = credentials_keep_renewed(task, own_directory);
-    if (r == 0)
-        r = marker_remove(task, &node->marker, CERTIFICATE_NODE);
-    if (r == 0 && !task->arguments->saved_authority)
-        notice("hint: " SAVE_AUTHORITY);
-    if (r == 0)
-        task_report(task, "%s is ready. To add a node, run \"raftkvctl invite NAME\".", task->name);
-    return r;
+    return r != 0 ? r : finish(node, own_directory);
 }
 
 int run_init(struct invocation *invocation, const struct arguments *arguments) {
@@ -269,6 +294,8 @@ int run_init(struct invocation *invocation, const struct arguments *arguments) {
         arguments_have_any(arguments, OPTIONS(OPTION_RESTORE_MINIMUM, OPTION_CONTINUE_REVISIONS)))
         return fail_usage(invocation,
                           "--min-revision and --continue-revisions require --restore=PATH.");
+    if (!arguments->restore && arguments->rehearse)
+        return fail_usage(invocation, "--rehearse requires --restore=PATH.");
     if (arguments->given[OPTION_RESTORE_MINIMUM] &&
         (arguments->restore_minimum == 0 || arguments->restore_minimum > REVISION_MINIMUM_MAX))
         return fail_usage(invocation, "--min-revision must be a number from 1 to 2^52.");

@@ -6,12 +6,14 @@
 #include "client/core/endpoints_file.h"
 #include "client/setup/credentials.h"
 #include "client/setup/former.h"
+#include "client/setup/rehearsal.h"
 #include "client/setup/survivors.h"
 #include "client/setup/join.h"
 #include "client/setup/new_node.h"
 #include "client/setup/units.h"
 #include "client/transport/invitation.h"
 #include "config/parser.h"
+#include "library/internal.h"
 #include "tls/rotation/rotation.h"
 
 /* In the marker, since the data that has allowed it is moved first. */
@@ -111,10 +113,11 @@ static unsigned find_etcd_port(const Raftkv__V1__UseInvitationResponse *cluster)
 
 /* With these, root's commands work while this node is down. */
 static int save_members(const struct new_node *node, const struct invitation_token *token,
-                        const Raftkv__V1__UseInvitationResponse *cluster,
-                        const char *own_directory) {
-    _cleanup_free_ char *members = invitation_list_members(token, cluster);
+                        const Response *response, const char *own_directory) {
+    const struct cluster_ids replaced = response_replaced_clusters(response);
+    _cleanup_free_ char *members = invitation_list_members(token, response->use_invitation);
 
+    former_refuse_clusters(&replaced, own_directory);
     return former_forget_members(node, own_directory, members)
                ?: members_file_save(node->marker.directory, members, &node->task->failure);
 }
@@ -137,12 +140,12 @@ static int write_files(struct new_node *node, const struct invitation_token *tok
     if (r != 0)
         return r;
     received = response->use_invitation;
-    r = check_peer_ports(node, received) ?: set_aside(node, token);
+    r = check_peer_ports(node, received) ?: set_aside(node, token) ?: rehearsal_end(node);
     if (r == 0)
         r = credentials_install(node->task, &node->marker, CERTIFICATE_NODE, received);
     explicit_bzero(received->authority_key, strlen(received->authority_key));
     if (r == 0)
-        r = save_members(node, token, received, own_directory);
+        r = save_members(node, token, response, own_directory);
     if (r != 0)
         return r;
     if (!node->survey.has_file)

@@ -12,6 +12,7 @@
 #include "client/transport/invitation.h"
 #include "config/client_options.h"
 #include "config/parser.h"
+#include "library/internal.h"
 
 static int write_configuration(struct task *task, const char *directory, const char *endpoints) {
     _cleanup_free_ char *path = xasprintf("%s/" CONFIG_CLIENT_FILE, directory);
@@ -69,6 +70,7 @@ static int write_files(struct task *task, const struct invitation_token *token,
     _cleanup_(response_free) Response *response = NULL;
     _cleanup_free_ char *endpoints = NULL;
     _cleanup_free_ char *directory = TAKE(marker->directory);
+    struct cluster_ids replaced;
     struct plan plan;
     int r = marker_load(task, directory, marker);
 
@@ -87,6 +89,9 @@ static int write_files(struct task *task, const struct invitation_token *token,
         r = credentials_install(task, marker, CERTIFICATE_USER, response->use_invitation);
     if (r != 0)
         return r;
+    replaced = response_replaced_clusters(response);
+    /* If this fails, the user's first command tries again. */
+    (void)replaced_files_save(&(struct replaced_places){.tls = directory}, &replaced);
     endpoints = invitation_list_members(token, response->use_invitation);
     return write_configuration(task, directory, endpoints);
 }

@@ -14,6 +14,7 @@
 #include "client/setup/former.h"
 #include "client/setup/new_node.h"
 #include "client/setup/origin.h"
+#include "client/setup/rehearsal.h"
 #include "client/setup/removal.h"
 #include "client/setup/setup.h"
 #include "client/setup/survivors.h"
@@ -294,6 +295,8 @@ static int delete_files(struct leaving *leaving) {
         r = remove_credentials(task, node->marker.directory, "the node's key and certificate");
     if (r == 0)
         r = remove_file(task, node->file) ?: origin_remove(node);
+    if (r == 0)
+        r = rehearsal_end(node);
     return r != 0 ? r : marker_remove(task, &node->marker, CERTIFICATE_NODE);
 }
 
@@ -309,6 +312,11 @@ static int decide(struct leaving *leaving) {
     hazard_set_subject(node->task, HAZARD_FORMER_DATA, "%s", last_copies ?: "");
     survey->owns_authority = is_only_for(node, authority);
     survey->owns_certificate = leaving->own_directory && is_only_for(node, leaving->own_directory);
+    if (survey->was_rehearsal) {
+        leaving->own_directory = node->rehearsal;
+        survey->owns_authority &= rehearsal_has_created_authority(node);
+        survey->owns_certificate = false;
+    }
     if (survey->origin != NODE_FROM_SETUP || survey->unfinished == SETUP_LEAVE)
         return new_node_decide(node, 0);
     if (survey->data == DATA_OF_MEMBER)

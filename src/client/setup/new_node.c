@@ -20,6 +20,7 @@ void new_node_deinit(struct new_node *node) {
     marker_deinit(&node->marker);
     node_addresses_deinit(&node->addresses);
     identity_deinit(&node->identity);
+    free(node->rehearsal);
     free(node->file);
 }
 
@@ -45,7 +46,7 @@ static Response *ask_status(struct transport *transport) {
 }
 
 static struct transport *connect_with(const char *endpoint, const char *tls, uint64_t deadline) {
-    return transport_tcp_new_with(endpoint, (struct tls_choice){.directory = tls}, deadline);
+    return transport_tcp_new_local(endpoint, (struct tls_choice){.directory = tls}, deadline);
 }
 
 char *new_node_find_waiting(void) {

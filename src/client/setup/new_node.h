@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "base/cluster/cluster_ids.h"
 #include "client/setup/addresses.h"
 #include "client/setup/marker.h"
 #include "client/setup/plan.h"
@@ -17,12 +18,14 @@
 /* From the file "identity" in the data directory. 0: none, or unknown. */
 struct data_identity {
     uint64_t cluster_id, member_id, incarnation;
+    struct cluster_ids replaces;
     bool is_foreign; /* it is damaged, or another node's */
 };
 
 struct new_node {
     struct task *task; /* has the name */
     struct marker marker;
+    char *rehearsal; /* the directory of rehearsal.h, whether or not it exists */
     char *file;
     struct setup_options options;
     struct data_identity data;

@@ -61,6 +61,15 @@ static hazard_set of_restored_cluster(const struct survey *survey) {
     return hazards ?: HAZARD_IF(ORIGINAL_RUNNING, survey->others_run);
 }
 
+static bool is_rehearsal(const struct survey *survey) {
+    if (survey->was_rehearsal && survey->unfinished == SETUP_RESTORE)
+        return true;
+    if (!survey->was_rehearsal && (survey->has_file || survey->data != DATA_NONE))
+        return false;
+    return survey->wants_rehearsal ||
+           (survey->original_serves && !survey->is_called && !survey->has_moved);
+}
+
 static struct plan plan_restore(const struct survey *survey) {
     bool is_new = survey->unfinished != SETUP_RESTORE;
     struct plan plan = {
@@ -79,6 +88,13 @@ static struct plan plan_restore(const struct survey *survey) {
     /* Even a node that has only waited has an identity, which a restore does not replace. */
     plan.steps |= STEP_IF(MOVE_DATA, !survey->data_is_new) |
                   STEP_IF(WRITE_DATA, !survey->data_is_new || survey->data == DATA_HALF_WRITTEN);
+    if (is_rehearsal(survey)) {
+        plan.steps |= STEP_REHEARSE;
+        plan.hazards &= ~(HAZARD(USER_CERTIFICATE) | HAZARD(FOREIGN_CERTIFICATE));
+        return plan;
+    }
+    plan.steps |= STEP_IF(REPLACE_CLUSTER, !survey->original_serves);
+    plan.hazards |= HAZARD_IF(NOT_SPARE, survey->wants_rehearsal);
     return plan;
 }
 

@@ -67,8 +67,9 @@ struct rotation_survey {
 struct survey {
     /* The machine: new_node_open() */
     enum node_origin origin;
-    bool has_file;  /* NAME.conf */
-    bool is_joined; /* that file is from join */
+    bool has_file;      /* NAME.conf */
+    bool is_joined;     /* that file is from join */
+    bool was_rehearsal; /* a rehearsal has created the node */
     enum node_data data;
     enum setup_command unfinished;
     bool data_is_new; /* an unfinished run of this command has written it */
@@ -83,12 +84,14 @@ struct survey {
     bool has_moved, has_unverified;        /* see enum survivor_state */
     bool has_vanished;                     /* a member has stopped since the command began */
     bool others_run;                       /* any other node has answered */
-    bool is_called;                        /* another machine dials the peer port */
+    bool original_serves; /* those have a majority, or cannot be asked about that */
+    bool is_called;       /* another machine dials the peer port */
 
     /* init --restore */
     bool is_other_backup;     /* than that of the unfinished run */
     enum evidence current_ca; /* that the CA has not been replaced */
     bool omits_settings;      /* neither it nor the options give the ports and the lifetime */
+    bool wants_rehearsal;     /* --rehearse */
     /* join */
     bool is_user;
     bool is_of_token;  /* the data is of the token's cluster; the user's certificate, from it */
@@ -119,7 +122,9 @@ enum step {
     STEP_EXTEND_AUTHORITY = 1 << 9,
     STEP_FINISH_ROTATION = 1 << 10,
     STEP_NEW_ROTATION = 1 << 11,
-    STEP_COPY_AUTHORITY = 1 << 12, /* --force omits it */
+    STEP_COPY_AUTHORITY = 1 << 12,  /* --force omits it */
+    STEP_REHEARSE = 1 << 13,        /* leave the caller's files alone */
+    STEP_REPLACE_CLUSTER = 1 << 14, /* make clients refuse the old one */
 };
 
 struct plan {

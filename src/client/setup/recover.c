@@ -38,8 +38,6 @@ static bool is_other(const struct recovery *recovery, size_t i) {
 static char *format_notes(const struct recovery *recovery) {
     const struct contacts *members = &recovery->survivors.members;
     char *notes = xasprintf("cluster=%" PRIu64 "\n", recovery->node.data.cluster_id);
-    const char *peers = members->count <= 1 ? recovery->survivors.peers : NULL;
-    char address[ADDRESS_MAX + 1];
 
     for (size_t i = 0; i < members->count; i++) {
         const struct contact *member = &members->list[i];
@@ -50,12 +48,6 @@ static char *format_notes(const struct recovery *recovery) {
         word_list_add(&notes, "", line);
         if (endpoint_list_has(recovery->survivors.seen, member->name))
             word_list_add(&notes, "", seen);
-    }
-    /* A repeated command looks for survivors there, after the saved lists have been deleted. */
-    while (peers && address_list_next(&peers, address)) {
-        _cleanup_free_ char *line = xasprintf("peer=%s\n", address);
-
-        word_list_add(&notes, "", line);
     }
     return notes;
 }
@@ -71,8 +63,6 @@ static void parse_notes(struct recovery *recovery, const char *notes) {
             contacts_add(&recovery->survivors.members, name, line, strcmp(role, "voter") == 0);
         else if (name && strcmp(role, "seen") == 0 && member_name_valid(name))
             endpoint_list_add(&recovery->survivors.seen, name);
-        else if (name && strcmp(role, "peer") == 0 && address_valid(name))
-            endpoint_list_add(&recovery->survivors.peers, name);
     }
 }
 
@@ -202,17 +192,25 @@ static void invite_others(struct recovery *recovery) {
             warning("Cannot invite %s: %s", members->list[i].name, task->failure.message);
 }
 
+static char *format_replaces_option(const struct recovery *recovery) {
+    struct cluster_ids replaced = recovery->node.data.replaces;
+
+    cluster_ids_add(&replaced, recovery->survivors.cluster_id);
+    return xasprintf("--replaces=%s", cluster_ids_format(&replaced).text);
+}
+
 static int rewrite_data(struct recovery *recovery) {
     struct new_node *node = &recovery->node;
     struct task *task = node->task;
-    _cleanup_free_ char *daemon = NULL;
+    _cleanup_free_ char *daemon = NULL, *replaces = format_replaces_option(recovery);
     int r = program_find_daemon(task, &daemon);
 
     if (r == 0 && (node->plan.steps & STEP_STOP))
         r = prepare(recovery);
     if (r != 0)
         return r;
-    r = program_run(task, (const char *[]){daemon, "--recover", "--yes", task->name, NULL}, NULL);
+    r = program_run(
+        task, (const char *[]){daemon, "--recover", "--yes", replaces, task->name, NULL}, NULL);
     if (r != 0)
         notice("hint: If the data is damaged, use another survivor or a backup. Or " SALVAGE("%s"),
                task->name);
@@ -236,12 +234,14 @@ static int recover(struct recovery *recovery) {
     struct task *task = node->task;
     int r;
 
+    if (node->survey.was_rehearsal)
+        recovery->own_directory = node->rehearsal;
     examine(recovery);
     r = new_node_decide(node, 0);
     if (r == 0 && (node->plan.steps & STEP_WRITE_DATA))
         r = rewrite_data(recovery);
     if (r == 0)
-        r = former_forget_members(node, recovery->own_directory, node->options.client_address);
+        former_refuse_clusters(&node->data.replaces, recovery->own_directory);
     if (r == 0 && (node->plan.steps & STEP_START))
         r = start_node(recovery);
     /* The cluster has come back since the marker was written. */

@@ -12,6 +12,7 @@
 #include "base/saved_endpoints.h"
 #include "client/setup/units.h"
 #include "config/parser.h"
+#include "library/internal.h"
 
 enum { POLL_INTERVAL_US = 50 * 1000, WALK_DESCRIPTORS = 8 };
 
@@ -47,6 +48,7 @@ int remove_credentials(struct task *task, const char *directory, const char *wha
     static const enum certificate_file files[] = {
         FILE_KEY,    FILE_AUTHORITY_KEY, FILE_ROTATION,    FILE_CRLS,
         FILE_ISSUED, FILE_REPLACED,      FILE_CERTIFICATE, FILE_AUTHORITIES};
+    _cleanup_free_ char *records = xasprintf("%s/" REPLACED_DIRECTORY, directory);
     bool deleted = false;
 
     for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
@@ -60,7 +62,7 @@ int remove_credentials(struct task *task, const char *directory, const char *wha
     if (deleted)
         task_report(task, "Deleted %s in %s.", what, directory);
     warn_of_former_credentials(directory);
-    return remove_saved_members(task, directory);
+    return remove_saved_members(task, directory) ?: remove_directory(task, records);
 }
 
 int remove_file(struct task *task, const char *path) {
@@ -113,13 +115,17 @@ static int remove_entry(const char *path, const struct stat *status, int type, s
     return errno == EBUSY && type == FTW_DP && place->level == 0 ? 0 : -1;
 }
 
+int remove_directory(struct task *task, const char *path) {
+    if (nftw(path, remove_entry, WALK_DESCRIPTORS, FTW_DEPTH | FTW_PHYS) < 0 && errno != ENOENT)
+        return task_fail_errno(task, path);
+    return 0;
+}
+
 static int remove_tree(struct task *task, const char *directory, const char *name,
                        const char *suffix) {
     _cleanup_free_ char *path = xasprintf("%s/%s%s", directory, name, suffix);
 
-    if (nftw(path, remove_entry, WALK_DESCRIPTORS, FTW_DEPTH | FTW_PHYS) < 0 && errno != ENOENT)
-        return task_fail_errno(task, path);
-    return 0;
+    return remove_directory(task, path);
 }
 
 static bool is_last_copy(const struct data_file *file) {

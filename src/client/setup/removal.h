@@ -8,6 +8,8 @@ int remove_unit(struct task *task, const char *unit);
 /* Deletes the keys, certificates and CRLs in the directory. `what` names them in the report. */
 int remove_credentials(struct task *task, const char *directory, const char *what);
 int remove_file(struct task *task, const char *path);
+/* Deletes a directory with all that it holds, without a report. */
+int remove_directory(struct task *task, const char *path);
 /* Deletes a configuration file, unless the user has written it. */
 int remove_own_configuration(struct task *task, const char *directory, const char *name);
 

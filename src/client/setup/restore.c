@@ -3,13 +3,14 @@
 #include <glob.h>
 #include <inttypes.h>
 
-#include "backup/backup_source.h"
+#include "backup/origin.h"
 #include "base/address.h"
 #include "base/saved_endpoints.h"
 #include "base/store_text.h"
 #include "client/setup/credentials.h"
 #include "client/setup/former.h"
 #include "client/setup/program.h"
+#include "client/setup/rehearsal.h"
 #include "tls/rotation/replaced.h"
 #include "tls/rotation/stages.h"
 
@@ -101,6 +102,7 @@ static int check_source(struct restore *restore, char **ret_contents) {
         return in_file(path, r, &task->failure);
     restore->is_archive = source.kind == BACKUP_SOURCE_ARCHIVE;
     restore->summary = source.keys.summary;
+    restore->replaces = backup_clusters(&source, &summary->header);
     source.keys.summary = (struct backup_summary){0};
     *ret_contents =
         xasprintf("cluster=%" PRIu64 "\nrevision=%" PRIu64 "\nbytes=%" PRIu64 "\n",
@@ -108,16 +110,29 @@ static int check_source(struct restore *restore, char **ret_contents) {
     return 0;
 }
 
+/* The machine may have been restored before, as from a wrong backup. The marker keeps that cluster,
+ * because its data is moved first. */
+static struct cluster_ids find_displaced(const struct new_node *node) {
+    struct cluster_ids clusters = node->data.replaces;
+
+    if (node->survey.data != DATA_OF_MEMBER || node->survey.data_is_new)
+        return cluster_ids_find_replaced(node->marker.notes ?: "");
+    cluster_ids_add(&clusters, node->data.cluster_id);
+    return clusters;
+}
+
 static int note_source(struct restore *restore, bool creates_authority) {
     struct new_node *node = restore->node;
     _cleanup_free_ char *request = format_request(node->task->arguments), *contents = NULL;
+    const struct cluster_ids displaced = find_displaced(node);
     int r = check_source(restore, &contents);
 
     if (r != 0)
         return r;
+    cluster_ids_add_all(&restore->replaces, displaced.ids, displaced.count);
     free(node->marker.notes);
-    node->marker.notes =
-        xasprintf("%s%s%s", creates_authority ? CREATES_AUTHORITY : "", contents, request);
+    node->marker.notes = xasprintf("replaces=%s\n%s%s%s", cluster_ids_format(&displaced).text,
+                                   creates_authority ? CREATES_AUTHORITY : "", contents, request);
     return 0;
 }
 
@@ -258,28 +273,17 @@ int restore_examine_source(struct restore *restore) {
 /* ---- the old cluster ---- */
 
 /* Lists the client addresses of the backup's other members, and returns whether this node is among
- * them. docs/internals/disk-format.md has the encoding of a configuration. */
+ * them. */
 static bool list_members(const struct restore *restore, char **list) {
-    enum { HEADER_SIZE = 1 + 8, ID_SIZE = 8, END_SIZE = 1 + 1 };
-    const struct snapshot_header *header = &restore->summary.header.snapshot;
-    size_t at = HEADER_SIZE + ID_SIZE;
+    struct backup_member members[MEMBERS_MAX];
+    size_t count = backup_members(&restore->summary.header, members);
     bool is_listed = false;
 
-    for (size_t i = 0; i < MEMBERS_MAX && at < header->configuration_size; i++) {
-        _cleanup_free_ char *text = xasprintf("%.*s", (int)(header->configuration_size - at),
-                                              (const char *)header->configuration + at);
-        char name[ADDRESS_MAX + 1], peer[ADDRESS_MAX + 1], client[ADDRESS_MAX + 1];
-        const char *rest = text;
-
-        at += strlen(text) + END_SIZE + ID_SIZE;
-        if (!address_list_next(&rest, name) || !address_list_next(&rest, peer) ||
-            !address_list_next(&rest, client) || !address_valid(client))
-            break;
-        if (survivors_is_this_node(restore->node, name, peer))
+    for (size_t i = 0; i < count; i++)
+        if (survivors_is_this_node(restore->node, members[i].name, members[i].peer_address))
             is_listed = true;
         else
-            endpoint_list_merge(list, client);
-    }
+            endpoint_list_merge(list, members[i].client_address);
     return is_listed;
 }
 
@@ -296,6 +300,14 @@ static void add_caller(char **list, const struct new_node *node, const char *cal
         endpoint_list_merge(list, address);
 }
 
+/* All members may have been replaced since the backup. The caller's files know the present ones. */
+static void add_own_endpoints(char **list, const struct new_node *node, const char *directory) {
+    _cleanup_free_ char *saved = saved_endpoints_find(directory);
+
+    if (node->survey.own == OWN_ADMINISTRATOR || node->survey.own == OWN_USER)
+        endpoint_list_merge(list, saved);
+}
+
 void restore_examine_cluster(struct restore *restore, const char *own_directory,
                              const char *caller) {
     _cleanup_(survivors_deinit) struct survivors survivors = {.settles = true};
@@ -307,7 +319,10 @@ void restore_examine_cluster(struct restore *restore, const char *own_directory,
 
     survivors.cluster_id = is_member ? node->data.cluster_id : of_backup;
     if (is_member)
-        survivors_add_saved(&survivors.peers, node, own_directory);
+        survivors_add_saved(&survivors.peers, node,
+                            node->survey.was_rehearsal ? NULL : own_directory);
+    if (!node->survey.has_file || node->survey.was_rehearsal)
+        add_own_endpoints(&survivors.strangers, node, own_directory);
     if (caller)
         add_caller(&survivors.peers, node, caller);
     endpoint_list_merge(was_member && survivors.cluster_id == of_backup ? &survivors.peers
@@ -329,7 +344,8 @@ void restore_begin(const struct restore *restore) {
                 "revocation made since this copy of the CA was saved.");
     if (!(restore->node->plan.steps & STEP_WRITE_DATA))
         return;
-    warning(STAY_OFF);
+    if (!(restore->node->plan.steps & STEP_REHEARSE))
+        warning(STAY_OFF);
     task_report(task, "Checked %s: %" PRIu64 " keys at revision %" PRIu64 ".",
                 task->arguments->restore, restore->summary.records,
                 restore->summary.header.snapshot.index);
@@ -403,17 +419,25 @@ int restore_prepare_files(struct new_node *node) {
         r = former_move_data(node);
     if (r == 0 && is_of_other_authority(node->marker.directory, authority.certificate))
         r = former_move_credentials(task, node->marker.directory);
+    /* The machine already has this CA, and may need its own CRL and stage of rotation. */
+    if ((node->plan.steps & STEP_REHEARSE) && node->survey.authority == CA_SAME &&
+        !rehearsal_has_created_authority(node))
+        return r;
     return r == 0 && task->arguments->saved_authority ? install_authority(task, &authority) : r;
 }
 
-int restore_data(struct new_node *node) {
+int restore_data(const struct restore *restore) {
+    struct new_node *node = restore->node;
+    const struct cluster_ids replaced =
+        node->plan.steps & STEP_REPLACE_CLUSTER ? restore->replaces : (struct cluster_ids){0};
+    _cleanup_free_ char *replaces = xasprintf("--replaces=%s", cluster_ids_format(&replaced).text);
     struct task *task = node->task;
     const struct point point = task->arguments->restore_until;
     _cleanup_free_ char *source = xasprintf("--restore=%s", task->arguments->restore);
     _cleanup_free_ char *daemon = NULL, *until = NULL;
     _cleanup_free_ char *minimum =
         xasprintf("--min-revision=%" PRIu64, task->arguments->restore_minimum);
-    const char *words[7] = {NULL, source, task->name}, **next = words + 3;
+    const char *words[8] = {NULL, source, replaces, task->name}, **next = words + 4;
     int r;
 
     if (point.revision != 0)

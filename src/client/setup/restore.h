@@ -8,6 +8,7 @@
 struct restore {
     struct new_node *node;
     bool is_archive;
+    struct cluster_ids replaces;   /* if the plan has STEP_REPLACE_CLUSTER */
     struct backup_summary summary; /* zeroed if an unfinished run has made the backup unnecessary */
 };
 
@@ -25,6 +26,6 @@ void restore_inherit_settings(const struct restore *restore, struct inheritance 
 /* Sets aside what is in the way, and installs the saved CA. */
 int restore_prepare_files(struct new_node *node);
 /* Has raftkvd write the data. */
-int restore_data(struct new_node *node);
+int restore_data(const struct restore *restore);
 /* Once the node runs: says who can use the cluster. */
 int restore_report(struct new_node *node, const char *own_directory);

@@ -269,6 +269,8 @@ static int rotate_authority(struct rotate *rotate) {
 
     *authority = examine_authority(node);
     plan = plan_make(SETUP_ROTATE, &node->survey);
+    if (node->survey.was_rehearsal)
+        rotate->own_directory = node->rehearsal;
     r = task_check(node->task, plan.hazards);
     if (r == 0 && (plan.steps & STEP_EXTEND_AUTHORITY)) {
         r = task_ask(node->task) ?: expired_authority_extend(node, rotate->own_directory);

@@ -115,6 +115,7 @@ static void note_other(struct search *search, const char *name, enum survivor_st
 
     if (state == SURVIVOR_LOST || state == SURVIVOR_EMPTY)
         return;
+    survey->original_serves |= state == SURVIVOR_UNVERIFIED;
     endpoint_list_merge(&search->running, name);
     found(search, &survey->others_run, HAZARD_ORIGINAL_RUNNING, search->running);
     if (is_peer && state == SURVIVOR_UNVERIFIED) {
@@ -232,6 +233,18 @@ static bool lists_this_node(const struct new_node *node, const Raftkv__V1__Statu
     return false;
 }
 
+static bool has_majority(const Raftkv__V1__StatusResponse *status) {
+    struct contacts members;
+    size_t voters = 0, answering = 0;
+
+    list_members(&members, status);
+    for (size_t i = 0; i < members.count; i++) {
+        voters += members.list[i].is_voter;
+        answering += members.list[i].is_voter && find_linked(status, members.list[i].name);
+    }
+    return answering > voters / 2;
+}
+
 static bool was_asked(const struct search *search, const char *address) {
     const struct contacts *members = &search->survivors->members;
 
@@ -267,6 +280,7 @@ static void ask_addresses(struct search *search, const char *list, bool are_peer
             search->survivors->cluster_id = member->cluster_id;
             ask_members(search, response);
         } else {
+            node->survey.original_serves |= member && has_majority(response->status);
             note_other(search, contact.address, classify(search, &contact, member), are_peers);
         }
     }
@@ -284,6 +298,7 @@ static bool search_once(struct survivors *survivors, struct new_node *node) {
     survey->answers = own;
     survey->has_newer = survey->has_newer_damaged = survey->others_run = false;
     survey->has_moved = survey->has_unverified = survey->has_vanished = false;
+    survey->original_serves = false;
     search.knows_log = member;
     if (member)
         search.intact = search.damaged = (struct log_end){member->last_term, member->last_index};

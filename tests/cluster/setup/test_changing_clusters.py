@@ -7,6 +7,7 @@ import pytest
 
 from lib.cluster import run
 from lib.machines import form_cluster, purge, refusal, set_up, stop, write
+from lib.residents import REFUSAL
 from lib.small_disks import needs_mounts
 from lib.waiting import wait_until
 
@@ -116,7 +117,10 @@ def test_root_does_not_write_to_the_old_cluster_while_the_new_node_is_down(
     put = machine.ctl("put", "stray", "value")
     assert old[0].ctl("get", "stray").returncode == NOT_FOUND
     assert (put.returncode == 0) == (change in (join, join_beside_another_node))  # it has another member
-    assert not [each.name for each in old if f"192.0.2.1{each.name[-1]}:" in put.stderr]
+    if change in (begin_to_recover, recover):
+        assert REFUSAL in put.stderr
+    else:
+        assert not [each.name for each in old if f"192.0.2.1{each.name[-1]}:" in put.stderr]
 
 
 def test_the_old_cluster_does_not_repair_a_node_that_is_joining_another(network):
@@ -151,8 +155,7 @@ def test_a_first_join_leaves_the_client_conf_of_another_cluster_alone(network):
     assert (machine.home / CLIENT_CONF).read_text() == before
 
 
-def test_a_client_conf_that_cannot_be_written_does_not_stop_a_recovery(network):
+def test_a_home_directory_that_cannot_be_written_does_not_stop_a_recovery(network):
     machine, _ = form_and_stop(network, 2, has_client_conf=True)
-    directory = (machine.home / CLIENT_CONF).parent
-    run(*machine.enter, "mount", "--bind", "--read-only", directory, directory).check_returncode()
+    run(*machine.enter, "mount", "--bind", "--read-only", machine.home, machine.home).check_returncode()
     assert "may reach the old cluster" in refusal(machine.ctl("recover", "--yes", "--force"), 0)

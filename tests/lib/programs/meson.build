@@ -23,6 +23,14 @@ executable(
   include_directories: include_directories('../../../src/library'),
 )
 
+# For lib/residents.py.
+executable(
+  'library-reader',
+  'library_reader.c',
+  link_with: libraftkv,
+  include_directories: include_directories('../../../src/library'),
+)
+
 # For test_wrong_clocks.py and others. Programs without sanitizers, such as strace, load it too.
 shared_module('wrong-clock', 'wrong_clock.c', name_prefix: '', c_args: '-fno-sanitize=all')
 

@@ -139,6 +139,30 @@ static void a_restore_never_splits_a_cluster_and_can_be_rehearsed(void **state) 
             verify_restore);
 }
 
+static void verify_rehearsal(const struct survey *s, const struct outcome *o) {
+    bool rehearses = o->steps & STEP_REHEARSE, replaces = o->steps & STEP_REPLACE_CLUSTER;
+    bool has_node = s->has_file || s->data != DATA_NONE;
+    struct survey without_caller = *s;
+
+    without_caller.own = OWN_NONE;
+    assert_true(replaces == (!rehearses && !s->original_serves));
+    IMPLIES(s->wants_rehearsal, rehearses || !o->runs_by_force);
+    IMPLIES(rehearses, !has_node || s->was_rehearsal);
+    IMPLIES(rehearses, !(o->printed & HAZARD(FOREIGN_CERTIFICATE)));
+    IMPLIES(is_blank(&without_caller) && (s->wants_rehearsal || s->original_serves),
+            rehearses && o->runs);
+    IMPLIES(s->data_is_new, rehearses == s->was_rehearsal);
+    IMPLIES(s->unfinished == SETUP_NONE && !s->wants_rehearsal && !s->original_serves, replaces);
+}
+
+static void a_rehearsal_replaces_nothing_and_ignores_the_callers_certificate(void **state) {
+    (void)state;
+    for_all(SETUP_RESTORE, (struct survey){0},
+            FIELDS(FILES, STATE, KEYS, FLAG(data_is_new), FLAG(is_called), FLAG(original_serves),
+                   FLAG(was_rehearsal), FLAG(wants_rehearsal)),
+            verify_rehearsal);
+}
+
 static void verify_join(const struct survey *s, const struct outcome *o) {
     bool changes_cluster = (o->steps & STEP_MOVE_DATA) && !s->is_of_token;
 
@@ -295,6 +319,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(init_creates_a_cluster_only_on_a_blank_machine),
         cmocka_unit_test(a_restore_never_splits_a_cluster_and_can_be_rehearsed),
+        cmocka_unit_test(a_rehearsal_replaces_nothing_and_ignores_the_callers_certificate),
         cmocka_unit_test(join_leaves_a_working_cluster_only_by_force),
         cmocka_unit_test(leave_deletes_no_last_copy_unannounced),
         cmocka_unit_test(recover_needs_force_for_every_sign_of_another_cluster),

@@ -1,0 +1,90 @@
+"""A rehearsal changes nothing that it did not create, and replaces no cluster."""
+
+import shutil
+
+import pytest
+
+from documents import examples
+from lib.machines import add_user, files_of, form_cluster, refusal, stop
+from lib.small_disks import needs_mounts
+
+pytestmark = needs_mounts
+
+USAGE, ALREADY_EXISTS = 2, 13
+
+
+def without_issued(files):
+    """A CA must record each certificate that it signs."""
+    return {path: contents for path, contents in files.items() if path.name != "issued.crt"}
+
+
+class Guide:
+    """Its commands, and a cluster that has changed since its backup."""
+
+    def __init__(self, network, directory):
+        [self.member] = form_cluster(network, 1)
+        self.member.ok("put", "app/colour", "blue")
+        self.member.ok("backup", directory / "raftkv.backup")
+        self.member.ok("put", "app/colour", "real")
+        shutil.copytree(self.member.etc / "authority", directory / "authority")
+        lines = [line.replace("/srv", str(directory)) for line, _ in examples("docs/guide/rehearsal.md")]
+        self.restore, self.read, self.leave = (line.split()[1:] for line in lines)
+
+    def begin(self, machine, *options):
+        machine.ok(*self.restore, *options)
+        machine.launch("test")
+        said = " ".join(machine.ok(*self.restore, *options)["steps"])
+        assert self.read[0] in said and " ".join(self.leave) in said
+        assert machine.ok(*self.read)["value"] == "blue"
+
+    def end(self, machine):
+        machine.stop("test")
+        machine.ok(*self.leave, "--yes")
+
+
+@pytest.fixture
+def guide(network, directory):
+    return Guide(network, directory)
+
+
+@pytest.mark.parametrize("user, role", [("admin", "admin"), ("shop", "app")])
+def test_a_rehearsal_leaves_the_backup_host_as_it_was(network, guide, user, role):
+    """The administrator follows the guide while the cluster is down. The other rehearsal is recognized."""
+    host = add_user(network, guide.member, user, role)
+    before, home = files_of(host.home, host.etc, host.data), files_of(host.home)
+    if user == "admin":
+        stop(guide.member)
+        guide.begin(host)
+        guide.member.launch(guide.member.name)
+        host.ok("certificate", "rotate", "--stolen", "--yes")
+        shutil.rmtree(*host.etc.glob("authority.former-*"))
+    else:
+        guide.restore.remove("--rehearse")
+        guide.begin(host, "--force", f"--directory={host.data}/keys")
+        host.ok("--endpoints=192.0.2.12:4711", "user", "list", RAFTKV_TLS=f"{host.data}/keys")
+        # The user is newer than the backup, but even a refusal would name the replaced clusters.
+        assert "Unauthenticated" in host.ctl("--endpoints=192.0.2.12:4711", "get", "app/colour").stderr
+    assert host.ok("get", "app/colour")["value"] == "real" and files_of(host.home) == home
+    guide.end(host)
+    assert host.ok("get", "app/colour")["value"] == "real"
+    assert files_of(host.home, host.etc, host.data) == before and not (host.etc / "test").exists()
+
+
+def test_a_rehearsal_keeps_the_machines_own_copy_of_the_ca(network, guide):
+    host = network.add()
+    authority = shutil.copytree(guide.member.etc / "authority", host.etc / "authority")
+    before = files_of(authority)
+    guide.begin(host)
+    guide.end(host)
+    assert without_issued(files_of(authority)) == without_issued(before)
+
+
+def test_a_member_rehearses_only_with_a_second_node(guide):
+    member, unnamed = guide.member, [word for word in guide.restore if word != "--name=test"]
+    before = files_of(member.home, member.etc)
+    assert "requires --restore" in refusal(member.ctl("init", "--rehearse"), USAGE)
+    assert "[not-spare]" in refusal(member.ctl(*unnamed, "--force"), ALREADY_EXISTS)
+    guide.begin(member, "--port=5711")
+    assert member.ok("get", "app/colour")["value"] == "real"
+    guide.end(member)
+    assert without_issued(files_of(member.home, member.etc)) == without_issued(before)
