@@ -1,5 +1,5 @@
 /* Guesses what was meant by a command that does not exist: one of etcdctl's
- * (docs/guide/etcdctl.md), or a typo. */
+ * (docs/reference/etcdctl.md), or a typo. */
 #include <errno.h>
 #include <string.h>
 #include <sys/param.h>

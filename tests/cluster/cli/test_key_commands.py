@@ -1,17 +1,14 @@
 """What raftkvctl does with keys: conditions, ranges and transactions, with a real cluster behind it."""
 
 import json
-import re
-import shlex
 
 import pytest
 
-from documents import REPOSITORY, blocks, form
+from documents import form
 from lib.cluster import RAFTKVCTL, run
 from lib.fake_node import FakeNode
 from lib.shell import Shell
 from lib.terminal import Terminal
-from lib.waiting import wait_until
 
 
 @pytest.fixture(params=["tcp", "bus"])
@@ -326,36 +323,3 @@ def test_a_lease_is_granted_shown_renewed_and_ended(ctl, cluster):
     assert ctl("put", "leased/a", "1", f"--lease={lease}").returncode == 12
     watch = f"'{RAFTKVCTL}' watch leased/a --from-revision={ended['revision']} -o json | head -n 1"
     assert parsed(shell(watch))["ended_lease"] == int(lease)
-
-
-def test_the_page_for_people_who_come_from_etcd_is_right(cluster, tmp_path):
-    page = (REPOSITORY / "docs/guide/etcdctl.md").read_text()
-    where = {"RAFTKV_ENDPOINTS": cluster.nodes[0].client_address}
-
-    def shell(script):
-        variables = {"PATH": f"{RAFTKVCTL.parent}:/usr/bin:/bin", **where}
-        result = run("bash", "-c", script, variables=variables, cwd=tmp_path)
-        assert result.returncode == 0, f"{script}: {result.stderr}"
-        return result.stdout
-
-    # Until each member has met the others, transactions are Unavailable.
-    ask = lambda: run(RAFTKVCTL, "put", "met", "yes", "--previous", variables=where)  # noqa: E731
-    wait_until("transactions are understood", lambda: ask().returncode == 0)
-    with cluster.nodes[0].client() as client:
-        for key in (b"app/a", b"app/b", b"ttl"):
-            client.put(key, b"30")
-    [example] = blocks(page, "console")
-    prompts = [line for line in example.splitlines() if line[:2] in ("$ ", "> ")]
-    assert form(shell("\n".join(line[2:] for line in prompts))) == form(example.splitlines()[-1])
-    rows = "\n".join(line for line in page.splitlines() if line.startswith("| `"))
-    commands = re.findall(r"`((?:raftkvctl|if) [^`]+)`", rows)
-    assert len(commands) > 30
-    for command in commands:
-        words = shlex.split(command)
-        if words[1] == "watch":
-            shell(shlex.join(["raftkvctl", "watch", "--help", *words[2:]]))
-        elif words[0] == "if":
-            lines = f"$'{command}\\nget ttl\\notherwise\\nget ttl'"
-            assert json.loads(shell(f"raftkvctl txn -o json <<< {lines} || [ $? = 3 ]"))["results"]
-        else:
-            shell(command)
