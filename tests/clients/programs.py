@@ -1,13 +1,17 @@
 """Other projects' programs as children of a test, and the guides' settings for them."""
 
+import os
 import subprocess
+from pathlib import Path
 
+from lib.cache import CACHE
 from lib.processes import start_process
 from lib.waiting import LIMIT, wait_until
 
 # No proxy, endpoint or credential of the user's environment reaches a program.
 ENVIRONMENT = {"PATH": "/usr/bin:/bin", "LC_ALL": "C.UTF-8", "RAFTKV_CONFIG": "none"}
 GUIDE_ADDRESSES = ("192.0.2.11:2379", "192.0.2.12:2379", "192.0.2.13:2379")
+GOPATH = Path("/usr/share/gocode")
 SHOWN_LINES = 30
 
 
@@ -78,3 +82,16 @@ class Programs:
             program.kill()
             lines = program.output().splitlines()[-SHOWN_LINES:]
             print(f"---- {program.log.name}", *(line[:400] for line in lines), sep="\n")
+
+
+def build_go(programs, file):
+    source = file.read_text()
+    if not (GOPATH / "src/go.etcd.io/etcd/client/v3").exists():  # etcd 3.4, in Debian 12
+        source = source.replace("etcd/client/v3", "etcd/clientv3")
+        source = source.replace("etcd/api/v3/v3rpc", "etcd/etcdserver/api/v3rpc")
+    (programs.directory / file.name).write_text(source)
+    variables = {"GO111MODULE": "off", "GOPATH": str(GOPATH), "GOCACHE": str(CACHE / "go")}
+    # Without optimization the first build is quicker. The standard library may come precompiled.
+    quick = [f"-gcflags={host}/...=-N -l -dwarf=false" for host in os.listdir(GOPATH / "src")]
+    programs.run("go", "build", *sorted(quick), "-ldflags=-s -w", file.name, limit=5 * LIMIT, **variables)
+    return programs.directory / file.stem

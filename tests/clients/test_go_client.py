@@ -1,31 +1,15 @@
 """Programs that use etcd's Go client, built with Debian's Go and Debian's sources."""
 
-import os
 import signal
 from pathlib import Path
 
-from lib.cache import CACHE
 from lib.releases import REPOSITORY
 from lib.waiting import BUILD, LIMIT
-from programs import kill_leader
-
-GOPATH = Path("/usr/share/gocode")
-
-
-def build(programs, file):
-    source = file.read_text()
-    if not (GOPATH / "src/go.etcd.io/etcd/client/v3").exists():  # etcd 3.4, in Debian 12
-        source = source.replace("etcd/client/v3", "etcd/clientv3")
-    (programs.directory / file.name).write_text(source)
-    variables = {"GO111MODULE": "off", "GOPATH": str(GOPATH), "GOCACHE": str(CACHE / "go")}
-    # Without optimization the first build is quicker. The standard library may come precompiled.
-    quick = [f"-gcflags={host}/...=-N -l -dwarf=false" for host in os.listdir(GOPATH / "src")]
-    programs.run("go", "build", *sorted(quick), "-ldflags=-s -w", file.name, limit=5 * LIMIT, **variables)
-    return programs.directory / file.stem
+from programs import build_go, kill_leader
 
 
 def test_mutex_election_stm_leasing_and_mirror_survive_the_leader(programs, make_cluster):
-    program, cluster = build(programs, Path(__file__).with_name("recipes.go")), make_cluster()
+    program, cluster = build_go(programs, Path(__file__).with_name("recipes.go")), make_cluster()
     recipes = programs.start("recipes", program, *(node.etcd_address for node in cluster.nodes))
     recipes.wait_for_output("running\n")
     kill_leader(cluster)
@@ -39,7 +23,8 @@ def test_the_comparison_prints_its_rows_on_objects_and_storage(programs):
     output = programs.run(
         REPOSITORY / "bench/compare", f"--build={BUILD}", "--sides=raftkv",
         "--operations=objects,connections,rsa-connections,reading,slow-disk,queue,uncached-gets,quiet-events",
-        f"--go-bench={build(programs, REPOSITORY / 'bench/go-bench.go')}", f"--cgroup={programs.directory}",
+        f"--go-bench={build_go(programs, REPOSITORY / 'bench/go-bench.go')}",
+        f"--cgroup={programs.directory}",
         "--objects=200", "--rounds=1", "--seconds=0.1", "--idle=0.05", PYTHONDONTWRITEBYTECODE="1",
         limit=3 * LIMIT,
     )  # fmt: skip

@@ -4,7 +4,7 @@ tests/fresh runs the two commands of "Try it", which need the network."""
 import re
 
 import pytest
-from documents import REPOSITORY, blocks, document
+from documents import REPOSITORY, blocks, document, section
 
 from hosts import Host, wait_until
 from singletons import each
@@ -29,8 +29,7 @@ class Reader:
     def run_program(self, program, **options):
         web = self.hosts["web"]
         web.run("protoc", "-I/usr/share/raftkv-client", "--python_out=/tmp", "raftkv.proto")
-        program = program.replace("192.0.2.11", self.nodes[0].address)
-        script = "cd /etc/shop/raftkv && PYTHONPATH=/tmp python3 2>&1"
+        script = "PYTHONPATH=/tmp:/usr/share/doc/raftkv-client/examples/python python3 2>&1"
         return web.run("sh", "-c", script, input=program, user="www-data", **options)
 
 
@@ -49,6 +48,15 @@ def reader(work, root, bare_hosts, packages):
         host.scrap()
 
 
+def check_access_over_dbus(reader):
+    """The part of the D-Bus guide that needs polkit, and so a booted host."""
+    text = section("docs/guide/dbus.md", "## Access for a user other than root").replace("db-1", "nodeA")
+    [rule], [block], host = blocks(text, "js"), blocks(text, "console"), reader.nodes[0]
+    host.write(re.search("`(/etc/polkit.*?)`", text)[1], rule)
+    wait_until("polkit has read the rule", lambda: reader.type(block) is None)
+    assert host.run("raftkvctl", "get", "app/colour") == "green\n"
+
+
 def test_the_front_page_works_from_top_to_bottom(reader):
     page = (REPOSITORY / "README.md").read_text().partition("\n## Set up a cluster\n")[2]
     set_up, use, program, singleton = re.findall(r"^```\w*\n(.*?)^```$", page, re.DOTALL | re.MULTILINE)
@@ -60,8 +68,9 @@ def test_the_front_page_works_from_top_to_bottom(reader):
     assert f"[a certificate]({CERTIFICATE})" in page
     for block in blocks(document("docs/guide/applications.md"), "console"):
         reader.type(block)
-    assert reader.run_program(program) == "b'blue'\n"
+    assert reader.run_program(program) == "blue\n"
     assert "shop" in reader.run_program(program.replace("app/", "other/"), ok=(1,))
+    check_access_over_dbus(reader)
 
     reader.type(singleton)
     wait_until(
