@@ -870,6 +870,8 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 	no node can be reached. The default timeout is 5 s. The JSON output has _healthy_, which is true exactly if the exit status
 	is 0, and either _leader_ and _term_ or _error_ and _message_.
 
+	To wait for the cluster in a script, as at boot, use: timeout 300 sh -c 'until raftkvctl health; do sleep 1; done'
+
 	Status 0 and _healthy_ do not mean that writes succeed: they may still fail because disks are full or hang. A
 	monitor should read _state_ from the JSON output, and a load balancer should use the page _/readyz_ of each node.
 

@@ -1,5 +1,5 @@
 /* lock: a queue of keys NAME/LEASE, in which the oldest key holds the lock. Other clients follow
- * the same recipe (docs/guide/locks.md), so it must stay compatible. */
+ * the same recipe (docs/reference/protocol.md), so it must stay compatible. */
 #include <inttypes.h>
 #include <search.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
-/* mirror: an exact copy of a range, by the method in docs/guide/watches.md: a paged list, and a
- * watch that starts after the revision of the first page. */
+/* mirror: an exact copy of a range, by the method in docs/reference/protocol.md: a paged list, and
+ * a watch that starts after the revision of the first page. */
 #include "library/client.h"
 #include "library/ordered.h"
 #include "library/request.h"

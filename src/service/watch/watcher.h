@@ -1,5 +1,5 @@
 /* The API of watches, for the interfaces (src/api) and for the node, which reports what it has
- * applied. docs/guide/watches.md describes their behavior. */
+ * applied. docs/reference/protocol.md describes their behavior. */
 #pragma once
 
 #include "kv/kv.h"

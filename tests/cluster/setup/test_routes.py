@@ -2,7 +2,9 @@
 
 import json
 import re
+import shlex
 import signal
+from contextlib import ExitStack
 
 import pytest
 
@@ -239,7 +241,7 @@ def test_a_variable_that_selects_another_target_is_refused(machines, command, li
 # The guides, as root on a machine from join
 
 
-@pytest.mark.parametrize("page", ["leases", "locks", "transactions", "watches"])
+@pytest.mark.parametrize("page", ["keys", "leases", "locks", "transactions", "watches"])
 def test_the_examples_of_a_guide_give_what_it_shows(machines, page):
     for command, shown in examples(f"docs/guide/{page}.md"):
         assert list(map(form, shell(machines["joined"], command))) == list(map(form, shown)), command
@@ -247,10 +249,42 @@ def test_the_examples_of_a_guide_give_what_it_shows(machines, page):
 
 @pytest.mark.parametrize("place", ["first", "joined"])
 def test_the_crontab_line_runs_the_job(machines, place):
-    [line] = blocks(section("docs/guide/locks.md", "## Run a job on one machine at a time"), "cron")
+    text = section("docs/guide/locks.md", "## Run a job on one machine at a time")
+    [line] = blocks(text, "cron")
     machine = machines[place]
     write(machine.directory / "bin/report", "#!/bin/sh", "raftkvctl list locks/report/ --count", mode=0o755)
-    assert shell(machine, line.partition(" root ")[2].replace("sleep 10", "true")) == ["1"]
+    *_, user, command = line.replace("sleep 10", "true").replace("/usr/local/", "").split(maxsplit=6)
+    assert user == "root" and "`/etc/cron.d/" in text, "only such a file has a column for the user"
+    assert shell(machine, command) == ["1"]
+
+
+def test_the_guides_watch_runs_its_command(machines):
+    [line] = blocks(section("docs/guide/watches.md", "## Run a command for each change"), "sh")
+    machine = machines["joined"]
+    with start(machine, "watch", *shlex.split(line)[1:]) as watch:
+        wait_until("it has run", lambda: machine.ok("put", "rooms/hall", "cold") and watch.said())
+        assert watch.lines(1)[0] == "put rooms/hall cold"
+    machine.ok("delete", "rooms/hall")
+
+
+def test_the_guides_line_waits_until_the_cluster_serves(network):
+    [line] = blocks(section("docs/guide/keys.md", "## Wait for the cluster in a script"), "sh")
+    members = first, _ = form_cluster(network, 2)
+    first.ok("put", "app/state", "served")
+    places = [*members, add_user(network, first, "alice")]
+    for member in members:
+        member.stop(member.name)
+    script = f"PATH='{RAFTKVCTL.parent}':$PATH; {line}raftkvctl get app/state"
+    with ExitStack() as stack:
+        scripts = [
+            stack.enter_context(Program(at.directory, "boot", *at.enter, "sh", "-ec", script, **at.variables))
+            for at in places
+        ]
+        wait_until("each has failed once", lambda: all("raftkvctl: " in each.said() for each in scripts))
+        for member in members:
+            member.launch(member.name)
+        for each in scripts:
+            assert each.wait() == 0 and each.said().endswith("served\n")
 
 
 def test_the_guide_on_backups_works(machines):
