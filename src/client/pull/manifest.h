@@ -2,20 +2,20 @@
  * Functions that return an int return 0 or a negative errno. */
 #pragma once
 
-#include "client/pull/inventory.h"
+#include "client/pull/file_list.h"
 
 /* Zeroed, it lists no file. */
 struct pull_manifest {
     uint64_t revision;
-    uint8_t digest[INVENTORY_DIGEST_SIZE];
+    uint8_t digest[FILE_DIGEST_SIZE];
     struct buffer paths; /* sorted, each with its NUL */
 };
 
 /* Writes and syncs the file, but not its directory. */
-int pull_manifest_save(int at, const char *name, uint64_t revision, const struct inventory *files);
+int pull_manifest_save(int at, const char *name, uint64_t revision, const struct file_list *files);
 /* -EBADMSG: the file is incomplete, or not a manifest. */
 int pull_manifest_load(struct pull_manifest *manifest, int at, const char *name);
 /* The path of the first file that the manifest does not list, or NULL. */
 const char *pull_manifest_find_unlisted(const struct pull_manifest *manifest,
-                                        const struct inventory *files);
+                                        const struct file_list *files);
 void pull_manifest_deinit(struct pull_manifest *manifest);

@@ -1,4 +1,4 @@
-#include "client/pull/inventory.h"
+#include "client/pull/file_list.h"
 
 #include <errno.h>
 #include <openssl/evp.h>
@@ -10,7 +10,7 @@
 
 struct scan {
     const char *top;
-    struct buffer files; /* struct inventory_file */
+    struct buffer files; /* struct listed_file */
     EVP_MD *algorithm;
     EVP_MD_CTX *whole, *single;
 };
@@ -59,7 +59,7 @@ static int hash_entry(EVP_MD_CTX *context, const struct walk_entry *entry) {
 
 static int add_entry(void *data, struct walk_entry *entry, struct failure *failure) {
     struct scan *scan = data;
-    struct inventory_file file = {.inode = entry->status.stx_ino};
+    struct listed_file file = {.inode = entry->status.stx_ino};
     int r;
 
     if (entry->status.stx_attributes & STATX_ATTR_MOUNT_ROOT)
@@ -81,14 +81,14 @@ static int add_entry(void *data, struct walk_entry *entry, struct failure *failu
 }
 
 static int compare_with_path(const void *path, const void *file) {
-    return strcmp(path, ((const struct inventory_file *)file)->path);
+    return strcmp(path, ((const struct listed_file *)file)->path);
 }
 
 static int compare_files(const void *a, const void *b) {
-    return compare_with_path(((const struct inventory_file *)a)->path, b);
+    return compare_with_path(((const struct listed_file *)a)->path, b);
 }
 
-int inventory_take(struct inventory *inventory, int fd, const char *top, struct failure *failure) {
+int file_list_read(struct file_list *list, int fd, const char *top, struct failure *failure) {
     struct scan scan = {.top = top,
                         .algorithm = EVP_MD_fetch(NULL, "SHA256", NULL),
                         .whole = EVP_MD_CTX_new(),
@@ -98,27 +98,26 @@ int inventory_take(struct inventory *inventory, int fd, const char *top, struct 
 
     check(scan.whole && scan.single && EVP_DigestInit_ex(scan.whole, scan.algorithm, NULL) == 1);
     r = directory_walk(fd, &walk, failure);
-    check(EVP_DigestFinal_ex(scan.whole, inventory->digest, NULL) == 1);
+    check(EVP_DigestFinal_ex(scan.whole, list->digest, NULL) == 1);
     EVP_MD_CTX_free(scan.whole);
     EVP_MD_CTX_free(scan.single);
     EVP_MD_free(scan.algorithm);
 
-    inventory->files = (struct inventory_file *)scan.files.data;
-    inventory->count = scan.files.size / sizeof *inventory->files;
-    if (inventory->count > 0)
-        qsort(inventory->files, inventory->count, sizeof *inventory->files, compare_files);
+    list->files = (struct listed_file *)scan.files.data;
+    list->count = scan.files.size / sizeof *list->files;
+    if (list->count > 0)
+        qsort(list->files, list->count, sizeof *list->files, compare_files);
     return r;
 }
 
-const struct inventory_file *inventory_find(const struct inventory *inventory, const char *path) {
-    if (inventory->count == 0)
+const struct listed_file *file_list_find(const struct file_list *list, const char *path) {
+    if (list->count == 0)
         return NULL;
-    return bsearch(path, inventory->files, inventory->count, sizeof *inventory->files,
-                   compare_with_path);
+    return bsearch(path, list->files, list->count, sizeof *list->files, compare_with_path);
 }
 
-void inventory_deinit(struct inventory *inventory) {
-    for (size_t i = 0; i < inventory->count; i++)
-        free(inventory->files[i].path);
-    free(inventory->files);
+void file_list_deinit(struct file_list *list) {
+    for (size_t i = 0; i < list->count; i++)
+        free(list->files[i].path);
+    free(list->files);
 }
