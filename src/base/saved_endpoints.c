@@ -12,8 +12,10 @@
 #define ENDPOINTS_FIRST_LINE "# Created by \"raftkvctl join\".\n"
 #define MEMBERS_FIRST_LINE \
     "# Created by raftkvctl, for the case that this machine's node is down.\n"
-#define SETTING "\nEndpoints="
-#define COMMENT "\n" SAVED_MEMBERS_COMMENT
+#define SETTING "Endpoints"
+#define COMMENT "# Members"
+#define BYTE_ORDER_MARK "\xEF\xBB\xBF"
+#define BLANKS " \t"
 
 enum { FILE_SIZE_MAX = 64 * 1024 };
 
@@ -84,33 +86,59 @@ char *endpoint_list_spread(const char *earlier, const char *members) {
 
 /* ---- reading ---- */
 
+/* An editor may have added a byte order mark, or changed the ends of the lines. */
+static bool has_first_line(const char *text, const char *line) {
+    size_t length = strlen(line) - strlen("\n");
+
+    if (strncmp(text, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0)
+        text += strlen(BYTE_ORDER_MARK);
+    return strncmp(text, line, length) == 0 &&
+           text[length + strspn(text + length, BLANKS "\r")] == '\n';
+}
+
+bool saved_endpoints_are_from_join(const char *text) {
+    return has_first_line(text, ENDPOINTS_FIRST_LINE);
+}
+
 /* Returns the text (malloc'd), or NULL unless it has this first line. */
 static char *load(const char *path, const char *first_line) {
     struct buffer contents = BUFFER_NULL;
     int r = file_load(path, O_NONBLOCK, FILE_SIZE_MAX - 1, &contents);
     _cleanup_free_ char *text = (char *)contents.data;
 
-    return r == 0 && strncmp(text, first_line, strlen(first_line)) == 0 ? TAKE(text) : NULL;
+    return r == 0 && has_first_line(text, first_line) ? TAKE(text) : NULL;
 }
 
-static const char *find_last(const char *text, const char *start) {
+/* Returns the newline before the last line that sets this key. The syntax is that of
+ * raftkv.conf(5), whose parser libraftkv does not have. */
+static const char *find_last(const char *text, const char *key) {
     const char *last = NULL;
 
-    for (const char *at = text; at && (at = strstr(at, start)); at++)
-        last = at;
+    for (const char *line = text; line && (line = strchr(line, '\n')); line++) {
+        const char *at = line + 1 + strspn(line + 1, BLANKS);
+
+        if (strncmp(at, key, strlen(key)) != 0)
+            continue;
+        at += strlen(key);
+        at += strspn(at, BLANKS);
+        if (*at == '=' || *at == ':')
+            last = line;
+    }
     return last;
 }
 
-/* The valid addresses in the last line with this start. `text` may be NULL. */
-static char *list_in(const char *text, const char *start) {
-    const char *line = find_last(text, start);
+/* The valid addresses in the last line with this key. `text` may be NULL. */
+static char *list_in(const char *text, const char *key) {
+    const char *line = find_last(text, key);
     _cleanup_free_ char *value = NULL;
     char *rest, *address, *list = NULL;
 
     if (!line)
         return NULL;
-    rest = value = xstrdup(line + strlen(start));
-    value[strcspn(value, "\r\n")] = '\0';
+    value = xstrdup(strpbrk(line, "=:") + 1);
+    /* No address contains a quote, or a character that starts a comment. */
+    rest = value + strspn(value, BLANKS "\"'");
+    rest[strcspn(rest, "\"'#;\r\n")] = '\0';
     while ((address = endpoint_next(&rest)))
         if (address_valid(address))
             endpoint_list_add(&list, address);
@@ -164,9 +192,9 @@ struct cluster_ids inherited_replaced_read(void) {
 
 /* ---- following the members ---- */
 
-/* Returns a copy in which the last line with this start, if there is one, is replaced. */
-static char *replace_line(const char *text, const char *start, const char *replacement) {
-    const char *line = find_last(text, start);
+/* Returns a copy in which the last line with this key, if there is one, is replaced. */
+static char *replace_line(const char *text, const char *key, const char *replacement) {
+    const char *line = find_last(text, key);
 
     if (!line)
         return xstrdup(text);
@@ -187,7 +215,7 @@ char *saved_endpoints_revise(const char *path, const char *members, bool changes
         if (endpoint_list_has(members, address) || !endpoint_list_has(former, address))
             endpoint_list_add(&list, address);
     endpoint_list_merge(&list, spread);
-    lines = xasprintf(COMMENT "%s" SETTING "%s", spread,
+    lines = xasprintf("\n" SAVED_MEMBERS_COMMENT "%s\n" SETTING "=%s", spread,
                       former && strcmp(saved, former) == 0 ? spread : list);
     uncommented = replace_line(text, COMMENT, "");
     revised = replace_line(uncommented, SETTING, lines);

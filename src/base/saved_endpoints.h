@@ -29,6 +29,8 @@ bool endpoint_lists_overlap(const char *list, const char *other);
  * places. Clients start with their first endpoint, so this spreads them over the cluster. */
 char *endpoint_list_spread(const char *earlier, const char *members);
 
+/* Whether the text of a client.conf still has the first line that lets raftkvctl change it. */
+bool saved_endpoints_are_from_join(const char *text);
 /* These return such a list: from a client.conf, from a members file, or from either. */
 char *saved_endpoints_read(const char *path);
 char *saved_members_read(const char *path);

@@ -22,7 +22,7 @@ static int write_configuration(struct task *task, const char *directory, const c
 
     if (r != 0)
         return r;
-    if (text && strncmp(text, CREATED_BY, strlen(CREATED_BY)) != 0) {
+    if (text && !saved_endpoints_are_from_join(text)) {
         task_report(task, "Kept your %s. The cluster's endpoints are %s.", path, endpoints);
         return 0;
     }

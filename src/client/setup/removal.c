@@ -76,7 +76,7 @@ int remove_own_configuration(struct task *task, const char *directory, const cha
     _cleanup_free_ char *path = xasprintf("%s/%s", directory, name), *text = NULL;
     int r = task_read(task, path, &text);
 
-    if (r != 0 || !text || strncmp(text, CREATED_BY, strlen(CREATED_BY)) != 0)
+    if (r != 0 || !text || !saved_endpoints_are_from_join(text))
         return r;
     return remove_file(task, path);
 }

@@ -2,7 +2,7 @@
 
 import re
 
-from lib.machines import form_cluster, refusal, write
+from lib.machines import add_user, form_cluster, refusal, set_up, write
 from lib.small_disks import needs_mounts
 
 pytestmark = needs_mounts
@@ -39,3 +39,18 @@ def test_init_answers_the_same_for_every_spelling_of_a_nodes_file(network):
     first.ok("init", "--metrics-port=4713")
     write(first.etc / "conf.d/ports.conf", "[Node]", "ListenPeers=192.0.2.11:5712")
     assert "other settings" in refusal(first.ctl("init", "--address=192.0.2.11"), ALREADY_EXISTS)
+
+
+def test_a_users_file_follows_the_members_and_is_removed_in_every_spelling(network):
+    [first] = form_cluster(network, 1)
+    user, second = add_user(network, first, "shop"), network.add()
+    file = user.home / ".config/raftkv/client.conf"
+    original = file.read_text()
+    set_up(second, "join", first.ok("invite", second.name)["token"])
+    for name, edit in SPELLINGS.items():
+        file.write_text(edit(original))
+        user.ok("certificate", "renew")
+        [endpoints] = re.findall(r"(?m)^\s*Endpoints\W*(.*)", file.read_text())
+        assert sorted(endpoints.split()) == ["192.0.2.11:4711", "192.0.2.13:4711"], name
+    user.ok("leave", "--yes")
+    assert not file.exists()
