@@ -42,11 +42,18 @@ class Script(NamedTuple):
     text: str
 
 
+def releases_since(start):
+    """`start` is a protocol version, or the commit of a release."""
+    if start in RELEASES:
+        return itertools.dropwhile(lambda name: name != start, RELEASES)
+    return [name for name in RELEASES if RELEASES[name] >= int(start)]
+
+
 def read_scripts():
     for line in Path(__file__).with_name("released_scripts.txt").read_text().splitlines():
-        if heading := re.fullmatch(r"\[(\w+) (\d+)( once)?(?: except (\w+))?\]", line):
-            state, protocol, once, wrong = heading.groups()
-            releases = [name for name in RELEASES if RELEASES[name] >= int(protocol) and name != wrong]
+        if heading := re.fullmatch(r"\[(\w+) (\w+)( once)?(?: except (\w+))?\]", line):
+            state, since, once, wrong = heading.groups()
+            releases = [name for name in releases_since(since) if name != wrong]
         elif line and not line.startswith("#"):
             mode, text = re.fullmatch(r"(?:(~~|~|\+) )?(.*)", line).groups("")
             yield Script(state, releases, bool(once), mode, text)
