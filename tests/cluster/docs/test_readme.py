@@ -161,7 +161,7 @@ def test_the_log_is_cut_and_the_state_saved_as_shown(make_cluster):
     cluster = make_cluster(2)
     administrator = Administrator(cluster)
     with administrator.shell() as shell:
-        [cut] = guide_block("disk-space.md").splitlines()
+        [cut] = blocks(section("docs/reference/disk-space.md", "## Compact the log"))[0].splitlines()
         assert re.match(r"index \d+", shell.run(administrator.own(cut))[-1])
         [block] = blocks(section("docs/guide/backups.md", "## Take and check a backup"))
         save, check, pipe = block.splitlines()
