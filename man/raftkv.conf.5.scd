@@ -89,7 +89,8 @@ The copies stay when you remove a key from a drop-in. To return to the default, 
 
 *ListenPeers*=
 	The _HOST:PORT_ on which to listen for other nodes, resolved as for _ListenClients_=. Without TLS, anyone who can reach
-	this port can pose as a member and gain full access. Default: _127.0.0.1:4712_.
+	this port can pose as a member and gain full access. A node that listens beyond loopback without TLS logs a warning at each
+	start, and *raftkvctl status* reports it. Default: _127.0.0.1:4712_.
 
 *ListenEtcd*=
 	The _HOST:PORT_ on which to serve the etcd v3 API, as gRPC and as JSON. etcd's usual port is 2379. The host is resolved

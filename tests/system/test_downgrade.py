@@ -5,6 +5,7 @@ import json
 import pytest
 
 from application import SHOP, Load
+from documents import blocks, section
 from hosts import Host, wait_until
 from lib.releases import LATEST, build_release
 from packages import in_directory
@@ -48,6 +49,26 @@ def rotate(host):
     assert host.run("cat", "/etc/raftkv/authority/ca.crt") != before
 
 
+def change_settings(members):
+    change, check = blocks(section("docs/guide/running.md", "## Change a setting"), "sh")
+    [quota] = blocks(section("docs/guide/disk-space.md", "## Limit the size of the data"), "sh")
+    for host in members:
+        host.run("sh", "-ec", quota + change)
+        wait_until("it is in effect", lambda: "HistorySec=1d is now" in host.run("sh", "-ec", check))
+
+
+def prepare_downgrade(members):
+    update_crl, link_settings, _ = blocks(section("docs/guide/upgrades.md", "## Downgrades"), "sh")
+    for host in members:
+        host.run("sh", "-ec", link_settings.replace("NAME", host.name))
+
+
+def assert_is_unchanged(members):
+    for host in members:
+        settings = host.run("raftkvd", "--check-config", host.name)
+        assert "HistorySec=1d " in settings and "QuotaBytes=2G " in settings
+
+
 @pytest.mark.long
 def test_an_upgrade_is_undone_and_repeated_under_writes_with_a_lock_and_a_singleton(machines, packages):
     *members, web = machines
@@ -69,12 +90,16 @@ def test_an_upgrade_is_undone_and_repeated_under_writes_with_a_lock_and_a_single
         change_release(unit, packages)
         rotate(first)
         first.run("raftkvctl", "backup", "/root/new.backup")
+        change_settings(members)
+        prepare_downgrade(members)
         change_release(unit, released)
+        assert_is_unchanged(members)
         first.run("raftkvctl", "check", "/root/new.backup")
         # A release before 0.5.0 lacks this unit, and leaves it active without a socket.
         socket = first.show("raftkv-rotate.socket", "FragmentPath")
         first.run("sh", "-c", f"rm {socket}; systemctl daemon-reload")
         change_release(unit, packages)
+        assert_is_unchanged(members)
         rotate(first)
 
     assert load.written > 0 and not load.failures

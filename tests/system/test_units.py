@@ -3,6 +3,7 @@
 import json
 import re
 
+from documents import blocks, section
 from hosts import wait_until
 
 EXPOSURE_MAX = 15  # tenths
@@ -137,7 +138,8 @@ def test_the_target_starts_the_nodes_that_are_enabled(hosts, make_node):
 
 
 def test_one_file_and_one_command_change_all_running_nodes(hosts, make_node):
-    host, file = hosts[0], "/etc/raftkv/conf.d/local.conf"
+    host, file = hosts[0], "/etc/raftkv/conf.d/history.conf"
+    change, _ = blocks(section("docs/guide/running.md", "## Change a setting"), "sh")
     *running, stopped = [
         make_node(name, host, settings=["Bootstrap=yes"], clients=port, peers=port + 1)
         for name, port in (("left", 5711), ("right", 6711), ("resting", 7711))
@@ -148,10 +150,9 @@ def test_one_file_and_one_command_change_all_running_nodes(hosts, make_node):
         for node in running:
             node.configure()
             node.systemctl("start")
-        host.run("sh", "-c", f"printf '[Raft]\\nHistorySec=7h\\n' > {file}")
-        host.run("systemctl", "reload", "raftkv.target")
+        host.run("sh", "-ec", change)
         for node in running:
-            wait_until("it has the value", lambda: "HistorySec=7h is now" in host.run("journalctl", "-u", node.unit))
+            wait_until("it has the value", lambda: "HistorySec=1d is now" in host.run("journalctl", "-u", node.unit))
         assert not stopped.is_active()
         host.run("sh", "-c", f"echo QuotaBytes=much >> {file}")
         host.fails("systemctl", "reload", "raftkv@*")

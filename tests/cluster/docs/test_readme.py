@@ -115,12 +115,6 @@ def test_three_nodes_without_packages_do_what_is_shown(directory):
         assert not reader.place.exists() and shell.run("jobs -r") == []
 
 
-def guide_block(page):
-    """The only block of commands on this page of the guide."""
-    [block] = blocks((REPOSITORY / "docs/guide" / page).read_text())
-    return block
-
-
 class Administrator:
     """Who has the nodes 192.0.2.11 to 192.0.2.13: nodeA and what joins it."""
 
