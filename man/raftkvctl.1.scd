@@ -950,8 +950,8 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 	Rejects a node that is waiting to join. The current leader stops listing it as pending, but *accept* can still add it.
 
 *remove-server* _NAME_
-	Removes the member from the cluster. Fails with WouldLoseQuorum unless a majority of the remaining voters responds.
-	A voter with the alarm *disk-slow* does not count if it lags, and stores nothing for two election timeouts.
+	Removes the member from the cluster. Fails with WouldLoseQuorum unless a majority of the remaining voters stores a test entry
+	within ten election timeouts. A voter with a full disk does not count, unless the cluster already refuses writes for lack of space.
 
 	*--expected-index*=_INDEX_
 		Proceed only if this is the current configuration index (see *members*).

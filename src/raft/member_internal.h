@@ -102,7 +102,7 @@ struct proposal_queue {
 
 enum change_phase {
     PHASE_IDENTIFY, /* asking the new node who it is */
-    PHASE_LISTEN,   /* too few voters have been heard of yet to let one go */
+    PHASE_LISTEN,   /* the remaining voters have yet to prove that they can commit */
     PHASE_COMMIT,   /* an entry is to be applied */
     PHASE_TRANSFER, /* waiting for the target to catch up, or for its election */
 };
@@ -246,6 +246,7 @@ struct promotion_state {
 };
 
 struct removing_state {
+    uint64_t barrier;           /* the index that the remaining voters must store; 0: none yet */
     struct server server;       /* gets removal notices; id 0: none */
     uint64_t until, noticed_at; /* host times: the end of the notices, and the last one */
     bool linked;                /* the link was up then: when it breaks, the server has stopped */
@@ -474,6 +475,8 @@ void snapshot_deinit(struct member *member);
 /* Ends the proposals of earlier terms up to this index with an unknown outcome. */
 void propose_abandon(struct member *member, uint64_t index, const char *message);
 void propose_flush(struct member *member);
+/* As leader: appends a barrier at once, and returns its index; 0 if that is not possible now. */
+uint64_t propose_barrier(struct member *member);
 /* When propose_flush() submits what it holds back; UINT64_MAX: nothing is. */
 uint64_t propose_deadline(const struct member *member);
 void propose_applied(struct member *member, uint64_t first_index, const struct log_entry *entries,
@@ -565,6 +568,7 @@ void adding_advance(struct member *member);
 /* removing.c */
 /* Removes or demotes a member, or waits until enough voters have been heard of. */
 void removing_start(struct member *member);
+void removing_continue(struct member *member); /* in PHASE_LISTEN */
 /* Leader: begins to send removal notices to a server that the applied configuration does not name
  * any more; the one before it did. */
 void removing_notify(struct member *member, const struct configuration *before);

@@ -260,7 +260,7 @@ void membership_advance(struct member *member) {
     member->membership.poll_at = member_now(member) + CHANGE_POLL_MS;
     switch (member->membership.phase) {
     case PHASE_LISTEN:
-        removing_start(member);
+        removing_continue(member);
         break;
     case PHASE_IDENTIFY:
         break;

@@ -152,16 +152,23 @@ static void submit_gathered(struct member *member) {
     submit(member, entries, count);
 }
 
+uint64_t propose_barrier(struct member *member) {
+    struct raft_entry entry;
+
+    check(member_is_leader(member));
+    if (member->failed || raft_transferee(&member->raft) != 0)
+        return 0;
+    entry = new_entry(member, RAFT_BARRIER, xcalloc(1, BARRIER_SIZE), BARRIER_SIZE);
+    return submit(member, &entry, 1) ? member->entries.last_index : 0;
+}
+
 /* Hazard L3: an entry of the own term must be applied before changes and linearizable reads;
  * libraft appends one only sometimes. */
 static void submit_own_barrier(struct member *member) {
-    struct raft_entry entry;
-
     member->propose.own_barrier_wanted = false;
     if (entries_term(&member->entries, member->entries.last_index) == member->raft.current_term)
         return;
-    entry = new_entry(member, RAFT_BARRIER, xcalloc(1, BARRIER_SIZE), BARRIER_SIZE);
-    submit(member, &entry, 1);
+    propose_barrier(member);
 }
 
 uint64_t propose_deadline(const struct member *member) {

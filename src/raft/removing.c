@@ -2,82 +2,130 @@
  * never receives its own removal through the log, so the leader sends it removal notices for a
  * while; both sides are in this file. A member that was down asks when it returns
  * (src/node/peers/announce.c). */
+#include <sys/param.h>
+
 #include "base/defect.h"
 #include "proto/reason.h"
 #include "raft/member_internal.h"
 
-enum { NOTICES_MS = 3000 }; /* how long removal notices are sent */
+enum {
+    NOTICES_MS = 3000, /* how long removal notices are sent */
+    /* In election timeouts: */
+    LISTEN_TIMEOUTS = 2, /* a new leader may not have heard from every voter yet */
+    PROOF_TIMEOUTS = 10, /* a slow disk has to complete its pending write, and then the barrier */
+};
 
 /* ---- which voters can be spared ---- */
 
-/* Such a follower still answers heartbeats, but the others commit without it. A disk that is only
- * slow completes a write while the change waits. */
-static bool waits_for_disk(const struct member *member, uint64_t id) {
-    const struct sender *sender = id == member->id ? NULL : member_sender(member, id);
+/* The voters that a change would leave. */
+struct remaining_voters {
+    size_t count;
+    size_t responding;
+    size_t proven; /* of those */
+};
 
-    return sender && (sender->condition.impairments & IMPAIRMENT_DISK_SLOW) &&
-           sender->stored < member->raft.commit_index &&
-           sender->stored_at <= member->membership.started && !DEFECT(HANGING_VOTER_COUNTS);
+/* Whatever keeps a voter from storing entries also keeps it from storing the barrier. Only a full
+ * disk still takes one, and that is no loss if the cluster already refuses writes for lack of
+ * space. */
+static bool is_proven(const struct member *member, uint64_t id) {
+    uint64_t barrier = member->removing.barrier, stored = member->durable_index, contact;
+
+    if (id != member->id && !member_progress(member, id, &stored, &contact))
+        return false;
+    return barrier != 0 && (stored >= barrier || DEFECT(HANGING_VOTER_COUNTS)) &&
+           (space_is_there(member, id) || member->space.growth_refused);
 }
 
-static bool quorum_survives(const struct member *member, uint64_t without,
-                            struct failure *failure) {
-    size_t voters = 0, live = 0, stalled = 0;
+static struct remaining_voters count_remaining(const struct member *member, uint64_t without) {
+    struct remaining_voters voters = {0};
 
     for (size_t i = 0; i < member->committed.count; i++) {
         const struct server *server = &member->committed.servers[i];
 
         if (server->role != MEMBER_VOTER || server->id == without)
             continue;
-        voters++;
+        voters.count++;
         if (!follower_answers(member, server->id))
             continue;
-        if (waits_for_disk(member, server->id))
-            stalled++;
-        else
-            live++;
+        voters.responding++;
+        voters.proven += is_proven(member, server->id);
     }
-    if (voters == 0) {
-        failure_set_reason(failure, ERROR_WOULD_LOSE_QUORUM, REASON(LAST_VOTER),
-                           "The last voter can't be removed or demoted.");
-        return false;
-    }
-    if (live < voters / 2 + 1) {
-        failure_set(failure, ERROR_WOULD_LOSE_QUORUM,
-                    "Only %zu of the %zu remaining voters are responding%s, fewer than a majority.",
-                    live, voters, stalled > 0 ? " with a working disk" : "");
-        return false;
-    }
-    return true;
+    return voters;
 }
 
-/* A forced change is proposed although too few voters respond, and is committed once enough of them
- * return. The last voter cannot be removed even so. */
-static bool may_force(const struct member *member, const struct failure *against) {
+static void explain_shortage(const struct remaining_voters *voters, struct failure *failure) {
+    bool enough_respond = voters->responding > voters->count / 2;
+
+    failure_set(failure, ERROR_WOULD_LOSE_QUORUM,
+                "Only %zu of the %zu remaining voters are responding%s, fewer than a majority.",
+                enough_respond ? voters->proven : voters->responding, voters->count,
+                enough_respond ? " with a working disk, free space and a current log" : "");
+}
+
+static void log_forced(const struct member *member, const struct failure *against) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_CHANGE_FORCED);
 
-    if (!member->change->force || configuration_voters(&member->committed) == 1)
-        return false;
     member_event(&event, member, member->change->name);
     journal_with(LOG_WARNING, event.fields, "Member %s is %s by force: %s", member->change->name,
                  member->change->kind == CHANGE_REMOVE ? "removed" : "made a non-voter",
                  against->message);
-    return true;
 }
 
-/* A new leader may not have heard from every voter yet, so a voter counts as dead only after the
- * change has waited for two election timeouts. */
-static bool has_listened(const struct member *member) {
-    return member_now(member) - member->membership.started >= 2 * member->election_timeout;
+/* The wait for the proof ends early enough for the caller to get the reason instead of a timeout.
+ */
+static bool has_waited(const struct member *member, bool enough_respond) {
+    uint64_t started = member->membership.started, waited = member_now(member) - started;
+    uint64_t allowed = MAX(member->change->deadline, started) - started;
+
+    if (!enough_respond)
+        return waited >= LISTEN_TIMEOUTS * member->election_timeout;
+    return waited >= MIN(PROOF_TIMEOUTS * member->election_timeout, allowed / 4 * 3);
+}
+
+/*
+ * The new configuration commits only with a majority of the remaining voters, and cannot be taken
+ * back. So that majority first has to store a barrier. A forced change is proposed without this
+ * proof, and commits once enough voters return. If this returns false, the change waits or has
+ * failed.
+ */
+static bool may_lose_voter(struct member *member, uint64_t id) {
+    const struct remaining_voters voters = count_remaining(member, id);
+    bool enough_respond = voters.responding > voters.count / 2;
+    struct failure failure;
+
+    if (voters.count == 0) {
+        failure_set_reason(&failure, ERROR_WOULD_LOSE_QUORUM, REASON(LAST_VOTER),
+                           "The last voter can't be removed or demoted.");
+        membership_fail(member, &failure);
+        return false;
+    }
+    if (voters.proven > voters.count / 2)
+        return true;
+    explain_shortage(&voters, &failure);
+    if (member->change->force) {
+        if (!enough_respond)
+            log_forced(member, &failure);
+        return true;
+    }
+    if (has_waited(member, enough_respond))
+        membership_fail(member, &failure);
+    else if (enough_respond && member->removing.barrier == 0)
+        member->removing.barrier = propose_barrier(member);
+    return false;
 }
 
 /* ---- the change ---- */
 
 void removing_start(struct member *member) {
+    member->membership.phase = PHASE_LISTEN;
+    member->removing.barrier = 0;
+    removing_continue(member);
+}
+
+void removing_continue(struct member *member) {
     struct change *change = member->change;
     struct configuration configuration = member->committed;
     const struct server *server = configuration_find_name(&configuration, change->name);
-    struct failure failure;
 
     if (!server) {
         membership_refuse(member, ERROR_NOT_FOUND, "There is no member %s.", change->name);
@@ -87,13 +135,8 @@ void removing_start(struct member *member) {
         membership_finish(member, NULL, configuration.index, NULL);
         return;
     }
-    if (server->role == MEMBER_VOTER && !quorum_survives(member, server->id, &failure) &&
-        !may_force(member, &failure)) {
-        member->membership.phase = PHASE_LISTEN;
-        if (configuration_voters(&configuration) == 1 || has_listened(member))
-            membership_fail(member, &failure);
+    if (server->role == MEMBER_VOTER && !may_lose_voter(member, server->id))
         return;
-    }
     if (server->id == member->id) {
         transferring_start(member, 0); /* hazard L2: the new leader carries it out */
         return;

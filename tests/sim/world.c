@@ -86,6 +86,10 @@ void world_fix_addresses(char **argv) {
         execv("/proc/self/exe", argv);
 }
 
+uint64_t world_seed(void) {
+    return world.seed;
+}
+
 void world_init(uint64_t seed, bool trace) {
     uint64_t state = seed;
 

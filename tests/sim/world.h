@@ -13,6 +13,7 @@ enum { MS = 1000, SECOND = 1000 * 1000 }; /* virtual time counts microseconds */
 /* Executes the program again without address randomization, unless that is already off. */
 void world_fix_addresses(char **argv);
 void world_init(uint64_t seed, bool trace);
+uint64_t world_seed(void);
 
 uint64_t world_now(void);
 

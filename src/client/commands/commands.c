@@ -445,7 +445,7 @@ const struct command commands[] = {
                  "raftkvctl member add db2 db2.example:4712 --timeout=30min  # with much data"},
     {"member remove", "NAME", "Remove a member",
      "Removes the member from the cluster. Fails with WouldLoseQuorum unless a majority of the "
-     "remaining voters responds. --force starts the removal anyway; it and all writes are then "
+     "remaining voters can write. --force starts the removal anyway; it and all writes are then "
      "blocked until enough voters return. If they never do, the cluster is lost.",
      OPTIONS(OPTION_EXPECTED_INDEX, OPTION_FORCE), 1, 1, run_member_remove, GROUP_MEMBERS,
      .examples = "raftkvctl member remove db2"},

@@ -55,7 +55,8 @@ static const struct hint of_errors[] = {
      "A majority of the voters must be running and connected. See \"raftkvctl "
      "status\". " SEE_RECOVERY},
     {ERROR_WOULD_LOSE_QUORUM, "with a working disk",
-     "Fix the disks of the voters with disk-slow in \"raftkvctl status\", or remove those first."},
+     "Fix the disks of the voters with disk-slow or no-space in \"raftkvctl status\", or remove "
+     "those first. If a voter is catching up, try again later."},
     {ERROR_WOULD_LOSE_QUORUM, "are responding",
      "Start the voters that do not answer in \"raftkvctl status\", or remove those first."},
     {ERROR_CONFIGURATION_CONFLICT, "",

@@ -150,7 +150,7 @@ static void L34_a_change_leaves_only_when_it_is_durable_at_the_leader(void **sta
     changes_sent = 0;
     world.filter = count_changes;
     world_node(leader)->hold_writes = true;
-    world_change(leader, &change, CHANGE_DEMOTE, leader == 1 ? "node2" : "node1");
+    world_force_change(leader, &change, CHANGE_DEMOTE, leader == 1 ? "node2" : "node1");
     world_pass(500);
     assert_false(change.done);
     assert_int_equal(changes_sent, 0);
@@ -168,7 +168,7 @@ static void L34_a_leader_that_crashed_demoting_the_other_voter_leads_again(void 
     assert_true(world_run(world_has_leader, 10000));
     leader = world_leader();
     world_node(leader)->hold_writes = true;
-    world_change(leader, &change, CHANGE_DEMOTE, leader == 1 ? "node2" : "node1");
+    world_force_change(leader, &change, CHANGE_DEMOTE, leader == 1 ? "node2" : "node1");
     world_pass(500);
     world_crash(leader);
     world_node(leader)->hold_writes = false;

@@ -114,7 +114,7 @@ static void a_leader_whose_disk_hangs_hands_over_while_a_voter_waits_for_its_sta
 static void a_leader_that_cannot_store_a_change_steps_down(void **state) {
     (void)state;
     world_node(first)->hold_writes = true;
-    world_change(first, &change, CHANGE_DEMOTE, world_node(other(1))->identity.name);
+    world_force_change(first, &change, CHANGE_DEMOTE, world_node(other(1))->identity.name);
     world_pass(2 * ELECTION_MS);
     report_stall(first, 2 * ELECTION_MS);
     assert_true(world_run(another_leads, 5 * ELECTION_MS));
@@ -310,7 +310,7 @@ static void L38_a_leader_is_elected_although_votes_take_longer_than_the_timeout(
 static void L39_followers_get_heartbeats_while_a_change_waits_for_the_disk(void **state) {
     (void)state;
     world_node(first)->hold_writes = true;
-    world_change(first, &change, CHANGE_DEMOTE, world_node(other(1))->identity.name);
+    world_force_change(first, &change, CHANGE_DEMOTE, world_node(other(1))->identity.name);
     world_node(first)->cut = true; /* long enough for libraft to start probing */
     world_pass(3 * HEARTBEAT_MS);
     world_node(first)->cut = false;
