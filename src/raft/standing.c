@@ -32,27 +32,29 @@ static uint64_t find_digest(const struct standing *standing, uint64_t key) {
     return 0;
 }
 
-/* Returns SIZE_MAX if the members differ. */
-static size_t count_other_roles(const struct standing *a, const struct standing *b) {
+/* How many voters of `a` are listed in `b`, with or without a vote. */
+static size_t count_voters_in(const struct standing *a, const struct standing *b, bool with_vote) {
     size_t count = 0;
 
     for (size_t i = 0; i < a->member_count; i++) {
         uint64_t other = find_digest(b, a->members[i] >> 32);
 
-        if (other == 0)
-            return SIZE_MAX;
-        count += (other ^ a->members[i]) & VOTES;
+        count += (a->members[i] & VOTES) && other != 0 && (other & VOTES) == with_vote;
     }
-    return a->member_count == b->member_count ? count : SIZE_MAX;
+    return count;
 }
 
-bool standings_have_same_members(const struct standing *a, const struct standing *b) {
-    return count_other_roles(a, b) == 0;
+bool standings_have_same_voters(const struct standing *a, const struct standing *b) {
+    size_t common = count_voters_in(a, b, true);
+
+    return common == standing_voters(a) && common == standing_voters(b);
 }
 
 bool standings_differ_by_demotion(const struct standing *earlier, const struct standing *later) {
-    return count_other_roles(earlier, later) == 1 &&
-           standing_voters(later) < standing_voters(earlier);
+    size_t common = count_voters_in(earlier, later, true);
+
+    return common == standing_voters(later) && common + 1 == standing_voters(earlier) &&
+           count_voters_in(earlier, later, false) == 1;
 }
 
 bool standing_is_of_clone(const struct standing *other, const struct identity *own) {

@@ -34,9 +34,9 @@ void member_require_log(struct member *member, struct log_position position);
 /* For a log that is closed. The standing lists no members. */
 void standing_of_lineage(const struct lineage *lineage, struct standing *ret);
 bool standings_contradict(const struct standing *a, const struct standing *b);
-/* Whether both list the same members in the same roles. Repairs and moves make no difference. */
-bool standings_have_same_members(const struct standing *a, const struct standing *b);
-/* Whether the lists differ only in one voter that `later` has demoted. */
+/* Repairs, moves and non-voters make no difference. */
+bool standings_have_same_voters(const struct standing *a, const struct standing *b);
+/* Whether the voters differ only in one that `later` has demoted. */
 bool standings_differ_by_demotion(const struct standing *earlier, const struct standing *later);
 /* Whether `other` lists a majority of the voters of `own` at other addresses, not counting `own`.
  */

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "advice.h"
 #include "base/check.h"
 #include "raft/configuration.h"
 #include "raft/member_internal.h"
@@ -91,6 +92,7 @@ void copies_start(struct machine *original) {
         !is_reached_by_all(original) || !copies_need_others(original))
         return;
     take_over(copy, original);
+    advice_excuse(EXCUSE_SECOND_NODE);
     disk_copy(copy->disk, original->disk);
     bounds_inherit(copy, original);
     record("a copy of %s starts", original->name);

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "advice.h"
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/file.h"
@@ -164,6 +165,7 @@ static void prepare(struct machine *machine, bool crashes) {
             disk_kill(machine->disk);
         machine_crash(machine, "its disk fails");
     }
+    advice_excuse(EXCUSE_DAMAGE);
     machine->damaged = machine->disk_trouble = true;
 }
 

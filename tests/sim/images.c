@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "advice.h"
 #include "faults.h"
 #include "ledger.h"
 #include "node/parts.h"
@@ -69,6 +70,7 @@ static void restore(struct machine *machine, bool with_memory) {
     record("%s is restored from its image%s", machine->name, with_memory ? ", with memory" : "");
     if (machine->node)
         machine_crash(machine, "its image is restored");
+    advice_excuse(EXCUSE_IMAGE);
     disk_copy(machine->disk, image->disk);
     image->resumes = with_memory;
     image->has_exited = false;

@@ -1,5 +1,6 @@
 #include "impairments.h"
 
+#include "advice.h"
 #include "clients.h"
 #include "faults.h"
 #include "node/parts.h"
@@ -144,6 +145,7 @@ static void set_differs(struct machine *machine, bool differs) {
 }
 
 static void check_differing_leader(struct machine *leader) {
+    advice_excuse(EXCUSE_DAMAGE);
     set_differs(leader, true);
     must(write_within(leader, RESUME_LIMIT), "writes stall after the leader's data differs");
     must(view_of(leader).state != MEMBER_LEADER, "%s leads with data that differs", leader->name);

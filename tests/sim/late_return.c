@@ -3,6 +3,7 @@
  * must still learn that it was removed, or that its disk is an older image and needs a repair.
  */
 #include "admin.h"
+#include "advice.h"
 #include "node/parts.h"
 #include "oracle.h"
 #include "proto/requests.h"
@@ -44,6 +45,7 @@ static void restore_image(void) {
     scenario_wait_for(oracle_agree, 60, "the member does not return");
     scenario_pass(10 * SECOND); /* the others record its incarnation */
     switch_off();
+    advice_excuse(EXCUSE_IMAGE);
     disk_copy(returning->disk, image);
     oracle_stop();
 }

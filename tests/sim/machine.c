@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "advice.h"
 #include "base/check.h"
 #include "base/memory.h"
 #include "admin.h"
@@ -437,6 +438,7 @@ void machine_stop(struct machine *machine) {
 void machine_wipe(struct machine *machine) {
     if (machine->node)
         machine_crash(machine, "its disk is wiped");
+    advice_excuse(EXCUSE_DAMAGE);
     disk_wipe(machine->disk);
     old_disks_end(machine);
     machine->shown = 0;
@@ -597,6 +599,7 @@ void machine_turn(struct machine *machine) {
         machine_crash(machine, machine->dying_of);
         return;
     }
+    advice_check_alarms(machine);
     if (machine->second_cluster) {
         second_clusters_look(machine);
         return;

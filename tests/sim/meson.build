@@ -1,6 +1,7 @@
 # The simulator. The executable defines libc's file functions itself (calls.c).
 sim_library_sources = files(
   'admin.c',
+  'advice.c',
   'answers.c',
   'archiver.c',
   'bounds.c',
@@ -140,6 +141,8 @@ test('replay', find_program('test_replay.sh'), args: raftkv_sim, suite: ['sim', 
 foreach defect, how : {
   # A write counts as durable without the flush. Symptom: the log ends below the applied index.
   'acknowledge-before-flush': ['30'],
+  # A member that only lags takes that for a rollback. Symptom: it advises a recovery.
+  'lag-taken-for-rollback': ['100'],
   # Term and vote are not written. Symptom: an impossible log position between peers.
   'vote-not-synced': ['30'],
   # The leader reads without asking a majority. Symptom: an answer older than what was answered before.
@@ -498,6 +501,8 @@ test('quotas', test_quotas, args: ['1', '10'], suite: 'sim', timeout: 300)
 test('finds-quota-refuses-locks', test_quotas, args: ['1', '3', 'quota-refuses-locks'], suite: ['sim', 'without-sanitizers'], timeout: 300)
 # The reserve is counted from the present size. Symptom: the data exceeds every limit.
 test('finds-lock-reserve-grows', test_quotas, args: ['1', '10', 'lock-reserve-grows'], suite: ['sim', 'without-sanitizers'], timeout: 300)
+# Each new leader starts another reserve. The symptom is the same.
+test('finds-reserve-for-each-leader', test_quotas, args: ['1', '3', 'reserve-for-each-leader'], suite: ['sim', 'without-sanitizers'], timeout: 300)
 # Above the quota, a put of a shorter value is refused too. Symptom: the state differs from the model.
 test('finds-quota-refuses-shrinking', test_quotas, args: ['1', '30', 'quota-refuses-shrinking'], suite: ['sim', 'without-sanitizers'], timeout: 300)
 
@@ -513,6 +518,8 @@ foreach program, how : {
   'test_idle_leases': ['6', 'service/lease/checkpoints', ['lease-clock-saved-rarely']],
   # After each reply of the leader, a node tries all other addresses. Symptom: it never gets the verdict.
   'test_late_return': ['6', 'node/peers/announce', ['leader-asked-once']],
+  # A non-voter without a leader counts as a second cluster. Symptom: restored voters stop serving.
+  'test_leftovers': ['12', 'node/peers/witnesses', ['leftover-supersedes']],
   # A voter whose disk hangs counts towards the remaining majority. Symptom: a removal stops all writes.
   'test_remaining_voters': ['8', 'raft/removing', ['hanging-voter-counts']],
 }

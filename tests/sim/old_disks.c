@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "admin.h"
+#include "advice.h"
 #include "copies.h"
 #include "node/parts.h"
 
@@ -65,6 +66,7 @@ static void put_back(struct machine *machine) {
     admin_wiped(machine);
     for (unsigned i = 1; i <= machine_count; i++)
         machine_crash(&machines[i], "an old disk is put back");
+    advice_excuse(EXCUSE_IMAGE);
     disk_copy(machine->disk, old_disks.image);
     machine->shown = 0;
 }

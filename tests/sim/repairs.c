@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "admin.h"
+#include "advice.h"
 #include "clients.h"
 #include "damage.h"
 #include "node/parts.h"
@@ -230,6 +231,7 @@ static void set_differs(unsigned count, bool differs) {
 static void most_differ(void) {
     unsigned count = (unsigned)chance_between((machine_count + 1) / 2, machine_count);
 
+    advice_excuse(EXCUSE_DAMAGE);
     set_differs(count, true);
     scenario_pass(20 * SECOND);
     for (unsigned i = 1; i <= count; i++)
@@ -242,6 +244,7 @@ static void most_differ(void) {
 static void few_differ(void) {
     uint64_t id = patients[1].id;
 
+    advice_excuse(EXCUSE_DAMAGE);
     set_differs((machine_count - 1) / 2, true);
     for (unsigned step = 0; step < 300; step++) {
         unsigned stateless = 0;
@@ -342,6 +345,7 @@ static void disk_is_rolled_back(void) {
     disk_copy(image, subject->disk);
     run_for(10);
     machine_crash(subject, "the image is put back");
+    advice_excuse(EXCUSE_IMAGE);
     disk_copy(subject->disk, image);
     patients[subject->number].rolled_back = subject->damaged = true;
     patients[subject->number].was_restored = true;

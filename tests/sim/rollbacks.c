@@ -11,6 +11,7 @@
 #include <stdio.h>
 
 #include "admin.h"
+#include "advice.h"
 #include "base/defect.h"
 #include "damage.h"
 #include "network.h"
@@ -242,6 +243,7 @@ static void restore(enum imaging imaging) {
             scenario_start_at[machine->number] = story.is_late[machine->number] ? UINT64_MAX : 0;
         if (i >= count)
             continue;
+        advice_excuse(EXCUSE_IMAGE);
         disk_copy(machine->disk, story.images[machine->number]);
         voters += machine->number <= story.voters;
     }

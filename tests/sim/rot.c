@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "advice.h"
 #include "node/parts.h"
 #include "store/lsm/file/page_format.h"
 #include "store/scrub/inventory.h"
@@ -52,6 +53,7 @@ static bool decay(struct machine *machine) {
     item += chance_below(inventory.count - (size_t)(item - inventory.items));
     path = xasprintf("%s/%s", machine->directory, item->name);
     mend();
+    advice_excuse(EXCUSE_DAMAGE);
     disk_rot(machine->disk, path, choose_offset(machine->node, item));
     record("%s decays", path);
     rot.machine = machine;

@@ -5,19 +5,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "advice.h"
 #include "base/check.h"
-#include "base/journal.h"
 #include "defects.h"
 #include "oracle.h"
 #include "scenario.h"
 #include "store/fs/hooks.h"
 #include "world.h"
-
-static void journal_line(void *data, int priority, const char *message, const char *const *fields,
-                         size_t count) {
-    (void)data, (void)fields, (void)count;
-    remark("journal <%d> %s", priority, message);
-}
 
 static bool passes(unsigned long seed, bool trace) {
     pid_t child = fork();
@@ -47,7 +41,7 @@ int main(int argc, char **argv) {
     world_fix_addresses(argv);
     first = strtoul(argv[1], NULL, 10);
     last = strtoul(argv[2], NULL, 10);
-    journal_set_sink(journal_line, NULL, "console");
+    advice_watch_journal();
     for (unsigned long seed = first; seed <= last; seed++) {
         if (passes(seed, first == last))
             continue;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "admin.h"
+#include "advice.h"
 #include "proto/health.h"
 
 static struct {
@@ -23,6 +24,7 @@ void second_clusters_start(struct machine *original) {
     machine_crash(original, "it boots without its disk");
     if (!machine->disk)
         machine_init(machine, machine_count + 1);
+    advice_excuse(EXCUSE_SECOND_NODE);
     disk_wipe(machine->disk);
     second.original = original;
     second.unrelated = chance_one_in(4);

@@ -8,8 +8,8 @@
 #include <db.h>
 
 #include "admin.h"
+#include "advice.h"
 #include "archiver.h"
-#include "base/journal.h"
 #include "bursts.h"
 #include "clients.h"
 #include "copies.h"
@@ -38,14 +38,6 @@
 #include "watchers.h"
 
 enum { SETTLE_S = 60 };
-
-static void journal_line(void *data, int priority, const char *message, const char *const *fields,
-                         size_t count) {
-    (void)data;
-    (void)fields;
-    (void)count;
-    remark("journal <%d> %s", priority, message);
-}
 
 static void on_signal(int number) {
     record_print_last();
@@ -350,7 +342,7 @@ void seed_run(uint64_t seed, unsigned seconds, bool trace, struct figures *ret) 
 
     world_init(seed, trace);
     begun = world_now();
-    journal_set_sink(journal_line, NULL, "console");
+    advice_watch_journal();
     signal(SIGABRT, on_signal);
     signal(SIGSEGV, on_signal);
     store_hooks_init();

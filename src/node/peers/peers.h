@@ -134,16 +134,20 @@ struct witness {
     uint64_t id;
     char name[MEMBER_NAME_MAX + 1], address[ADDRESS_MAX + 1];
     bool is_voter;
+    bool is_damaged;
     uint64_t met_at, heard_at; /* the first time and the last */
+    uint64_t reported_at;      /* its standing, which a link that stays up does not renew */
     struct standing standing;
 };
 
 struct witnesses {
     size_t count;
     uint64_t review_at;
-    uint64_t awaited, awaited_since;   /* the voter whose log a candidate must have; 0: none */
+    uint64_t awaited, awaited_since; /* the voter whose log a candidate must have; 0: none */
+    struct log_position required;    /* the end of that log */
+    uint64_t required_since;
     char blocker[MEMBER_NAME_MAX + 1]; /* its name, once a majority has waited for long */
-    struct complaints complaints;
+    struct complaints complaints, leftovers;
     struct witness all[MEMBERS_MAX];
 };
 

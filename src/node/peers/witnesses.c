@@ -54,7 +54,8 @@ void witnesses_note(struct node *node, const struct identity *from) {
     strcpy(witness->name, from->name);
     witness->is_voter = standing_lists_voter(&from->standing, id, from->name) ||
                         (listed && listed->role == MEMBER_VOTER);
-    witness->heard_at = node_now(node);
+    witness->is_damaged = from->repair.damage != DAMAGE_NONE;
+    witness->heard_at = witness->reported_at = node_now(node);
     witness->standing = from->standing;
     witnesses_review(node);
 }
@@ -122,8 +123,22 @@ char *witnesses_describe_wait(const char *name) {
                      name, name, name);
 }
 
-/* Otherwise this member merely lags, and too few voters run. */
-static bool majority_lacks(const struct node *node, struct log_position required) {
+/*
+ * Whether a witness lacked the required entry after that was committed, and would have won an
+ * election among the voters of this member if its log is the newer one. Members without a leader
+ * announce themselves to each other, which renews their standings.
+ */
+static bool is_conclusive(const struct node *node, const struct witness *witness) {
+    const struct standing *own = &node->identity.standing;
+
+    return witness->reported_at > node->peers->witnesses.required_since + HELLO_TIMEOUT_MS &&
+           (standings_have_same_voters(own, &witness->standing) ||
+            log_position_is_before(standing_last(&witness->standing), standing_last(own)));
+}
+
+/* With `needs_proof`, this is never true in a healthy cluster: that majority could elect a leader
+ * without a committed entry, which violates Leader Completeness (dissertation, section 3.6). */
+static bool majority_lacks_writes(const struct node *node, bool needs_proof) {
     const struct witnesses *witnesses = &node->peers->witnesses;
     const struct identity *own = &node->identity;
     size_t count = standing_lists_voter(&own->standing, own->member_id, own->name);
@@ -132,26 +147,36 @@ static bool majority_lacks(const struct node *node, struct log_position required
         const struct witness *witness = &witnesses->all[i];
 
         count += standing_lists_voter(&own->standing, witness->id, witness->name) &&
-                 log_position_is_before(standing_last(&witness->standing), required);
+                 log_position_is_before(standing_last(&witness->standing), witnesses->required) &&
+                 (!needs_proof || is_conclusive(node, witness));
     }
     return count > standing_voters(&own->standing) / 2;
 }
 
-/* A member without a state leads now and then, but cannot pass on what it has compacted. */
-static void report_wait(struct node *node, const char *name, struct log_position required) {
+/* A member that lags, is cut off or was removed lacks writes too. So the advice needs a fault that
+ * a node has reported, or the proof that a majority has forgotten. */
+static void report_wait(struct node *node, const struct witness *awaited) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_ROLLBACK_WAITS);
-    _cleanup_free_ char *message = witnesses_describe_wait(name);
+    struct witnesses *witnesses = &node->peers->witnesses;
+    _cleanup_free_ char *message = NULL;
     struct member_view view;
+    bool knows_fault;
 
     member_get_view(node->member, &view);
-    if (view.leader != node->peers->witnesses.awaited)
-        node->peers->witnesses.blocker[0] = '\0';
+    knows_fault = node->peers->rollback.is_refused ||
+                  (awaited->is_damaged && !view.awaits_adding) || DEFECT(LAG_TAKEN_FOR_ROLLBACK);
+    /* A member without a state leads now and then, but cannot pass on what it has compacted. */
+    if (view.leader != awaited->id)
+        witnesses->blocker[0] = '\0';
     if (view.leader != 0)
         return;
-    if (majority_lacks(node, required))
-        strcpy(node->peers->witnesses.blocker, name);
-    member_event(&event, node->member, name);
-    complain(&node->peers->witnesses.complaints, node_now(node), &event, "%s.", message);
+    if (majority_lacks_writes(node, !knows_fault))
+        strcpy(witnesses->blocker, awaited->name);
+    else if (!knows_fault)
+        return;
+    message = witnesses_describe_wait(awaited->name);
+    member_event(&event, node->member, awaited->name);
+    complain(&witnesses->complaints, node_now(node), &event, "%s.", message);
 }
 
 static void require_newest_log(struct node *node) {
@@ -173,9 +198,12 @@ static void require_newest_log(struct node *node) {
         member_require_log(node->member, awaited ? required : (struct log_position){0});
     if (witnesses->awaited == 0)
         witnesses->awaited_since = node_now(node);
+    if (witnesses->awaited == 0 || log_position_is_before(witnesses->required, required))
+        witnesses->required_since = node_now(node);
+    witnesses->required = required;
     witnesses->awaited = awaited ? awaited->id : 0;
     if (awaited && node_now(node) > witnesses->awaited_since + REACHABLE_MS)
-        report_wait(node, awaited->name, required);
+        report_wait(node, awaited);
     else
         witnesses->blocker[0] = '\0';
 }
@@ -213,13 +241,40 @@ static bool is_other_history(const struct node *node, const struct witness *witn
             node_now(node) >= witness->met_at + node->peers->announcement.patience);
 }
 
+/* It can help to elect no one, and its list says nothing about which voters still exist. */
+static bool is_leftover(const struct witness *witness) {
+    return !standing_lists_voter(&witness->standing, witness->id, witness->name) &&
+           !witness->standing.accepted && !DEFECT(LEFTOVER_SUPERSEDES);
+}
+
+/* The leader repairs only the nodes that it lists, so no alarm will point to these writes. */
+static void log_leftover(struct node *node, const struct witness *witness) {
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_LOGS_DIVERGED);
+
+    if (!member_is_leader(node->member) ||
+        configuration_find_name(member_configuration(node->member), witness->name))
+        return;
+    member_event(&event, node->member, witness->name);
+    complain(&node->peers->witnesses.leftovers, node_now(node), &event,
+             "%s at %s is left from before disk images were restored, and is not a member. It may "
+             "have writes that the cluster lacks. To save them, stop it and run " SALVAGE_COMMAND
+             " there.",
+             witness->name, witness->address);
+}
+
 static void compare_memberships(struct node *node, const struct witness *witness) {
     const struct standing *own = &node->identity.standing, *other = &witness->standing;
     const struct log_relation relation = member_compare_log(node->member, other);
     _cleanup_free_ char *message = NULL;
 
     if (own->superseded || other->superseded || !is_other_history(node, witness, &relation) ||
-        standings_have_same_members(own, other) || DEFECT(LATER_MEMBERSHIP_IGNORED))
+        DEFECT(LATER_MEMBERSHIP_IGNORED))
+        return;
+    if (is_leftover(witness)) {
+        log_leftover(node, witness);
+        return;
+    }
+    if (standings_have_same_voters(own, other))
         return;
     if (own->configuration_index < relation.fork) {
         /* After one demotion, all majorities overlap, and either side can repair the other. */

@@ -1,0 +1,21 @@
+/*
+ * advice: without damage or a restored image, no node reports either, or advises giving up writes
+ * or stopping a working member. This holds for the alarms and the journal, in seeds and in
+ * scenarios.
+ */
+#pragma once
+
+#include "machine.h"
+
+enum excuse {
+    EXCUSE_DAMAGE = 1 << 0,      /* a disk was corrupted or wiped, or has returned an error */
+    EXCUSE_IMAGE = 1 << 1,       /* an earlier content of a disk was restored */
+    EXCUSE_SECOND_NODE = 1 << 2, /* a copy or a second cluster may run under a member's name */
+};
+
+/* From now on, any node may report what these excuses explain. */
+void advice_excuse(unsigned excuses);
+/* Checks each message of the journal from now on, and adds it to the trace. */
+void advice_watch_journal(void);
+/* An event is over that touched the machine. */
+void advice_check_alarms(const struct machine *machine);

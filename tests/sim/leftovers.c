@@ -1,0 +1,162 @@
+/*
+ * A machine boots after the cluster has gone on without it. If it was removed or only lags, no node
+ * may give false advice (advice.h). If it is left from before a restore of the other machines, and
+ * cannot be part of a second cluster, they must keep serving.
+ */
+#include "advice.h"
+#include "network.h"
+#include "node/parts.h"
+#include "oracle.h"
+#include "proto/requests.h"
+#include "requests.h"
+#include "scenario.h"
+#include "serving.h"
+
+enum { VOTERS = 3, WAIT_S = 40 };
+
+void scenario_check(void) {
+}
+
+static void configure(struct machine *machine) {
+    machine->repair = REPAIR_YES;
+    machine->never_scrubs = true;
+}
+
+static void form_cluster(unsigned voters) {
+    scenario_form_cluster(voters, configure);
+    scenario_wait_for(oracle_agree, 60, "the members do not agree");
+}
+
+static void switch_off(struct machine *machine) {
+    machine_crash(machine, "it is switched off");
+    scenario_start_at[machine->number] = UINT64_MAX;
+}
+
+static void switch_on(const struct machine *machine) {
+    scenario_start_at[machine->number] = 0;
+}
+
+static void write_for(unsigned seconds) {
+    for (unsigned i = 0; i < seconds; i++) {
+        scenario_start_those_due();
+        scenario_write();
+        scenario_pass(SECOND);
+    }
+}
+
+static struct machine *follower(unsigned n) {
+    return &machines[(oracle_leader()->number + n) % machine_count + 1];
+}
+
+static void remove_member(struct machine *machine) {
+    Raftkv__V1__RemoveServerRequest body;
+
+    raftkv__v1__remove_server_request__init(&body);
+    body.name = machine->name;
+    scenario_complete(requests_copy(REQUEST_OF(REMOVE_SERVER, remove_server, &body)));
+}
+
+static struct machine *add_nonvoter(void) {
+    struct machine *machine = &machines[++machine_count];
+    Raftkv__V1__AddNonvoterRequest body;
+
+    machine_init(machine, machine_count);
+    configure(machine);
+    machine_start(machine);
+    raftkv__v1__add_nonvoter_request__init(&body);
+    body.name = machine->name;
+    body.peer_address = machine->address;
+    scenario_complete(requests_copy(REQUEST_OF(ADD_NONVOTER, add_nonvoter, &body)));
+    return machine;
+}
+
+/* ---- with intact disks ---- */
+
+static void restart_removed_member(void) {
+    struct machine *removed;
+
+    form_cluster(VOTERS);
+    removed = follower(0);
+    remove_member(removed);
+    write_for(3);
+    machine_crash(removed, "it is rebooted");
+    write_for(WAIT_S);
+}
+
+static void return_to_minority(void) {
+    struct machine *late;
+
+    form_cluster(5);
+    late = follower(0);
+    switch_off(late);
+    write_for(3);
+    for (unsigned i = 1; i <= 3; i++)
+        switch_off(follower(i));
+    switch_on(late);
+    write_for(WAIT_S);
+}
+
+/* Its links to two followers stay up, so it has only their old hellos. A third says hello again. */
+static void lose_link_to_leader(void) {
+    form_cluster(5);
+    network_block(oracle_leader()->number, follower(0)->number, true);
+    machine_crash(follower(0), "it is rebooted");
+    write_for(5);
+    machine_crash(follower(1), "it is rebooted");
+    write_for(WAIT_S);
+}
+
+/* ---- after a restore ---- */
+
+static bool has_leader(void) {
+    return oracle_leader();
+}
+
+/* The images lack a non-voter. Either that is left over, and its list may have other voters too, or
+ * one of the voters is. */
+static void boot_after_restore(bool is_voter) {
+    struct machine *leftover;
+    struct disk *images[VOTERS + 1];
+
+    form_cluster(VOTERS);
+    for (unsigned i = 1; i <= VOTERS; i++) {
+        images[i] = disk_new(MACHINES_MAX + i);
+        disk_copy(images[i], machines[i].disk);
+    }
+    leftover = add_nonvoter();
+    if (is_voter)
+        leftover = &machines[VOTERS];
+    else if (!chance_one_in(3))
+        remove_member(follower((unsigned)chance_below(VOTERS)));
+    write_for(5);
+    oracle_stop();
+    advice_excuse(EXCUSE_IMAGE);
+    for (unsigned i = 1; i <= machine_count; i++) {
+        switch_off(&machines[i]);
+        if (i < leftover->number) {
+            disk_copy(machines[i].disk, images[i]);
+            switch_on(&machines[i]);
+        }
+    }
+    scenario_wait_for(has_leader, 60, "the restored members elect no leader");
+    write_for(5);
+    switch_on(leftover);
+    write_for(WAIT_S);
+    for (unsigned i = 1; i <= VOTERS; i++)
+        must(!serving_obstacle(&machines[i]) &&
+                 !serving_has_alarm(&machines[i], ALARM_OTHER_CLUSTER),
+             "the leftover %s disturbs n%u", leftover->name, i);
+}
+
+void scenario_run(void) {
+    uint64_t story = world_seed() % 6;
+
+    if (story == 0)
+        restart_removed_member();
+    else if (story == 1)
+        return_to_minority();
+    else if (story == 2)
+        lose_link_to_leader();
+    else
+        boot_after_restore(story == 3);
+}
