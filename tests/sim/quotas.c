@@ -2,36 +2,22 @@
  * QuotaBytes=, with crashes, pauses, partitions and snapshots. Each member has another quota, so a
  * new leader may find the data above its own. All must apply what the model does, and the data must
  * never exceed the largest quota, however many puts are in flight. Later, locks must succeed at
- * the quota, and must not grow the data beyond their reserve.
+ * the quota, and must not grow the data beyond their reserve, however often the leader changes.
  */
 #include "node/storage/storage.h"
 #include "oracle.h"
 #include "requests.h"
 #include "scenario.h"
 
-enum { VOTERS = 3, KEYS = 16, QUOTA_MAX = 6000, ROUNDS = 4 };
+enum { VOTERS = 3, KEYS = 16, QUOTA_MAX = 6000, ROUNDS = 4, LEADERS = 6 };
 /* The key of a lock follows the others, and has the number of its lease. */
 enum { LOCKS = 24, LOCK_SIZE = 4000, TTL_MS = 3600 * 1000 };
+_Static_assert(LOCKS / 2 * LOCK_SIZE > QUOTA_MAX + 2 * LOCK_RESERVE_MIN,
+               "the locks would exceed the highest bound");
 
 static uint64_t sent, refused, size_max = QUOTA_MAX;
-static bool takes_locks;
-
-/* A new leader with a smaller quota may find the data beyond its reserve, and start another. */
-static void allow_one_reserve_per_leader(void) {
-    static uint64_t term;
-    struct member_view view;
-
-    if (!takes_locks || !oracle_leader())
-        return;
-    member_get_view(oracle_leader()->node->member, &view);
-    if (view.term > term) {
-        term = view.term;
-        size_max += LOCK_RESERVE_MIN;
-    }
-}
 
 void scenario_check(void) {
-    allow_one_reserve_per_leader();
     for (const struct machine *machine = machines + 1; machine <= machines + VOTERS; machine++)
         must(!machine->node || state_get_room(machine->node->state).live_bytes <= size_max,
              "the data of %s exceeds every limit", machine->name);
@@ -85,6 +71,13 @@ static void configure(struct machine *machine) {
     machine->quota_bytes = QUOTA_MAX / machine->number;
 }
 
+static void replace_leader(void) {
+    if (oracle_leader())
+        machine_crash(oracle_leader(), "the power fails");
+    scenario_heal();
+    scenario_wait_for(oracle_agree, 120, "the members do not agree");
+}
+
 static void run_round(void (*send)(void)) {
     for (uint64_t steps = chance_between(10, 60); steps > 0; steps--) {
         scenario_start_those_due();
@@ -93,10 +86,7 @@ static void run_round(void (*send)(void)) {
         send();
         scenario_pass(chance_latency(MS, 200 * MS));
     }
-    if (oracle_leader())
-        machine_crash(oracle_leader(), "the power fails");
-    scenario_heal();
-    scenario_wait_for(oracle_agree, 120, "the members do not agree");
+    replace_leader();
 }
 
 static void expect_space(void *data, const Raftkv__V1__Response *response) {
@@ -116,6 +106,26 @@ static bool locks_exceed_the_quota(void) {
     return oracle_leader() && state_get_room(oracle_leader()->node->state).live_bytes > QUOTA_MAX;
 }
 
+static void restart_with_quota(uint64_t bytes) {
+    for (struct machine *machine = machines + 1; machine <= machines + VOTERS; machine++) {
+        if (machine->node)
+            machine_crash(machine, "its quota changes");
+        machine->quota_bytes = bytes;
+    }
+    scenario_wait_for(oracle_agree, 120, "the members do not agree");
+}
+
+/* They are more than the highest bound allows. */
+static void request_locks(void) {
+    for (unsigned key = KEYS; key < KEYS + LOCKS / 2 && oracle_leader(); key++) {
+        Raftkv__V1__Request *request = new_lock(key, key);
+
+        scenario_ask(oracle_leader(), request, count_refusal);
+        requests_free(request);
+        scenario_pass(50 * MS);
+    }
+}
+
 void scenario_run(void) {
     scenario_form_cluster(VOTERS, configure);
     for (unsigned key = KEYS; key < KEYS + LOCKS; key++)
@@ -123,8 +133,18 @@ void scenario_run(void) {
     scenario_wait_for(has_refused, 60, "no put is refused");
     for (unsigned round = 0; round < ROUNDS; round++)
         run_round(put_some);
-    takes_locks = true;
+    size_max += LOCK_RESERVE_MIN;
     scenario_wait_for(locks_exceed_the_quota, 60, "no lock is granted");
+    restart_with_quota(QUOTA_MAX);
     for (unsigned round = 0; round < ROUNDS / 2; round++)
         run_round(put_and_lock);
+    for (unsigned leader = 0; leader < LEADERS; leader++) {
+        request_locks();
+        replace_leader();
+    }
+    /* Only a leader with a smaller quota may find the data beyond its reserve, and start another.
+     */
+    restart_with_quota(QUOTA_MAX / VOTERS);
+    size_max += LOCK_RESERVE_MIN;
+    request_locks();
 }

@@ -30,6 +30,8 @@ void service_set_data_quota(struct service *service, uint64_t bytes, bool includ
 void data_limit_take_leased_bytes(struct service *service, uint64_t bytes) {
     uint64_t size = service->data_quota > 0 ? data_size(service) : 0;
 
+    if (DEFECT(RESERVE_FOR_EACH_LEADER))
+        bytes = 0;
     service->reserve_start = MAX(service->reserve_start, size - MIN(bytes, size));
 }
 
