@@ -283,7 +283,7 @@ static void log_missing(struct node *node, const char *name) {
     complain(&node->peers->rollback.complaints, node_now(node), &event,
              "A member has an older data directory, and %s may have newer writes. Start %s with "
              "raftkv 0.5.0 or later. If its data is lost and no leader is elected, stop all "
-             "members, and use raftkvd --recover on the one with the newest log.",
+             "members except the one with the newest log, and run \"raftkvctl recover\" there.",
              name, name);
 }
 

@@ -116,11 +116,12 @@ static struct log_position required_by(struct node *node, const struct witness *
 }
 
 char *witnesses_describe_wait(const char *name) {
-    return xasprintf("%s " HAS_LATER_WRITES ", so this node elects no leader without "
-                     "them. Start all members. If none has a leader, stop them all, and use "
-                     "raftkvd --recover on %s, or --salvage if it is damaged. To give up those "
-                     "writes instead, stop %s until the others have a leader; it then keeps a copy",
-                     name, name, name);
+    return xasprintf(
+        "%s " HAS_LATER_WRITES ", so this node elects no leader without "
+        "them. Start all members. If none has a leader, stop all except %s, and run \"raftkvctl "
+        "recover\" there, or raftkvd --salvage if it is damaged. To give up those writes instead, "
+        "stop %s until the others have a leader; it then keeps a copy",
+        name, name, name);
 }
 
 /*
@@ -214,9 +215,10 @@ static void supersede(struct node *node, const struct witness *witness) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_ROLLBACK_WAITS);
     _cleanup_free_ char *message = xasprintf(
         "%s at %s has a later member list and other writes, because disk images were restored. "
-        "This node rejoins when those members have a leader. If they cannot elect one, stop all "
-        "members, and keep one side: start only this node's side again, or use raftkvd --recover "
-        "on %s. First save the writes of the other side there, with " SALVAGE_COMMAND,
+        "This node rejoins when those members have a leader. If they cannot elect one, keep one "
+        "side: stop them and restart the nodes of this side, or stop this side and run \"raftkvctl "
+        "recover\" on %s. First save the writes of the side that you give up, "
+        "with " SALVAGE_COMMAND,
         witness->name, witness->address, witness->name);
 
     /* The order of the lists is strict, so two sides never stop each other. */

@@ -41,9 +41,9 @@ static void note_no_leader(struct node *node) {
     else
         failure_set(
             &repair->answer, ERROR_NO_LEADER,
-            "Waiting for a leader that lists this member. Start the other members. If this one was "
+            "Waiting for a leader that lists this node. Start the other members. If this one was "
             "removed, add it again " WITH_EMPTY_DIRECTORY
-            " If a majority is lost, stop all members, and use raftkvd --recover or --salvage.");
+            " If a majority is lost, run raftkvctl recover.");
 }
 
 static bool waits_for_reads(struct repair *repair) {

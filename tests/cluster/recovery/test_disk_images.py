@@ -12,9 +12,12 @@ from lib.cluster import RAFTKVD, run
 from lib.damage import FINISHED, lose_keys, lose_log, wait_until_flushed
 from lib.etcd_command import Member, initial_cluster
 from lib.faults import FAILING_DISK, needs_preload
+from lib.machines import form_cluster, stop
+from lib.protocol import raftkv
 from lib.releases import WITH_REPAIRS, build_release
 from lib.scraping import ctl
 from lib.secured import says
+from lib.small_disks import needs_mounts
 from lib.waiting import wait_until
 
 EXIT_STATUS_COPY = 4
@@ -153,15 +156,29 @@ def test_images_of_members_that_were_stopped_in_turn_continue_with_the_newest(ma
     wait_until("all are well", lambda: ctl(first, "health", "--strict").returncode == 0)
 
 
-def test_if_one_of_these_images_is_lost_the_advice_works(make_cluster):
-    first, second, _ = restore_images_of_stopped_members(make_cluster())
-    start(first, second)
-    says(second, "raftkvd --recover")
-    first.stop()
-    second.stop()
-    assert run(RAFTKVD, f"--config={second.configuration}", "--recover", "--yes", second.name).returncode == 0
-    second.start()
-    assert read(second) == b"before " + second.name.encode()
+@needs_mounts
+def test_if_one_of_these_images_is_lost_the_advice_works(network):
+    first, second, _ = machines = form_cluster(network, 3)
+    for machine in machines:
+        machine.ok("put", "owner", f"before {machine.name}")
+        stop(machine)
+        assert run("cp", "-a", machine.data / machine.name, machine.directory / "image").returncode == 0
+        machine.launch(machine.name)
+        wait_until("it is back", lambda: first.ctl("health", "--strict").returncode == 0)
+    stop(*machines)
+    for machine in first, second:
+        shutil.rmtree(machine.data / machine.name)
+        shutil.move(machine.directory / "image", machine.data / machine.name)
+        machine.launch(machine.name)
+    journal = second.directory / f"{second.name}.journal"
+    wait_until("it advises", lambda: 'newest log, and run "raftkvctl recover" there' in journal.read_text())
+    stop(first)
+    assert "Stop it" in second.ctl("recover", "--yes").stderr  # there is no systemd to do that
+    stop(second)
+    second.ok("recover", "--yes")
+    second.launch(second.name)
+    assert second.ok("recover", "--yes")["finished"]
+    assert second.ok("get", "owner")["value"] == f"before {second.name}"
 
 
 def restore_beside_the_others(*nodes):
@@ -420,6 +437,7 @@ def test_a_demoted_member_whose_writes_were_given_up_does_not_stop_the_others(ma
     restore_beside_the_others(*voters)
     start(*voters)
     assert f"stop {demoted.name}" in wait_until("it advises", lambda: alarms(voters[0]).get("repair-blocked"))
+    assert voters[0].status().repair_reason == raftkv.REPAIR_REASON_LATER_WRITES
     demoted.stop()
     write(cluster, b"meanwhile")
     wait_until("the alarm ends", lambda: "repair-blocked" not in alarms(voters[0]))
@@ -460,7 +478,7 @@ def test_if_it_cannot_rejoin_it_serves_nothing_and_both_hints_work(make_cluster)
     first, second = restore_to_before_the_growth(make_cluster, 2).nodes
     for command in ("get", "--stale", "owner"), ("get", "owner"), ("put", "owner", "refused"):
         assert "disk image" in ctl(first, *command).stderr
-    assert f"raftkvd --recover on {second.name}" in alarms(first)["other-cluster"]
+    assert f'"raftkvctl recover" on {second.name}' in alarms(first)["other-cluster"]
     second.stop()
     first.stop()
     first.start()

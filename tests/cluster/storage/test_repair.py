@@ -277,6 +277,7 @@ def test_two_damaged_members_of_three_change_nothing_until_one_is_intact(make_cl
     wait_until("it has the cause", lambda: ctl(intact, "status").stdout.count("for a repair: log/") == 2)
     own = ctl(first, "status").stdout
     assert "Start the other members" in own and "raftkvctl init" not in own
+    assert "run raftkvctl recover." in own
     assert "is in repair" in ctl(first, "--timeout=1", "get", "key/000").stderr
     with first.client() as client, pytest.raises(Refused):
         client.call("create_cluster")
