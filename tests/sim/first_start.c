@@ -40,9 +40,9 @@ static bool may_wipe(const struct machine *victim) {
     }
     if (!victim->node || wiped >= (machine_count - 1) / 2)
         return false;
-    return others > machine_count / 2 || (wiped == 0 && identity_of(victim)->cluster_id == 0 &&
-                                          identity_of(victim)->formation.promised == 0 &&
-                                          !victim->node->forming->initial->writing);
+    return others > machine_count / 2 ||
+           (wiped == 0 && identity_of(victim)->cluster_id == 0 &&
+            identity_of(victim)->formation.promised == 0 && !records_busy(victim->node));
 }
 
 static void inject_fault(bool wipes) {
