@@ -12,6 +12,7 @@ from lib.damage import FINISHED, FRAGILE, PAGE, damage_unnoticed, flip, largest,
 from lib.damage import wait_until_flushed
 from lib.documented import raftkvd
 from lib.faults import damaged_member_behind_proxy, needs_preload, restart_with_fault
+from lib.protocol import raftkv
 from lib.releases import FROM_0_3, build_release
 from lib.scraping import ctl, metrics_of, numbers
 from lib.secured import says
@@ -259,6 +260,7 @@ def test_an_empty_directory_needs_a_certificate(make_cluster):
     configure(node, "Repair=empty")
     node.start()
     wait_until_blocked(node, "a certificate for its name")
+    assert node.status().repair_reason == raftkv.REPAIR_REASON_EMPTY_DIRECTORY
     for other in others:
         wait_until_shown(other, "a certificate for its name")
 
@@ -278,6 +280,7 @@ def test_two_damaged_members_of_three_change_nothing_until_one_is_intact(make_cl
     own = ctl(first, "status").stdout
     assert "Start the other members" in own and "raftkvctl init" not in own
     assert "run raftkvctl recover." in own
+    assert first.status().repair_reason == raftkv.REPAIR_REASON_DAMAGE
     assert "is in repair" in ctl(first, "--timeout=1", "get", "key/000").stderr
     with first.client() as client, pytest.raises(Refused):
         client.call("create_cluster")
