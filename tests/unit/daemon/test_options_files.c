@@ -27,7 +27,7 @@ static void what_another_version_may_know_is_a_warning(void **state) {
         "[Raft]\n"
         "HeartbeatSec=50ms\n");
     assert_int_equal(load(f, &options), 0);
-    assert_string_equal(f->said, "w nodeA.conf:1: Early= is outside any section, ignored\n"
+    assert_string_equal(f->said, "w nodeA.conf:1: the setting is outside any section, ignored\n"
                                  "w nodeA.conf:3: unknown key Colour= in [Node], ignored\n"
                                  "w nodeA.conf:4: unknown section [Snapshots], ignored\n");
     assert_int_equal(options.heartbeat, 50);
