@@ -15,7 +15,8 @@ struct manifest_header {
     uint8_t digest[FILE_DIGEST_SIZE];
 };
 
-int pull_manifest_save(int at, const char *name, uint64_t revision, const struct file_list *files) {
+int pull_manifest_save(int at, const char *name, uint64_t revision,
+                       const struct tree_listing *files) {
     _cleanup_(buffer_deinit) struct buffer contents = BUFFER_NULL;
     struct manifest_header header = {.magic = MAGIC, .revision = htole64(revision)};
     _cleanup_close_ int fd = openat(at, name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
@@ -61,7 +62,7 @@ int pull_manifest_load(struct pull_manifest *manifest, int at, const char *name)
 }
 
 const char *pull_manifest_find_unlisted(const struct pull_manifest *manifest,
-                                        const struct file_list *files) {
+                                        const struct tree_listing *files) {
     const char *paths = (const char *)manifest->paths.data;
     size_t at = 0;
 

@@ -2,7 +2,7 @@
  * Functions that return an int return 0 or a negative errno. */
 #pragma once
 
-#include "client/pull/file_list.h"
+#include "client/pull/tree_listing.h"
 
 /* Zeroed, it lists no file. */
 struct pull_manifest {
@@ -12,10 +12,11 @@ struct pull_manifest {
 };
 
 /* Writes and syncs the file, but not its directory. */
-int pull_manifest_save(int at, const char *name, uint64_t revision, const struct file_list *files);
+int pull_manifest_save(int at, const char *name, uint64_t revision,
+                       const struct tree_listing *files);
 /* -EBADMSG: the file is incomplete, or not a manifest. */
 int pull_manifest_load(struct pull_manifest *manifest, int at, const char *name);
 /* The path of the first file that the manifest does not list, or NULL. */
 const char *pull_manifest_find_unlisted(const struct pull_manifest *manifest,
-                                        const struct file_list *files);
+                                        const struct tree_listing *files);
 void pull_manifest_deinit(struct pull_manifest *manifest);

@@ -93,7 +93,7 @@ static int note_installed(const struct pull_target *target) {
     return 0;
 }
 
-static int settle_switch(const struct pull_target *target, const struct file_list *files) {
+static int settle_switch(const struct pull_target *target, const struct tree_listing *files) {
     _cleanup_(pull_manifest_deinit) struct pull_manifest next = {0};
     int r = pull_manifest_load(&next, target->work, NEXT);
 
@@ -101,19 +101,19 @@ static int settle_switch(const struct pull_target *target, const struct file_lis
         return 0;
     if (r < 0 && r != -EBADMSG)
         return r;
-    if (r == 0 && file_list_digests_equal(next.digest, files->digest))
+    if (r == 0 && tree_listing_digests_equal(next.digest, files->digest))
         return note_installed(target);
     return unlinkat(target->work, NEXT, 0) < 0 ? -errno : 0;
 }
 
-static int read_state(struct pull_target *target, struct file_list *files,
+static int read_state(struct pull_target *target, struct tree_listing *files,
                       struct pull_manifest *manifest, struct failure *failure) {
     _cleanup_close_ int fd = open_target(target);
     int r;
 
     if (fd < 0)
         return failure_at_path(failure, fd, target->path, NULL);
-    r = file_list_read(files, fd, target->path, failure);
+    r = tree_listing_read(files, fd, target->path, failure);
     if (r != 0)
         return r;
     r = settle_switch(target, files);
@@ -138,7 +138,7 @@ static int read_state(struct pull_target *target, struct file_list *files,
     return 0;
 }
 
-int pull_target_examine(struct pull_target *target, struct file_list *files,
+int pull_target_examine(struct pull_target *target, struct tree_listing *files,
                         struct failure *failure) {
     _cleanup_(pull_manifest_deinit) struct pull_manifest manifest = {0};
     int r = read_state(target, files, &manifest, failure);
@@ -244,7 +244,7 @@ static int open_work(struct pull_target *target, struct failure *failure) {
 
 int pull_target_open(struct pull_target *target, const char *path, struct failure *failure) {
     _cleanup_(pull_manifest_deinit) struct pull_manifest manifest = {0};
-    _cleanup_(file_list_deinit) struct file_list files = {0};
+    _cleanup_(tree_listing_deinit) struct tree_listing files = {0};
     int r = locate(target, path, failure);
 
     if (r != 0)
@@ -342,8 +342,8 @@ static int exchange_directories(const struct pull_target *target) {
     return renameat(target->work, CANDIDATE, target->parent, target->name) < 0 ? -EXDEV : 0;
 }
 
-int pull_target_switch(struct pull_target *target, uint64_t revision, const struct file_list *files,
-                       struct failure *failure) {
+int pull_target_switch(struct pull_target *target, uint64_t revision,
+                       const struct tree_listing *files, struct failure *failure) {
     int r = pull_manifest_save(target->work, NEXT, revision, files);
 
     if (r == 0 && fsync(target->work) < 0)

@@ -4,7 +4,7 @@
  */
 #pragma once
 
-#include "client/pull/file_list.h"
+#include "client/pull/tree_listing.h"
 #include "client/pull/permissions.h"
 
 struct pull_target {
@@ -26,7 +26,7 @@ void pull_target_close(struct pull_target *target);
 int pull_target_read_permissions(const struct pull_target *target,
                                  struct file_permissions *permissions, struct failure *failure);
 /* Lists the directory, and refuses a file that pull has not written. */
-int pull_target_examine(struct pull_target *target, struct file_list *files,
+int pull_target_examine(struct pull_target *target, struct tree_listing *files,
                         struct failure *failure);
 
 /* Creates an empty candidate. The caller closes *ret_fd. */
@@ -38,6 +38,6 @@ void pull_target_drop_candidate(const struct pull_target *target);
 bool pull_target_reuse_file(const struct pull_target *target, const struct listed_file *file,
                             int at, const char *name);
 /* Replaces the directory with the candidate, which must be on disk. */
-int pull_target_switch(struct pull_target *target, uint64_t revision, const struct file_list *files,
-                       struct failure *failure);
+int pull_target_switch(struct pull_target *target, uint64_t revision,
+                       const struct tree_listing *files, struct failure *failure);
 int pull_target_note_command_done(struct pull_target *target, struct failure *failure);

@@ -20,7 +20,7 @@ struct pull_candidate {
     struct pull_target *target;
     int fd;
     struct file_permissions permissions;
-    struct file_list files, old_files;
+    struct tree_listing files, old_files;
     size_t syncs;
 };
 
@@ -95,12 +95,12 @@ static int sync_entry(void *data, struct walk_entry *entry, struct failure *fail
 /* An unchanged file is already on disk, and keeps its inode and its modification time. */
 static int reuse_or_sync(void *data, struct walk_entry *entry, struct failure *failure) {
     struct pull_candidate *candidate = data;
-    const struct listed_file *file = file_list_find(&candidate->files, entry->path);
-    const struct listed_file *old = file_list_find(&candidate->old_files, entry->path);
+    const struct listed_file *file = tree_listing_find(&candidate->files, entry->path);
+    const struct listed_file *old = tree_listing_find(&candidate->old_files, entry->path);
 
     if (!S_ISREG(entry->status.stx_mode))
         return 0;
-    if (file && old && file_list_digests_equal(file->digest, old->digest) &&
+    if (file && old && tree_listing_digests_equal(file->digest, old->digest) &&
         pull_target_reuse_file(candidate->target, old, entry->at, entry->name))
         return 0;
     return sync_entry(candidate, entry, failure);
@@ -165,7 +165,7 @@ static int run_steps(struct pull_candidate *candidate, struct pull_update *updat
     r = update->hooks->prepare ? prepare_candidate(candidate, update, failure) : 0;
     if (r != 0)
         return r;
-    r = file_list_read(&candidate->files, candidate->fd, target->path, failure);
+    r = tree_listing_read(&candidate->files, candidate->fd, target->path, failure);
     if (r != 0)
         return r;
     r = pull_target_examine(target, &candidate->old_files, failure);
@@ -173,7 +173,7 @@ static int run_steps(struct pull_candidate *candidate, struct pull_update *updat
         return r;
     update->files = candidate->files.count;
     if (target->revision > 0 &&
-        file_list_digests_equal(candidate->files.digest, candidate->old_files.digest)) {
+        tree_listing_digests_equal(candidate->files.digest, candidate->old_files.digest)) {
         target->revision = update->revision;
         return 0;
     }
@@ -193,7 +193,7 @@ int pull_update_run(struct pull_update *update, struct failure *failure) {
     if (!update->changed)
         pull_target_drop_candidate(update->target);
     file_permissions_deinit(&candidate.permissions);
-    file_list_deinit(&candidate.files);
-    file_list_deinit(&candidate.old_files);
+    tree_listing_deinit(&candidate.files);
+    tree_listing_deinit(&candidate.old_files);
     return r;
 }

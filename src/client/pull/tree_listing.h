@@ -13,7 +13,7 @@ struct listed_file {
 };
 
 /* Zeroed, it is empty. */
-struct file_list {
+struct tree_listing {
     struct listed_file *files; /* all but the directories, sorted by path */
     size_t count;
     uint8_t digest[FILE_DIGEST_SIZE]; /* of everything, including the directories */
@@ -21,11 +21,11 @@ struct file_list {
 
 /* `top` names the directory in messages. Refuses a mount point below it. Returns as
  * directory_walk() does. */
-int file_list_read(struct file_list *list, int fd, const char *top, struct failure *failure);
+int tree_listing_read(struct tree_listing *list, int fd, const char *top, struct failure *failure);
 /* NULL: there is no such file. */
-const struct listed_file *file_list_find(const struct file_list *list, const char *path);
-void file_list_deinit(struct file_list *list);
+const struct listed_file *tree_listing_find(const struct tree_listing *list, const char *path);
+void tree_listing_deinit(struct tree_listing *list);
 
-static inline bool file_list_digests_equal(const uint8_t *a, const uint8_t *b) {
+static inline bool tree_listing_digests_equal(const uint8_t *a, const uint8_t *b) {
     return memcmp(a, b, FILE_DIGEST_SIZE) == 0;
 }

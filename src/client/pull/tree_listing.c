@@ -1,4 +1,4 @@
-#include "client/pull/file_list.h"
+#include "client/pull/tree_listing.h"
 
 #include <errno.h>
 #include <openssl/evp.h>
@@ -88,7 +88,7 @@ static int compare_files(const void *a, const void *b) {
     return compare_with_path(((const struct listed_file *)a)->path, b);
 }
 
-int file_list_read(struct file_list *list, int fd, const char *top, struct failure *failure) {
+int tree_listing_read(struct tree_listing *list, int fd, const char *top, struct failure *failure) {
     struct scan scan = {.top = top,
                         .algorithm = EVP_MD_fetch(NULL, "SHA256", NULL),
                         .whole = EVP_MD_CTX_new(),
@@ -110,13 +110,13 @@ int file_list_read(struct file_list *list, int fd, const char *top, struct failu
     return r;
 }
 
-const struct listed_file *file_list_find(const struct file_list *list, const char *path) {
+const struct listed_file *tree_listing_find(const struct tree_listing *list, const char *path) {
     if (list->count == 0)
         return NULL;
     return bsearch(path, list->files, list->count, sizeof *list->files, compare_with_path);
 }
 
-void file_list_deinit(struct file_list *list) {
+void tree_listing_deinit(struct tree_listing *list) {
     for (size_t i = 0; i < list->count; i++)
         free(list->files[i].path);
     free(list->files);
