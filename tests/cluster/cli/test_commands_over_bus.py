@@ -14,6 +14,7 @@ ELSEWHERE |= {"metrics", "clients"}  # test_metrics.py
 ELSEWHERE |= {"singleton"}  # test_lock_reports.py
 ELSEWHERE |= {"recover"}  # test_emergencies.py
 ELSEWHERE |= {"archive"}  # test_archiver.py
+ELSEWHERE |= {"push", "pull"}  # test_push.py: they work over TCP only
 ELSEWHERE |= {"init", "join", "leave", "invite", "invitation"}  # test_setup.py, test_leave.py
 
 

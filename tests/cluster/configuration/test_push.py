@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from lib.cluster import RAFTKVCTL, run
+from lib.ctl import Ctl
 from lib.protocol import raftkv
 from lib.pulling import Site, write_tree
 from lib.waiting import wait_until
@@ -99,6 +100,12 @@ def test_what_cannot_be_pushed_is_refused_by_name(site):
     assert "PREFIX" in site.ctl("push", site.source, "", "--yes", status=USAGE).stderr
     assert "--yes" in site.ctl("push", site.source, site.prefix, input="y\n", status=USAGE).stderr
     assert site.keys() == {"a": "1"}
+
+
+def test_both_commands_refuse_the_bus(site):
+    bus = Ctl(f"--bus={site.cluster.bus.address}", "--node=nodeA")
+    assert "only over TCP" in bus("push", site.source, site.prefix, "--yes", status=USAGE).stderr
+    assert "only over TCP" in bus("pull", site.prefix, site.target, status=USAGE).stderr
 
 
 def test_the_limit_of_one_transaction_is_announced(site):
