@@ -70,6 +70,7 @@ raftkv_units = [raftkv_unit, files('raftkv.target'), backup_unit, files('raftkv-
 raftkv_catalog = files('raftkv.catalog')
 install_data('raftkv.target', 'raftkv-backup@.timer', install_dir: unit_directory)
 install_data('raftkv.preset', rename: '90-raftkv.preset', install_dir: preset_directory)
+install_data('raftkv-client.preset', rename: '90-raftkv-client.preset', install_dir: preset_directory)
 install_data('raftkv.sysusers', rename: 'raftkv.conf', install_dir: sysusers_directory)
 install_data('raftkv.tmpfiles', rename: 'raftkv.conf', install_dir: tmpfiles_directory)
 install_data(raftkv_catalog, install_dir: catalog_directory)

@@ -95,6 +95,7 @@ def test_an_upgrade_node_by_node_loses_no_request(make_host, released, packages)
 
 
 def test_an_installation_starts_and_enables_nothing(host):
+    host.run("systemctl", "preset-all")
     assert host.run("systemctl", "list-units", "--all", "--no-legend", "raftkv@*").strip() == ""
     assert host.run("systemctl", "list-unit-files", "--state=enabled", "--no-legend", "raftkv*", ok=(0, 1)).strip() == ""
     assert host.run("getent", "passwd", "raftkv").split(":")[6].strip() == "/usr/sbin/nologin"
@@ -162,14 +163,18 @@ def test_what_was_removed_can_be_installed_again_with_its_data(host, packages):
     assert node.ctl("get", "key").strip() == "value"
 
 
-def test_renewal_and_backups_run_again_after_a_reinstallation(host, packages):
-    units = ("raftkv-renew@root-.config-raftkv.service", "raftkv-backup@alone.timer")
+def test_enabled_units_run_again_after_a_reinstallation(host, packages):
+    units = ("raftkv-renew@root-.config-raftkv.service", "raftkv-backup@alone.timer", "raftkv@alone.service")
     host.run("env", "HOME=/root", "raftkvctl", "init", "--name=alone")
     host.run("systemctl", "enable", "--now", units[1])
     host.run("apt-get", "-y", "remove", "raftkv", "raftkv-client", limit=120)
-    assert [host.show(unit, "ActiveState") for unit in units] == ["inactive"] * 2
+    assert [host.show(unit, "ActiveState") for unit in units] == ["inactive"] * 3
     packages.install(host)
-    assert [host.show(unit, "ActiveState") for unit in units] == ["active"] * 2
+    assert [host.show(unit, "ActiveState") for unit in units] == ["active"] * 3
+
+    host.run("systemctl", "stop", units[2])
+    host.run("dpkg", "--install", f"/tmp/{packages.files[0].name}")
+    assert host.show(units[2], "ActiveState") == "inactive", "an upgrade has started it"
 
 
 def test_a_removal_frees_the_unit_of_a_singleton_until_the_next_installation(host, packages):
@@ -190,6 +195,7 @@ def test_a_removal_frees_the_unit_of_a_singleton_until_the_next_installation(hos
 def test_raftkv_etcd_runs_as_a_service_with_its_environment_file(host, packages):
     unit, client = "raftkv-etcd.service", ("raftkvctl", "--endpoints=127.0.0.1:2379")
     Packages([packages.etcd]).install(host)
+    host.run("systemctl", "preset-all")
     assert [host.show(unit, name) for name in ("ActiveState", "UnitFileState")] == ["inactive", "disabled"]
     host.write("/etc/default/raftkv-etcd", 'ETCD_NAME="etcd-1"\nETCD_MAX_WALS=5\n')
     host.run("systemctl", "enable", "--now", unit)
@@ -197,6 +203,7 @@ def test_raftkv_etcd_runs_as_a_service_with_its_environment_file(host, packages)
     wait_until("it has logged", lambda: "ETCD_MAX_WALS has no effect" in host.journal(f"--unit={unit}"))
 
     process = host.show(unit, "MainPID")
+    host.run("systemctl", "preset-all")
     host.run("dpkg-reconfigure", "raftkv-etcd")
     assert host.show(unit, "MainPID") not in (process, "0")
     assert host.run(*client, "get", "key").strip() == "value"
@@ -204,5 +211,13 @@ def test_raftkv_etcd_runs_as_a_service_with_its_environment_file(host, packages)
     host.run("apt-get", "-y", "remove", "raftkv-etcd", limit=120)
     assert host.show(unit, "ActiveState") == "inactive"
     host.run("test", "-e", "/var/lib/raftkv-etcd/raftkv/identity")
+    Packages([packages.etcd]).install(host)
+    assert host.show(unit, "ActiveState") == "active"
     host.run("apt-get", "-y", "purge", "raftkv-etcd", limit=120)
     host.run("test", "!", "-e", "/var/lib/raftkv-etcd")
+
+    Packages([packages.etcd]).install(host)
+    host.run("mount", "--mkdir", "--types=tmpfs", "data", "/var/lib/raftkv-etcd")
+    host.run("systemctl", "start", unit)
+    host.run("apt-get", "-y", "purge", "raftkv-etcd", limit=120)
+    assert host.run("ls", "-A", "/var/lib/raftkv-etcd") == ""

@@ -105,7 +105,6 @@ def test_the_archive_installs_upgrades_and_leaves_the_data(host):
     host.run("systemctl", "start", "report")
     follow(host, "## Install or upgrade")
     assert host.show(SINGLETON, "ActiveState") != "inactive"
-    host.run("systemctl", "start", "raftkv.target")
     assert_has_the_key(host)
     token = host.run("raftkvctl", "invite", "second").strip()
     assert "is a voter" in host.run("raftkvctl", "join", "--port=4721", token)
