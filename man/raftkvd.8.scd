@@ -25,6 +25,9 @@ It reads _/etc/raftkv/NAME.conf_, then the drop-ins in _/etc/raftkv/conf.d_ and 
 them are optional, but a file that is named with *--config* must exist. Once a node has run with a file, or only with
 drop-ins, it refuses to start or reload without them. To return to the defaults, leave an empty file.
 
+To catch a wrong name, a node that is in no cluster refuses to start without its file if the machine has another node. Nodes that
+only wait on other ports do not count. A drop-in replaces the file only if it sets _ListenClients=_ to another address.
+
 The node reports readiness to the service manager once it has recovered its data and is listening. It does not wait
 until it is a member or has a leader.
 

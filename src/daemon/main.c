@@ -14,6 +14,7 @@
 #include "daemon/daemon.h"
 #include "daemon/host/lanes.h"
 #include "daemon/source_record.h"
+#include "daemon/stray.h"
 #include "daemon/systemd/log_sink.h"
 #include "daemon/systemd/notify.h"
 #include "store/fs/files.h"
@@ -144,6 +145,19 @@ static int run_writing_tool(const struct options *options, const char *file,
     return status;
 }
 
+/* A node that has lost its file is refused later, with advice of its own. */
+static bool refuse_stray(const struct options *options, const char *file) {
+    struct failure failure;
+    bool in_doubt;
+
+    if (source_record_check(options, file, &in_doubt, &failure) != 0 ||
+        stray_check(options, file, &failure) == 0)
+        return false;
+    journal(LOG_ERR, "%s", failure.message);
+    notify_failed(failure.message, 0);
+    return true;
+}
+
 int main(int argc, char **argv) {
     static struct options options;
     struct arguments arguments;
@@ -173,6 +187,8 @@ int main(int argc, char **argv) {
         return run_tool(&options, &arguments);
     if (arguments.work != WORK_RUN)
         return run_writing_tool(&options, file, &arguments);
+    if (refuse_stray(&options, file))
+        return EX_CONFIG;
     log_sink_install(options.name);
     journal_set_level((int)options.log_level);
     return daemon_run(&(struct daemon_start){

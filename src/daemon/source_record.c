@@ -32,6 +32,12 @@ static bool read_record(const char *directory, enum option_source *ret) {
     return true;
 }
 
+bool source_record_is_of_defaults(const char *directory) {
+    enum option_source recorded;
+
+    return read_record(directory, &recorded) && recorded == SOURCE_NONE;
+}
+
 int source_record_refuse(const struct options *options, const char *file, struct failure *failure) {
     return failure_set(failure, ERROR_CONFIGURATION_CONFLICT,
                        "%.200s does not exist, but node %s has run with a configuration. Put that "

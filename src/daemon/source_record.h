@@ -18,6 +18,8 @@ int source_record_check(const struct options *options, const char *file, bool *r
                         struct failure *failure);
 /* Says that the node had this file. Returns ERROR_CONFIGURATION_CONFLICT. */
 int source_record_refuse(const struct options *options, const char *file, struct failure *failure);
+/* Whether the node of this data directory has last run without a file or drop-ins. */
+bool source_record_is_of_defaults(const char *directory);
 
 /* Records the source if that has changed. A failure is logged. */
 void source_record_write(const struct options *options, const char *file);

@@ -67,6 +67,13 @@ def test_init_adopts_a_waiting_node_whose_name_is_a_host_name(host, waiting_node
     assert "already set up" in host.run("raftkvctl", "init")
 
 
+def test_a_start_under_a_wrong_name_leaves_nothing_behind(host, waiting_node):
+    host.fails("systemctl", "restart", "raftkv@typo")
+    assert host.show("raftkv@typo", "ActiveState") == "failed"
+    assert host.run("ls", "/var/lib/raftkv").split() == [waiting_node.name]
+    host.run("systemctl", "reset-failed", "raftkv@typo")
+
+
 def test_the_tour_goes_as_shown(host):
     for _, command, shown in [command for block in REST for command in block]:
         if command.startswith("apt-get"):

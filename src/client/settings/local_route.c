@@ -184,13 +184,16 @@ static bool answers_as_member(const struct route *route, const struct local_node
     return r == 0;
 }
 
-static bool answers_at_default(const struct route *route, const struct local_node *node) {
+/* The node itself, or one that is in no cluster, such as one that was started by mistake. */
+static bool default_is_of_no_other_cluster(const struct route *route,
+                                           const struct local_node *node) {
     _cleanup_(response_free) Response *response = NULL;
     int r =
         transport_probe(transport_tcp_new_local(ENDPOINT_DEFAULT, route->login.tls, 0), &response);
 
     return r == 0 && response->status->self &&
-           strcmp(response->status->self->name, node->name) == 0;
+           (strcmp(response->status->self->name, node->name) == 0 ||
+            response->status->self->cluster_id == 0);
 }
 
 /* ---- whose the default endpoint is ---- */
@@ -229,7 +232,7 @@ static bool default_is_taken(struct route *route, const struct local_node *node)
     }
     if (default_port_is_closed())
         return false;
-    if (directory && !answers_at_default(route, node))
+    if (directory && !default_is_of_no_other_cluster(route, node))
         write_note(directory);
     return true;
 }

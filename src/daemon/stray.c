@@ -1,0 +1,92 @@
+#include "daemon/stray.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/file.h>
+
+#include "base/address.h"
+#include "base/cleanup.h"
+#include "base/memory.h"
+#include "base/store_text.h"
+#include "config/local_nodes.h"
+#include "config/parser.h"
+#include "daemon/source_record.h"
+#include "store/fs/files.h"
+#include "store/fs/sync.h"
+
+#define DEFAULT_ADDRESS (option_keys[KEY_LISTEN_CLIENTS].preset)
+
+/* A damaged or unreadable identity may be that of a member. */
+static bool may_be_member(const char *directory) {
+    _cleanup_free_ char *identity = NULL;
+    uint64_t cluster_id;
+    int r = store_read_file(directory, DIRECTORY_IDENTITY, &identity);
+
+    if (r < 0)
+        return r != -ENOENT;
+    return store_text_get_cluster_id(identity, &cluster_id) < 0 || cluster_id != 0;
+}
+
+static bool has_default_port(const char *addresses) {
+    char address[ADDRESS_MAX + 1];
+
+    while (address_list_next(&addresses, address))
+        if (strcmp(strrchr(address, ':') ?: "", strrchr(DEFAULT_ADDRESS, ':')) == 0)
+            return true;
+    return false;
+}
+
+/* Nodes that wait on other ports do not count: the first of a machine may be started after them. */
+static char *find_configured(void) {
+    _cleanup_free_ struct local_node *nodes = NULL;
+    size_t count = local_nodes_list(&nodes);
+
+    for (size_t i = 0; i < count; i++)
+        if (!nodes[i].is_readable || has_default_port(nodes[i].listen_clients) ||
+            may_be_member(nodes[i].data_directory))
+            return xstrdup(nodes[i].name);
+    return NULL;
+}
+
+static bool runs_without_file(const char *name) {
+    _cleanup_free_ char *directory = xasprintf(CONFIG_DATA_DIRECTORY "/%s", name);
+    _cleanup_free_ char *path = xasprintf("%s/lock", directory);
+    _cleanup_close_ int lock = -1;
+
+    if (!source_record_is_of_defaults(directory))
+        return false;
+    lock = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    return lock >= 0 && flock(lock, LOCK_SH | LOCK_NB) < 0 && errno == EWOULDBLOCK;
+}
+
+static char *find_waiting(const char *own_name) {
+    _cleanup_closedir_ DIR *directory = opendir(CONFIG_DATA_DIRECTORY);
+    const struct dirent *entry;
+
+    while (directory && (entry = readdir(directory)))
+        if (strcmp(entry->d_name, own_name) != 0 && runs_without_file(entry->d_name))
+            return xstrdup(entry->d_name);
+    return NULL;
+}
+
+/* A drop-in may have been pasted with the same wrong name, so it counts only with an address. */
+static bool is_configured(const struct options *options) {
+    if (options->source == SOURCE_DROP_INS)
+        return strcmp(options->listen_clients, DEFAULT_ADDRESS) != 0;
+    return options->source == SOURCE_FILE;
+}
+
+int stray_check(const struct options *options, const char *file, struct failure *failure) {
+    _cleanup_free_ char *other = NULL;
+
+    if (is_configured(options) || may_be_member(options->data_directory))
+        return 0;
+    other = find_configured() ?: local_node_without_file() ?: find_waiting(options->name);
+    if (!other)
+        return 0;
+    return failure_set(failure, ERROR_CONFIGURATION_CONFLICT,
+                       "This machine has the node %s, but none named %s. To add a second node, "
+                       "create %.200s first.",
+                       other, options->name, file);
+}
