@@ -3,7 +3,8 @@
  * responses. The node decides what a request means. Each folder uses only those below it:
  *
  *   commands
- *   setup, backup, pull, singleton
+ *   setup
+ *   backup, pull, singleton
  *   lock
  *   certificates
  *   compare, etcd, settings

@@ -21,6 +21,8 @@
 #define MISSED_ROTATION                                                                        \
     "If they have replaced the CA without {node}, run \"raftkvctl invite {node}\" there, and " \
     "join again."
+#define DISABLE_UNITS \
+    "Disable and stop them, and the units that they run. To take them along, use --force."
 #define BY_HAND "To replace the CA by hand, see reference/manual-certificates.md."
 #define KEEP_ONE                                                                                 \
     "To keep that cluster, run \"raftkvctl invite {node}\" there, and \"raftkvctl join --force " \
@@ -208,6 +210,12 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
     ROW(ORIGINAL_RUNNING, "original-running", ALREADY_EXISTS,
         "The restored data forms a separate cluster, without these nodes that still answer: {}.",
         WARNS(RESTORE)),
+    /* Singletons or pulls would follow this machine away from a cluster that may still run. */
+    ROW(DEPENDENT_UNITS, "dependent-units", ALREADY_EXISTS,
+        "These units would follow this machine into another cluster: {}. A singleton could then "
+        "run twice, and a pull would fetch that cluster's files.",
+        NEEDS_FORCE(INIT, DISABLE_UNITS), NEEDS_FORCE(RESTORE, DISABLE_UNITS),
+        NEEDS_FORCE(JOIN, DISABLE_UNITS)),
     /* The backup or the machine shows that the cluster has another CA. */
     ROW(REPLACED_CA, "replaced-ca", ALREADY_EXISTS,
         "The cluster has replaced the CA in {}, or never used it. That CA locks the current users "

@@ -65,6 +65,7 @@ enum hazard {
     HAZARD_VANISHED_MEMBER,
     HAZARD_SECOND_CLUSTER,
     HAZARD_ORIGINAL_RUNNING,
+    HAZARD_DEPENDENT_UNITS,
     /* for the CA, settings and old data */
     HAZARD_REPLACED_CA,
     HAZARD_UNVERIFIED_CA,

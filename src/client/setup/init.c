@@ -13,6 +13,7 @@
 #include "base/without_const.h"
 #include "client/certificates/issuer.h"
 #include "client/setup/credentials.h"
+#include "client/setup/dependents.h"
 #include "client/setup/former.h"
 #include "client/setup/rehearsal.h"
 #include "client/setup/restore.h"
@@ -77,6 +78,9 @@ static int examine(struct restore *restore, const char *own_directory) {
     hazard_set_subject(task, HAZARD_CALLED, "%s", caller ?: "");
     if (restores)
         restore_examine_cluster(restore, own_directory, caller);
+    if (plan_make(task->command, survey).steps & STEP_REHEARSE)
+        own_directory = NULL; /* it stays as it is */
+    survey->has_dependents = dependents_find(task, own_directory, !survey->has_other_node);
     return 0;
 }
 
@@ -230,6 +234,7 @@ static int finish(struct new_node *node, const char *own_directory) {
 
     if (r != 0)
         return r;
+    dependents_restart(task);
     r = marker_remove(task, &node->marker, CERTIFICATE_NODE);
     if (r != 0)
         return r;

@@ -5,6 +5,7 @@
 #include "base/address.h"
 #include "client/core/endpoints_file.h"
 #include "client/setup/credentials.h"
+#include "client/setup/dependents.h"
 #include "client/setup/former.h"
 #include "client/setup/rehearsal.h"
 #include "client/setup/survivors.h"
@@ -23,6 +24,14 @@ static bool has_other_authority(const char *directory, const struct invitation_t
     return !credentials_trust(directory, token) &&
            (certificate_file_refuse(directory, FILE_AUTHORITIES, NULL) != 0 ||
             certificate_file_refuse(directory, FILE_AUTHORITY_KEY, NULL) != 0);
+}
+
+/* A removed member returns, or a client's machine becomes a member. */
+static bool keeps_cluster(const struct survey *survey, const struct invitation_token *token,
+                          const char *own_directory) {
+    if (survey->data != DATA_NONE)
+        return survey->is_of_token && !survey->data_is_new;
+    return !survey->has_file && own_directory && credentials_trust(own_directory, token);
 }
 
 static int examine(struct new_node *node, const struct invitation_token *token,
@@ -46,6 +55,12 @@ static int examine(struct new_node *node, const struct invitation_token *token,
         survey->own = credentials_trust(own_directory, token) ? OWN_USER : OWN_FOREIGN;
     if (survey->data != DATA_NONE && !survey->is_of_token)
         survivors_find(&survivors, node);
+    if (!keeps_cluster(survey, token, own_directory)) {
+        bool keeps_certificate = survey->own == OWN_FOREIGN && !task->arguments->force;
+
+        survey->has_dependents = dependents_find(task, keeps_certificate ? NULL : own_directory,
+                                                 !survey->has_other_node);
+    }
     if (survey->is_voter && !survey->has_file)
         return 0;
     return new_node_choose_addresses(node, token->addresses[0]);
@@ -237,6 +252,8 @@ static int set_up(struct new_node *node, const struct invitation_token *token,
     if (r != 0 || task->awaits)
         return r;
     r = own_directory ? admit_root(node, own_directory, token) : 0;
+    if (r == 0)
+        dependents_restart(task);
     if (r == 0)
         r = marker_remove(task, &node->marker, CERTIFICATE_NODE);
     if (r == 0)

@@ -8,6 +8,7 @@
 #include "base/saved_endpoints.h"
 #include "client/setup/addresses.h"
 #include "client/setup/credentials.h"
+#include "client/setup/dependents.h"
 #include "client/setup/join.h"
 #include "client/transport/invitation.h"
 #include "config/client_options.h"
@@ -54,6 +55,7 @@ static struct plan make_plan(struct task *task, const struct invitation_token *t
                              const struct marker *marker) {
     const struct survey survey = {
         .is_user = true,
+        .has_dependents = task->dependents.count > 0,
         .unfinished = marker->left_by,
         .own = credentials_exist(marker->directory) ? OWN_USER : OWN_NONE,
         .is_of_token = is_from_token(marker->directory, token),
@@ -149,9 +151,12 @@ int join_as_user(struct task *task, const struct invitation_token *token) {
                            CONFIG_CLIENT_FILE " cannot name a directory with a double quote or a "
                                               "line break in its path. Use --directory=.");
     marker.directory = xstrdup(directory);
+    if (!credentials_trust(directory, token) || marker_exists(directory))
+        dependents_find(task, directory, false);
     r = run_as_owner(write_files, task, token, &marker);
     if (r != 0 || !marker.key)
         return r;
+    dependents_restart(task);
     r = credentials_keep_renewed(task, directory);
     return r != 0 ? r : run_as_owner(finish, task, token, &marker);
 }

@@ -11,6 +11,7 @@
 #include "base/saved_endpoints.h"
 #include "client/certificates/renewal.h"
 #include "client/setup/credentials.h"
+#include "client/setup/dependents.h"
 #include "client/setup/former.h"
 #include "client/setup/new_node.h"
 #include "client/setup/origin.h"
@@ -74,12 +75,16 @@ static int leave_as_user(struct task *task, const char *directory) {
     task->kind = "user";
     task->name = xstrdup(certificate ? summary.identity.name : "");
     r = task_lock(task, directory, CERTIFICATE_USER);
-    if (r == 0 && !task->arguments->yes)
+    if (r != 0)
+        return r;
+    dependents_find(task, directory, false);
+    if (!task->arguments->yes) {
         fprintf(stderr,
                 "This deletes the key and certificate in %s. The user stays in the cluster.\n",
                 directory);
-    if (r == 0)
-        r = task_ask(task);
+        dependents_describe(task);
+    }
+    r = task_ask(task) ?: dependents_disable(task);
     return r != 0 ? r : forget_user(task, directory);
 }
 
@@ -250,12 +255,15 @@ static void describe(const struct leaving *leaving) {
                 authority_directory(node->task->arguments));
     if (node->plan.steps & STEP_DELETE_CERTIFICATE)
         fprintf(stderr, "  your key and certificate in %s\n", leaving->own_directory);
+    dependents_describe(node->task);
 }
 
 static int stop_units(struct task *task) {
-    static const char *const units[][2] = {
-        {"raftkv-archive", "service"}, {"raftkv-backup", "timer"}, {"raftkv", "service"}};
-    int r = 0;
+    static const char *const units[][2] = {{"raftkv-archive", "service"},
+                                           {"raftkv-backup", "timer"},
+                                           {"raftkv-backup", "service"},
+                                           {"raftkv", "service"}};
+    int r = dependents_disable(task);
 
     for (size_t i = 0; r == 0 && i < sizeof units / sizeof *units; i++) {
         _cleanup_free_ char *unit = xasprintf("%s@%s.%s", units[i][0], task->name, units[i][1]);
@@ -317,6 +325,8 @@ static int decide(struct leaving *leaving) {
         survey->owns_authority &= rehearsal_has_created_authority(node);
         survey->owns_certificate = false;
     }
+    dependents_find(node->task, survey->owns_certificate ? leaving->own_directory : NULL,
+                    !survey->has_other_node || survey->owns_authority);
     if (survey->origin != NODE_FROM_SETUP || survey->unfinished == SETUP_LEAVE)
         return new_node_decide(node, 0);
     if (survey->data == DATA_OF_MEMBER)

@@ -143,6 +143,21 @@ static struct plan plan_join_user(const struct survey *survey) {
     };
 }
 
+/* Units may be enabled before their machine has a cluster, and are meant to follow a cluster that
+ * replaces a lost one. So they are a hazard only with a sign that their cluster lives on. */
+static struct plan with_dependents(struct plan plan, enum setup_command command,
+                                   const struct survey *survey) {
+    const hazard_set signs = HAZARD(ORIGINAL_RUNNING) | HAZARD(SECOND_CLUSTER) | HAZARD(CALLED) |
+                             HAZARD(MAJORITY) | HAZARD(UNRELATED_DATA) | HAZARD(UNRELATED_FILES) |
+                             HAZARD(USER_KEY);
+    bool had_cluster = command == SETUP_INIT && survey->own >= OWN_LEFTOVER;
+    bool lives_on = had_cluster || (plan.hazards & signs) || (plan.steps & STEP_REHEARSE);
+
+    if (survey->has_dependents && plan.steps != 0 && lives_on)
+        plan.hazards |= HAZARD(DEPENDENT_UNITS);
+    return plan;
+}
+
 /* ---- an existing node ---- */
 
 static struct plan plan_removal(const struct survey *survey) {
@@ -238,11 +253,12 @@ static struct plan plan_rotate(const struct rotation_survey *survey) {
 struct plan plan_make(enum setup_command command, const struct survey *survey) {
     switch (command) {
     case SETUP_INIT:
-        return plan_init(survey);
+        return with_dependents(plan_init(survey), command, survey);
     case SETUP_RESTORE:
-        return plan_restore(survey);
+        return with_dependents(plan_restore(survey), command, survey);
     case SETUP_JOIN:
-        return survey->is_user ? plan_join_user(survey) : plan_join(survey);
+        return with_dependents(survey->is_user ? plan_join_user(survey) : plan_join(survey),
+                               command, survey);
     case SETUP_LEAVE:
         return plan_leave(survey);
     case SETUP_RECOVER:

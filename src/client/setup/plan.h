@@ -76,6 +76,7 @@ struct survey {
     enum machine_ca authority;
     enum own_certificate own;
     bool admits_strangers, has_other_node;
+    bool has_dependents; /* dependents_find() */
 
     /* The cluster: survivors_find() */
     enum old_cluster cluster;

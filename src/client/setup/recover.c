@@ -17,6 +17,8 @@
 #include "base/saved_endpoints.h"
 #include "base/store_text.h"
 #include "client/output/json.h"
+#include "client/setup/credentials.h"
+#include "client/setup/dependents.h"
 #include "client/setup/former.h"
 #include "client/setup/program.h"
 #include "client/setup/setup.h"
@@ -229,6 +231,15 @@ static int start_node(struct recovery *recovery) {
     return task_refuse(node->task, node->plan.hazards);
 }
 
+static void take_units_along(struct recovery *recovery) {
+    struct task *task = recovery->node.task;
+    const char *directory = recovery->own_directory;
+    bool is_of_cluster = directory && credentials_examine(task, directory) != OWN_FOREIGN;
+
+    dependents_find(task, is_of_cluster ? directory : NULL, true);
+    dependents_restart(task);
+}
+
 static int recover(struct recovery *recovery) {
     struct new_node *node = &recovery->node;
     struct task *task = node->task;
@@ -251,6 +262,7 @@ static int recover(struct recovery *recovery) {
         return r;
     task_report(task, "%s is the only member of the new cluster %016" PRIx64 ".", task->name,
                 node->data.cluster_id);
+    take_units_along(recovery);
     invite_others(recovery);
     return marker_remove(task, &node->marker, CERTIFICATE_NODE);
 }

@@ -1,7 +1,7 @@
 /*
  * setup: the commands init, invite, invitation, join, leave, recover and "certificate rotate". It
  * creates only ordinary files and units, and has raftkvd write a node's data. May use certificates,
- * core, dbus and transport.
+ * core, dbus, settings, singleton and transport.
  */
 #pragma once
 

@@ -140,6 +140,8 @@ int task_end(struct task *task, int r) {
     json_object_put(task->tokens);
     for (enum hazard hazard = 0; hazard < HAZARD_COUNT; hazard++)
         free(task->subjects[hazard]);
+    string_list_deinit(&task->dependents);
+    string_list_deinit(&task->other_clients);
     free(task->name);
     free(task->awaits);
     return fail_result(task->invocation, r, &task->failure);

@@ -8,6 +8,7 @@
 
 #include "client/certificates/certificate_files.h"
 #include "client/core/invocation.h"
+#include "client/setup/client_units.h"
 #include "client/setup/hazards.h"
 
 /* The first line of a configuration file that a command has written. */
@@ -28,6 +29,7 @@ struct task {
     hazard_set refused; /* all hazards of the plan, once one of them has stopped the task */
     bool has_changed;   /* anything; task_report() sets it */
     int lock;
+    struct string_list dependents, other_clients; /* units; see dependents_find() */
 };
 
 void task_init(struct task *task, struct invocation *invocation, enum setup_command command);

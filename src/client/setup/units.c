@@ -14,7 +14,7 @@ bool units_are_available(void) {
     return sd_booted() > 0;
 }
 
-static int open_manager(sd_bus **ret) {
+int units_open_manager(sd_bus **ret) {
     if (!units_are_available())
         return -ENOENT;
     if (geteuid() != 0)
@@ -23,7 +23,7 @@ static int open_manager(sd_bus **ret) {
     return sd_bus_open_system(ret) >= 0 ? 0 : systemd_open_private(ret);
 }
 
-static bool has_state(sd_bus *bus, const char *unit, const char *property, const char *wanted) {
+bool unit_has_state(sd_bus *bus, const char *unit, const char *property, const char *wanted) {
     _cleanup_free_ char *path = NULL, *value = NULL;
 
     return sd_bus_path_encode(UNIT_PATHS, unit, &path) >= 0 &&
@@ -52,11 +52,11 @@ static int run_job(sd_bus *bus, const char *method, const char *unit, sd_bus_err
 int unit_enable_and_start(const char *unit, bool restart, struct failure *failure) {
     _cleanup_(sd_bus_error_free) sd_bus_error error = SD_BUS_ERROR_NULL;
     _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
-    int r = open_manager(&bus);
+    int r = units_open_manager(&bus);
 
     if (r < 0)
         return failure_set(failure, ERROR_NOT_FOUND, "systemd is not available.");
-    if (has_state(bus, unit, "LoadState", "not-found"))
+    if (unit_has_state(bus, unit, "LoadState", "not-found"))
         return failure_set(failure, ERROR_NOT_FOUND, "%s is not installed.", unit);
     r = sd_bus_call_method(bus, MANAGER, "EnableUnitFiles", &error, NULL, "asbb", 1, unit, false,
                            false);
@@ -67,7 +67,7 @@ int unit_enable_and_start(const char *unit, bool restart, struct failure *failur
     if (r < 0)
         return failure_set(failure, ERROR_UNAVAILABLE, "Cannot enable and start %s: %s", unit,
                            error.message ? error.message : strerror(-r));
-    if (!has_state(bus, unit, "ActiveState", "active"))
+    if (!unit_has_state(bus, unit, "ActiveState", "active"))
         return failure_set(failure, ERROR_UNAVAILABLE,
                            "%s failed to start. See \"journalctl --unit=%s\".", unit, unit);
     return 0;
@@ -76,11 +76,11 @@ int unit_enable_and_start(const char *unit, bool restart, struct failure *failur
 int unit_disable_and_stop(const char *unit, struct failure *failure) {
     _cleanup_(sd_bus_error_free) sd_bus_error error = SD_BUS_ERROR_NULL;
     _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
-    int r = open_manager(&bus);
+    int r = units_open_manager(&bus);
 
-    if (r < 0 || (!has_state(bus, unit, "UnitFileState", "enabled") &&
-                  !has_state(bus, unit, "ActiveState", "active") &&
-                  !has_state(bus, unit, "ActiveState", "activating")))
+    if (r < 0 || (!unit_has_state(bus, unit, "UnitFileState", "enabled") &&
+                  !unit_has_state(bus, unit, "ActiveState", "active") &&
+                  !unit_has_state(bus, unit, "ActiveState", "activating")))
         return ERROR_NOT_FOUND;
     r = sd_bus_call_method(bus, MANAGER, "DisableUnitFiles", &error, NULL, "asb", 1, unit, false);
     if (r >= 0)

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <systemd/sd-bus.h>
 
 #include "base/error.h"
 
@@ -15,3 +16,8 @@ int unit_enable_and_start(const char *unit, bool restart, struct failure *failur
 int unit_disable_and_stop(const char *unit, struct failure *failure);
 /* Whether systemd manages this machine. */
 bool units_are_available(void);
+
+/* Connects to the caller's service manager. Returns a negative errno on failure. */
+int units_open_manager(sd_bus **ret);
+/* Whether a property such as ActiveState has this value. */
+bool unit_has_state(sd_bus *bus, const char *unit, const char *property, const char *wanted);

@@ -198,6 +198,37 @@ static void join_leaves_a_working_cluster_only_by_force(void **state) {
             verify_user);
 }
 
+static void verify_dependents(const struct survey *s, const struct outcome *o) {
+    bool lives_on = s->wants_rehearsal || s->others_run || s->is_called ||
+                    s->cluster == CLUSTER_MAJORITY || s->own != OWN_NONE;
+
+    GUARDS(s->has_dependents && lives_on, DEPENDENT_UNITS);
+    IMPLIES(!s->has_dependents, !(o->printed & HAZARD(DEPENDENT_UNITS)));
+    IMPLIES(!lives_on, o->runs);
+}
+
+static void units_leave_a_cluster_that_lives_on_only_by_force(void **state) {
+    const struct survey member = {.origin = NODE_FROM_SETUP,
+                                  .has_file = true,
+                                  .data = DATA_OF_MEMBER,
+                                  .trusts_token = true,
+                                  .cluster = CLUSTER_MAJORITY};
+
+    (void)state;
+    for_all(SETUP_INIT, (struct survey){0}, FIELDS(FLAG(has_dependents), FLAG(is_called)),
+            verify_dependents);
+    for_all(SETUP_INIT, (struct survey){.own = OWN_LEFTOVER}, FIELDS(FLAG(has_dependents)),
+            verify_dependents);
+    for_all(SETUP_RESTORE, (struct survey){0},
+            FIELDS(FLAG(has_dependents), FLAG(is_called), FLAG(others_run), FLAG(wants_rehearsal)),
+            verify_dependents);
+    for_all(SETUP_JOIN, (struct survey){0}, FIELDS(FLAG(has_dependents), FLAG(is_user)),
+            verify_dependents);
+    for_all(SETUP_JOIN, member, FIELDS(FLAG(has_dependents)), verify_dependents);
+    for_all(SETUP_JOIN, (struct survey){.is_user = true, .own = OWN_USER},
+            FIELDS(FLAG(has_dependents)), verify_dependents);
+}
+
 static void verify_leave(const struct survey *s, const struct outcome *o) {
     bool is_member = s->data == DATA_OF_MEMBER && s->unfinished != SETUP_LEAVE;
     bool deletes_key = o->steps & STEP_DELETE_AUTHORITY;
@@ -321,6 +352,7 @@ int main(void) {
         cmocka_unit_test(a_restore_never_splits_a_cluster_and_can_be_rehearsed),
         cmocka_unit_test(a_rehearsal_replaces_nothing_and_ignores_the_callers_certificate),
         cmocka_unit_test(join_leaves_a_working_cluster_only_by_force),
+        cmocka_unit_test(units_leave_a_cluster_that_lives_on_only_by_force),
         cmocka_unit_test(leave_deletes_no_last_copy_unannounced),
         cmocka_unit_test(recover_needs_force_for_every_sign_of_another_cluster),
         cmocka_unit_test(rotate_leaves_nobody_behind_unannounced),

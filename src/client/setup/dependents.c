@@ -1,0 +1,223 @@
+#include "client/setup/dependents.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/cleanup.h"
+#include "base/environment.h"
+#include "base/saved_endpoints.h"
+#include "client/dbus/systemd.h"
+#include "client/settings/local_route.h"
+#include "client/setup/program.h"
+#include "client/setup/removal.h"
+#include "client/setup/units.h"
+#include "client/singleton/unit_state.h"
+#include "config/client_options.h"
+#include "tls/user.h"
+
+/* Returns a malloc'd text, or NULL for an empty list. */
+static char *join_names(const struct string_list *units) {
+    char *text = NULL;
+
+    for (size_t i = 0; i < units->count; i++)
+        word_list_add(&text, ", ", units->of[i]);
+    return text;
+}
+
+/* ---- which units depend on the machine ---- */
+
+static bool is_same_directory(const char *first, const char *second) {
+    struct stat a, b;
+
+    return first && second && stat(first, &a) == 0 && stat(second, &b) == 0 &&
+           a.st_dev == b.st_dev && a.st_ino == b.st_ino;
+}
+
+/* Host names cannot be compared, so a member's default settings count as those of its cluster. */
+static bool leads_to_node(const char *endpoints, bool is_default) {
+    _cleanup_free_ struct local_node *nodes = NULL;
+    size_t count = local_nodes_list(&nodes);
+
+    for (size_t i = 0; i < count; i++) {
+        _cleanup_free_ char *members = NULL;
+
+        if (!nodes[i].is_readable || nodes[i].is_rehearsal)
+            continue;
+        members = local_node_addresses(&nodes[i], true);
+        if (is_default || endpoint_lists_overlap(endpoints, members))
+            return true;
+    }
+    return false;
+}
+
+static bool is_default_directory(const char *directory) {
+    _cleanup_free_ char *home = tls_home();
+    _cleanup_free_ char *usual = home ? xasprintf("%s/.config/raftkv", home) : NULL;
+
+    return is_same_directory(usual, directory);
+}
+
+/* Judges the settings that raftkvctl finds with the current environment. It connects to nobody. */
+static bool settings_depend(const char *directory, bool of_node) {
+    _cleanup_(client_options_deinit) struct client_options settings = {0};
+    const char *config = environment_value("RAFTKV_CONFIG");
+    const char *named = environment_value("RAFTKV_ENDPOINTS"), *endpoints;
+    bool is_default = !config && !named;
+    struct tls_choice choice = tls_choice_of_environment();
+    _cleanup_free_ char *tls = NULL;
+
+    if (!config || strcmp(config, CONFIG_NONE) != 0)
+        (void)client_options_load(&settings, config, config_ignore_report, NULL);
+    endpoints = named ?: settings.endpoints;
+    if (of_node && !endpoints)
+        return true;
+    if (!tls_choice_is_made(&choice))
+        choice.directory = settings.tls;
+    tls = tls_directory_of_user(&choice);
+    if (tls || tls_choice_is_made(&choice))
+        return is_same_directory(tls, directory);
+    /* A unit without a certificate takes the one that root gets, or signs one with the node's CA.
+     */
+    if (is_default && directory && (of_node || is_default_directory(directory)))
+        return true;
+    return of_node && leads_to_node(endpoints, is_default);
+}
+
+static bool unit_depends(sd_bus *bus, const char *unit, const char *directory, bool of_node) {
+    _cleanup_(string_list_deinit) struct string_list variables = {0};
+    char **own = environ;
+    bool depends;
+
+    client_unit_read_environment(bus, unit, &variables);
+    environ = variables.of;
+    depends = settings_depend(directory, of_node);
+    environ = own;
+    return depends;
+}
+
+bool dependents_find(struct task *task, const char *directory, bool of_node) {
+    _cleanup_(string_list_deinit) struct string_list units = {0};
+    _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
+    _cleanup_free_ char *names = NULL;
+
+    if (geteuid() != 0 || units_open_manager(&bus) < 0)
+        return false;
+    client_units_list(bus, &units, &task->other_clients);
+    for (size_t i = 0; i < units.count; i++) {
+        bool depends = unit_depends(bus, units.of[i], directory, of_node);
+
+        string_list_add(depends ? &task->dependents : &task->other_clients, units.of[i]);
+    }
+    names = join_names(&task->dependents);
+    hazard_set_subject(task, HAZARD_DEPENDENT_UNITS, "%.200s%s", names ?: "",
+                       names && strlen(names) > 200 ? " and more" : "");
+    return task->dependents.count > 0;
+}
+
+static void name_other_clients(const struct task *task) {
+    _cleanup_free_ char *names = join_names(&task->other_clients);
+
+    if (names)
+        notice("hint: These units run raftkvctl with settings of their own, and were left as they "
+               "are: %s.",
+               names);
+}
+
+/* ---- leaving a cluster ---- */
+
+void dependents_describe(const struct task *task) {
+    _cleanup_free_ char *names = join_names(&task->dependents);
+
+    if (names)
+        fprintf(stderr, "It also disables and stops %s.\n", names);
+}
+
+/* The unit of a singleton, and the service that it triggers. A pull has none. */
+static void list_covered(sd_bus *bus, const char *dependent, struct string_list *units) {
+    _cleanup_free_ char *instance = NULL, *unit = NULL;
+
+    if (strncmp(dependent, SINGLETON_PREFIX, strlen(SINGLETON_PREFIX)) != 0)
+        return;
+    instance = xstrdup(dependent + strlen(SINGLETON_PREFIX));
+    instance[strlen(instance) - strlen(".service")] = '\0';
+    unit = unit_name_of_instance(instance);
+    string_list_add(units, unit);
+    client_unit_read_relation(bus, unit, "Triggers", units);
+}
+
+/* Unlike systemd's API, systemctl also disables an init script, whose links make Debian start a
+ * service when its package is upgraded. */
+static int keep_from_starting(struct task *task, sd_bus *bus, const char *unit) {
+    _cleanup_(string_list_deinit) struct string_list starters = {0};
+    _cleanup_free_ char *names = NULL;
+
+    if (unit_has_state(bus, unit, "UnitFileState", "enabled")) {
+        int r = program_run(
+            task, (const char *[]){"systemctl", "disable", "--quiet", "--", unit, NULL}, NULL);
+
+        if (r != 0)
+            return r;
+        task_report(task, "Disabled %s, which would start without its lock.", unit);
+    }
+    client_unit_read_relation(bus, unit, "WantedBy", &starters);
+    client_unit_read_relation(bus, unit, "RequiredBy", &starters);
+    names = join_names(&starters);
+    if (names)
+        warning(
+            "%s can now be started without its lock, by %s. To prevent that, mask or remove it.",
+            unit, names);
+    return 0;
+}
+
+/* The singleton goes last, because it blocks its units until then. */
+static int disable_one(struct task *task, const char *dependent) {
+    _cleanup_(string_list_deinit) struct string_list covered = {0};
+    _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
+
+    if (units_open_manager(&bus) < 0)
+        return failure_set(&task->failure, ERROR_UNAVAILABLE,
+                           "Cannot disable %s, because systemd is not available.", dependent);
+    list_covered(bus, dependent, &covered);
+    for (size_t i = 0; i < covered.count; i++) {
+        int r = keep_from_starting(task, bus, covered.of[i]);
+
+        if (r != 0)
+            return r;
+    }
+    return remove_unit(task, dependent);
+}
+
+int dependents_disable(struct task *task) {
+    for (size_t i = 0; i < task->dependents.count; i++) {
+        int r = disable_one(task, task->dependents.of[i]);
+
+        if (r != 0)
+            return r;
+    }
+    name_other_clients(task);
+    return 0;
+}
+
+/* ---- entering another one ---- */
+
+void dependents_restart(struct task *task) {
+    _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
+    _cleanup_free_ char *names = join_names(&task->dependents);
+
+    name_other_clients(task);
+    if (!names)
+        return;
+    warning("These units now use this cluster: %s. Disable them here if the other machines that "
+            "run them stay in another cluster.",
+            names);
+    for (size_t i = 0; i < task->dependents.count; i++) {
+        const char *unit = task->dependents.of[i];
+        int r = bus ? 0 : units_open_manager(&bus);
+
+        if (r >= 0)
+            r = sd_bus_call_method(bus, MANAGER, "TryRestartUnit", NULL, NULL, "ss", unit,
+                                   "replace");
+        if (r < 0)
+            warning("Cannot restart %s: %s. Restart it yourself.", unit, strerror(-r));
+    }
+}

@@ -1,0 +1,25 @@
+/*
+ * dependents: the singletons and pulls that follow this machine when a command changes its cluster.
+ *
+ * A singleton that ends up in a second cluster gets the lock there too, and its unit runs twice.
+ * One that keeps running stays with the old cluster until some later restart. So a command finds
+ * them before its first change, and then disables or restarts them. Other clients are only named.
+ */
+#pragma once
+
+#include "client/setup/task.h"
+
+/*
+ * Records in the task the units that use the certificate or the settings in `directory`, which may
+ * be NULL. With `of_node`, it also records those that find their cluster through the machine's
+ * node. Returns whether there are any. There are none without systemd, or for a caller other than
+ * root.
+ */
+bool dependents_find(struct task *task, const char *directory, bool of_node);
+
+/* Tells the user what dependents_disable() will do. */
+void dependents_describe(const struct task *task);
+/* Disables and stops them, and the units that their locks have kept from starting. */
+int dependents_disable(struct task *task);
+/* Restarts those that run, without waiting, so that they use the new cluster. */
+void dependents_restart(struct task *task);

@@ -1,0 +1,81 @@
+"""What the set-up commands do with the units that depend on a machine's cluster."""
+
+import pytest
+
+from hosts import Host, wait_until
+from singletons import UNITS, each, overview
+
+USUAL, APART = "raftkv-singleton@usual.service", "raftkv-singleton@apart.service"
+SLEEP = "[Service]\nExecStart=sleep infinity\n"
+
+
+@pytest.fixture
+def machines(work, root, bare_hosts, packages):
+    hosts = [Host(work, root, number) for number in (125, 126)]
+    for host in hosts:
+        host.boot()
+    each(packages.install, hosts)
+    yield hosts
+    for host in hosts:
+        print(host.journal("--lines=40", "--output=short-precise"))
+        host.scrap()
+
+
+def ctl(host, *words):
+    return host.run("sh", "-c", 'raftkvctl "$@" 2>&1', "sh", *words)
+
+
+def wait_for_lock(member, unit):
+    wait_until(f"{member.name} has the lock of {unit}", lambda: overview(member).get(unit, {}).get("host"))
+
+
+def test_units_follow_their_machine_unless_they_have_a_cluster_of_their_own(machines):
+    host, other = machines
+    other.run("raftkvctl", "init")
+
+    def invite(*words):
+        return other.run("raftkvctl", "invite", *words).strip()
+
+    ctl(host, "join", "--directory=/etc/apart", invite("--user=apart", "--role=admin"))
+    host.write("/etc/apart/variables", 'RAFTKV_CONFIG = "/etc/apart/client.conf"\n')
+    host.write(f"{UNITS}/{APART}.d/cluster.conf", "[Service]\nEnvironmentFile=/etc/apart/variables\n")
+    host.write(f"{UNITS}/apart.service", SLEEP)
+    host.write(f"{UNITS}/usual.service", SLEEP)
+    host.write(f"{UNITS}/multi-user.target.d/usual.conf", "[Unit]\nWants=usual.service\n")
+    host.run("systemctl", "enable", "--now", USUAL, APART)
+    host.run("systemd-run", "--unit=watcher", "raftkvctl", "--config=/etc/apart/client.conf", "watch", "key")
+    wait_for_lock(other, "apart.service")
+    process = host.show(APART, "MainPID")
+
+    # A singleton may be enabled before its machine has a cluster.
+    assert f"now use this cluster: {USUAL}." in ctl(host, "init")
+    wait_for_lock(host, "usual.service")
+
+    token = invite(host.name)
+    assert f"into another cluster: {USUAL}." in host.fails("raftkvctl", "join", token).output
+    ctl(host, "join", "--force", token)
+    wait_for_lock(other, "usual.service")
+
+    text = ctl(host, "leave", "--yes")
+    assert f"Disabled and stopped {USUAL}." in text and f"as they are: watcher.service, {APART}." in text
+    assert "usual.service can now be started without its lock, by multi-user.target" in text
+    assert list(overview(other)) == ["apart.service"]
+
+    # A rehearsal on a client's machine leaves its singleton in the real cluster.
+    ctl(host, "join", invite("--user=web", "--role=admin"))
+    host.run("systemctl", "start", USUAL)
+    before = host.show(USUAL, "MainPID")
+    ctl(host, "backup", "/root/backup")
+    ctl(host, "init", "--rehearse", "--name=test", "--restore=/root/backup")
+    ctl(host, "leave", "--name=test", "--force", "--yes")
+    assert host.show(USUAL, "MainPID") == before
+
+    # That machine becomes a member of the same cluster, and is then its only survivor.
+    assert USUAL not in ctl(host, "join", invite(host.name))
+    other.run("systemctl", "stop", f"raftkv@{other.name}")
+    assert f"now use this cluster: {USUAL}." in ctl(host, "recover", "--yes")
+
+    assert host.show(APART, "MainPID") == process
+    assert f"Disabled and stopped {APART}." in ctl(host, "leave", "--yes", "--directory=/etc/apart")
+    wait_until("only the other one is left", lambda: host.show("usual", "ActiveState") == "active")
+    assert host.show("apart", "ActiveState") == "inactive"
