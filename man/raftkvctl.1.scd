@@ -191,6 +191,8 @@ ones *--force* does not override. With *--force*, each overridden hazard is prin
 
 	Without a node, it deletes a user's key, certificate and _client.conf_, and stops their renewal. The user stays in the cluster.
 
+	In both cases, root also disables and stops the singletons and pulls that use the node or the certificate, and the units of those singletons.
+
 	*--name*=_NAME_
 		Name of the node. Default: the machine's only node.
 
@@ -832,7 +834,7 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 	The unit is stopped after two thirds of the time to live without a renewal, and killed after five sixths. While the lease is
 	renewed, a stop takes as long as the unit needs. If the unit fails or ends, the next machine takes over. *singleton* waits
 	through outages of any length. Its exit status is 2 if the unit does not exist, is not suitable, or is enabled while its
-	singleton is not.
+	singleton is not, or if another singleton covers the same service.
 
 	*--ttl*=_SECONDS_
 		As for *lock*. Set it with *Environment=TTL=*_SECONDS_ in a drop-in of the singleton.

@@ -2,6 +2,7 @@
 
 import os
 import random
+import re
 import statistics
 import time
 from collections import defaultdict
@@ -55,9 +56,12 @@ class Site:
     def wait(self, what, condition):
         wait_until(what, lambda: self.observer.check() or condition())
 
-    def settle(self):
+    def settle(self, with_enabled=None):
         def is_settled(host):
             shown = host.run("systemctl", "show", "--value", "-pStatusText", *self.singletons(self.units))
+            shown, warnings = re.subn(r"; warning: \S+ is enabled, .*", "", shown)
+            if warnings != (3 if host == with_enabled else 0):
+                return False
             return list(filter(None, shown.splitlines())) == [
                 holder and ("active here" if holder == host else f"standby; active on {holder.name}")
                 for holder in map(self.observer.host_of, self.units)
@@ -86,7 +90,7 @@ class Site:
         host.run("systemctl", "enable", *servers)
         yield from self.reboot(host, subjects)
         host.run("systemctl", "restart", "postgresql", *servers, ok=(0, 1))
-        self.settle()
+        self.settle(with_enabled=host)
         host.run("systemctl", "disable", *servers)
 
     def power_loss(self, host, subjects):

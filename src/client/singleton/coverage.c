@@ -121,12 +121,33 @@ static char *find_delegation(const struct unit *service) {
                      program, service->name);
 }
 
+static char *find_enabled(const struct manager *manager) {
+    for (const struct unit *unit = manager->units; unit < manager->units + manager->count; unit++)
+        if (strcmp(unit->state.file, "enabled") == 0)
+            return xasprintf("%s is enabled, so boots and package upgrades try to start it without "
+                             "the lock. Run \"systemctl disable %s\".",
+                             unit->name, unit->name);
+    return NULL;
+}
+
+/* The generator follows a changed Unit= at once, but the supervisor and the guard do not. */
+static char *find_new_service(const struct manager *manager) {
+    const struct unit *unit = &manager->units[0];
+
+    if (!*unit->state.triggers || strcmp(unit->state.triggers, manager_service(manager)->name) == 0)
+        return NULL;
+    return xasprintf(
+        "%s now starts %s, which is not covered. Stop this singleton, and start it again.",
+        unit->name, unit->state.triggers);
+}
+
 char *coverage_describe_gaps(const struct manager *manager, bool has_session) {
     const struct unit *service = manager_service(manager);
     char *gaps[] = {
-        find_wrapped(service),    find_session(service, has_session),
-        find_delegation(service), find_mount(service),
-        find_trigger(manager),    find_bus_activation(service),
+        find_wrapped(service),     find_session(service, has_session),
+        find_delegation(service),  find_mount(service),
+        find_trigger(manager),     find_bus_activation(service),
+        find_new_service(manager), find_enabled(manager),
     };
     struct buffer text = BUFFER_NULL;
 

@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <unistd.h>
 
-#include "client/singleton/heartbeat.h"
 #include "client/singleton/run_files.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:-_.\\@"
@@ -61,10 +60,6 @@ static int check_enabled_unit(struct invocation *invocation, const char *name) {
                           "%s is enabled, so it would start at boot without the lock. Run "
                           "\"systemctl disable %s\".",
                           name, name);
-    log_event(LOG_WARNING,
-              "%s is enabled. It cannot start without the lock, so each boot reports a failed "
-              "assertion, and an upgrade of its package may fail. Run \"systemctl disable %s\".",
-              name, name);
     return 0;
 }
 
@@ -110,12 +105,27 @@ static int check_units(struct invocation *invocation, const struct manager *mana
     return 0;
 }
 
+static int refuse_second_lock(struct invocation *invocation, const struct manager *manager,
+                              const char *owner) {
+    return fail_usage(invocation,
+                      "%s can have only one lock, and the singleton of %s already covers it. "
+                      "Disable one of the two singletons.%s",
+                      manager_service(manager)->name, owner,
+                      unit_name_has_suffix(manager->units[0].name, ".timer ")
+                          ? " A timer can have several OnCalendar= lines."
+                          : "");
+}
+
 static int write_files(struct invocation *invocation, const struct manager *manager) {
     const char *name = manager->units[0].name;
-    int r = run_files_lock(name);
+    int r = run_file_lock(name, "lock");
 
     if (r == -EWOULDBLOCK)
         return fail_usage(invocation, "Another raftkv-singleton@ unit already runs %s here.", name);
+    if (r == 0)
+        r = run_file_lock(manager_service(manager)->name, "claim");
+    if (r == -EWOULDBLOCK)
+        return refuse_second_lock(invocation, manager, "another unit");
     if (r == 0)
         r = run_file_write(name, "standby", "");
     for (size_t i = 0; i < manager->count && r == 0; i++)
@@ -131,6 +141,32 @@ static int refresh(struct invocation *invocation, struct manager *manager) {
     return manager_refresh(manager) ? 0 : fail_local(invocation, "%s", manager->failure.message);
 }
 
+static int reload(struct invocation *invocation, struct manager *manager) {
+    manager_call(manager, "Reload", "");
+    return refresh(invocation, manager);
+}
+
+/* Returns the unit (malloc'd) to which the generator has given the service instead, or NULL. */
+static char *find_other_owner(const struct manager *manager) {
+    _cleanup_free_ char *owner = generator_find_owner(manager_service(manager)->name);
+
+    return owner && strcmp(owner, manager->units[0].name) != 0 ? TAKE(owner) : NULL;
+}
+
+static int check_owner(struct invocation *invocation, struct manager *manager) {
+    _cleanup_free_ char *earlier = find_other_owner(manager), *owner = NULL;
+    int status;
+
+    if (!earlier)
+        return 0;
+    /* That singleton may have stopped since the generator ran. */
+    status = reload(invocation, manager);
+    if (status != 0)
+        return status;
+    owner = find_other_owner(manager);
+    return owner ? refuse_second_lock(invocation, manager, owner) : 0;
+}
+
 static int check_guard(struct invocation *invocation) {
     const char *instance = invocation->arguments->positional[0];
     const struct unit_state guard = state_of("raftkv-guard", instance);
@@ -140,11 +176,18 @@ static int check_guard(struct invocation *invocation) {
     return fail_local(invocation, "raftkv-guard@%s.service is not running.", instance);
 }
 
+/* systemd may still have the drop-in of an earlier singleton of the same service. */
+static bool has_current_drop_in(const struct unit *unit) {
+    return unit->state.has_drop_in && !unit->state.needs_reload;
+}
+
 int prepare_unit(struct invocation *invocation, struct manager *manager) {
     int status = refresh(invocation, manager);
 
     if (status == 0)
         status = check_units(invocation, manager);
+    if (status == 0)
+        status = check_owner(invocation, manager);
     if (status == 0)
         status = check_guard(invocation);
     if (status == 0)
@@ -153,8 +196,7 @@ int prepare_unit(struct invocation *invocation, struct manager *manager) {
         status = refresh(invocation, manager);
     /* systemd loads an unused unit afresh, and then finds the drop-in without a reload. */
     if (status != 0 ||
-        (manager->units[0].state.has_drop_in && manager_service(manager)->state.has_drop_in))
+        (has_current_drop_in(&manager->units[0]) && has_current_drop_in(manager_service(manager))))
         return status;
-    manager_call(manager, "Reload", "");
-    return refresh(invocation, manager);
+    return reload(invocation, manager);
 }

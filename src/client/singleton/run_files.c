@@ -13,6 +13,8 @@
 enum { LOCK_TRIES = 20, LOCK_PAUSE_US = 100000 };
 
 #define DROP_IN_DIRECTORY "/run/systemd/system/%s.d"
+#define GENERATED_DROP_IN "/run/systemd/generator/%s.d/zz-raftkv-singleton-enabled.conf"
+#define GENERATED_ASSERTION "AssertPathExists=" RUN_DIRECTORY "/"
 
 static char *path_of(const char *unit, const char *suffix) {
     return xasprintf(RUN_DIRECTORY "/%s.%s", unit, suffix);
@@ -40,8 +42,8 @@ bool run_file_exists(const char *unit, const char *suffix) {
     return path_exists(path);
 }
 
-int run_files_lock(const char *unit) {
-    _cleanup_free_ char *path = path_of(unit, "lock");
+int run_file_lock(const char *unit, const char *suffix) {
+    _cleanup_free_ char *path = path_of(unit, suffix);
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 
     if (fd < 0)
@@ -112,10 +114,27 @@ int drop_in_write(const char *unit, const char *target) {
         xasprintf("# Written by raftkv-singleton@.service; see raftkvctl(1).\n"
                   "[Unit]\nAssertPathExists=!" RUN_DIRECTORY "/%s.standby\n%s",
                   unit, strcmp(strrchr(target, '.'), ".service") == 0 ? service : "");
+    _cleanup_(buffer_deinit) struct buffer old = BUFFER_NULL;
 
-    if (path_exists(path)) /* a new file would make systemctl ask for a reload */
+    /* A new file would make systemctl ask for a reload. */
+    if (file_load(path, 0, 4096, &old) >= 0 && strcmp((const char *)old.data, text) == 0)
         return 0;
     if (mkdir(directory, 0755) < 0 && errno != EEXIST)
         return -errno;
     return save(path, text);
+}
+
+char *generator_find_owner(const char *target) {
+    _cleanup_free_ char *path = xasprintf(GENERATED_DROP_IN, target);
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+    const char *start, *end;
+
+    if (file_load(path, 0, 4096, &text) < 0)
+        return NULL;
+    start = strstr((const char *)text.data, GENERATED_ASSERTION);
+    if (!start)
+        return NULL;
+    start += strlen(GENERATED_ASSERTION);
+    end = strstr(start, ".lease\n");
+    return end ? xasprintf("%.*s", (int)(end - start), start) : NULL;
 }

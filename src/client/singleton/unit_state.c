@@ -108,6 +108,7 @@ static const struct property {
     {"RemainAfterExit", FIELD(remains), read_flag},
     {"RefuseManualStart", FIELD(refuses_start), read_flag},
     {"RefuseManualStop", FIELD(refuses_stop), read_flag},
+    {"NeedDaemonReload", FIELD(needs_reload), read_flag},
     {"Job", FIELD(has_job), read_job},
     {"DropInPaths", FIELD(has_drop_in), find_drop_in},
     {0},

@@ -22,7 +22,7 @@ struct unit_state {
     char pulls_in[UNIT_LIST_SIZE], parts[UNIT_LIST_SIZE], triggered_by[UNIT_LIST_SIZE];
     uint32_t main_pid, restarts;
     uint32_t stop_pid; /* of ExecStop= */
-    int remains, refuses_start, refuses_stop;
+    int remains, refuses_start, refuses_stop, needs_reload;
     bool has_drop_in;
 };
 
