@@ -34,6 +34,7 @@ enum {
     LOCK_WAIT_MS = 1000, /* for the child of an archiver that was killed */
     LOCK_RETRY_MS = 20,
     REPEAT_ERROR_MS = 10 * 60 * 1000,
+    OUTAGE_MS = 60 * 1000, /* after which a missing node or leader is an error */
     SECOND_MS = 1000,
     /* The time of a page is rounded down, and up to half a second old. */
     CLOCK_TOLERANCE_SEC = 4,
@@ -61,7 +62,7 @@ struct archiver {
     uint64_t compare_due;
 
     int error; /* of the last step */
-    uint64_t error_logged_at;
+    uint64_t failing_since, log_again_at;
 };
 
 /* ---- spans ---- */
@@ -425,19 +426,30 @@ static void reload_password(struct archiver *archiver) {
     service_log(LOG_INFO, NULL, "Using the new password from %s.", archiver->route.password_file);
 }
 
+/* Each restart of a node and each election causes one of these. */
+static bool is_outage(int r) {
+    return r < 0 || r == ERROR_UNAVAILABLE || r == ERROR_NO_LEADER || r == ERROR_NOT_LEADER ||
+           r == ERROR_TIMEOUT;
+}
+
 static void report(struct archiver *archiver, int r, const struct failure *failure) {
     const Position *stored = &archiver->stored;
     uint64_t now = transport_now();
 
-    if (r != 0 && (r != archiver->error || now >= archiver->error_logged_at + REPEAT_ERROR_MS)) {
-        service_log(LOG_ERR, MESSAGE_ARCHIVE_FAILING, "Cannot archive changes, trying again: %s%s",
-                    failure->message,
+    if (archiver->error == 0)
+        archiver->failing_since = now;
+    if (r != 0 && (r != archiver->error || now >= archiver->log_again_at)) {
+        bool is_brief = is_outage(r) && now < archiver->failing_since + OUTAGE_MS;
+
+        service_log(is_brief ? LOG_WARNING : LOG_ERR, MESSAGE_ARCHIVE_FAILING,
+                    "Cannot archive changes, trying again: %s%s", failure->message,
                     r == ERROR_NO_SPACE ? " Files are removed as they expire. To continue sooner, "
                                           "add space or shorten the retention."
                                         : "");
         sd_notifyf(0, "STATUS=Cannot archive changes (%s).",
                    r < 0 ? "no node can be reached" : error_name(r));
-        archiver->error_logged_at = now;
+        archiver->log_again_at =
+            is_brief ? archiver->failing_since + OUTAGE_MS : now + REPEAT_ERROR_MS;
     }
     if (r == 0 && archiver->error != 0)
         service_log(LOG_NOTICE, NULL, "Archiving changes again.");
