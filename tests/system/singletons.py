@@ -8,11 +8,11 @@ from collections import namedtuple
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from documents import blocks, section
+from documents import blocks, document, section
 
 from hosts import NETWORK, wait_until
 
-GUIDE = "docs/guide/singleton.md"
+GUIDES = ["docs/guide/singleton.md", "docs/guide/singleton-examples.md"]
 ADDRESS, ADDRESS_OF_NGINX = f"{NETWORK}.200", f"{NETWORK}.201"
 TTL = 6  # seconds
 UNITS = "/etc/systemd/system"
@@ -71,9 +71,14 @@ def overview(host):
     return {singleton["unit"]: singleton for singleton in listed}
 
 
+def guide_section(heading):
+    [page] = [page for page in GUIDES if heading in document(page).splitlines()]
+    return section(page, heading)
+
+
 def follow(heading, hosts, edit=str):
     """Saves the files of a section of the guide, and runs its commands."""
-    text = edit(section(GUIDE, heading)).replace("eth0", "host0")
+    text = edit(guide_section(heading)).replace("eth0", "host0")
     text = text.replace("192.0.2.100", ADDRESS).replace("192.0.2.101", ADDRESS_OF_NGINX)
     text = re.sub(r"db-(\d)", lambda found: hosts[int(found[1]) - 1].name, text)
     prompts = {"all": hosts[:3], "web": hosts[3:], **{host.name: [host] for host in hosts}}

@@ -8,12 +8,12 @@ import time
 from pathlib import Path
 
 import pytest
-from documents import blocks, section
+from documents import blocks
 
 from hosts import NETWORK, Host, wait_until
 from roots import pristine_root, suites
 from singletons import ADDRESS, TTL, UNITS, Singleton, cut, each, follow, form_cluster, mend
-from singletons import GUIDE, addresses, on_disk, overlaps, overview
+from singletons import addresses, guide_section, on_disk, overlaps, overview
 
 DROP_INS = {
     "raftkv-singleton@.service": f"[Service]\nEnvironment=TTL={TTL}\nRestartSec=1\n",
@@ -81,13 +81,12 @@ def test_the_units_of_the_guide_leave_a_machine_that_is_cut_off(machines, all_ma
     for heading in (
         "A service",
         "See where they run",
+        "An alert",
         "A timer",
         "A floating address",
-        "A generated configuration file",
         "Machines without a node",
     ):
         follow(f"## {heading}", all_machines)
-    each(lambda host: host.run("systemctl", "disable", "--now", "backends"), machines)
     first.run("ip", "address", "delete", f"{ADDRESS}/24", "dev", "host0")
     wait_until("the address is back", lambda: has_address(first))
     assert "reloaded" in first.journal("--identifier=report")
@@ -283,6 +282,7 @@ def test_an_enabled_singleton_keeps_its_unit_from_starting_before_it_has_ever_ru
     for name in "early", "chore@":
         host.write(f"{UNITS}/{name}.service", "[Service]\nExecStart=sleep infinity\n")
     host.write(f"{UNITS}/nightly@.timer", "[Timer]\nOnCalendar=daily\nUnit=chore@%i.service")
+    host.write(f"{UNITS}/nightly@.timer.d/ignored.conf", "[Timer]\nUnit=other.service\n")
     singletons = ["raftkv-singleton@early.service", r"raftkv-singleton@nightly@a\x2db.timer.service"]
     units = ["early", r"nightly@a\x2db.timer", r"chore@a\x2db"]
     host.run("systemctl", "enable", *singletons)
@@ -291,6 +291,59 @@ def test_an_enabled_singleton_keeps_its_unit_from_starting_before_it_has_ever_ru
     host.run("systemctl", "disable", *singletons)
     host.run("systemctl", "start", *units)
     host.run("systemctl", "stop", *units)
+
+
+def test_the_start_of_an_enabled_unit_is_skipped_unless_another_unit_requires_it(machines):
+    host, sleep = machines[1], "[Service]\nExecStart=sleep infinity\n"
+    host.write(f"{UNITS}/packaged.service", f"{sleep}[Install]\nWantedBy=multi-user.target\n")
+    host.run("systemctl", "enable", "packaged", "raftkv-singleton@packaged")
+    host.run("systemctl", "start", "packaged")
+    assert host.show("packaged", "ActiveState") == "inactive"
+    host.write(f"{UNITS}/needy.service", f"{sleep}[Unit]\nRequires=packaged.service\nAfter=packaged.service")
+    host.run("systemctl", "daemon-reload")
+    host.fails("systemctl", "start", "needy")
+    host.run("systemctl", "disable", "packaged")
+
+
+@pytest.mark.parametrize(
+    "number, first, second, how",
+    [
+        (0, "a.timer", "b.timer", "enable --now"),
+        (1, "b.timer", "a.timer", "enable --now"),
+        (1, "a.timer", "shared.service", "start"),
+        (0, "shared.service", "a.timer", "enable --now"),
+    ],
+)
+def test_a_service_keeps_its_first_singleton_until_that_is_disabled(machines, number, first, second, how):
+    host = machines[number]
+    host.write(f"{UNITS}/shared.service", "[Service]\nExecStart=sleep infinity\n")
+    for name in "ab":
+        host.write(f"{UNITS}/{name}.timer", "[Timer]\nOnActiveSec=1d\nUnit=shared.service\n")
+
+    def assert_runs_under(unit):
+        wait_for_status(host, unit, "active here.*")
+        host.run("systemctl", "restart", "shared")
+        assert f"/{unit}.env " in host.show("shared", "EnvironmentFiles")
+
+    host.run("systemctl", *how.split(), f"raftkv-singleton@{first}.service")
+    host.run("systemctl", *how.split(), f"raftkv-singleton@{second}.service", ok=(0, 1))
+    assert status(host, second).startswith("shared.service can have only one lock")
+    assert_runs_under(first)
+    host.run("systemctl", "disable", "--now", f"raftkv-singleton@{first}.service")
+    host.run("systemctl", "start", f"raftkv-singleton@{second}.service")
+    assert_runs_under(second)
+
+
+def test_a_timer_that_gets_another_service_says_how_to_cover_it(machines):
+    host, singleton = machines[0], "raftkv-singleton@changing.timer.service"
+    for name in "before", "after":
+        host.write(f"{UNITS}/{name}.service", "[Service]\nExecStart=sleep infinity\n")
+        host.write(f"{UNITS}/changing.timer", f"[Timer]\nOnActiveSec=1d\nUnit={name}.service\n")
+        host.run("systemctl", "enable", "--now", singleton)
+    wait_for_status(host, "changing.timer", ".*now starts after.service, which is not covered.*")
+    host.run("systemctl", "stop", singleton)
+    host.run("systemctl", "start", singleton)
+    wait_for_status(host, "changing.timer", "active here")
 
 
 @pytest.mark.parametrize("number", [0, 1], ids=["this release", "latest release"])
@@ -423,7 +476,7 @@ def cost(host):
 def test_many_addresses_leave_a_machine_that_is_cut_off_before_their_leases_end(machines, count, ttl):
     host, others = machines[1], machines[::2]
     floating = {f"{NETWORK}.{100 + number}" for number in range(count)}
-    unit = blocks(section(GUIDE, "## A floating address"), "ini")[0]
+    unit = blocks(guide_section("## A floating address"), "ini")[0]
     host.write(f"{UNITS}/vip@.service", unit.replace("192.0.2.100", "%i").replace("eth0", "host0"))
     singletons = [f"raftkv-singleton@vip@{address}.service" for address in floating]
     for name in singletons:
