@@ -231,6 +231,14 @@ static int start_node(struct recovery *recovery) {
     return task_refuse(node->task, node->plan.hazards);
 }
 
+/* Its client.conf may be from before this machine became a member. */
+static bool caller_lacks_address(const struct recovery *recovery) {
+    const char *directory = recovery->own_directory;
+    _cleanup_free_ char *endpoints = directory ? saved_endpoints_find(directory) : NULL;
+
+    return endpoints && !endpoint_list_has(endpoints, recovery->node.options.client_address);
+}
+
 static void take_units_along(struct recovery *recovery) {
     struct task *task = recovery->node.task;
     const char *directory = recovery->own_directory;
@@ -253,6 +261,8 @@ static int recover(struct recovery *recovery) {
         r = rewrite_data(recovery);
     if (r == 0)
         former_refuse_clusters(&node->data.replaces, recovery->own_directory);
+    if (r == 0 && caller_lacks_address(recovery))
+        r = former_forget_members(node, recovery->own_directory, node->options.client_address);
     if (r == 0 && (node->plan.steps & STEP_START))
         r = start_node(recovery);
     /* The cluster has come back since the marker was written. */
