@@ -76,7 +76,7 @@ foreach name : [
   'service/core/read_queue', 'service/core/flow_control', 'service/core/forward', 'service/core/known_roles', 'service/core/pinning',
   'service/condition', 'service/core/data_limit', 'service/core/read_batch', 'service/core/reader_lanes',
   'service/core/read_index', 'service/core/stream', 'service/core/write_queue', 'service/inspect/hash',
-  'service/history/clock', 'service/history/execute_changes',
+  'service/cluster/execute_status', 'service/history/clock', 'service/history/execute_changes',
   'service/lease/permission', 'service/lease/checkpoints', 'service/lease/execute_leases', 'service/lease/lease', 'service/monitor/collect',
   'service/watch/watch_feed', 'service/watch/watch_progress', 'service/watch/watch_slices', 'service/watch/watches',
   'store/log/log', 'store/log/log_open', 'store/lsm/file/pages', 'store/lsm/merge/keys', 'store/scrub/inventory',
