@@ -16,6 +16,7 @@ sim_library_sources = files(
   'images.c',
   'impairments.c',
   'last_backups.c',
+  'replaced_clusters.c',
   'ledger.c',
   'history.c',
   'holds.c',
@@ -203,6 +204,7 @@ foreach defect, how : {
   'other-cluster-unnoticed': ['30', '--faults=bootstrap'],
   # Members do not tell each other of backups. Symptom: one does not learn of the last backup.
   'last-backup-not-shared': ['10'],
+  'replaced-clusters-not-shared': ['10'],
   # A restarted member forgets the latest incarnations of the others. Symptom: a member takes part with the disk of an earlier one.
   'runs-forgotten': ['100', '--faults=old'],
   # A follower makes up a heartbeat from a part of a message. Symptom: it takes its new leader for a second one in that term.

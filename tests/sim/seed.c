@@ -1,3 +1,4 @@
+#include "replaced_clusters.h"
 #include "seed.h"
 
 #include <signal.h>
@@ -259,6 +260,7 @@ static void converge(uint64_t seed) {
     impairments_check_tie_breakers(seed);
     outages_strike_leader();
     must(run_while(outages_linger, 2 * limit), "an alarm outlasts the read errors");
+    replaced_clusters_check();
 }
 
 static void gather(struct figures *ret) {
