@@ -4,14 +4,15 @@ import random
 import re
 import shutil
 from collections import Counter, namedtuple
+from contextlib import suppress
 
 from lib.administrator.follower import Follower
 from lib.administrator.hints import FOLLOWED
 from lib.administrator.model import Fault, Model, require
 from lib.administrator.site import TIMEOUT, Command, text_of
-from lib.waiting import wait_until
+from lib.waiting import GaveUp, wait_until
 
-Backup = namedtuple("Backup", "path contents is_of_rotation")
+Backup = namedtuple("Backup", "path contents is_of_rotation cluster")
 
 # The weight of each action while a cluster serves, and while none does.
 WEIGHTS = {
@@ -19,12 +20,14 @@ WEIGHTS = {
     "two_at_once": (3, 6), "repeat": (6, 6), "revoke": (3, 0), "add_application": (6, 0),
     "remove_member": (2, 0), "back_up": (3, 0), "save_ca": (2, 0), "power_off": (4, 1), "power_on": (6, 6),
     "lose_majority": (2, 0), "reinstall": (1, 1), "comment": (1, 1), "give_up_key": (2, 0),
+    "rehearse": (3, 0), "replace_and_return": (4, 0),
 }  # fmt: skip
 
 
 class Administrator:
-    def __init__(self, site, seed):
-        self.site, self.random = site, random.Random(seed)
+    def __init__(self, site, seed, host=None):
+        """`host` is a BackupHost, which run() needs."""
+        self.site, self.random, self.host = site, random.Random(seed), host
         self.counts, self.faults, self.model = Counter(), [], None
         self.met, self.followed = Counter(), Counter()  # by the kind of hint
 
@@ -60,6 +63,8 @@ class Administrator:
     def observe(self):
         """Of two clusters whose split was announced, only one is kept."""
         leaders = self.model.check()
+        if self.host and self.host.met:
+            self.tempt_clients(leaders)
         kept = self.pick(leaders)
         for cluster in leaders.keys() - {kept}:
             for server in self.model.holders(cluster):
@@ -67,7 +72,28 @@ class Administrator:
         self.model.current, self.model.leader = kept or self.model.current, leaders.get(kept)
         states = [f"{s.name}={(s.cluster_id or '')[:4]}" + "(down)" * (not s.runs) for s in self.site.servers]
         self.site.log.append(f"leader: {self.leader and self.leader.name}; {' '.join(states)}")
+        if kept:
+            self.go_back_to(kept)
+        if kept and self.host:
+            self.host.use(kept, self.invite)
         return self.leader
+
+    def tempt_clients(self, leaders):
+        """That restarts the new cluster, so its leader may change."""
+        new = self.host.met
+        for old in new.replaces & leaders.keys():
+            self.counts["old clusters that returned"] += 1
+            self.host.check_it_avoids(old, leaders[old], [s for s in self.model.holders(new) if s.runs])
+            if new in leaders:
+                leaders[new] = wait_until("it serves again", lambda: self.model.find_leaders().get(new))
+
+    def go_back_to(self, cluster):
+        """Does what the clients' error says, if the cluster that is kept had been replaced."""
+        records = [path for each in self.site.network.machines for path in each.home.rglob(cluster.record)]
+        for path in records:
+            path.unlink()
+        if records and self.host:
+            self.host.stop_clients()
 
     def observe_without_loss(self):
         """False: a cluster was given up, so earlier hints are out of date."""
@@ -80,6 +106,8 @@ class Administrator:
         self.model, self.backups, self.authorities, self.tokens = Model(self.site), [], [], []
         for server in self.site.servers:
             server.reinstall()
+        if self.host:
+            self.host.reinstall()
         first, *others = self.site.servers
         self.model.execute([Command(first, ["init"])])
         for server in others[: self.random.randint(2, len(others))]:
@@ -185,6 +213,34 @@ class Administrator:
         options = [f"--authority={saved}"] if saved else []
         return self.command(self.server(), "init", f"--restore={backup.path}", *options, backup=backup)
 
+    def rehearse(self):
+        if not self.leader.signs or any(server.is_rotating for server in self.members):
+            return False
+        choices = [[], ["--force"], [f"--directory={self.new_path('rehearsal')}"]]
+        options = self.pick(choices + [["--rehearse"]] * (not self.site.is_other_build))
+        killed_at = self.random.randint(1, 16) * self.chance(0.3)
+        return self.host.rehearse(self.model.current, self.leader.authority, options, killed_at)
+
+    def replace_and_return(self):
+        """All members but one are lost, and return when the clients have used the new cluster."""
+        old, running = self.model.current, [server for server in self.members if server.runs]
+        if len(running) - 1 <= len(old.members) // 2:
+            return False
+        self.back_up()
+        survivor, *lost = self.random.sample(running, len(running))
+        for server in lost:
+            self.power_off(server)
+        if self.backups and self.chance(0.5):
+            backup = self.backups[-1]
+            self.execute(Command(survivor, ["init", f"--restore={backup.path}", "--force"], backup))
+        else:
+            self.execute(Command(survivor, ["recover", "--yes"]))
+        self.observe()
+        for server in lost:
+            self.power_on(server)
+        with suppress(GaveUp):
+            wait_until("they have a leader", lambda: any(s.state() == "leader" for s in lost), limit=15)
+
     def join(self):
         server = self.server(lambda server: server not in self.members)
         if self.leader and server not in self.members and server.name in self.model.current.members:
@@ -276,7 +332,7 @@ class Administrator:
     def back_up(self):
         path, cluster = self.new_path("backup"), self.model.current
         if cluster.has_served and self.leader.ask("backup", path):
-            self.backups.append(Backup(path, cluster.contents.copy(), self.leader.is_rotating))
+            self.backups.append(Backup(path, cluster.contents.copy(), self.leader.is_rotating, cluster))
 
     def save_ca(self):
         if not self.leader.ca_key or self.leader.is_rotating:
@@ -294,8 +350,8 @@ class Administrator:
         for server in self.random.sample(self.members, (len(self.members) + 1) // 2):
             self.power_off(server)
 
-    def power_on(self):
-        server = self.pick(s for s in self.site.servers if s.is_off or s.cluster_id and not s.runs)
+    def power_on(self, server=None):
+        server = server or self.pick(s for s in self.site.servers if s.is_off or s.cluster_id and not s.runs)
         if not server:
             return False
         server.is_off = False

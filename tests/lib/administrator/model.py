@@ -13,6 +13,7 @@ LAST_COPY = r"\[(only-voter|node-silent|lost-file)\]|Moved the old data|new clus
 OTHER_CA = r"\[(replaced-ca|unverified-ca)\]|was being replaced"
 LOCK_OUT = r"\[(locked-out|users-behind|no-certificate)\].*|These users need.*"
 USAGE = 2
+CLUSTER_KEY = "cluster-id"  # tells a client which cluster has answered
 
 
 class Fault(Exception):
@@ -50,6 +51,12 @@ class Cluster:
     members: set = field(default_factory=set)  # their names, when it last served
     revoked: list = field(default_factory=list)  # clients
     has_served: bool = False
+    replaces: set = field(default_factory=set)  # the clusters that its clients must refuse
+
+    @property
+    def record(self):
+        """The file with which a client remembers that this cluster was replaced."""
+        return f"replaced-clusters/{int(self.id):016x}"
 
     def was_told(self, pattern):
         return re.search(pattern, "\n".join(self.said))
@@ -123,6 +130,9 @@ class Model:
                 other for other in self.clusters.values() if self.is_rival(other, command, contents, old)
             }
             self.clusters[cluster.id] = cluster
+            replaced = command.backup.cluster if command.backup else command.words[0] == "recover" and old
+            if replaced and not (command.backup and cluster.was_told(SPLIT + "|original-running")):
+                cluster.replaces = {replaced} | replaced.replaces
             if cluster.was_told(r"newer (data|writes)|\[(node-silent|outsider|unverified-member)\]"):
                 contents.keys = set(own_keys or ())
             # It records the old CA, although users may already have moved to the new one.
@@ -161,7 +171,7 @@ class Model:
         for server in self.site.servers:
             cluster, key = self.clusters.get(server.cluster_id), f"step/{next(self.numbers)}"
             if cluster and cluster not in leaders and server.runs and server.state() == "leader":
-                if server.ask("put", key, "x"):
+                if server.ask("put", key, "x") and server.ask("put", CLUSTER_KEY, cluster.id):
                     cluster.contents.keys.add(key)
                     leaders[cluster] = server
         return leaders

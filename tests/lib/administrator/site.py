@@ -214,10 +214,15 @@ class Site:
         """`programs` is the directory src of another build."""
         self.directory, self.network, self.log = directory, Network(directory), []
         self.is_other_build, self.unknown_hints = bool(programs), []
-        self.servers = [Server(self.network.add()) for _ in range(size)]
-        self.applications = [Application(self.network.add(with_bus=False), user) for user in USERS]
-        for machine in self.network.machines if programs else ():
-            machine.use_programs(programs)
+        self.programs = programs
+        self.servers = [Server(self.add_machine()) for _ in range(size)]
+        self.applications = [Application(self.add_machine(with_bus=False), user) for user in USERS]
+
+    def add_machine(self, **options):
+        machine = self.network.add(**options)
+        if self.programs:
+            machine.use_programs(self.programs)
+        return machine
 
     def execute(self, commands, meanwhile=None):
         """Runs the commands at the same time, each to its end."""
