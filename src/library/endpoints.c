@@ -7,6 +7,7 @@
 #include "base/environment.h"
 #include "base/saved_endpoints.h"
 #include "library/client.h"
+#include "tls/user.h"
 
 #define DEFAULT_ENDPOINT "127.0.0.1:4711"
 
@@ -124,7 +125,9 @@ void endpoints_deinit(struct raftkv_client *client) {
 
 /* Those next to the client's TLS files. */
 static char *read_saved(const struct raftkv_client *client) {
-    _cleanup_free_ char *directory = secure_files_directory(&client->files);
+    _cleanup_free_ char *directory = client->files.given
+                                         ? secure_files_directory(&client->files)
+                                         : tls_directory_of_user(client->files.choice);
 
     return directory ? saved_endpoints_find(directory) : NULL;
 }

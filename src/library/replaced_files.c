@@ -20,15 +20,20 @@ static char *service_state_directory(void) {
     return list && list[0] == '/' ? xasprintf("%.*s/raftkv", (int)strcspn(list, ":"), list) : NULL;
 }
 
-/* Returns the directory of the records (malloc'd), or NULL if there is no such place. */
-static char *directory_of(const struct replaced_places *places, enum place place) {
-    const char *parent = place == PLACE_TLS ? places->tls : places->fallback;
-    _cleanup_free_ char *state = NULL;
+static char *parent_of(const struct replaced_places *places, enum place place) {
+    const char *given = place == PLACE_TLS ? places->tls : places->fallback;
 
     if (place == PLACE_USER)
-        parent = state = user_state_directory();
+        return user_state_directory();
     if (place == PLACE_SERVICE)
-        parent = state = service_state_directory();
+        return service_state_directory();
+    return given ? xstrdup(given) : NULL;
+}
+
+/* Returns the directory of the records (malloc'd), or NULL if there is no such place. */
+static char *directory_of(const struct replaced_places *places, enum place place) {
+    _cleanup_free_ char *parent = parent_of(places, place);
+
     return parent ? xasprintf("%s/" REPLACED_DIRECTORY, parent) : NULL;
 }
 
