@@ -114,8 +114,9 @@ ones *--force* does not override. With *--force*, each overridden hazard is prin
 		come from the backup, as do the SHARED SETTINGS of *raftkv.conf*(5); a warning says if it lacks them.
 
 	*--rehearse*
-		With *--restore*=, only test the backup: replace no cluster, and leave your certificate and _client.conf_ alone. This is the default
-		for a new node while the original cluster serves. Reach the node with *--config*=_/etc/raftkv/NAME/rehearsal/client.conf_.
+		With *--restore*=, only test the backup: replace no cluster, and leave your certificate and _client.conf_ alone. This is implied
+		on a client's machine while the original cluster serves. The default of *--port*= is then 4721.
+		Reach the node with *--config*=_/etc/raftkv/NAME/rehearsal/client.conf_.
 		*leave* deletes only what the rehearsal has created.
 
 	*--min-revision*=_N_

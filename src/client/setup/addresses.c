@@ -168,7 +168,7 @@ void node_addresses_inherit(struct task *task, struct node_addresses *addresses,
 
 int node_addresses_choose(struct task *task, const char *member, struct node_addresses *ret) {
     const struct arguments *arguments = task->arguments;
-    const unsigned clients = arguments->port ? arguments->port : ENDPOINT_DEFAULT_PORT;
+    const unsigned clients = arguments->port ?: task->default_port ?: ENDPOINT_DEFAULT_PORT;
     const struct port ports[] = {
         {NODE_PORT_CLIENTS, "Clients", clients, .on_loopback = true, .is_advertised = true},
         {NODE_PORT_PEERS, "Peers", clients + 1, .is_advertised = true},

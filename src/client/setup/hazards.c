@@ -56,7 +56,7 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
                 "Use another survivor, or \"raftkvctl init --restore=PATH\" with a backup.")),
     ROW(NOT_SPARE, "not-spare", ALREADY_EXISTS,
         "Node {node} already exists, and is not a rehearsal.",
-        REFUSES(RESTORE, "Rehearse on another machine, or with another --name= and --port=.")),
+        REFUSES(RESTORE, "Rehearse on another machine, or with another --name=.")),
     /* The node has data. `join` refuses only if the node has no configuration from `init` or
      * `join`. */
     ROW(DATA, "data", ALREADY_EXISTS,

@@ -67,7 +67,8 @@ static int examine(struct restore *restore, const char *own_directory) {
     _cleanup_free_ char *caller = NULL;
     int r;
 
-    survey->wants_rehearsal = task->arguments->rehearse;
+    if (restores)
+        rehearsal_examine(node);
     survey->own = credentials_examine(task, own_directory);
     r = (restores ? restore_examine_source(restore) : 0) ?: new_node_choose_addresses(node, NULL);
     if (r != 0 || plan_make(task->command, survey).steps == 0)
@@ -78,10 +79,12 @@ static int examine(struct restore *restore, const char *own_directory) {
     hazard_set_subject(task, HAZARD_CALLED, "%s", caller ?: "");
     if (restores)
         restore_examine_cluster(restore, own_directory, caller);
-    if (plan_make(task->command, survey).steps & STEP_REHEARSE)
+    if (plan_make(task->command, survey).steps & STEP_REHEARSE) {
         own_directory = NULL; /* it stays as it is */
+        r = rehearsal_choose_addresses(node);
+    }
     survey->has_dependents = dependents_find(task, own_directory, !survey->has_other_node);
-    return 0;
+    return r;
 }
 
 /* ---- files ---- */

@@ -61,13 +61,17 @@ static hazard_set of_restored_cluster(const struct survey *survey) {
     return hazards ?: HAZARD_IF(ORIGINAL_RUNNING, survey->others_run);
 }
 
+/* On a machine without files, an ordinary node changes nothing either, and may be meant to stay. */
 static bool is_rehearsal(const struct survey *survey) {
-    if (survey->was_rehearsal && survey->unfinished == SETUP_RESTORE)
-        return true;
+    bool has_files = survey->is_client || survey->own != OWN_NONE || survey->authority > CA_EMPTY ||
+                     survey->was_rehearsal;
+
+    if (survey->unfinished == SETUP_RESTORE)
+        return survey->was_rehearsal;
     if (!survey->was_rehearsal && (survey->has_file || survey->data != DATA_NONE))
         return false;
     return survey->wants_rehearsal ||
-           (survey->original_serves && !survey->is_called && !survey->has_moved);
+           (has_files && survey->original_serves && !survey->is_called && !survey->has_moved);
 }
 
 static struct plan plan_restore(const struct survey *survey) {

@@ -93,6 +93,7 @@ struct survey {
     enum evidence current_ca; /* that the CA has not been replaced */
     bool omits_settings;      /* neither it nor the options give the ports and the lifetime */
     bool wants_rehearsal;     /* --rehearse */
+    bool is_client; /* the caller or the machine has a client's files in the default places */
     /* join */
     bool is_user;
     bool is_of_token;  /* the data is of the token's cluster; the user's certificate, from it */

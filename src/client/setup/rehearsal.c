@@ -1,15 +1,43 @@
 #include "client/setup/rehearsal.h"
 
+#include <unistd.h>
+
 #include "base/environment.h"
 #include "base/store_text.h"
 #include "client/setup/credentials.h"
 #include "client/setup/removal.h"
+#include "config/client_options.h"
 #include "config/parser.h"
+#include "tls/user.h"
 
 #define LIST_FILE "created"
 /* Its keys. The values are paths. */
 #define AUTHORITY "authority"
 #define USER "user"
+
+/* Programs without endpoints try the default port of their own machine first. */
+enum { REHEARSAL_PORT = 4721 };
+
+void rehearsal_examine(struct new_node *node) {
+    _cleanup_free_ char *tls = tls_directory_of_user(&(struct tls_choice){0});
+    _cleanup_free_ char *settings = client_options_file_of_user();
+    struct survey *survey = &node->survey;
+
+    survey->wants_rehearsal = node->task->arguments->rehearse;
+    survey->is_client = tls || (settings && access(settings, F_OK) == 0) ||
+                        access(CONFIG_DIRECTORY "/" CONFIG_CLIENT_FILE, F_OK) == 0;
+    if (survey->wants_rehearsal || survey->was_rehearsal)
+        node->task->default_port = REHEARSAL_PORT;
+}
+
+int rehearsal_choose_addresses(struct new_node *node) {
+    node->task->default_port = REHEARSAL_PORT;
+    node_addresses_deinit(&node->addresses);
+    node->addresses = (struct node_addresses){0};
+    identity_deinit(&node->identity);
+    node->identity = (struct identity){0};
+    return new_node_choose_addresses(node, NULL);
+}
 
 static char *list_path(const struct new_node *node) {
     return xasprintf("%s/" LIST_FILE, node->rehearsal);

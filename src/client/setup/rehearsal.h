@@ -9,6 +9,11 @@
 
 #include "client/setup/new_node.h"
 
+/* Adds to the survey what decides about a rehearsal. Call it before the addresses are chosen. */
+void rehearsal_examine(struct new_node *node);
+/* Chooses the addresses again, for a restore that has turned out to be a rehearsal. */
+int rehearsal_choose_addresses(struct new_node *node);
+
 /* Writes the list, and so marks the node as a rehearsal. */
 int rehearsal_begin(struct new_node *node);
 /* Once the node is configured: writes its client.conf, and a certificate for --directory=. */

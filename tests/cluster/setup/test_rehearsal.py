@@ -1,12 +1,15 @@
 """A rehearsal changes nothing that it did not create, and replaces no cluster."""
 
 import shutil
+from contextlib import closing
 
 import pytest
 
 from documents import examples
 from lib.machines import add_user, files_of, form_cluster, refusal, stop
+from lib.residents import Reader
 from lib.small_disks import needs_mounts
+from lib.waiting import wait_until
 
 pytestmark = needs_mounts
 
@@ -60,10 +63,12 @@ def test_a_rehearsal_leaves_the_backup_host_as_it_was(network, guide, user, role
         shutil.rmtree(*host.etc.glob("authority.former-*"))
     else:
         guide.restore.remove("--rehearse")
-        guide.begin(host, "--force", f"--directory={host.data}/keys")
-        host.ok("--endpoints=192.0.2.12:4711", "user", "list", RAFTKV_TLS=f"{host.data}/keys")
+        guide.begin(host, "--force", "--address=192.0.2.12", f"--directory={host.data}/keys")
+        host.ok("--endpoints=192.0.2.12:4721", "user", "list", RAFTKV_TLS=f"{host.data}/keys")
         # The user is newer than the backup, but even a refusal would name the replaced clusters.
-        assert "Unauthenticated" in host.ctl("--endpoints=192.0.2.12:4711", "get", "app/colour").stderr
+        assert "Unauthenticated" in host.ctl("--endpoints=192.0.2.12:4721", "get", "app/colour").stderr
+    with closing(Reader(host, "", "app/colour")) as program:  # it tries the default endpoint first
+        assert wait_until("it reads", lambda: {program.read()} & {"blue", "real"}) == {"real"}
     assert host.ok("get", "app/colour")["value"] == "real" and files_of(host.home) == home
     guide.end(host)
     assert host.ok("get", "app/colour")["value"] == "real"
@@ -84,7 +89,7 @@ def test_a_member_rehearses_only_with_a_second_node(guide):
     before = files_of(member.home, member.etc)
     assert "requires --restore" in refusal(member.ctl("init", "--rehearse"), USAGE)
     assert "[not-spare]" in refusal(member.ctl(*unnamed, "--force"), ALREADY_EXISTS)
-    guide.begin(member, "--port=5711")
+    guide.begin(member)
     assert member.ok("get", "app/colour")["value"] == "real"
     guide.end(member)
     assert without_issued(files_of(member.home, member.etc)) == without_issued(before)

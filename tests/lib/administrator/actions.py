@@ -65,7 +65,7 @@ class Administrator:
         leaders = self.model.check()
         if self.host and self.host.met:
             self.tempt_clients(leaders)
-        kept = self.pick(leaders)
+        kept = self.pick(each for each in leaders if not each.was_told("/rehearsal"))
         for cluster in leaders.keys() - {kept}:
             for server in self.model.holders(cluster):
                 server.reinstall()

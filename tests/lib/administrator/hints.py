@@ -63,7 +63,7 @@ TESTED = {
     "test_a_rehearsal_leaves_the_backup_host_as_it_was": [
         "Reach it with --config=", 'To end the rehearsal, run "raftkvctl leave --name=* --force"',
     ],
-    "test_a_member_rehearses_only_with_a_second_node": ["with another --name= and --port="],
+    "test_a_member_rehearses_only_with_a_second_node": ["with another --name="],
     "test_what_is_salvaged_can_be_restored": [
         'run "raftkvd --salvage=FILE *" on its machine, *"raftkvctl init --restore=FILE --force"',
     ],

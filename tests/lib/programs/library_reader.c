@@ -1,6 +1,6 @@
 /*
  * A program that keeps one client, and reads a key for each line of input. It prints the value, or
- * "error: " and the message.
+ * "error: " and the message. Empty ENDPOINTS select the default.
  *
  *     library-reader ENDPOINTS KEY
  */
@@ -13,7 +13,7 @@ int main(int argc, char **argv) {
     struct raftkv_client *client;
     char line[8];
 
-    if (argc != 3 || raftkv_client_new(&client, argv[1]) < 0)
+    if (argc != 3 || raftkv_client_new(&client, *argv[1] ? argv[1] : NULL) < 0)
         return 2;
     setlinebuf(stdout);
     raftkv_client_set_timeout(client, TIMEOUT_MS);

@@ -149,8 +149,10 @@ static void verify_rehearsal(const struct survey *s, const struct outcome *o) {
     IMPLIES(s->wants_rehearsal, rehearses || !o->runs_by_force);
     IMPLIES(rehearses, !has_node || s->was_rehearsal);
     IMPLIES(rehearses, !(o->printed & HAZARD(FOREIGN_CERTIFICATE)));
-    IMPLIES(is_blank(&without_caller) && (s->wants_rehearsal || s->original_serves),
-            rehearses && o->runs);
+    IMPLIES(
+        is_blank(&without_caller) &&
+            (s->wants_rehearsal || (s->original_serves && (s->is_client || s->own != OWN_NONE))),
+        rehearses && o->runs);
     IMPLIES(s->data_is_new, rehearses == s->was_rehearsal);
     IMPLIES(s->unfinished == SETUP_NONE && !s->wants_rehearsal && !s->original_serves, replaces);
 }
@@ -159,7 +161,7 @@ static void a_rehearsal_replaces_nothing_and_ignores_the_callers_certificate(voi
     (void)state;
     for_all(SETUP_RESTORE, (struct survey){0},
             FIELDS(FILES, STATE, KEYS, FLAG(data_is_new), FLAG(is_called), FLAG(original_serves),
-                   FLAG(was_rehearsal), FLAG(wants_rehearsal)),
+                   FLAG(was_rehearsal), FLAG(wants_rehearsal), FLAG(is_client)),
             verify_rehearsal);
 }
 
