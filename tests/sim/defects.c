@@ -100,6 +100,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_SETTINGS_NOT_REPORTED] = "settings-not-reported",
     [DEFECT_TRANSACTION_IN_PART] = "transaction-in-part",
     [DEFECT_RANGE_END_INCLUDED] = "range-end-included",
+    [DEFECT_TOTAL_INCLUDES_GAP] = "total-includes-gap",
     [DEFECT_SLICE_READS_LATEST] = "slice-reads-latest",
     [DEFECT_HOLD_IGNORED] = "hold-ignored",
     [DEFECT_STREAM_NOT_PINNED] = "stream-not-pinned",

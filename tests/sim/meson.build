@@ -77,7 +77,7 @@ foreach name : [
   'service/core/read_queue', 'service/core/flow_control', 'service/core/forward', 'service/core/known_roles', 'service/core/pinning',
   'service/condition', 'service/core/data_limit', 'service/core/read_batch', 'service/core/reader_lanes',
   'service/core/read_index', 'service/core/stream', 'service/core/write_queue', 'service/inspect/hash',
-  'service/cluster/execute_status', 'service/history/clock', 'service/history/execute_changes',
+  'service/cluster/execute_status', 'service/history/clock', 'service/history/execute_changes', 'service/keys/totals',
   'service/lease/permission', 'service/lease/checkpoints', 'service/lease/execute_leases', 'service/lease/lease', 'service/monitor/collect',
   'service/watch/watch_feed', 'service/watch/watch_progress', 'service/watch/watch_slices', 'service/watch/watches',
   'store/log/log', 'store/log/log_open', 'store/lsm/file/pages', 'store/lsm/merge/keys', 'store/scrub/inventory',
@@ -233,6 +233,8 @@ foreach defect, how : {
   'avoiding-leader-stays': ['60', '--seconds=5'],
   # One of a transaction's puts is lost. Symptom: the state at its revision differs from the model.
   'transaction-in-part': ['30'],
+  # A total is taken from an earlier page without subtracting the keys in between. Symptom: it differs from the model.
+  'total-includes-gap': ['300'],
   # Later slices of a read use the latest revision. Symptom: a list differs from the model at its revision.
   'slice-reads-latest': ['100'],
   # A held revision is not pinned. Symptom: a read of that revision fails as compacted.

@@ -167,6 +167,7 @@ static bool add_in_order(void *data, const uint8_t *key, size_t key_size,
     if (!kv_list_matches(options, record))
         return true;
     if (options->count_only && list->count < options->limit) {
+        list->passed = list->examined;
         if (++list->count == options->limit)
             buffer_append(&list->last, key, key_size);
         return true;
@@ -176,6 +177,7 @@ static bool add_in_order(void *data, const uint8_t *key, size_t key_size,
         set_next(list, item_key(&item));
         return false;
     }
+    list->passed = list->examined;
     item = copy_to_arena(list, &item);
     if (!record->value && item.value_size > 0)
         page->listing->value_to = item.value;

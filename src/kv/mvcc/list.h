@@ -62,6 +62,7 @@ struct kv_list {
     uint64_t revision;
     uint64_t total;
     uint64_t examined; /* keys, also those that the filters reject, and `next` */
+    uint64_t passed;   /* in key order: those of them up to `last` */
     size_t bytes;      /* of the keys and values so far */
     /* If the list is sorted: enough max_bytes to look ahead at this and all later pages. */
     uint64_t bytes_for_all;

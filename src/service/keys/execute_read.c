@@ -65,34 +65,11 @@ static void execute_get(struct call *call) {
 struct list_read {
     struct kv_list_options options;
     struct kv_page page; /* without a stream, only its list is used */
-    struct kv_total_update update;
-    bool updates_total; /* otherwise that only has a count, at the revision of the list */
+    struct total_derivation derivation;
 };
 
 static bool wants_total(const struct call *call) {
     return call->request->list->with_total && !stream_has_begun(call->stream);
-}
-
-/* A list in another order than that of the keys scans the whole range anyway. */
-static void find_total(const struct call *call, struct list_read *data) {
-    const Raftkv__V1__ListRequest *list = call->request->list;
-    const struct totals *totals = call->service->totals;
-
-    data->updates_total = list->revision == 0 && list->continuation.len == 0 &&
-                          data->options.sort == RAFTKV__V1__SORT_TARGET__SORT_TARGET_KEY;
-    if (data->updates_total)
-        data->update.total = totals_find_range(totals, &data->options.range);
-    else
-        data->update.total.count = totals_find(totals, &data->options, list->revision);
-}
-
-static void remember_total(struct totals *totals, const struct list_read *data) {
-    struct kv_total total = data->update.total;
-
-    totals_remember(totals, &data->options, &data->page.list);
-    total.count = data->page.list.total;
-    if (total.revision != 0 && data->page.list.more)
-        totals_remember_range(totals, &data->options.range, total);
 }
 
 /* execute_list() has validated the continuation. */
@@ -106,7 +83,7 @@ static void prepare_list(struct read *read) {
         check(continuation_read(read->call->service->identity->cluster_id, true,
                                 bytes_in(list->continuation), &data->options, &failure) == 0);
     if (wants_total(read->call))
-        find_total(read->call, data);
+        totals_find(read->call->service->totals, &data->options, list->revision, &data->derivation);
 }
 
 /* A continuation can move the start of the range, so the request alone is not enough. */
@@ -125,16 +102,16 @@ static int step_list(struct read *read, size_t *bytes) {
     const struct call_stream *stream = read->call->stream;
     struct list_read *data = read->data;
     struct kv_page *page = &data->page;
-    int r = data->updates_total ? kv_update_total(&read->slice, &data->options.range, &data->update)
-                                : 0;
+    uint64_t total;
+    int r = total_derive(&data->derivation, &read->slice, &total);
 
     if (r != 0)
         return r;
-    data->options.with_total &= data->update.total.count == 0;
+    data->options.with_total &= total == 0;
     r = stream ? kv_reader_read(&stream->reader, &read->slice, &data->options, page)
                : kv_list(&read->slice, &data->options, &page->list);
-    if (r == 0 && data->update.total.count > 0)
-        page->list.total = data->update.total.count;
+    if (r == 0 && total > 0)
+        page->list.total = total;
     /* After the first page, the stream has reserved the memory for the items ahead. */
     *bytes += memory_of(&page->list) + (stream_has_begun(stream) ? 0 : page->ahead.bytes);
     return r;
@@ -156,8 +133,7 @@ static void answer_list(struct read *read) {
                        "of the previous page.");
         return;
     }
-    if (wants_total(call))
-        remember_total(call->service->totals, data);
+    totals_remember(call->service->totals, &data->derivation, &data->options, found);
     items = xmalloc(count * sizeof *items);
     pointers = xmalloc(count * sizeof *pointers);
     for (size_t i = 0; i < count; i++) {
@@ -190,6 +166,7 @@ static void release_list(struct read *read) {
     struct list_read *data = read->data;
 
     kv_page_deinit(&data->page);
+    total_derivation_deinit(&data->derivation);
 }
 
 static const struct reader list_reader = {

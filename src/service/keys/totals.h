@@ -1,9 +1,10 @@
 /*
- * Remembers how many keys follow recent pages. A client that pages through one revision and wants a
- * total with each page, as Kubernetes does, would otherwise cause a quadratic number of reads.
+ * Derives the total of a list from that of a recent one, so that the keys are not counted again.
  *
- * Also remembers the totals of recent ranges, so that a client that polls the size of a range, or
- * its first keys, does not cause a scan each time.
+ * - A client that wants a total with each page, as all of etcd's do, would otherwise cause a
+ *   quadratic number of reads. Other members may have served the pages in between, so the keys of
+ *   those pages are counted and subtracted.
+ * - A client that polls the size of a range, or its first keys, would cause a scan each time.
  */
 #pragma once
 
@@ -14,14 +15,30 @@ struct totals;
 
 struct totals *totals_new(void);
 struct totals *totals_free(struct totals *totals);
-/* Records what follows a page that has a total. */
-void totals_remember(struct totals *totals, const struct kv_list_options *options,
-                     const struct kv_list *page);
-/* The total of a list that starts right after a recorded page; 0 if it is not known. */
-uint64_t totals_find(const struct totals *totals, const struct kv_list_options *options,
-                     uint64_t revision);
 
-void totals_remember_range(struct totals *totals, const struct kv_range *range,
-                           struct kv_total total);
-/* The last total that was recorded for exactly these keys; zeroed if there is none. */
-struct kv_total totals_find_range(const struct totals *totals, const struct kv_range *range);
+/* The keys from `first` on and before `end`; an empty end is after all keys. */
+struct counted_range {
+    struct buffer first, end;
+};
+
+/* The state of one list. While it is zeroed, the functions below derive and remember nothing. */
+struct total_derivation {
+    bool is_wanted, is_latest;
+    struct counted_range own;     /* of the list */
+    struct counted_range earlier; /* that `update` has the total of */
+    struct kv_total_update update;
+    bool has_gap; /* `earlier` is wider than `own` */
+    struct kv_scan gap;
+    uint64_t gap_keys_left; /* that may still be subtracted; 0: the scan is over */
+};
+
+/* Looks for an earlier total. `revision` is that of the request; 0: the latest. On the loop. */
+void totals_find(const struct totals *totals, const struct kv_list_options *options,
+                 uint64_t revision, struct total_derivation *derivation);
+/* Returns 0 with the total, which is 0 if the list has to count its keys. Otherwise it returns as
+ * kv_scan() does. Further calls after 0 return the same total. On any lane. */
+int total_derive(struct total_derivation *derivation, struct kv_slice *slice, uint64_t *ret_total);
+/* Records the total of the finished page. On the loop. */
+void totals_remember(struct totals *totals, const struct total_derivation *derivation,
+                     const struct kv_list_options *options, const struct kv_list *page);
+void total_derivation_deinit(struct total_derivation *derivation);

@@ -1,6 +1,8 @@
 /* Reads that need several slices, and reads at a revision. */
 #include "tests/support/worlds/service_world.h"
 
+#include <stdio.h>
+
 #include "proto/reason.h"
 #include "service/core/core.h"
 #include "store/state/state_internal.h"
@@ -183,20 +185,62 @@ static void partial_results_have_bounded_memory(void **state) {
         assert_body(&callers[i], RAFTKV__V1__RESPONSE__BODY_LIST);
 }
 
-static void later_pages_of_one_revision_are_not_counted_again(void **state) {
-    (void)state;
-    for (size_t i = 0; i < 2; i++) {
-        Raftkv__V1__Request *request = stale_list_request();
+/* Asks for the page that follows this many keys. Returns whether it counted all further ones. */
+static bool page_is_counted(Raftkv__V1__ListRequest how, unsigned passed, uint64_t total) {
+    Raftkv__V1__Request *request = stale_list_request();
+    Raftkv__V1__ListRequest *list = request->list;
+    char key[16];
 
-        request->list->with_total = true;
-        request->list->revision = world.view.applied_index;
-        request->list->limit = 2;
-        request->list->from = (ProtobufCBinaryData){6, xmemdup(i == 0 ? "k0000" : "k0002", 6)};
-        ask(&callers[i], request);
-        finish_lists();
-        assert_int_equal(world.listed.with_total, i == 0);
+    snprintf(key, sizeof key, "k%04u", 1 + (how.reverse ? KEYS - passed : passed));
+    list->from = bytes_field_of(xstrdup(how.reverse ? "k0" : key));
+    list->to = bytes_field_of(xstrdup(how.reverse ? key : "k1"));
+    list->with_total = true;
+    list->limit = 2;
+    list->revision = how.revision;
+    list->reverse = how.reverse;
+    list->max_modify_revision = how.max_modify_revision;
+    caller_clear(&callers[0]);
+    ask(&callers[0], request);
+    run_all();
+    assert_int_equal(callers[0].response->list->total, total);
+    return world.listed.with_total;
+}
+
+static void later_pages_are_not_counted_again_whichever_member_served_the_others(void **state) {
+    (void)state;
+    for (unsigned variant = 0; variant < 8; variant++) {
+        Raftkv__V1__ListRequest how = {.reverse = variant & 1};
+        unsigned step = (variant & 2 ? 6 : 2) + (variant & 4 ? 1 : 0); /* a filter skips a key */
+
+        have_keys(KEYS, 1);
+        how.max_modify_revision = variant & 4 ? world.view.applied_index : 0;
+        have_value("k0001", 1);
+        have_value("k0008", 1);
+        how.revision = world.view.applied_index;
+        for (unsigned passed = 0; passed < 30; passed += step)
+            assert_int_equal(page_is_counted(how, passed, KEYS - passed), passed == 0);
     }
-    assert_int_equal(callers[1].response->list->total, callers[0].response->list->total - 2);
+}
+
+static void pages_at_the_latest_revision_are_not_counted_again(void **state) {
+    const Raftkv__V1__ListRequest how = {0};
+
+    (void)state;
+    world.service->long_reads.slice_work = KV_SLICE_WORK;
+    assert_true(page_is_counted(how, 0, KEYS));
+    have_value("k0001-in-the-page", 1);
+    have_value("k0003-in-the-gap", 1);
+    have_value("k0100-in-the-rest", 1);
+    assert_false(page_is_counted(how, 6, KEYS - 6 + 1));
+}
+
+static void a_list_that_starts_far_from_the_last_page_counts_its_own_keys(void **state) {
+    const Raftkv__V1__ListRequest how = {.revision = world.view.applied_index};
+
+    (void)state;
+    assert_true(page_is_counted(how, 0, KEYS));
+    assert_true(page_is_counted(how, KEYS - 1, 1));
+    assert_false(page_is_counted(how, KEYS - 1, 1));
 }
 
 static void assert_total(const char *prefix, uint64_t total, bool scans) {
@@ -262,7 +306,9 @@ int main(void) {
         TEST(a_list_starts_again_on_a_replaced_state),
         TEST(lists_stop_when_they_are_cancelled_or_time_out),
         TEST(partial_results_have_bounded_memory),
-        TEST(later_pages_of_one_revision_are_not_counted_again),
+        TEST(later_pages_are_not_counted_again_whichever_member_served_the_others),
+        TEST(pages_at_the_latest_revision_are_not_counted_again),
+        TEST(a_list_that_starts_far_from_the_last_page_counts_its_own_keys),
         TEST(a_range_is_counted_again_only_after_many_writes_or_in_a_new_state),
         TEST(a_stale_read_catches_up_before_it_reports_a_future_revision),
     };
