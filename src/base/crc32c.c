@@ -3,6 +3,7 @@
 #include <pthread.h>
 #include <stdbool.h>
 #include <string.h>
+#include <sys/auxv.h>
 
 #include "base/check.h"
 
@@ -11,6 +12,27 @@ static pthread_once_t once = PTHREAD_ONCE_INIT;
 static _Atomic bool have_instruction; /* set once the tables are complete */
 
 #if defined(__x86_64__)
+#define INSTRUCTION_TARGET "sse4.2"
+#define cpu_has_instruction() __builtin_cpu_supports("sse4.2")
+#define add_word __builtin_ia32_crc32di
+#define add_byte __builtin_ia32_crc32qi
+#elif defined(__AARCH64EL__)
+/* The instruction is optional in ARMv8.0. Before clang 16, arm_acle.h declares it only if the whole
+ * file may use it. */
+#define cpu_has_instruction() ((getauxval(AT_HWCAP) & HWCAP_CRC32) != 0)
+#if defined(__clang__)
+#define INSTRUCTION_TARGET "crc"
+#define add_word __builtin_arm_crc32cd
+#define add_byte __builtin_arm_crc32cb
+#else
+#include <arm_acle.h>
+#define INSTRUCTION_TARGET "+crc"
+#define add_word __crc32cd
+#define add_byte __crc32cb
+#endif
+#endif
+
+#if defined(INSTRUCTION_TARGET)
 /* The instruction takes three cycles, but one can start in each. So three stripes are summed side
  * by side, and combined with this table of what a stripe of zeros does to each byte of a sum. */
 #define STRIPE ((size_t)128)
@@ -45,15 +67,15 @@ static void make_table(void) {
     for (uint32_t n = 0; n < 256; n++)
         for (int k = 1; k < 8; k++)
             table[k][n] = table[0][table[k - 1][n] & 0xff] ^ (table[k - 1][n] >> 8);
-#if defined(__x86_64__)
+#if defined(INSTRUCTION_TARGET)
     make_stripe_table();
-    have_instruction = __builtin_cpu_supports("sse4.2");
+    have_instruction = cpu_has_instruction();
 #endif
 }
 
-#if defined(__x86_64__)
-__attribute__((target("sse4.2"))) static uint32_t with_instruction(uint32_t crc, const uint8_t *p,
-                                                                   size_t size) {
+#if defined(INSTRUCTION_TARGET)
+__attribute__((target(INSTRUCTION_TARGET))) static uint32_t
+with_instruction(uint32_t crc, const uint8_t *p, size_t size) {
     typedef uint64_t word __attribute__((aligned(1), may_alias));
     uint64_t wide = crc;
 
@@ -62,17 +84,17 @@ __attribute__((target("sse4.2"))) static uint32_t with_instruction(uint32_t crc,
 
 #pragma GCC unroll 16
         for (size_t i = 0; i < STRIPE; i += 8) {
-            wide = __builtin_ia32_crc32di(wide, *(const word *)(p + i));
-            second = __builtin_ia32_crc32di(second, *(const word *)(p + STRIPE + i));
-            third = __builtin_ia32_crc32di(third, *(const word *)(p + 2 * STRIPE + i));
+            wide = add_word(wide, *(const word *)(p + i));
+            second = add_word(second, *(const word *)(p + STRIPE + i));
+            third = add_word(third, *(const word *)(p + 2 * STRIPE + i));
         }
         wide = skip_stripe(skip_stripe(wide) ^ second) ^ third;
     }
     for (; size >= 8; p += 8, size -= 8)
-        wide = __builtin_ia32_crc32di(wide, *(const word *)p);
+        wide = add_word(wide, *(const word *)p);
     crc = (uint32_t)wide;
     for (; size; p++, size--)
-        crc = __builtin_ia32_crc32qi(crc, *p);
+        crc = add_byte(crc, *p);
     return crc;
 }
 #endif
@@ -95,7 +117,7 @@ static uint32_t with_table(uint32_t crc, const uint8_t *p, size_t size) {
 uint32_t crc32c(uint32_t crc, const void *data, size_t size) {
     if (!have_instruction)
         check(pthread_once(&once, make_table) == 0);
-#if defined(__x86_64__)
+#if defined(INSTRUCTION_TARGET)
     if (have_instruction)
         return ~with_instruction(~crc, data, size);
 #endif
