@@ -62,6 +62,14 @@ static bool is_answered(const void *data) {
     return waiter->done;
 }
 
+/* A write that is sent on a closed connection has an unknown outcome, so a call first polls for
+ * the close, unless it has only just read from that connection. */
+static enum loop_turn_start first_turn(const struct raftkv_client *client) {
+    if (client->current && client->current->heard == loop_now())
+        return TURN_TAKES_NO_EVENT;
+    return TURN_POLLS;
+}
+
 int raftkv_call(struct raftkv_client *client, struct raftkv_request *request,
                 struct raftkv_answer **ret) {
     struct waiter waiter = {0};
@@ -74,7 +82,9 @@ int raftkv_call(struct raftkv_client *client, struct raftkv_request *request,
     }
     if (is_watch(request))
         request_refuse(request, "A watch must be started with raftkv_call_async().");
+    loop_begin_work(&client->loop);
     call = begin(client, request, (struct receiver){.take = take_answer, .data = &waiter});
+    loop_end_work(&client->loop, first_turn(client));
     r = client_wait_until(client, is_answered, &waiter, -1);
     if (r < 0 && r != -ECANCELED && !waiter.done)
         call_free(call);

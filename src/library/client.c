@@ -1,5 +1,6 @@
 /* A client: its lifetime, and what it does in a turn of the loop. */
 #include <errno.h>
+#include <pthread.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -34,7 +35,6 @@ static void on_woken(struct loop *loop) {
     struct raftkv_client *client = container_of(loop, struct raftkv_client, loop);
     uint64_t now = loop_now();
 
-    client->process = getpid(); /* a program may daemonize and continue in the child */
     search_woken(client);
     if (calls_woken(client, now))
         sessions_expire(client, now);
@@ -75,11 +75,23 @@ static void after_callback(struct raftkv_client *client, uint64_t started) {
     locks_turn(client);
 }
 
+/* A program may daemonize and continue in the child. The ID of a thread's clock changes with a fork
+ * too, and the C library knows it without a system call. */
+static void note_process(struct raftkv_client *client) {
+    clockid_t clock = 0;
+
+    if (pthread_getcpuclockid(pthread_self(), &clock) == 0 && clock == client->thread_clock)
+        return;
+    client->thread_clock = clock;
+    client->process = getpid();
+}
+
 static void on_turned(struct loop *loop) {
     struct raftkv_client *client = container_of(loop, struct raftkv_client, loop);
     struct connection *connection, *next;
     uint64_t now = loop_now();
 
+    note_process(client);
     do {
         calls_deliver(client);
         watches_turn(client, now);

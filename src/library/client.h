@@ -212,7 +212,8 @@ struct connection {
 
 struct raftkv_client {
     struct loop loop;
-    pid_t process; /* that created the client or last ran its timers */
+    pid_t process;          /* that created the client or last ran its loop */
+    clockid_t thread_clock; /* of the thread that last ran its loop */
     bool has_default_endpoint;
     bool inherits_endpoints; /* from $RAFTKV_ENDPOINTS */
     bool follow_members;

@@ -30,6 +30,7 @@ int loop_init(struct loop *loop) {
 
     loop->wake = loop->armed = LOOP_NEVER;
     loop->turning = false;
+    loop->next_turn = TURN_WAITS;
     loop->expected = 0;
     loop->epoll = epoll_create1(EPOLL_CLOEXEC);
     if (loop->epoll < 0)
@@ -128,13 +129,25 @@ static int take_event(struct loop *loop, int milliseconds, bool *ret_timer) {
     return 0;
 }
 
+void loop_begin_work(struct loop *loop) {
+    loop->turning = true;
+}
+
+void loop_end_work(struct loop *loop, enum loop_turn_start next_turn) {
+    loop->turning = false;
+    loop->next_turn = next_turn;
+}
+
 int loop_turn(struct loop *loop, int milliseconds) {
     bool timer = false;
     int r = 0;
 
     loop->turning = true;
-    if (milliseconds != 0 || !take_expected(loop))
+    if (loop->next_turn == TURN_POLLS)
+        r = take_event(loop, 0, &timer);
+    else if (loop->next_turn == TURN_WAITS && (milliseconds != 0 || !take_expected(loop)))
         r = take_event(loop, milliseconds, &timer);
+    loop->next_turn = TURN_WAITS;
     if (r < 0) {
         loop->turning = false;
         return r;

@@ -18,6 +18,9 @@ struct source {
 
 #define LOOP_NEVER UINT64_MAX
 
+/* How a turn looks for an event. */
+enum loop_turn_start { TURN_WAITS, TURN_POLLS, TURN_TAKES_NO_EVENT };
+
 struct loop {
     int epoll;
     int timer;
@@ -25,6 +28,7 @@ struct loop {
     uint64_t armed;    /* what the timer is set to */
     bool turning;      /* within loop_turn(): the timer is set at its end */
     unsigned expected; /* consecutive turns without epoll_wait() */
+    enum loop_turn_start next_turn;
     /* Tries to read input that is expected, to save an epoll_wait(). False: there was none. */
     bool (*expect)(struct loop *loop);
     void (*woken)(struct loop *loop);  /* `wake` has passed, and is reset to LOOP_NEVER */
@@ -47,6 +51,10 @@ void loop_remove(struct loop *loop, struct source *source);
 void loop_close(struct loop *loop, struct source *source);
 /* Schedules woken() for this time at the latest. 0: as soon as possible. */
 void loop_wake(struct loop *loop, uint64_t when);
+/* Work that is added between these two calls does not set the timer, just as in a callback. The
+ * caller must run loop_turn() next, which does that work instead of waiting. */
+void loop_begin_work(struct loop *loop);
+void loop_end_work(struct loop *loop, enum loop_turn_start next_turn);
 /* Waits for one event, for at most `milliseconds` (-1: no limit), and handles it. Returns 0 or a
  * negative errno. */
 int loop_turn(struct loop *loop, int milliseconds);

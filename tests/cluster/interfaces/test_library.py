@@ -362,6 +362,17 @@ def test_locks_do_not_slow_down_the_loop(cluster: Cluster) -> None:
     hold(cluster, "many-locks")
 
 
+@pytest.mark.skipif(SANITIZED or not shutil.which("strace"), reason="needs strace alone")
+def test_a_blocking_call_only_sends_waits_and_receives(cluster: Cluster) -> None:
+    def system_calls(scenario: str) -> int:
+        strace = ("strace", "--trace=!clock_gettime")  # not every machine has it in the vDSO
+        result = run(*strace, HOLDER, cluster.leader().client_address, scenario)
+        assert result.returncode == 0, result.stderr
+        return len(result.stderr.splitlines())
+
+    assert system_calls("many-calls") - system_calls("one-call") < 3.5 * 300
+
+
 def test_callbacks_may_free_anything(cluster: Cluster) -> None:
     hold(cluster, "callbacks-free")
 

@@ -261,6 +261,15 @@ static void many_locks(void) {
     put(client, "many"); /* the node has read all watches, so it also reads the revocation */
 }
 
+static void one_call(void) {
+    put(client, "called");
+}
+
+static void many_calls(void) {
+    for (int i = 0; i <= 300; i++)
+        one_call();
+}
+
 int main(int argc, char **argv) {
     static const struct {
         const char *name;
@@ -269,7 +278,8 @@ int main(int argc, char **argv) {
         {"child-frees", child_frees},       {"child-takes-over", child_takes_over},
         {"callbacks-free", callbacks_free}, {"slow-watches", slow_watches},
         {"slow-mirror", slow_mirror},       {"lost-in-backlog", lost_in_backlog},
-        {"many-locks", many_locks},
+        {"many-locks", many_locks},         {"one-call", one_call},
+        {"many-calls", many_calls},
     };
     size_t i = 0;
 
