@@ -4,11 +4,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/limits.h"
 #include "base/memory.h"
+#include "base/without_const.h"
 #include "kv/access/access_write.h"
 
 struct kv_role {
+    atomic_uint references;
     Raftkv__V1__AccessRole *stored;
     struct kv_span *spans; /* of its permissions */
     uint8_t **memory;      /* the ends that range_end() allocated for them */
@@ -50,9 +53,10 @@ static void *grow(void *pointers, size_t count) {
                                       : pointers;
 }
 
-void access_add_role(struct kv_access *access, Raftkv__V1__AccessRole *stored) {
+static struct kv_role *new_role(struct kv_access *access, Raftkv__V1__AccessRole *stored) {
     struct kv_role *role = xcalloc(1, sizeof *role);
 
+    role->references = 1;
     role->stored = stored;
     role->spans = xcalloc(stored->n_permissions, sizeof *role->spans);
     role->memory = xcalloc(stored->n_permissions, sizeof *role->memory);
@@ -64,9 +68,13 @@ void access_add_role(struct kv_access *access, Raftkv__V1__AccessRole *stored) {
         role->spans[i].first = range_first(&range);
         role->spans[i].end = range_end(&range, &role->memory[i]);
     }
-    access->roles = grow(access->roles, access->role_count);
-    access->roles[access->role_count++] = role;
     access->bytes += raftkv__v1__access_role__get_packed_size(stored);
+    return role;
+}
+
+void access_add_role(struct kv_access *access, Raftkv__V1__AccessRole *stored) {
+    access->roles = grow(access->roles, access->role_count);
+    access->roles[access->role_count++] = new_role(access, stored);
 }
 
 static int compare_role(const void *name, const void *role) {
@@ -82,9 +90,10 @@ static struct kv_role *find_role(const struct kv_access *access, const char *nam
     return found ? *found : NULL;
 }
 
-void access_add_user(struct kv_access *access, Raftkv__V1__StoredUser *stored) {
+static struct kv_user *new_user(struct kv_access *access, Raftkv__V1__StoredUser *stored) {
     struct kv_user *user = xcalloc(1, sizeof *user);
 
+    user->references = 1;
     user->stored = stored;
     user->roles = xcalloc(stored->user->n_roles, sizeof *user->roles);
     for (size_t i = 0; i < stored->user->n_roles; i++) {
@@ -95,27 +104,39 @@ void access_add_user(struct kv_access *access, Raftkv__V1__StoredUser *stored) {
         user->roles[user->role_count++] = role;
         user->administers |= role->stored->administer;
     }
-    access->users = grow(access->users, access->user_count);
-    access->users[access->user_count++] = user;
     access->bytes += raftkv__v1__stored_user__get_packed_size(stored);
+    return user;
+}
+
+void access_add_user(struct kv_access *access, Raftkv__V1__StoredUser *stored) {
+    access->users = grow(access->users, access->user_count);
+    access->users[access->user_count++] = new_user(access, stored);
 }
 
 static uint32_t account_of(const struct kv_user *user) {
     return user->stored->user->account;
 }
 
-static int order_by_id(const void *a, const void *b) {
-    uint64_t left = (*(struct kv_user *const *)a)->stored->id;
-    uint64_t right = (*(struct kv_user *const *)b)->stored->id;
+static const struct kv_user *user_in(const void *element) {
+    return *(void *const *)element;
+}
 
-    return (left > right) - (left < right);
+static int order_by_name(const void *a, const void *b) {
+    return strcmp(user_in(a)->stored->user->name, user_in(b)->stored->user->name);
+}
+
+static int order_by_id(const void *a, const void *b) {
+    uint64_t left = user_in(a)->stored->id;
+    uint64_t right = user_in(b)->stored->id;
+
+    return ((left > right) - (left < right)) ?: order_by_name(a, b);
 }
 
 static int order_by_account(const void *a, const void *b) {
-    uint32_t left = account_of(*(struct kv_user *const *)a);
-    uint32_t right = account_of(*(struct kv_user *const *)b);
+    uint32_t left = account_of(user_in(a));
+    uint32_t right = account_of(user_in(b));
 
-    return (left > right) - (left < right);
+    return ((left > right) - (left < right)) ?: order_by_name(a, b);
 }
 
 static struct kv_user **sort_users(const struct kv_access *access,
@@ -139,7 +160,9 @@ struct kv_access *kv_access_ref(struct kv_access *access) {
     return access;
 }
 
-static void free_role(struct kv_role *role) {
+static void unref_role(struct kv_role *role) {
+    if (atomic_fetch_sub(&role->references, 1) > 1)
+        return;
     for (size_t i = 0; i < role->stored->n_permissions; i++)
         free(role->memory[i]);
     free(role->memory);
@@ -148,7 +171,9 @@ static void free_role(struct kv_role *role) {
     free(role);
 }
 
-static void free_user(struct kv_user *user) {
+static void unref_user(struct kv_user *user) {
+    if (atomic_fetch_sub(&user->references, 1) > 1)
+        return;
     free(user->roles);
     raftkv__v1__stored_user__free_unpacked(user->stored, NULL);
     free(user);
@@ -158,15 +183,132 @@ struct kv_access *kv_access_unref(struct kv_access *access) {
     if (!access || atomic_fetch_sub(&access->references, 1) > 1)
         return NULL;
     for (size_t i = 0; i < access->user_count; i++)
-        free_user(access->users[i]);
+        unref_user(access->users[i]);
     for (size_t i = 0; i < access->role_count; i++)
-        free_role(access->roles[i]);
+        unref_role(access->roles[i]);
     free(access->by_account);
     free(access->by_id);
     free(access->users);
     free(access->roles);
     free(access);
     return NULL;
+}
+
+/* ---- changing a copy ---- */
+
+struct kv_access *access_copy(const struct kv_access *access, uint64_t version) {
+    size_t users_size = access->user_count * sizeof *access->users;
+    struct kv_access *copy = access_new(version);
+
+    copy->bytes = access->bytes;
+    copy->role_count = access->role_count;
+    copy->user_count = access->user_count;
+    copy->roles = xmemdup(access->roles, access->role_count * sizeof *access->roles);
+    copy->users = xmemdup(access->users, users_size);
+    copy->by_id = xmemdup(access->by_id, users_size);
+    copy->by_account = xmemdup(access->by_account, users_size);
+    for (size_t i = 0; i < access->role_count; i++)
+        atomic_fetch_add(&access->roles[i]->references, 1);
+    for (size_t i = 0; i < access->user_count; i++)
+        atomic_fetch_add(&access->users[i]->references, 1);
+    return copy;
+}
+
+typedef int (*pointer_order)(const void *a, const void *b);
+
+static size_t count_before(void *const *sorted, size_t count, const void *item,
+                           pointer_order order) {
+    size_t low = 0;
+
+    while (low < count) {
+        size_t middle = low + (count - low) / 2;
+
+        if (order(&sorted[middle], &item) < 0)
+            low = middle + 1;
+        else
+            count = middle;
+    }
+    return low;
+}
+
+/* Replaces an item of a sorted array of pointers, and returns the array. Either item may be NULL.
+ */
+static void *replace(void *pointers, size_t count, void *old, void *item, pointer_order order) {
+    void **sorted = pointers;
+    size_t at = old ? count_before(sorted, count, old, order) : 0;
+
+    check(!old || sorted[at] == old);
+    if (old && item && order(&old, &item) == 0) {
+        sorted[at] = item;
+        return sorted;
+    }
+    if (old)
+        memmove(&sorted[at], &sorted[at + 1], (--count - at) * sizeof *sorted);
+    if (!item)
+        return sorted;
+    sorted = xrealloc(sorted, (count + 1) * sizeof *sorted);
+    at = count_before(sorted, count, item, order);
+    memmove(&sorted[at + 1], &sorted[at], (count - at) * sizeof *sorted);
+    sorted[at] = item;
+    return sorted;
+}
+
+void access_replace_user(struct kv_access *access, const char *name,
+                         Raftkv__V1__StoredUser *stored) {
+    struct kv_user *old = without_const(kv_find_user(access, name));
+    struct kv_user *user = stored ? new_user(access, stored) : NULL;
+
+    access->users = replace(access->users, access->user_count, old, user, order_by_name);
+    access->by_id = replace(access->by_id, access->user_count, old, user, order_by_id);
+    access->by_account =
+        replace(access->by_account, access->user_count, old, user, order_by_account);
+    access->user_count += user != NULL;
+    if (!old)
+        return;
+    access->user_count--;
+    access->bytes -= raftkv__v1__stored_user__get_packed_size(old->stored);
+    unref_user(old);
+}
+
+static bool names_role(const Raftkv__V1__User *user, const char *role) {
+    for (size_t i = 0; i < user->n_roles; i++)
+        if (strcmp(user->roles[i], role) == 0)
+            return true;
+    return false;
+}
+
+/* Users point to their roles, so those of a changed role cannot be shared. */
+static void rebuild_users_of(struct kv_access *access, const char *role) {
+    for (size_t i = 0; i < access->user_count; i++) {
+        Raftkv__V1__StoredUser *stored = access->users[i]->stored;
+        _cleanup_free_ uint8_t *encoded = NULL;
+        size_t size;
+
+        if (!names_role(stored->user, role))
+            continue;
+        encoded = pack(&stored->base, 0, &size);
+        stored = raftkv__v1__stored_user__unpack(NULL, size, encoded);
+        check(stored);
+        access_replace_user(access, stored->user->name, stored);
+    }
+}
+
+static int order_roles(const void *a, const void *b) {
+    return compare_role((*(struct kv_role *const *)a)->stored->name, b);
+}
+
+void access_replace_role(struct kv_access *access, const char *name,
+                         Raftkv__V1__AccessRole *stored) {
+    struct kv_role *old = find_role(access, name), *role = stored ? new_role(access, stored) : NULL;
+
+    access->roles = replace(access->roles, access->role_count, old, role, order_roles);
+    access->role_count += role != NULL;
+    if (old) {
+        access->role_count--;
+        access->bytes -= raftkv__v1__access_role__get_packed_size(old->stored);
+        unref_role(old);
+    }
+    rebuild_users_of(access, name);
 }
 
 /* ---- invariants ---- */
@@ -196,12 +338,10 @@ bool access_is_within(const struct kv_access *access, struct kv_access_limits li
 int access_check(const struct kv_access *access, struct kv_access_limits limits) {
     if (!access_is_within(access, limits))
         return ERROR_TOO_LARGE;
-    for (size_t i = 1; i < access->user_count; i++) {
-        uint32_t account = account_of(access->by_account[i]);
-
-        if (account > 0 && account == account_of(access->by_account[i - 1]))
+    /* Most users have no account, and those come first. */
+    for (size_t i = access->user_count; i > 1 && account_of(access->by_account[i - 1]) > 0; i--)
+        if (account_of(access->by_account[i - 1]) == account_of(access->by_account[i - 2]))
             return ERROR_ALREADY_EXISTS;
-    }
     return kv_access_is_open(access) || has_administrator(access) ? 0 : ERROR_COMPARE_FAILED;
 }
 

@@ -4,7 +4,7 @@
  *
  * A kv_access has the users, roles and permissions of one revision. It is created on the state lane
  * and is immutable, so any thread may read it. It is reference-counted. NULL means that there are
- * no users or roles.
+ * no users or roles. Successive ones share the users and roles that have not changed.
  */
 #pragma once
 
@@ -42,6 +42,7 @@ struct kv_user {
     struct kv_role **roles; /* without roles that no longer exist */
     size_t role_count;
     bool administers;
+    _Atomic unsigned references; /* private */
 };
 /* These return NULL if there is no match. */
 const struct kv_user *kv_find_user(const struct kv_access *access, const char *name);

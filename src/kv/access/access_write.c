@@ -241,13 +241,65 @@ static int change(const struct writer *writer, const Raftkv__V1__Command *comman
     }
 }
 
+/* Replaces the user or role of this record with what the state has now. */
+static int reload_record(struct state *state, struct bytes record, struct kv_access *access) {
+    const struct bytes rest = shared_key_of(record);
+    _cleanup_free_ char *name = xasprintf("%.*s", (int)rest.size, (const char *)rest.data);
+    Raftkv__V1__AccessRole *role = NULL;
+    Raftkv__V1__StoredUser *user = NULL;
+    bool is_role = record.data[0] == SHARED_ROLE;
+    struct bytes content;
+    int r = state_get_shared(state, record, &content);
+
+    if (r != 0 && r != ERROR_NOT_FOUND)
+        return r;
+    if (r == 0 && is_role)
+        role = raftkv__v1__access_role__unpack(NULL, content.size, content.data);
+    if (r == 0 && !is_role)
+        user = raftkv__v1__stored_user__unpack(NULL, content.size, content.data);
+    if (r == 0 && !role && !user)
+        return -EIO;
+    if (is_role)
+        access_replace_role(access, name, role);
+    else
+        access_replace_user(access, name, user);
+    return 0;
+}
+
+/* If the users and roles from before the command are cached, only its own records need reading. */
+static int reload_changed(const struct writer *writer) {
+    struct state_memory *known = state_lasting_memory(writer->state);
+    struct bytes records = buffer_bytes(writer->records), record;
+    struct kv_access *access;
+    uint64_t version;
+    int r = get_version(writer->state, &version);
+
+    known->in_doubt = true;
+    if (r != 0 || !known->data || kv_access_version(known->data) != version)
+        return r;
+    access = access_copy(known->data, writer->revision);
+    r = load_disabled(writer->state, access);
+    while (r == 0 && shared_next_name(&records, &record))
+        if (record.data[0] == SHARED_ROLE || record.data[0] == SHARED_USER)
+            r = reload_record(writer->state, record, access);
+    if (r != 0) {
+        kv_access_unref(access);
+        return r;
+    }
+    kv_access_unref(known->data);
+    known->data = access;
+    return 0;
+}
+
 int access_finish(const struct writer *writer, struct kv_access **ret) {
     _cleanup_(buffer_deinit) struct buffer memory = BUFFER_NULL;
     const struct bytes name = name_of(SHARED_ACCESS, "", &memory);
     struct kv_access *access;
-    int r = note_change(writer, name, shared_put_number(writer->state, name, writer->revision));
+    int r = reload_changed(writer);
 
-    state_lasting_memory(writer->state)->in_doubt = true;
+    if (r != 0)
+        return r;
+    r = note_change(writer, name, shared_put_number(writer->state, name, writer->revision));
     if (r == 0)
         r = kv_get_access(writer->state, &access);
     if (r != 0)

@@ -36,6 +36,13 @@ void access_add_role(struct kv_access *access, Raftkv__V1__AccessRole *role);
 void access_add_user(struct kv_access *access, Raftkv__V1__StoredUser *user);
 /* Builds the indexes, after the last user was added. */
 void access_complete(struct kv_access *access);
+/* Copies a complete one, except for access_disable(). */
+struct kv_access *access_copy(const struct kv_access *access, uint64_t version);
+/* These change a copy that is not shared yet. They take ownership of the message; NULL removes. */
+void access_replace_role(struct kv_access *access, const char *name,
+                         Raftkv__V1__AccessRole *stored);
+void access_replace_user(struct kv_access *access, const char *name,
+                         Raftkv__V1__StoredUser *stored);
 /* Returns ERROR_TOO_LARGE, ERROR_ALREADY_EXISTS or ERROR_COMPARE_FAILED; see access_write(). */
 int access_check(const struct kv_access *access, struct kv_access_limits limits);
 bool access_is_within(const struct kv_access *access, struct kv_access_limits limits);

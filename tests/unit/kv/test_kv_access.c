@@ -9,6 +9,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/without_const.h"
+#include "kv/access/access_write.h"
 #include "kv/kv.h"
 #include "proto/bytes.h"
 
@@ -470,6 +471,89 @@ static void more_than_a_thousand_roles_need_protocol_8(void **state) {
     assert_int_equal(kv_protocol(fixture->state), PROTOCOL_V8);
 }
 
+static void a_change_does_not_load_the_other_users_and_roles_again(void **data) {
+    struct kv_fixture *fixture = *data;
+    struct kv_access *before, *after;
+
+    set_administrator(fixture);
+    before = get_access(fixture);
+    assert_int_equal(set_user(fixture, "shop", 0, "app", NULL), ERROR_OK);
+    assert_int_equal(set_role(fixture, "app", "app/", READ), ERROR_OK);
+    assert_int_equal(remove_user(fixture, "shop"), ERROR_OK);
+    after = get_access(fixture);
+    assert_ptr_equal(kv_find_user(before, "root"), kv_find_user(after, "root"));
+    assert_ptr_equal(kv_find_role(before, "admin"), kv_find_role(after, "admin"));
+    assert_null(kv_find_role(before, "app"));
+    kv_access_unref(before);
+    kv_access_unref(after);
+}
+
+static const char *random_name(struct kv_fixture *fixture) {
+    static const char *const names[] = {"a", "ab", "b", "c", "s", "t"};
+
+    return names[kv_fixture_random(fixture, 6)];
+}
+
+static void change_at_random(struct kv_fixture *fixture) {
+    const char *name = random_name(fixture), *other = random_name(fixture);
+    unsigned kind = kv_fixture_random(fixture, 6), number = kv_fixture_random(fixture, 16);
+
+    if (kind == 0)
+        remove_user(fixture, name);
+    else if (kind == 1)
+        remove_role(fixture, name);
+    else if (kind <= 3)
+        set_role(fixture, name, other, number);
+    else
+        set_user(fixture, name, number < 8 ? number : 0, other, random_name(fixture));
+}
+
+/* Also checks the indexes. */
+static void describe(const struct kv_access *access, char *text) {
+    struct kv_access_limits limits = {.roles = ROLES_MAX};
+    const Raftkv__V1__StoredUser *stored;
+
+    while (!access_is_within(access, limits))
+        assert_true(++limits.bytes < 1000);
+    text += sprintf(text, "%zu bytes", (size_t)limits.bytes);
+    for (size_t i = 0; kv_role_at(access, i); i++)
+        text += sprintf(text, ", role %s", kv_role_at(access, i)->name);
+    for (size_t i = 0; (stored = kv_user_at(access, i)); i++) {
+        const struct kv_user *user = kv_find_user(access, stored->user->name);
+        uint32_t account = stored->user->account;
+
+        assert_ptr_equal(kv_find_user_id(access, stored->id), user);
+        assert_ptr_equal(kv_find_account(access, account), account ? user : NULL);
+        text += sprintf(text, ", user %s %u %d %d", stored->user->name, account, user->administers,
+                        kv_may_write(access, stored->id, bytes_in(bytes_field_of("ab"))));
+        for (size_t j = 0; j < user->role_count; j++)
+            text += sprintf(text, " %s", kv_role_name(user->roles[j]));
+    }
+}
+
+static void changed_users_and_roles_equal_those_that_are_loaded(void **data) {
+    struct kv_fixture *fixture = *data;
+
+    set_administrator(fixture);
+    for (unsigned round = 0; round < 300; round++) {
+        char texts[2][512];
+
+        for (unsigned i = 0; i <= round % 4; i++)
+            change_at_random(fixture);
+        for (unsigned loads = 0; loads < 2; loads++) {
+            struct state_memory *cached = state_lasting_memory(fixture->state);
+            struct kv_access *access;
+
+            if (loads)
+                cached->data = kv_access_unref(cached->data);
+            access = get_access(fixture);
+            describe(access, texts[loads]);
+            kv_access_unref(access);
+        }
+        assert_string_equal(texts[0], texts[1]);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(the_first_role_needs_somebody_who_can_administer, kv_setup,
@@ -493,6 +577,10 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_write_allowed_by_older_roles_does_not_happen, kv_setup,
                                         kv_teardown),
         cmocka_unit_test_setup_teardown(a_password_is_set_alone_and_stays_when_the_roles_change,
+                                        kv_setup, kv_teardown),
+        cmocka_unit_test_setup_teardown(a_change_does_not_load_the_other_users_and_roles_again,
+                                        kv_setup, kv_teardown),
+        cmocka_unit_test_setup_teardown(changed_users_and_roles_equal_those_that_are_loaded,
                                         kv_setup, kv_teardown),
     };
 
