@@ -7,8 +7,9 @@
  * - It is busy, and fewer proposals are waiting than are in flight, or only a few.
  * - More writers were active a moment ago. They usually write again right after their response.
  *
- * A single writer never waits. If writers do not return, for example because they take turns with
- * a lock, the leader stops expecting them for a while.
+ * A single writer never waits. Writers may not return, for example because they take turns with a
+ * lock, or because each write is from another client. Waiting can save them at most one commit, so
+ * if it leaves the cluster idle for longer, the leader stops expecting them for a while.
  */
 #pragma once
 
@@ -16,15 +17,18 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Valid when zeroed. All times are host times. */
+/* Valid when zeroed. Times are in milliseconds, unless their names say otherwise. */
 struct group_commit {
     size_t waiting;     /* at the last call; 0 after a submission */
     size_t writers;     /* the most proposals at one time since the last submission */
     uint64_t active_at; /* when a proposal last arrived or completed */
     uint64_t until, paused_until;
+    uint64_t submitted_at_us; /* of the submission that is being timed; 0: none */
+    uint64_t commit_us;       /* the recent average, from a submission to its completion */
+    uint64_t idle_since_us; /* proposals have been waiting with none in flight; 0: they have not */
 };
 
-/* Returns the time at which to ask again at the latest, or 0 if the caller must submit now. */
+/* Returns within how many milliseconds to ask again, or 0 if the caller must submit now. */
 uint64_t group_commit_wait(struct group_commit *group, size_t waiting, size_t in_flight,
-                           uint64_t now);
-void group_commit_note_completion(struct group_commit *group, uint64_t now);
+                           uint64_t now_us);
+void group_commit_note_completion(struct group_commit *group, uint64_t now_us);

@@ -176,6 +176,8 @@ uint64_t propose_deadline(const struct member *member) {
 }
 
 void propose_flush(struct member *member) {
+    uint64_t wait;
+
     member->propose.gathers_until = 0;
     if (!member_is_leader(member) || member->write.in_flight || member->failed)
         return;
@@ -185,10 +187,12 @@ void propose_flush(struct member *member) {
         submit_own_barrier(member);
     if (!member_is_leader(member) || member->failed || member->propose.gathered.count == 0)
         return;
-    member->propose.gathers_until =
-        group_commit_wait(&member->propose.group, member->propose.gathered.count,
-                          member->propose.in_log.count, member_now(member));
-    if (member->propose.gathers_until == 0)
+    wait = group_commit_wait(&member->propose.group, member->propose.gathered.count,
+                             member->propose.in_log.count,
+                             member->host->microseconds(member->host));
+    if (wait > 0)
+        member->propose.gathers_until = member_now(member) + wait;
+    else
         submit_gathered(member);
 }
 
@@ -253,7 +257,8 @@ void propose_applied(struct member *member, uint64_t first_index, const struct l
     uint64_t last_index = first_index + count - 1;
 
     if (member->propose.in_log.first)
-        group_commit_note_completion(&member->propose.group, member_now(member));
+        group_commit_note_completion(&member->propose.group,
+                                     member->host->microseconds(member->host));
     if (member->propose.orphans)
         complete_orphans(member, first_index, entries, count, results, result_size);
     while (member->propose.in_log.first && member->propose.in_log.first->index <= last_index) {

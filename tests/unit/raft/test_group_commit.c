@@ -7,13 +7,13 @@
 
 #include "raft/group_commit.h"
 
-enum { START = 1000 };
+enum { MS = 1000, START = 1000 * MS };
 
 /* These writers have shared a submission, and have just received their responses. */
 static struct group_commit after_writers(size_t count) {
     struct group_commit group = {0};
 
-    assert_int_equal(group_commit_wait(&group, count, 0, START), 0);
+    assert_int_equal(group_commit_wait(&group, count, 0, START - 5 * MS), 0);
     group_commit_note_completion(&group, START);
     return group;
 }
@@ -29,9 +29,9 @@ static void writers_that_return_share_a_submission(void **state) {
     struct group_commit group = after_writers(3);
 
     (void)state;
-    assert_int_equal(group_commit_wait(&group, 1, 0, START), START + 2);
-    assert_int_equal(group_commit_wait(&group, 2, 0, START + 1), START + 2);
-    assert_int_equal(group_commit_wait(&group, 3, 0, START + 1), 0);
+    assert_int_equal(group_commit_wait(&group, 1, 0, START), 2);
+    assert_int_equal(group_commit_wait(&group, 2, 0, START + MS), 1);
+    assert_int_equal(group_commit_wait(&group, 3, 0, START + MS), 0);
 }
 
 static void many_writers_do_not_wait_for_each_other(void **state) {
@@ -45,7 +45,7 @@ static void nobody_is_expected_after_an_idle_moment(void **state) {
     struct group_commit group = after_writers(3);
 
     (void)state;
-    assert_int_equal(group_commit_wait(&group, 1, 0, START + 2), 0);
+    assert_int_equal(group_commit_wait(&group, 1, 0, START + 2 * MS), 0);
 }
 
 static void a_wait_in_vain_is_not_repeated_for_a_while(void **state) {
@@ -53,9 +53,64 @@ static void a_wait_in_vain_is_not_repeated_for_a_while(void **state) {
 
     (void)state;
     assert_int_not_equal(group_commit_wait(&group, 1, 0, START), 0);
-    assert_int_equal(group_commit_wait(&group, 1, 0, START + 2), 0);
-    assert_int_equal(group_commit_wait(&group, 1, 1, START + 40), 0);
-    assert_int_not_equal(group_commit_wait(&group, 1, 1, START + 60), 0);
+    assert_int_equal(group_commit_wait(&group, 1, 0, START + 2 * MS), 0);
+    assert_int_equal(group_commit_wait(&group, 1, 1, START + 40 * MS), 0);
+    assert_int_not_equal(group_commit_wait(&group, 1, 1, START + 60 * MS), 0);
+}
+
+enum { COMMIT_US = 300, RETURN_US = 100, STEP_US = 10 };
+
+/* A leader for one second. `writers` write again soon after each response, and other clients write
+ * once each, at this interval. Returns how many puts each of the former gets done. */
+static size_t puts_of(size_t writers, uint64_t interval_us) {
+    struct {
+        size_t all, returning;
+    } waiting = {writers, writers}, in_flight = {0};
+    struct group_commit group = {0};
+    uint64_t done_at = 0, return_at = 0, ask_at = START;
+    size_t puts = 0, returning = 0;
+
+    for (uint64_t now = START; now < START + 1000 * MS; now += STEP_US) {
+        size_t before = waiting.all;
+        uint64_t wait;
+
+        if (now == done_at) {
+            group_commit_note_completion(&group, now);
+            puts += in_flight.returning;
+            returning += in_flight.returning;
+            return_at = now + RETURN_US;
+            ask_at = now;
+        }
+        if (returning > 0 && now >= return_at) {
+            returning--;
+            waiting.all++;
+            waiting.returning++;
+        }
+        waiting.all += interval_us > 0 && now % interval_us == 0;
+        if (now < done_at || waiting.all == 0 || (waiting.all == before && now < ask_at))
+            continue;
+        wait = group_commit_wait(&group, waiting.all, 0, now);
+        ask_at = now + wait * MS;
+        if (wait > 0)
+            continue;
+        in_flight = waiting;
+        waiting.all = waiting.returning = 0;
+        done_at = now + COMMIT_US;
+    }
+    return puts / writers;
+}
+
+static void beside_steady_writes_a_writer_waits_for_about_one_commit_at_most(void **state) {
+    (void)state;
+    for (uint64_t interval = 50; interval < 10000; interval *= 2)
+        assert_in_range(puts_of(1, interval), 900 * MS / (2 * COMMIT_US + RETURN_US), SIZE_MAX);
+}
+
+static void writers_that_return_within_a_commit_keep_sharing_it(void **state) {
+    (void)state;
+    for (size_t writers = 1; writers <= 8; writers++)
+        assert_in_range(puts_of(writers, 0),
+                        1000 * (size_t)MS / (COMMIT_US + RETURN_US + writers * STEP_US), SIZE_MAX);
 }
 
 int main(void) {
@@ -65,6 +120,8 @@ int main(void) {
         cmocka_unit_test(many_writers_do_not_wait_for_each_other),
         cmocka_unit_test(nobody_is_expected_after_an_idle_moment),
         cmocka_unit_test(a_wait_in_vain_is_not_repeated_for_a_while),
+        cmocka_unit_test(beside_steady_writes_a_writer_waits_for_about_one_commit_at_most),
+        cmocka_unit_test(writers_that_return_within_a_commit_keep_sharing_it),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
