@@ -132,6 +132,7 @@ struct failover {
 struct withdrawal {
     struct condition own;
     struct member_disk disk;
+    uint64_t usual_write_ms;
     struct change transfer;
     uint64_t retry_at;      /* host time; after a transfer that failed */
     uint64_t avoid_at;      /* the same, while its only impairment is IMPAIRMENT_AVOIDS */
@@ -175,7 +176,7 @@ struct start_state {
 struct write_state {
     struct pending_write gathering, writing;
     bool in_flight;
-    uint64_t started_at;    /* host time, if the write has a term or vote */
+    uint64_t started_at;    /* host time */
     uint64_t started, done; /* numbers of writes */
     uint64_t vote_number;   /* of the write that stores the last change of term or vote */
 };
@@ -433,6 +434,8 @@ const char *withdrawal_describe(unsigned impairments);
 bool withdrawal_withholds_state(struct member *member);
 /* The election timer has expired. Returns true if the election was postponed. */
 bool withdrawal_defers_election(struct member *member);
+/* For each completed write of the log. */
+void withdrawal_note_write(struct member *member, uint64_t took_ms);
 /* A member that only avoids leadership runs at once if it cannot vote for this candidate. */
 void withdrawal_note_candidate(struct member *member, const struct raft_request_vote *request);
 

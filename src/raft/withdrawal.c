@@ -39,6 +39,10 @@ enum {
  * up to this many times. */
 enum { AVOIDER_DOUBLINGS_MAX = 5 };
 
+/* A successor serves after about this many writes in a row: its own vote, another member's vote,
+ * its first entry, and the requests that have waited. */
+enum { TAKEOVER_WRITES = 4 };
+
 /* After this many connections in a row have delivered no entry, a follower is out of reach. */
 enum { LOSSES_MAX = 2 };
 
@@ -353,6 +357,25 @@ void member_set_impairment(struct member *member, enum impairment impairment, bo
     member_changed(member);
 }
 
+/* A disk that is always slow may be idle at this moment. It is still no better than a leader's disk
+ * that stalls for about as long as taking over would take. */
+static void update_reported_delay(struct withdrawal *withdrawal) {
+    uint64_t takeover =
+        DEFECT(TAKEOVER_SEEMS_FREE) ? 0 : TAKEOVER_WRITES * withdrawal->usual_write_ms;
+
+    withdrawal->own.disk_delay_ms = (uint32_t)MAX(withdrawal->disk.delay_ms, takeover);
+}
+
+/* The average rises slowly, is bounded, and falls with the first fast write, so that past stalls do
+ * not delay the escape from a leader's disk that hangs. */
+void withdrawal_note_write(struct member *member, uint64_t took_ms) {
+    struct withdrawal *withdrawal = &member->withdrawal;
+    uint64_t took = MIN(took_ms, member->election_timeout / TAKEOVER_WRITES);
+
+    withdrawal->usual_write_ms = MIN((3 * withdrawal->usual_write_ms + took) / 4, 2 * took);
+    update_reported_delay(withdrawal);
+}
+
 void member_set_disk(struct member *member, const struct member_disk *disk) {
     struct withdrawal *withdrawal = &member->withdrawal;
 
@@ -360,5 +383,5 @@ void member_set_disk(struct member *member, const struct member_disk *disk) {
         disk->blocks_writes != withdrawal->disk.blocks_writes)
         member_changed(member);
     withdrawal->disk = *disk;
-    withdrawal->own.disk_delay_ms = disk->delay_ms;
+    update_reported_delay(withdrawal);
 }

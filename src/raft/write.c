@@ -130,8 +130,7 @@ void write_start(struct member *member) {
     writing->valid_last = member->entries.last_index;
     writing->number = ++member->write.started;
     member->write.in_flight = true;
-    if (writing->set_vote)
-        member->write.started_at = member_now(member);
+    member->write.started_at = member_now(member);
 
     write = (struct member_write){
         .set_vote = writing->set_vote,
@@ -183,6 +182,7 @@ void member_persisted(struct member *member) {
     member->write.done = member->write.writing.number;
     if (member->failed)
         return;
+    withdrawal_note_write(member, member_now(member) - member->write.started_at);
     if (member->write.done == member->write.vote_number)
         allow_for_slow_votes(member);
     send_release(member);

@@ -72,6 +72,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_DIFFERING_LEADER_STAYS] = "differing-leader-stays",
     [DEFECT_AVOIDING_LEADER_STAYS] = "avoiding-leader-stays",
     [DEFECT_SLOW_DISKS_CIRCLE] = "slow-disks-circle",
+    [DEFECT_TAKEOVER_SEEMS_FREE] = "takeover-seems-free",
     [DEFECT_COPY_TAKES_PART] = "copy-takes-part",
     [DEFECT_SECOND_CLUSTER_SERVES] = "second-cluster-serves",
     [DEFECT_OTHER_CLUSTER_UNNOTICED] = "other-cluster-unnoticed",

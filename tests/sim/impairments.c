@@ -9,11 +9,12 @@
 /* In microseconds. The election timeout is one second. */
 static const uint64_t RESUME_LIMIT = 2500 * (uint64_t)MS;
 static const uint64_t SLOW_JOB = 3 * (uint64_t)SECOND;
+static const uint64_t SHORT_STALL = 1300 * (uint64_t)MS;
 static const uint64_t HANDOVER_LIMIT = 4 * (uint64_t)SECOND;
 static const uint64_t OBSERVATION = 15 * (uint64_t)SECOND;
 static const uint64_t RECOVERY_LIMIT = 60 * (uint64_t)SECOND;
 
-enum { CALM_SECONDS = 5 };
+enum { CALM_SECONDS = 5, WRITES_AROUND_STALL = 12 };
 
 static void step(void) {
     must(world_step(), "nothing is left to happen");
@@ -121,6 +122,22 @@ static void check_all_slow(struct machine *leader) {
     }
 }
 
+static void check_short_stall_among_slow_disks(struct machine *leader) {
+    uint64_t term = view_of(leader).term;
+
+    record("all disks become somewhat slow, and that of the leader %s stalls once", leader->name);
+    for (unsigned i = 1; i <= machine_count; i++) {
+        machines[i].lanes[LANE_LOG].latency_low = SHORT_STALL / 6;
+        machines[i].lanes[LANE_LOG].latency_high = SHORT_STALL / 5;
+    }
+    for (unsigned i = 1; i <= WRITES_AROUND_STALL; i++) {
+        if (i == WRITES_AROUND_STALL - 1)
+            leader->lanes[LANE_LOG].hangs_until = world_now() + SHORT_STALL;
+        must(write_within(leader, OBSERVATION), "no write succeeds with somewhat slow disks");
+    }
+    must(view_of(leader).term == term, "a short stall moves leadership to an equally slow disk");
+}
+
 static void alarm_stored(void *data, const Raftkv__V1__Response *response) {
     (void)data;
     must(response && !response->error, "the alarm data-differs cannot be changed");
@@ -157,6 +174,8 @@ void impairments_check(uint64_t seed) {
 
     if (seed % 4 != 3)
         return;
+    recover();
+    check_short_stall_among_slow_disks(oracle_leader());
     recover();
     check_all_slow(oracle_leader());
     recover();

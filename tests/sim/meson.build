@@ -229,6 +229,8 @@ foreach defect, how : {
   'differing-leader-stays': ['60', '--seconds=5'],
   # A slow leader hands over without comparing disks. Symptom: leadership moves although all disks are slow.
   'slow-disks-circle': ['60', '--seconds=5'],
+  # A follower reports only the current delay of its disk. Symptom: a short stall moves leadership among slow disks.
+  'takeover-seems-free': ['60', '--seconds=5'],
   # A leader ignores Leadership=avoid. Symptom: it still leads although another voter could.
   'avoiding-leader-stays': ['60', '--seconds=5'],
   # One of a transaction's puts is lost. Symptom: the state at its revision differs from the model.

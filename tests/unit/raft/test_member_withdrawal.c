@@ -143,6 +143,33 @@ static void a_slow_disk_counts_only_against_much_faster_ones(void **state) {
     assert_leadership_stays();
 }
 
+static void write_at_followers(unsigned count, uint64_t each_ms) {
+    for (unsigned i = 0; i < count; i++) {
+        world_node(other(1))->hold_writes = world_node(other(2))->hold_writes = true;
+        world_propose(first, &proposals[0]);
+        world_pass(each_ms);
+        world_node(other(1))->hold_writes = world_node(other(2))->hold_writes = false;
+        world_pass(2 * HEARTBEAT_MS);
+        assert_true(proposals[0].done);
+    }
+}
+
+static void only_a_long_stall_counts_against_disks_that_are_always_slow(void **state) {
+    (void)state;
+    write_at_followers(10, ELECTION_MS / 4);
+    report_stall(first, 3 * ELECTION_MS / 2);
+    assert_leadership_stays();
+    report_stall(first, 5 * ELECTION_MS / 2);
+    assert_true(world_run(another_leads, ELECTION_MS));
+}
+
+static void disks_that_are_fast_again_take_over_without_delay(void **state) {
+    (void)state;
+    write_at_followers(10, ELECTION_MS / 4);
+    hang_with_a_write();
+    assert_true(world_run(another_leads, 2 * HEARTBEAT_MS));
+}
+
 static void followers_that_report_nothing_must_have_stored_the_write_sooner(void **state) {
     (void)state;
     world_node(other(1))->hold_writes = world_node(other(2))->hold_writes = true;
@@ -379,6 +406,8 @@ int main(void) {
         WITH(one, a_leader_stays_if_no_majority_exists_without_its_disk),
         WITH(two, a_leader_stays_if_no_majority_exists_without_its_disk),
         WITH(three, a_slow_disk_counts_only_against_much_faster_ones),
+        WITH(three, only_a_long_stall_counts_against_disks_that_are_always_slow),
+        WITH(three, disks_that_are_fast_again_take_over_without_delay),
         WITH(three, followers_that_report_nothing_must_have_stored_the_write_sooner),
         WITH(three, leadership_goes_to_the_mildest_impairment_and_stays_there),
         WITH(two, one_of_two_voters_hands_over_because_of_its_data),
