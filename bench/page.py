@@ -18,7 +18,7 @@ Figures = dict[str, dict[str, float]]  # row -> side -> figure
 
 # Heading -> operation of bench/compare -> the rows that the page shows.
 TABLES = {
-    "Values of 256 B": {"small": [*rates.LOADS]},
+    "Values of 256 B": {"small": [*rates.LOADS], "patterns": [*rates.PATTERNS]},
     "Puts at a steady rate": {
         "latency": [
             "duration, s",
@@ -66,9 +66,9 @@ class Record:
         self.etcds = [name for name in self.programs if name.startswith("etcd ")] or ["etcd"]
 
     def compared(self, title: str) -> list[float | None]:
-        """Each etcd, and raftkv through its etcd port. Only `small` uses raftkv's own protocol."""
+        """Each etcd, and raftkv through its etcd port. Only the rates use raftkv's own protocol."""
         row = self.figures[title]
-        raftkv = row.get("raftkv-grpc", None if title in rates.LOADS else row.get("raftkv"))
+        raftkv = row.get("raftkv-grpc", None if title in rates.LOADS | rates.PATTERNS else row.get("raftkv"))
         return [*map(row.get, self.etcds), raftkv]
 
     def ratio(self, title: str) -> float | None:

@@ -6,7 +6,9 @@ import subprocess
 import sys
 import tempfile
 from argparse import Namespace
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
+from functools import partial
 
 from measuring import attempt, errors, throughput
 from scenarios import Rows
@@ -17,6 +19,11 @@ LOADS = {
     "gets/s, 1 client": Load("get", 1),
     "puts/s, 64 clients": Load("put", 64),
     "gets/s, 64 clients": Load("get", 64),
+}
+# With the steady puts/s of other clients.
+BESIDE = {f"puts/s, 1 client beside {others:,} a second": others for others in (500, 2000)}
+PATTERNS = {title: Load("put", 1) for title in BESIDE} | {
+    f"{kind}s/s, 256 pipelined on 4 connections": Load(kind, 256, pipeline=64) for kind in ("put", "get")
 }
 # ZooKeeper's reads are not linearizable, and Redis has no replica to wait for.
 ONLY = {"zookeeper": Load("put", 1), "redis": Load("put", 64)}
@@ -34,7 +41,19 @@ def rate(side: Side, load: Load) -> float:
     return statistics.mean(map(throughput, results))
 
 
-def small(options: Namespace) -> Rows:
+def rate_beside(side: Side, load: Load, others: int) -> float:
+    if not others:
+        return rate(side, load)
+    steady = Load("put", 48, rate=others, seconds=side.options.seconds + 0.3)
+    with ThreadPoolExecutor() as pool:
+        background = pool.submit(side.run, steady, side.endpoints)
+        result = rate(side, load)
+    if errors([background.result()]):
+        sys.exit(f"compare: errors on {side.title}: {background.result()['errors']}")
+    return result
+
+
+def compare(loads: dict[str, Load], options: Namespace) -> Rows:
     with ExitStack() as stack:
         sides = []
         for contender in options.contenders:
@@ -42,13 +61,17 @@ def small(options: Namespace) -> Rows:
                 side = stack.enter_context(contender.side(options))
                 side.syncs(seconds=0.5)
                 sides.append(side)
-        for title, load in LOADS.items():
+        for title, load in loads.items():
+            others = BESIDE.get(title, 0)
             rates: dict[str, list[float]] = {}
             for side in [side for side in sides if ONLY.get(side.title, load) == load] * options.rounds:
                 with attempt(f"{title} on {side.title}"):
-                    rates[side.title] = [*rates.get(side.title, []), rate(side, load)]
+                    rates[side.title] = [*rates.get(side.title, []), rate_beside(side, load, others)]
             print(f"{title}: {rates}", file=sys.stderr)
             yield title, {name: statistics.median(figures) for name, figures in rates.items()}
+
+
+ALL = {"small": partial(compare, LOADS), "patterns": partial(compare, PATTERNS)}
 
 
 def floor_rates(options: Namespace) -> dict[str, float]:
