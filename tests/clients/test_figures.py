@@ -53,7 +53,7 @@ def noting_starts(path, version, program):
 
 
 def test_rates_and_latencies_reach_their_tables(programs):
-    parts = "--parts=floor,small,latency,kubernetes,large-values"
+    parts = "--parts=floor,small,patterns,latency,kubernetes,large-values"
     result = figures(programs, parts, "--sides=raftkv-grpc", *TINY)
     assert "has failed" not in result.stderr, result.stderr
     without_etcd = re.findall(r"no figure for (.*)", result.stderr)
@@ -67,6 +67,16 @@ def test_quiet_clusters_and_rare_requests_reach_their_table(programs):
     result = figures(programs, parts, "--sides=raftkv", "--objects=200", *TINY)
     assert "has failed" not in result.stderr, result.stderr
     assert len(column(result, 2)) == 7
+
+
+@pytest.mark.long
+def test_every_row_of_the_search_for_growing_costs_runs(programs):
+    """At this size the ratios are noise, so the exit status says nothing."""
+    command = [REPOSITORY / "bench/cost-growth", f"--build={BUILD}", "--scale=0.01", "--idle=0.05"]
+    variables = {**programs.environment, "PYTHONDONTWRITEBYTECODE": "1"}
+    result = subprocess.run(command, capture_output=True, text=True, timeout=5 * LIMIT, env=variables)
+    assert re.fullmatch(r"(cost-growth: failed: .*\n)?", result.stderr), result.stderr
+    assert {"etcd: pages", "remove the roles"} < column(result, 4).keys()
 
 
 def test_faults_interrupt_writes(programs):
