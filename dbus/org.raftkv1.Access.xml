@@ -94,7 +94,8 @@
     <!--
         GetAccess:
         @options: none are defined
-        @results: roles, users (aa{sv}): in the format of SetRole and SetUser; each user also includes has_password (b);
+        @results: roles, users (aa{sv}): in the format of SetRole and SetUser; each user also includes has_password (b),
+            certificates (aa{sv}) and revoked_until (t), as in UpdateCertificates;
             disabled (b): roles exist, but are not enforced; revision (t): the revision of the last change
 
         Returns all users and roles.
@@ -133,6 +134,24 @@
     -->
     <method name="EditAccess">
       <arg name="edit" type="s" direction="in"/>
+      <arg name="options" type="a{sv}" direction="in"/>
+      <arg name="results" type="a{sv}" direction="out"/>
+    </method>
+
+    <!--
+        UpdateCertificates:
+        @user: the name of the user
+        @options: either revoke_until (t): revoke all certificates that were first issued until now, or until this Unix
+            time if it is later; or certificate (a{sv}): one certificate, with invitation (t), serial (ay), host (s),
+            address (s), and the Unix times issued (t) and revoked (t)
+        @results: revision (t): the revision of this change
+
+        Records or revokes certificates of a user, for all members. To revoke one, set its invitation and revoked.
+
+        Errors: org.raftkv1.Error.NotFound, TooLarge, Unsupported (the leader runs a release before 0.7.0).
+    -->
+    <method name="UpdateCertificates">
+      <arg name="user" type="s" direction="in"/>
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
     </method>

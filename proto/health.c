@@ -267,6 +267,15 @@ static void add_member_problems(Raftkv__V1__Health *health, const struct survey 
         health_add_problem(health, "%s is not ready (%s)", member->name, member->not_ready);
 }
 
+/* Returns a member whose release does not enforce the revocations of the cluster, or NULL. */
+static const Raftkv__V1__MemberStatus *
+find_crl_only_member(const Raftkv__V1__StatusResponse *status) {
+    for (size_t i = 0; i < status->n_members; i++)
+        if (status->members[i]->answers && !status->members[i]->local_revocations[0])
+            return status->members[i];
+    return NULL;
+}
+
 /* A member without contact to the leader has been reported already. */
 static void add_link_problems(Raftkv__V1__Health *health, const Raftkv__V1__StatusResponse *status,
                               const struct survey *survey, const Raftkv__V1__MemberStatus *from) {
@@ -282,8 +291,11 @@ static void add_link_problems(Raftkv__V1__Health *health, const Raftkv__V1__Stat
 
 /* Returns the member's value of a shared setting, or without a key, the summary of its CRLs. NULL:
  * it reports none, because it is silent or runs an earlier release. */
-static const char *reported_value(const Raftkv__V1__MemberStatus *member, const char *key,
+static const char *reported_value(const Raftkv__V1__StatusResponse *status,
+                                  const Raftkv__V1__MemberStatus *member, const char *key,
                                   struct shared_setting *buffer) {
+    if (!key && member->local_revocations[0] && !find_crl_only_member(status))
+        return member->local_revocations;
     if (!key)
         return member->revocations[0] ? member->revocations : NULL;
     if (strlen(member->settings) >= SETTINGS_TEXT_SIZE ||
@@ -299,7 +311,7 @@ static char *list_if_different(const Raftkv__V1__StatusResponse *status, const c
 
     for (size_t i = 0; i < status->n_members; i++) {
         struct shared_setting buffer;
-        const char *value = reported_value(status->members[i], key, &buffer);
+        const char *value = reported_value(status, status->members[i], key, &buffer);
         char *before = list;
 
         if (!value)
@@ -355,6 +367,22 @@ size_t health_count_differences(const Raftkv__V1__StatusResponse *status) {
     return count;
 }
 
+static void add_unenforced_revocations(Raftkv__V1__Health *health,
+                                       const Raftkv__V1__StatusResponse *status) {
+    const Raftkv__V1__MemberStatus *old = find_crl_only_member(status);
+    bool are_unlisted = false;
+
+    for (size_t i = 0; i < status->n_members; i++)
+        are_unlisted |= status->members[i]->unlisted_revocations > 0;
+    if (old && are_unlisted)
+        health_add_problem(
+            health,
+            "%s runs a release that enforces only its CRL, so it may admit revoked users; run "
+            "\"raftkvctl certificate update-crl\" on a newer member, copy its ca.crl to all, and "
+            "reload them",
+            old->name);
+}
+
 /* The votes of sound voters that a member could get, including its own. */
 static size_t count_votes(const Raftkv__V1__StatusResponse *status, const struct survey *survey,
                           const Raftkv__V1__MemberStatus *candidate) {
@@ -399,6 +427,7 @@ Raftkv__V1__Health *health_judge(const Raftkv__V1__StatusResponse *status, uint6
         add_link_problems(health, status, &survey, status->members[i]);
     }
     add_differences(health, status);
+    add_unenforced_revocations(health, status);
     if (undecided)
         health->state = RAFTKV__V1__HEALTH_STATE__HEALTH_STATE_UNKNOWN;
     else if (unavailable)

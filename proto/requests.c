@@ -78,6 +78,8 @@ static const struct request_kind kinds[REQUEST_BODY_LIMIT] = {
                                     REQUEST_LEADER},
     [REQUEST(ROTATE_AUTHORITY)] = {"rotate-authority", 8, RESPONSE(ROTATE_AUTHORITY),
                                    REQUEST_PINNED},
+    [REQUEST(UPDATE_CERTIFICATES)] = {"update-certificates", 8, RESPONSE(UPDATE_CERTIFICATES),
+                                      REQUEST_WRITES | REQUEST_LEADER},
     [REQUEST(EDIT_ACCESS)] = {"edit-access", 5, RESPONSE(EDIT_ACCESS),
                               REQUEST_WRITES | REQUEST_LEADER},
 

@@ -13,7 +13,7 @@
 #include "proto/encode.h"
 
 enum {
-    FIELDS_OF_MESSAGE_MAX = 64, /* in one message type of ours */
+    FIELDS_OF_MESSAGE_MAX = 96, /* in one message type of ours */
     FIELDS_OF_ITEM = 8,         /* those of a KeyValue or an Entry, and some that are added later */
     FIELDS_AROUND = 4096 + 16 * TRANSACTION_PARTS_MAX,
     DEPTH_MAX = 12 + 2 * TRANSACTION_DEPTH_MAX,

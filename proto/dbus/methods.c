@@ -123,6 +123,8 @@ const struct mapped_method mapped_methods[] = {
      OPTIONS("user", "role", "permission", "administer")},
     {ACCESS, "GetAccess", BODY(ACCESS), MANAGE, EMPTY_OPTIONS},
     {ACCESS, "WhoAmI", BODY(WHO_AM_I), ANYONE, EMPTY_OPTIONS},
+    {ACCESS, "UpdateCertificates", BODY(UPDATE_CERTIFICATES), MANAGE, ARGUMENTS("user"),
+     OPTIONS("certificate", "revoke_until")},
     {ACCESS, "RenewCertificate", BODY(RENEW_CERTIFICATE), MANAGE, ARGUMENTS("certificate"),
      EMPTY_OPTIONS},
 

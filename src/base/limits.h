@@ -48,6 +48,7 @@ enum {
     ROLES_V7_MAX = 1000, /* these two apply until all members speak protocol 8 */
     ACCESS_BYTES_V7_MAX = 2 * 1024 * 1024,
     USERS_MAX = 10000,
+    CERTIFICATES_OF_USER_MAX = 1000,
     USER_NAME_MAX = 64, /* characters; of a role's name, too */
     ROLES_OF_USER_MAX = 32,
     PERMISSIONS_MAX = 64,               /* of one role */

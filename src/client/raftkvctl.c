@@ -21,6 +21,7 @@
 
 #include "base/memory.h"
 #include "base/version.h"
+#include "client/certificates/cluster_crl.h"
 #include "client/certificates/new_authority.h"
 #include "client/certificates/renewal.h"
 #include "client/commands/commands.h"
@@ -150,6 +151,12 @@ static int dispatch(struct invocation *invocation, struct arguments *arguments,
     return status;
 }
 
+static void rescue_root(const struct route *route) {
+    _cleanup_free_ char *directory = tls_directory_of_user(&route->login.tls);
+
+    cluster_crl_rescue_root(directory);
+}
+
 static void restore_stderr(void) {
     fclose(stderr);
     stderr = raw_stderr;
@@ -161,6 +168,7 @@ int main(int argc, char **argv) {
     struct invocation invocation = {.arguments = &arguments, .route = &route};
     struct failure failure;
     int status = EXIT_STATUS_USAGE;
+    bool was_refused;
 
     progress_init();
     secrets_init(argv);
@@ -173,7 +181,10 @@ int main(int argc, char **argv) {
         status = dispatch(&invocation, &arguments, &route);
     if (status == 0 && (fflush(stdout) != 0 || ferror(stdout)))
         status = fail_local(&invocation, "standard output: %s", strerror(errno));
+    was_refused = invocation.failure.code == ERROR_UNAUTHENTICATED;
     command_failure_print(&invocation.failure, stderr);
+    if (was_refused)
+        rescue_root(&route);
     arguments_deinit(&arguments);
     return status;
 }

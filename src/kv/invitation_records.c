@@ -78,6 +78,12 @@ static int forget(const struct change *change, const Raftkv__V1__StoredInvitatio
     return state_delete_shared(change->writer->state, record_name(stored->invitation->id, &memory));
 }
 
+static Raftkv__V1__Invitation *copy_shown(const Raftkv__V1__StoredInvitation *stored) {
+    const Raftkv__V1__Invitation shown = kv_invitation_shown(stored);
+
+    return message_copy(&shown.base);
+}
+
 static bool is_superseded(const Raftkv__V1__Invitation *old, const Raftkv__V1__Invitation *newer) {
     return newer->kind == INVITATION_KIND(NODE) && old->kind == newer->kind &&
            member_names_conflict(old->name, newer->name) &&
@@ -111,7 +117,8 @@ static int make_room(const struct change *change, const Raftkv__V1__Invitation *
     return oldest_closed ? forget(change, oldest_closed) : ERROR_BUSY;
 }
 
-/* Creates the user, or replaces the roles. The password and the account stay. */
+/* Creates the user, or replaces the roles. The password and the account stay, but the certificates
+ * do not; see service/auth/user_record.h. */
 static int prepare_user(const struct change *change, const Raftkv__V1__Invitation *invitation,
                         uint64_t *ret_id, struct kv_result *result) {
     const struct kv_user *old = kv_find_user(change->access, invitation->name);
@@ -157,7 +164,7 @@ static int create(struct change *change, struct kv_result *result) {
     if (r == 0)
         r = store(change, &stored);
     if (r == 0)
-        result->invitation = message_copy(&invitation.base);
+        result->invitation = copy_shown(&stored);
     return r;
 }
 
@@ -198,7 +205,7 @@ static int revoke_or_update(struct change *change, uint64_t id, struct kv_result
     stored.invitation = &invitation;
     if (revokes || update(change->command, &invitation))
         r = store(change, &stored);
-    result->invitation = message_copy(&invitation.base);
+    result->invitation = copy_shown(&stored);
     return r;
 }
 

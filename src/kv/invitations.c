@@ -14,6 +14,16 @@ void kv_invitations_deinit(struct kv_invitations *list) {
     *list = (struct kv_invitations){0};
 }
 
+Raftkv__V1__Invitation kv_invitation_shown(const Raftkv__V1__StoredInvitation *stored) {
+    Raftkv__V1__Invitation invitation = *stored->invitation;
+
+    if (stored->n_roles > 0) {
+        invitation.roles = stored->roles;
+        invitation.n_roles = stored->n_roles;
+    }
+    return invitation;
+}
+
 bool kv_invitation_has_expired(const Raftkv__V1__Invitation *invitation, uint64_t time) {
     return time >= invitation->expires || time + CLOCKS_DIFFER_SEC < invitation->created;
 }

@@ -18,6 +18,8 @@ struct kv_invitations {
  * caller frees the list even after an error. */
 int kv_read_invitations(struct state *state, uint64_t id, struct kv_invitations *list);
 void kv_invitations_deinit(struct kv_invitations *list);
+/* The invitation as clients see it, with its roles. The result points into `stored`. */
+Raftkv__V1__Invitation kv_invitation_shown(const Raftkv__V1__StoredInvitation *stored);
 
 /* Whether its token is too old at this time, in seconds since the epoch. */
 bool kv_invitation_has_expired(const Raftkv__V1__Invitation *invitation, uint64_t time);

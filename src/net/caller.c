@@ -5,7 +5,7 @@
 
 #include "base/limits.h"
 #include "net/listen.h"
-#include "tls/certificates/certificates.h"
+#include "tls/certificates/serial.h"
 
 static bool is_same_machine(const struct sockaddr_storage *a, const struct sockaddr_storage *b) {
     const struct sockaddr_in6 *a6 = (const void *)a, *b6 = (const void *)b;
@@ -41,18 +41,23 @@ const char *caller_user(const struct connection *connection) {
     return name && strlen(name) <= USER_NAME_MAX ? name : "";
 }
 
-uint64_t caller_invitation(const struct connection *connection) {
-    return caller_user(connection)[0] ? tls_peer_invitation(connection->secure.tls) : 0;
+static X509 *certificate_of_user(const struct connection *connection) {
+    return caller_user(connection)[0] ? tls_peer_certificate(connection->secure.tls) : NULL;
+}
+
+struct certificate_id caller_certificate_id(const struct connection *connection) {
+    X509 *shown = certificate_of_user(connection);
+
+    return shown ? certificate_identify(shown) : (struct certificate_id){0};
 }
 
 struct client_certificate caller_certificate(const struct connection *connection) {
-    X509 *shown = caller_user(connection)[0] ? tls_peer_certificate(connection->secure.tls) : NULL;
+    X509 *shown = certificate_of_user(connection);
 
     if (!shown)
         return (struct client_certificate){0};
     return (struct client_certificate){
         .issuer = certificate_issuer_id(shown),
-        .first_issued = certificate_terms(shown, 0).first_issued,
         .expires = certificate_seconds(X509_get0_notAfter(shown)),
         .is_local = is_local(&connection->tcp),
     };

@@ -1,6 +1,7 @@
 /* caller: what a connection proves about its client, whatever protocol it carries. */
 #pragma once
 
+#include "base/cluster/certificate_id.h"
 #include "base/cluster/client_certificate.h"
 #include "net/connection.h"
 
@@ -11,9 +12,8 @@ bool caller_is_outsider(const struct connection *connection);
 /* The user name in the client's certificate, valid until the connection closes. Empty if there is
  * none, or if it is longer than USER_NAME_MAX: a truncated name could be another user's. */
 const char *caller_user(const struct connection *connection);
-/* The ID of the invitation that this user's certificate is from, or 0. */
-uint64_t caller_invitation(const struct connection *connection);
-/* Zeroed unless it has a user. */
+/* These two are zeroed unless it has a user. */
+struct certificate_id caller_certificate_id(const struct connection *connection);
 struct client_certificate caller_certificate(const struct connection *connection);
 /* Writes HOST:PORT, or nothing but a NUL if the connection is broken. */
 void caller_address(const struct connection *connection, char *text, size_t size);

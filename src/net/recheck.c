@@ -10,13 +10,18 @@ void recheck_cancel(struct connection *c) {
     c->secure.recheck = RECHECK_NONE;
 }
 
+void connection_distrust(struct connection *c, const char *reason) {
+    if (!c->finishing)
+        c->events->distrusted(c, reason);
+}
+
 static bool recheck(struct connection *c) {
     const struct secure_rules *rules = &c->network->rules;
     const char *reason = tls_recheck(c->secure.tls, rules->credentials, rules->demand);
 
     recheck_cancel(c);
-    if (reason && !c->finishing)
-        c->events->distrusted(c, reason);
+    if (reason)
+        connection_distrust(c, reason);
     return !reason;
 }
 

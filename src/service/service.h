@@ -13,6 +13,7 @@
 #include <stdint.h>
 
 #include "base/cluster/alarm.h"
+#include "base/cluster/certificate_id.h"
 #include "base/cluster/join_policy.h"
 #include "base/host.h"
 #include "base/list.h"
@@ -58,9 +59,7 @@ enum status_rule { STATUS_IS_OPEN, STATUS_NEEDS_USER };
 struct asker {
     char user[USER_NAME_MAX + 1]; /* a user's name; may be empty */
     uint64_t password_revision;   /* of the password by which he is known; 0: it is none */
-    /* The ID of the invitation that the certificate is from, or 0. Both that and a user's ID are
-     * revisions, so a user with a higher ID is a later one of the same name. */
-    uint64_t invitation;
+    struct certificate_id certificate; /* of the connection, also after a login; may be zeroed */
     struct asker_ticket ticket;
     uint32_t account;             /* or the id of his account, over D-Bus; 0: none */
     bool machine;   /* root, the user that the node runs as, or the node: may do everything */

@@ -29,7 +29,7 @@ static bool is_of_replaced_authority(const struct trust *trust, X509_CRL *crl, c
            !crl_has_issuer(crl, trust->authorities, crl_names_issuer);
 }
 
-static void collect(const struct trust *trust, X509_CRL *crl, struct buffer *all) {
+static void collect(const struct trust *trust, X509_CRL *crl, bool only_local, struct buffer *all) {
     const struct certificate_text issuer = certificate_label(X509_CRL_get_issuer(crl));
     STACK_OF(X509_REVOKED) *entries = X509_CRL_get_REVOKED(crl);
     uint64_t of_issuer = hash_of(issuer.text, strlen(issuer.text));
@@ -41,9 +41,11 @@ static void collect(const struct trust *trust, X509_CRL *crl, struct buffer *all
         const ASN1_INTEGER *serial = X509_REVOKED_get0_serialNumber(entry);
         const struct revocation revocation = {
             of_issuer ^ hash_of(ASN1_STRING_get0_data(serial), (size_t)ASN1_STRING_length(serial)),
-            certificate_seconds(X509_REVOKED_get0_revocationDate(entry))};
+            only_local ? crl_entry_local_date(entry)
+                       : certificate_seconds(X509_REVOKED_get0_revocationDate(entry))};
 
-        buffer_append(all, &revocation, sizeof revocation);
+        if (!only_local || revocation.date != 0)
+            buffer_append(all, &revocation, sizeof revocation);
     }
 }
 
@@ -56,7 +58,8 @@ static int compare(const void *first, const void *second) {
     return (a->date < b->date) - (a->date > b->date);
 }
 
-char *tls_summarize_revocations(struct tls_credentials *const *sides, size_t count) {
+static void summarize(struct tls_credentials *const *sides, size_t count, bool only_local,
+                      char ret[static CRL_SUMMARY_SIZE]) {
     _cleanup_(buffer_deinit) struct buffer all = BUFFER_NULL;
     struct revocation *list;
     size_t distinct = 0;
@@ -64,9 +67,12 @@ char *tls_summarize_revocations(struct tls_credentials *const *sides, size_t cou
 
     for (size_t side = 0; side < count; side++)
         for (int i = 0; sides[side] && i < sk_X509_CRL_num(sides[side]->trust.crls); i++)
-            collect(&sides[side]->trust, sk_X509_CRL_value(sides[side]->trust.crls, i), &all);
-    if (all.size == 0)
-        return xstrdup("none");
+            collect(&sides[side]->trust, sk_X509_CRL_value(sides[side]->trust.crls, i), only_local,
+                    &all);
+    if (all.size == 0) {
+        strcpy(ret, "none");
+        return;
+    }
     list = (void *)all.data;
     qsort(list, all.size / sizeof *list, sizeof *list, compare);
     for (size_t i = 0; i < all.size / sizeof *list; i++) {
@@ -75,6 +81,14 @@ char *tls_summarize_revocations(struct tls_credentials *const *sides, size_t cou
         sum += list[i].id * (2 * (uint64_t)list[i].date + 1);
         distinct++;
     }
-    return xasprintf("%zu %s with hash %08" PRIx64, distinct, distinct == 1 ? "entry" : "entries",
-                     sum >> 32);
+    snprintf(ret, CRL_SUMMARY_SIZE, "%zu %s with hash %08" PRIx64, distinct,
+             distinct == 1 ? "entry" : "entries", sum >> 32);
+}
+
+struct crl_summary tls_summarize_revocations(struct tls_credentials *const *sides, size_t count) {
+    struct crl_summary summary;
+
+    summarize(sides, count, false, summary.all);
+    summarize(sides, count, true, summary.local);
+    return summary;
 }

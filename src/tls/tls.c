@@ -408,12 +408,6 @@ const char *tls_peer_name(const struct tls *tls) {
     return tls->peer_name;
 }
 
-uint64_t tls_peer_invitation(const struct tls *tls) {
-    const X509 *certificate = tls->peer_name[0] ? tls_peer_certificate(tls) : NULL;
-
-    return certificate ? certificate_terms(certificate, 0).invitation : 0;
-}
-
 X509 *tls_peer_certificate(const struct tls *tls) {
     return SSL_get0_peer_certificate(tls->ssl);
 }

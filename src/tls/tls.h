@@ -85,8 +85,6 @@ X509 *tls_peer_certificate(const struct tls *tls);
  * gets the host names that remain to be looked up, separated by spaces (malloc'd).
  */
 bool tls_peer_has_address(const struct tls *tls, const char *address, char **ret_names);
-/* The ID of the invitation that the other side's certificate is from, or 0. */
-uint64_t tls_peer_invitation(const struct tls *tls);
 /* Whether both sides have agreed, by ALPN, that the client is a guest: it is not asked for a
  * certificate, whatever the demand, and may only present the token of an invitation. */
 bool tls_is_guest(const struct tls *tls);

@@ -47,7 +47,8 @@ static void make_files(struct buffer files[static FILES]) {
                   "DNS:nodeA,DNS:*.example.org,IP:192.0.2.1,email:a@example.org,"
                   "URI:https://a.example.org:1/");
     check(sk_X509_push(revoked, issue(CERTIFICATE_USER, "bob", key, &authority)) > 0);
-    check(crl_new(&authority, NULL, revoked, NULL, 0, &crl, NULL) == 0);
+    check(crl_new(&authority, NULL, &(struct crl_change){.certificates = revoked}, &crl, NULL) ==
+          0);
     certificate_to_pem(authority.certificate, &files[0]);
     certificate_to_pem(node, &files[1]);
     certificate_key_to_pem(key, &files[2]);
@@ -102,7 +103,8 @@ void seeds_of_setup_files(void) {
 
     check(members && certificate_key_new(&authority.key, NULL) == 0);
     authority.certificate = issue(CERTIFICATE_AUTHORITY, "ours", authority.key, NULL);
-    check(crl_new(&authority, NULL, revoked, NULL, 0, &crl, NULL) == 0);
+    check(crl_new(&authority, NULL, &(struct crl_change){.certificates = revoked}, &crl, NULL) ==
+          0);
     check(rotation_create(&rotation, &authority, false, 60000, NULL) == 0);
     rotation_pack(rotation.message, &files[SETUP_ROTATION]);
     certificate_to_pem(authority.certificate, &files[SETUP_REPLACED]);

@@ -77,6 +77,7 @@ foreach name : [
   'service/core/read_queue', 'service/core/flow_control', 'service/core/forward', 'service/core/known_roles', 'service/core/pinning',
   'service/condition', 'service/core/data_limit', 'service/core/read_batch', 'service/core/reader_lanes',
   'service/core/read_index', 'service/core/stream', 'service/core/write_queue', 'service/inspect/hash',
+  'service/auth/user_record',
   'service/cluster/execute_status', 'service/history/clock', 'service/history/execute_changes', 'service/keys/totals',
   'service/lease/permission', 'service/lease/checkpoints', 'service/lease/execute_leases', 'service/lease/lease', 'service/monitor/collect',
   'service/watch/watch_feed', 'service/watch/watch_progress', 'service/watch/watch_slices', 'service/watch/watches',
@@ -573,8 +574,8 @@ if cmocka.found()
     'invitations',
     executable(
       'test_invitations',
-      'test_invitations.c',
-      objects: lib_defects.extract_objects('../../src/kv/invitation_records.c'),
+      ['revocations.c', 'test_invitations.c'],
+      objects: lib_defects.extract_objects('../../src/kv/invitation_records.c', '../../src/service/auth/user_record.c'),
       c_args: ['-DRAFTKV_DEFECTS'],
       link_whole: lib_sim,
       link_args: sim_link_args,

@@ -2,6 +2,7 @@
  * Invitations during crashes, partitions and snapshots. For each token, guests with different keys
  * race through different members, and repeat their requests until they get a final answer. One more
  * guest has a wrong secret. Some tokens are revoked or expire meanwhile, and one adds a node.
+ * Certificates are revoked at the same time; see revocations.h.
  *
  * Usage: test_invitations [FIRST-SEED LAST-SEED]
  */
@@ -26,6 +27,7 @@
 #include "kv/invitations.h"
 #include "oracle.h"
 #include "proto/bytes.h"
+#include "revocations.h"
 #include "store/fs/hooks.h"
 #include "tests/support/fake_signer.h"
 
@@ -273,6 +275,7 @@ static void run_seed(uint64_t seed) {
     world_init(seed, false);
     oracle_init();
     form_cluster();
+    revocations_start(FAULTS_SEC * (uint64_t)SECOND);
     plan_rounds();
     clients_start(&clients);
     must(faults_choose("crash,crash-all,stop,pause,block,heal,break,lag,slow,full"), "no faults");
@@ -282,6 +285,7 @@ static void run_seed(uint64_t seed) {
     faults_stop();
     clients_stop();
     run_until(all_are_done, "a guest gets no final answer");
+    run_until(revocations_are_done, "a revocation does not take effect");
     run_until(is_settled, "the nodes do not come to the same state");
     for (size_t i = 0; i < ROUNDS; i++)
         must(rounds[i].winner || rounds[i].will_be_revoked || rounds[i].short_lived,
@@ -334,10 +338,22 @@ static void a_token_that_works_twice_is_found(void **fixture) {
     defect_chosen = NO_DEFECT;
 }
 
+static void an_overwritten_revocation_is_found(void **fixture) {
+    char output[BUFSIZ];
+
+    (void)fixture;
+    defect_chosen = DEFECT_REVOCATION_OVERWRITTEN;
+    for (uint64_t seed = 1; passes(seed, output); seed++)
+        assert_true(seed < 10);
+    assert_non_null(strstr(output, "worked after its revocation"));
+    defect_chosen = NO_DEFECT;
+}
+
 int main(int argc, char **argv) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(exactly_one_key_wins_each_token),
         cmocka_unit_test(a_token_that_works_twice_is_found),
+        cmocka_unit_test(an_overwritten_revocation_is_found),
     };
 
     world_fix_addresses(argv);

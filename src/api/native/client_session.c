@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "base/without_const.h"
 #include "net/caller.h"
+#include "net/recheck.h"
 #include "proto/before_login.h"
 #include "proto/receipts.h"
 #include "proto/requests.h"
@@ -271,6 +272,21 @@ static bool has_too_much(struct client_session *session) {
 
 /* ---- who asks ---- */
 
+static void complain_of(struct client_session *session, const char *reason) {
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_CLIENT_REFUSED);
+    char address[64];
+
+    connection_describe(&session->connection, address, sizeof address);
+    journal_field(&event, "RAFTKV_PEER=%s", address);
+    complain(&session->sessions->complaints, uv_now(session->sessions->port.network.loop), &event,
+             "Closed a connection from %s to the client port: %s.", address, reason);
+}
+
+static void on_revoked(struct service_client *client) {
+    connection_distrust(&container_of(client, struct client_session, client)->connection,
+                        REVOKED_CLIENT_REASON);
+}
+
 /* Once the first request is there; with TLS a certificate came before it. */
 static void identify(struct client_session *session) {
     struct asker *asker = &session->asker;
@@ -282,7 +298,8 @@ static void identify(struct client_session *session) {
     asker->status_rule = (uint8_t)session->sessions->status_rule;
     asker->outsider = caller_is_outsider(&session->connection);
     snprintf(asker->user, sizeof asker->user, "%s", caller_user(&session->connection));
-    asker->invitation = caller_invitation(&session->connection);
+    asker->certificate = caller_certificate_id(&session->connection);
+    session->client.on_revoked = on_revoked;
     service_client_certified(session->sessions->service, &session->client, asker,
                              caller_certificate(&session->connection));
 }
@@ -466,6 +483,12 @@ static void on_frame(struct connection *connection, const uint8_t *data, size_t 
     }
     if (!session->identified)
         identify(session);
+    if (session->client.is_revoked) {
+        complain_of(session, REVOKED_CLIENT_REASON);
+        client_session_reject(session, ERROR_UNAUTHENTICATED, CERTIFICATE_REVOKED);
+        protobuf_c_message_free_unpacked(message, NULL);
+        return;
+    }
     if (!claim_slot(session, ((Raftkv__V1__Request *)message)->body_case)) {
         client_session_turn_away(&session->slot);
         protobuf_c_message_free_unpacked(message, NULL);
@@ -517,16 +540,6 @@ static bool evict(struct holder *holder) {
                           "Too many requests are being received at once; the last request on "
                           "this connection had no effect.");
     return true;
-}
-
-static void complain_of(struct client_session *session, const char *reason) {
-    struct journal_event event = JOURNAL_EVENT(MESSAGE_CLIENT_REFUSED);
-    char address[64];
-
-    connection_describe(&session->connection, address, sizeof address);
-    journal_field(&event, "RAFTKV_PEER=%s", address);
-    complain(&session->sessions->complaints, uv_now(session->sessions->port.network.loop), &event,
-             "Closed a connection from %s to the client port: %s.", address, reason);
 }
 
 /* Who speaks TLS can't read the answer, and takes it for what it is, no TLS. */

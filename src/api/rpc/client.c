@@ -7,6 +7,7 @@
 #include "api/rpc/private.h"
 #include "net/caller.h"
 #include "net/http/limits.h"
+#include "net/recheck.h"
 
 enum { RESERVED_MAX = 16 * 1024 * 1024 };
 
@@ -23,6 +24,12 @@ static void describe(struct service_client *listed, struct client_description *r
     ret->asker = client->latest;
     ret->received = connection->received;
     ret->sent = connection->sent;
+}
+
+static void on_revoked(struct service_client *listed) {
+    connection_distrust(
+        http_client_connection(container_of(listed, struct rpc_client, listed)->http),
+        REVOKED_CLIENT_REASON);
 }
 
 static void free_client(void *data) {
@@ -51,7 +58,8 @@ struct rpc_client *rpc_client_get(struct http_client *http, struct service *serv
     connection_describe(connection, client->asker.address, sizeof client->asker.address);
     client->asker.exposed = !plain_passwords && caller_is_exposed(connection);
     snprintf(client->asker.user, sizeof client->asker.user, "%s", caller_user(connection));
-    client->asker.invitation = caller_invitation(connection);
+    client->asker.certificate = caller_certificate_id(connection);
+    client->listed.on_revoked = on_revoked;
     service_client_certified(service, &client->listed, &client->asker,
                              caller_certificate(connection));
     http_client_set_data(http, client, free_client);

@@ -1,11 +1,11 @@
-/* What the service learns of a client's certificate, besides the user and the invitation. */
+/* What the service learns of a client's certificate, besides its certificate_id. */
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
 struct client_certificate {
-    uint64_t issuer;               /* identifies the key of its CA; 0: there is no certificate */
-    int64_t first_issued, expires; /* seconds since 1970; 0: unknown */
-    bool is_local;                 /* the client runs on the node's machine */
+    uint64_t issuer; /* identifies the key of its CA; 0: there is no certificate */
+    int64_t expires; /* seconds since 1970; 0: unknown */
+    bool is_local;   /* the client runs on the node's machine */
 };

@@ -8,6 +8,7 @@
  */
 #pragma once
 
+#include "base/cluster/certificate_id.h"
 #include "base/error.h"
 #include "base/memory.h"
 
@@ -21,7 +22,7 @@ struct signing_order {
     /* For a repeated order: the time of the first, in seconds since 1970, so that the repetition
      * cannot undo a revocation. 0: now. */
     int64_t first_issued;
-    uint64_t invitation; /* of a user; see struct asker */
+    uint64_t invitation; /* of a user; see struct certificate_id */
 };
 
 struct signer {
@@ -38,6 +39,10 @@ struct signer {
                    uint8_t ret_key_hash[SIGNER_HASH_SIZE], struct failure *failure);
     /* When the certificates of this name were last revoked, in seconds since 1970; 0: never. */
     int64_t (*revoked_at)(const struct signer *signer, bool of_node, const char *name);
+    /* Whether a CRL of this CA has an entry with this serial number. */
+    bool (*lists)(const struct signer *signer, const uint8_t serial[CERTIFICATE_SERIAL_SIZE]);
+    /* For a certificate that sign() has returned, or renew() has accepted. */
+    struct certificate_id (*identify)(struct bytes certificate);
     /* Issues a renewable certificate. */
     int (*sign)(const struct signer *signer, const struct signing_order *order, struct buffer *ret,
                 struct failure *failure);

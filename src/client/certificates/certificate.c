@@ -342,6 +342,10 @@ int run_certificate_revoke(struct invocation *invocation, const struct arguments
     return run_task(invocation, arguments, certificate_revoke);
 }
 
+int run_certificate_update_crl(struct invocation *invocation, const struct arguments *arguments) {
+    return run_task(invocation, arguments, certificate_update_crl);
+}
+
 int run_certificate_show(struct invocation *invocation, const struct arguments *arguments) {
     return run_task(invocation, arguments, show);
 }

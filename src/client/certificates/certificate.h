@@ -1,6 +1,6 @@
 /*
- * certificates: the command certificate and the files that it manages. Only renewal.h and
- * new_authority.h connect to a node. May use settings, core, dbus, transport, output,
+ * certificates: the command certificate and the files that it manages. Only renewing, listing
+ * and revoking connect to a node. May use settings, core, dbus, transport, output,
  * src/tls/certificates, src/config and src/tls.
  */
 #pragma once
@@ -17,6 +17,8 @@ int run_certificate_sign(struct invocation *invocation, const struct arguments *
 int run_certificate_install(struct invocation *invocation, const struct arguments *arguments);
 int run_certificate_renew(struct invocation *invocation, const struct arguments *arguments);
 int run_certificate_revoke(struct invocation *invocation, const struct arguments *arguments);
+int run_certificate_update_crl(struct invocation *invocation, const struct arguments *arguments);
+int run_certificate_list(struct invocation *invocation, const struct arguments *arguments);
 int run_certificate_show(struct invocation *invocation, const struct arguments *arguments);
 
 /* Prints certificates and requests, file by file. */
@@ -73,3 +75,6 @@ int certificate_install(struct certificate_task *task);
 
 /* certificate_revoke.c */
 int certificate_revoke(struct certificate_task *task);
+
+/* cluster_crl.c */
+int certificate_update_crl(struct certificate_task *task);

@@ -110,6 +110,16 @@ int issuer_open(struct issuer *issuer, const char *directory, struct failure *fa
     return r != 0 ? r : certificates_load(path, &issuer->issued, &text, failure);
 }
 
+int issuer_open_existing(struct issuer *issuer, const char *directory, struct failure *failure) {
+    int r = issuer_open(issuer, directory, failure);
+
+    if (r != ERROR_NOT_FOUND || certificate_file_refuse(directory, FILE_AUTHORITY_KEY, NULL) != 0)
+        return r;
+    return failure_set(failure, ERROR_NOT_FOUND,
+                       "There is no CA in %s. Run this command on a machine that has the CA's key.",
+                       directory);
+}
+
 void issuer_close(struct issuer *issuer) {
     if (issuer->lock >= 0)
         close(issuer->lock);
@@ -191,8 +201,7 @@ int issuer_sign(struct issuer *issuer, const struct identity *identity, EVP_PKEY
 }
 
 /* The entries of names and keys also match the certificates that users have got in exchange. */
-static int revoke_with_successor(const struct issuer *issuer, STACK_OF(X509) * certificates,
-                                 const struct identity *holder, int64_t issued_until,
+static int revoke_with_successor(const struct issuer *issuer, const struct crl_change *change,
                                  struct failure *failure) {
     _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
     const struct authority *new = &issuer->rotation.new;
@@ -207,28 +216,26 @@ static int revoke_with_successor(const struct issuer *issuer, STACK_OF(X509) * c
         if (crl_is_signed_by(sk_X509_CRL_value(crls, i), new->certificate))
             previous = sk_X509_CRL_value(crls, i);
     if (r == 0)
-        r = crl_new(new, previous, certificates, holder, issued_until, &crl, failure);
+        r = crl_new(new, previous, change, &crl, failure);
     if (r != 0)
         return r;
     crls_merge(&crls, crl);
     return crls_add(issuer->directory, CERTIFICATE_AUTHORITY, crls, failure);
 }
 
-int issuer_revoke(struct issuer *issuer, STACK_OF(X509) * certificates,
-                  const struct identity *holder, int64_t issued_until, struct failure *failure) {
+int issuer_revoke(struct issuer *issuer, const struct crl_change *change, struct failure *failure) {
     _cleanup_(crl_free) X509_CRL *crl = NULL;
-    int r = crl_new(&issuer->authority, issuer_crl(issuer), certificates, holder, issued_until,
-                    &crl, failure);
+    int r = crl_new(&issuer->authority, issuer_crl(issuer), change, &crl, failure);
 
     if (r != 0)
         return r;
     crls_merge(&issuer->trust.crls, crl);
     r = crls_add(issuer->directory, CERTIFICATE_AUTHORITY, issuer->trust.crls, failure)
-            ?: revoke_with_successor(issuer, certificates, holder, issued_until, failure);
+            ?: revoke_with_successor(issuer, change, failure);
     if (r != 0)
         return r;
-    check(
-        X509_add_certs(issuer->issued, certificates, X509_ADD_FLAG_UP_REF | X509_ADD_FLAG_NO_DUP));
+    check(X509_add_certs(issuer->issued, change->certificates,
+                         X509_ADD_FLAG_UP_REF | X509_ADD_FLAG_NO_DUP));
     save_issued(issuer);
     return 0;
 }

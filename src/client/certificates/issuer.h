@@ -26,6 +26,8 @@ int authority_create(const char *directory, const char *name, unsigned days, boo
 
 /* Needs issuer_close() even after a failure. */
 int issuer_open(struct issuer *issuer, const char *directory, struct failure *failure);
+/* The same without the advice to create a CA, since a new one can revoke nothing. */
+int issuer_open_existing(struct issuer *issuer, const char *directory, struct failure *failure);
 void issuer_close(struct issuer *issuer);
 
 /* NULL: nothing has been revoked. */
@@ -38,7 +40,5 @@ int issuer_count(const struct issuer *issuer, const EVP_PKEY *key, bool revoked)
 /* Issues and records a certificate. Refuses a key whose certificates have all been revoked. */
 int issuer_sign(struct issuer *issuer, const struct identity *identity, EVP_PKEY *key,
                 const struct terms *terms, X509 **ret, struct failure *failure);
-/* Adds certificates of this CA to its ca.crl, and all others of `holder` as in crl_new().
- * During a rotation, the new CA revokes them too. */
-int issuer_revoke(struct issuer *issuer, STACK_OF(X509) * certificates,
-                  const struct identity *holder, int64_t issued_until, struct failure *failure);
+/* Adds certificates of this CA to its ca.crl. During a rotation, the new CA revokes them too. */
+int issuer_revoke(struct issuer *issuer, const struct crl_change *change, struct failure *failure);

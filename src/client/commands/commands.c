@@ -105,7 +105,7 @@ const struct command commands[] = {
      NULL, 0, 0, run_invitation_list, GROUP_SETUP, .examples = "raftkvctl invitation list"},
     {"invitation revoke", "ID|NAME", "Make a token invalid",
      "Revokes the invitation ID, or all invitations of the node or user NAME. This does not "
-     "affect a certificate that was issued for the token.",
+     "affect a certificate that was issued for the token; see \"certificate revoke\".",
      NULL, 1, 1, run_invitation_revoke, GROUP_SETUP,
      .examples = "raftkvctl invitation revoke db-2"},
     {"put", "KEY VALUE", "Set a key",
@@ -412,12 +412,23 @@ const struct command commands[] = {
      .examples = "raftkvctl certificate renew\n"
                  "raftkvctl certificate renew db1",
      ON_TLS_FILES, .ignored = OPTIONS(OPTIONS_LOGIN)},
-    {"certificate revoke", "[FILE | node|user NAME]", "Revoke certificates",
-     "Adds all certificates of a node or user, or the one in FILE, to the CA's revocation list, "
-     "ca.crl. Copy that file to every node, and reload them.",
+    {"certificate list", "[USER]", "List the certificates of invited users",
+     "Shows each machine that has joined as a user, with the ID of its invitation.",
+     NULL, 0, 1, run_certificate_list, GROUP_ACCESS, .examples = "raftkvctl certificate list alice",
+     .flags = COMMAND_ANY_MEMBER},
+    {"certificate revoke", "[FILE | node|user NAME | invitation ID]", "Revoke certificates",
+     "Revokes all certificates of a node or user, the one from an invitation, or the one in FILE. "
+     "For a user of a cluster from init, run it as root on any member; it takes effect on all. "
+     "Otherwise, copy the CA's revocation list, ca.crl, to every node, and reload them.",
      OPTIONS(OPTION_AUTHORITY), 0, 2, run_certificate_revoke, GROUP_ACCESS,
-     .examples = "raftkvctl certificate revoke user alice",
+     .examples = "raftkvctl certificate revoke user alice\n"
+                 "raftkvctl certificate revoke invitation 42",
      ON_TLS_FILES, .ignored = OPTIONS(OPTIONS_ROUTE, OPTIONS_LOGIN)},
+    {"certificate update-crl", "", "Add the cluster's revocations to ca.crl",
+     "Run it as root on a member before a downgrade, because releases before 0.7.0 enforce only "
+     "that file. Then copy the file to every member, and reload the nodes.",
+     NULL, 0, 0, run_certificate_update_crl, GROUP_ACCESS,
+     .examples = "raftkvctl certificate update-crl", ON_TLS_FILES},
     {"certificate rotate", "[KEY...]", "Replace the CA of a cluster from init",
      "Moves the members and users to a new CA. Run it as root on a member. It waits for all "
      "members and users, and can be repeated; --force goes on without them. After a theft, add "

@@ -71,6 +71,7 @@ _raftkvctl() {
         accept | reject) offer=(-W "$(__raftkvctl_listed members --pending)") ;;
         await | cancel) offer=(-W "$(__raftkvctl_listed operations)") ;;
         'invitation revoke') offer=(-W "$(__raftkvctl_listed invitation list)") ;;
+        'certificate list') offer=(-W "$(__raftkvctl_listed user list)") ;;
         archive | backup | check | import | 'backup-etcd '* | 'certificate '*) offer=(-f) ;;
         'lock '* | 'elect '* | 'pull '*' '*) compopt -o default ;; # a command follows "--"
         push | 'pull '*) offer=(-d) ;;

@@ -12,6 +12,7 @@
 #include "library/internal.h"
 #include "tls/certificates/crl.h"
 #include "tls/certificates/files.h"
+#include "tls/certificates/serial.h"
 #include "tls/certificates/signer.h"
 #include "tls/rotation/replaced.h"
 #include "tls/user.h"
@@ -20,18 +21,17 @@ enum { INTERVAL_MS = 10000 };
 
 static bool sign(const char *directory, struct buffer *text) {
     const struct identity identity = {CERTIFICATE_USER, .name = without_const(ADMINISTRATOR)};
-    const struct terms terms = {.lifetime = CERTIFICATE_LIFETIME_DEFAULT};
+    /* Revoking the certificates of admin must not lock out root, who has the CA's key anyway. */
+    const struct terms terms = {.lifetime = CERTIFICATE_LIFETIME_DEFAULT,
+                                .first_issued = SERIAL_TIME_MAX};
     _cleanup_(authority_deinit) struct authority authority = {0};
     _cleanup_(certificate_key_free) EVP_PKEY *key = NULL;
     _cleanup_(certificate_free) X509 *certificate = NULL;
-    _cleanup_(crls_free) STACK_OF(X509_CRL) *crls = NULL;
     struct failure ignored; /* the node's refusal explains how to get a certificate */
 
-    /* The certificate must be dated after a revocation of the name, which may be in the future. */
-    (void)crls_load(directory, &crls, &ignored);
     if (authority_load(directory, &authority, &ignored) != 0 ||
         certificate_key_new(&key, &ignored) != 0 ||
-        certificate_issue(&identity, key, &authority, crls, &terms, &certificate, &ignored) != 0)
+        certificate_issue(&identity, key, &authority, NULL, &terms, &certificate, &ignored) != 0)
         return false;
     certificate_to_pem(certificate, text);
     certificate_key_to_pem(key, text);

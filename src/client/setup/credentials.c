@@ -3,9 +3,11 @@
 #include <errno.h>
 
 #include "base/address.h"
+#include "base/utf8.h"
 #include "base/without_const.h"
 #include "client/certificates/issuer.h"
 #include "client/certificates/renewal.h"
+#include "client/setup/machine.h"
 #include "client/setup/units.h"
 #include "client/transport/invitation.h"
 
@@ -123,6 +125,7 @@ static int use_invitation(struct task *task, const struct invitation_token *toke
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
     _cleanup_free_ char *hosts = xstrdup(identity->addresses ? identity->addresses : "");
     _cleanup_free_ char **list = xcalloc(strlen(hosts) + 1, sizeof *list);
+    _cleanup_free_ char *host = machine_name();
     char *rest = hosts;
     int r = certificate_request_new(identity, key, &signing_request, &task->failure);
 
@@ -137,6 +140,8 @@ static int use_invitation(struct task *task, const struct invitation_token *toke
     body.addresses = list;
     if (peer_address)
         body.peer_address = without_const(peer_address);
+    else if (utf8_is_text((const uint8_t *)host, strlen(host)))
+        body.host = host;
     return invitation_call(token, REQUEST_OF(USE_INVITATION, use_invitation, &body),
                            task_deadline(task), ret, &task->failure);
 }

@@ -315,10 +315,14 @@ bool rotate_has_switched(const struct rotate *rotate) {
 void rotate_compare_revocations(struct rotate *rotate) {
     bool *differ = &rotate->node.survey.rotation.crls_differ;
     const char *first = NULL;
+    bool all_enforce = true; /* the revocations of the cluster, so that no CRL needs them */
 
     *differ = false;
     if (rotate_has_switched(rotate))
         return;
+    FOR_EACH_MEMBER(member, rotate) {
+        all_enforce &= member->answer->rotate_authority->stored_local_revocations[0] != '\0';
+    }
     FOR_EACH_MEMBER(member, rotate) {
         const Answer *answer = member->answer->rotate_authority;
         /* 0.5.0 does not report its CRL, so nothing shows that it knows of any revocation. */
@@ -327,6 +331,8 @@ void rotate_compare_revocations(struct rotate *rotate) {
         /* It may not have read its files, and stops the command anyway. */
         if (answer->obstacle[0])
             continue;
+        if (all_enforce)
+            summary = answer->stored_local_revocations;
         first = first ?: summary;
         *differ |= strcmp(first, summary) != 0;
     }

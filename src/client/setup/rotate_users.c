@@ -6,7 +6,9 @@
 
 #include "client/certificates/issuer.h"
 #include "config/parser.h"
+#include "proto/user_certificates.h"
 #include "tls/certificates/crl.h"
+#include "tls/certificates/serial.h"
 
 enum {
     POLL_INTERVAL_US = 500 * 1000,
@@ -21,6 +23,7 @@ typedef Raftkv__V1__ClientMachine Machine;
 
 struct renewing_user {
     const char *name;
+    const Raftkv__V1__User *record;
     int64_t valid_from; /* the certificate of an earlier invitation is revoked or replaced */
     bool is_certified;
     /* From the latest responses: */
@@ -57,27 +60,34 @@ static bool administers(const Raftkv__V1__AccessResponse *access, const Raftkv__
     return false;
 }
 
-static void add_user(struct rotate_users *users, char *name, const struct rotation *rotation,
-                     X509_CRL *crl) {
+static void add_user(struct rotate_users *users, const Raftkv__V1__User *record,
+                     const struct rotation *rotation, X509_CRL *crl) {
+    char *name = record->name;
     const struct identity identity = {CERTIFICATE_USER, .name = name};
     int64_t revoked_at = crl ? crl_name_revoked_at(crl, &identity) : 0;
     int64_t signed_at = certificate_terms(rotation->old, 0).first_issued;
 
-    users->list[users->count++] =
-        (struct renewing_user){.name = name, .valid_from = MAX(revoked_at + 1, signed_at)};
+    users->list[users->count++] = (struct renewing_user){
+        .name = name, .record = record, .valid_from = MAX(revoked_at + 1, signed_at)};
     word_list_add(&users->renewing, ", ", name);
+}
+
+static bool is_revoked(const struct renewing_user *user, Raftkv__V1__UserCertificate certificate) {
+    return user_certificate_is_revoked(user->record, &certificate);
 }
 
 static void note_issued(struct rotate_users *users, const struct issuer *issuer) {
     for (int i = 0; i < sk_X509_num(issuer->issued); i++) {
         _cleanup_(certificate_summary_deinit) struct certificate_summary summary;
         X509 *certificate = sk_X509_value(issuer->issued, i);
+        const struct certificate_id id = certificate_identify(certificate);
         struct renewing_user *user;
 
         certificate_summarize(certificate, &summary);
         user = find(users, summary.identity.name);
         if (user && summary.identity.kind == CERTIFICATE_USER && summary.until > time(NULL) &&
-            issuer_has_signed(issuer, certificate) && !crls_list(issuer->trust.crls, certificate))
+            issuer_has_signed(issuer, certificate) && !crls_list(issuer->trust.crls, certificate) &&
+            !is_revoked(user, user_certificate_of(&id)))
             user->is_certified = true;
     }
 }
@@ -105,7 +115,7 @@ int rotate_find_users(struct rotate *rotate, struct rotate_users *users) {
         if (node->survey.rotation.is_stolen || administers(access, access->users[i]))
             word_list_add(&users->locked_out, ", ", access->users[i]->name);
         else
-            add_user(users, access->users[i]->name, &rotate->rotation, issuer_crl(&issuer));
+            add_user(users, access->users[i], &rotate->rotation, issuer_crl(&issuer));
     qsort(users->list, users->count, sizeof *users->list, compare_users);
     note_issued(users, &issuer);
     node->survey.rotation.locks_out = users->locked_out;
@@ -172,7 +182,8 @@ static void note_invitations(const struct rotate *rotate, struct rotate_users *u
         struct renewing_user *user = find(users, invitation->name);
 
         if (!user || invitation->kind != RAFTKV__V1__INVITATION_KIND__INVITATION_KIND_USER ||
-            (int64_t)invitation->used < user->valid_from)
+            (int64_t)invitation->used < user->valid_from ||
+            is_revoked(user, user_certificate_of_invitation(invitation)))
             continue;
         user->is_certified = true;
         if (knows_machines && !user->straggler[0] &&

@@ -358,9 +358,8 @@ static const char *old_authority_alarm(const struct certificates *certificates) 
 
 void certificates_watch(struct certificates *certificates, struct service *service) {
     certificates->service = service;
-    free(certificates->revocations);
     certificates->revocations = tls_summarize_revocations(certificates->sides, SIDES);
-    service_set_revocations(service, certificates->revocations);
+    service_set_revocations(service, &certificates->revocations);
     service_set_signer(service, certificates->signer);
     service_set_alarm(service, ALARM_OLD_CA_TRUSTED, old_authority_alarm(certificates));
     check_expiries(&certificates->timer);
@@ -416,7 +415,6 @@ void certificates_release(struct certificates *certificates) {
     certificates->signer = signer_free(certificates->signer);
     rotation_deinit(&certificates->rotation);
     buffer_deinit(&certificates->renewed);
-    free(TAKE(certificates->revocations));
 }
 
 void certificates_replace(struct certificates *certificates, struct certificates *newer) {

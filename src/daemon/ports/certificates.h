@@ -3,6 +3,7 @@
 
 #include <uv.h>
 
+#include "base/cluster/crl_summary.h"
 #include "config/options.h"
 #include "daemon/ports/tls_sides.h"
 #include "net/secure.h"
@@ -19,7 +20,7 @@ struct certificates {
     struct rotation rotation;             /* the latest replacement of that CA */
     struct buffer renewed;                /* the node's own certificate, if that is a renewed one */
     bool unsaved;                         /* that is not in the data directory yet */
-    char *revocations;                    /* the summary of the CRLs in use */
+    struct crl_summary revocations;       /* of the CRLs in use */
     uint64_t reloads;                     /* counts the calls of certificates_replace() */
     struct service *service;
     uv_timer_t timer;              /* of the next expiry check */

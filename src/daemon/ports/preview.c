@@ -1,22 +1,18 @@
 #include "daemon/ports/preview.h"
 
-#include <stdio.h>
-
 #include "base/list.h"
 #include "base/memory.h"
 #include "tls/revocations.h"
 
 static bool summarize_files(struct preview *preview) {
     _cleanup_(certificates_release) struct certificates files = {0};
-    _cleanup_free_ char *summary = NULL;
     struct failure ignored;
 
     for (enum tls_side side = 0; side < SIDES; side++)
         if (tls_side_load(&preview->options, preview->file, side, NULL, &files.sides[side],
                           &ignored) != 0)
             return false;
-    summary = tls_summarize_revocations(files.sides, SIDES);
-    snprintf(preview->revocations, sizeof preview->revocations, "%s", summary);
+    preview->revocations = tls_summarize_revocations(files.sides, SIDES);
     return true;
 }
 

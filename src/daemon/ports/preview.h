@@ -18,7 +18,7 @@ struct preview {
     uint64_t reloads;
 
     bool can_load;
-    char revocations[48]; /* if so, the summary of the CRLs */
+    struct crl_summary revocations; /* if so, the summary of the CRLs */
     bool lacks_authority_key;
 };
 

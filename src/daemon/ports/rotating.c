@@ -169,12 +169,14 @@ static void add_preview(struct rotator *rotator, Raftkv__V1__RotateAuthorityResp
     struct rotating *rotating = container_of(rotator, struct rotating, rotator);
     const struct certificates *certificates = rotating->renewal->certificates;
     struct preview *preview = &rotating->preview;
+    const struct crl_summary *summary = certificates->signer && preview->can_load
+                                            ? &preview->revocations
+                                            : &certificates->revocations;
 
-    response->stored_revocations = certificates->revocations;
+    response->stored_revocations = without_const(summary->all);
+    response->stored_local_revocations = without_const(summary->local);
     if (!certificates->signer)
         return;
-    if (preview->can_load)
-        response->stored_revocations = preview->revocations;
     /* Repeating a stage that has failed halfway may correct the files. */
     if (rotation_is_unfinished(&certificates->rotation))
         return;

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "base/without_const.h"
 #include "kv/access/access_write.h"
+#include "proto/user_certificates.h"
 
 struct kv_role {
     atomic_uint references;
@@ -22,6 +23,7 @@ struct kv_access {
     uint64_t version; /* the last revision that changed it */
     size_t bytes;     /* of the messages, encoded */
     bool disabled;
+    bool has_revocations; /* or had; false spares each request a lookup */
     struct kv_role **roles;
     size_t role_count;
     struct kv_user **users; /* in the order of their names */
@@ -105,6 +107,7 @@ static struct kv_user *new_user(struct kv_access *access, Raftkv__V1__StoredUser
         user->administers |= role->stored->administer;
     }
     access->bytes += raftkv__v1__stored_user__get_packed_size(stored);
+    access->has_revocations |= user_has_revocations(stored->user);
     return user;
 }
 
@@ -201,6 +204,7 @@ struct kv_access *access_copy(const struct kv_access *access, uint64_t version) 
     struct kv_access *copy = access_new(version);
 
     copy->bytes = access->bytes;
+    copy->has_revocations = access->has_revocations;
     copy->role_count = access->role_count;
     copy->user_count = access->user_count;
     copy->roles = xmemdup(access->roles, access->role_count * sizeof *access->roles);
@@ -405,6 +409,17 @@ const struct kv_user *kv_find_account(const struct kv_access *access, uint32_t a
 
 const struct kv_user *kv_find_user_id(const struct kv_access *access, uint64_t id) {
     return access ? find(access->by_id, access->user_count, &id, compare_id) : NULL;
+}
+
+bool kv_certificate_is_revoked(const struct kv_access *access, const struct certificate_id *id) {
+    const struct kv_user *holder =
+        access && access->has_revocations ? kv_find_user(access, id->holder) : NULL;
+    Raftkv__V1__UserCertificate certificate;
+
+    if (!holder)
+        return false;
+    certificate = user_certificate_of(id);
+    return user_certificate_is_revoked(holder->stored->user, &certificate);
 }
 
 const char *kv_role_name(const struct kv_role *role) {

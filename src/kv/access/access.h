@@ -11,6 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/cluster/certificate_id.h"
 #include "kv/core/range.h"
 #include "proto/unpack.h"
 
@@ -51,6 +52,8 @@ const struct kv_user *kv_find_account(const struct kv_access *access, uint32_t a
 /* By StoredUser.id. */
 const struct kv_user *kv_find_user_id(const struct kv_access *access, uint64_t id);
 const char *kv_role_name(const struct kv_role *role);
+/* A revocation also holds while access control is off. */
+bool kv_certificate_is_revoked(const struct kv_access *access, const struct certificate_id *id);
 
 /* The limits that depend on the protocol which all members speak. */
 struct kv_access_limits {

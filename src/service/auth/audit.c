@@ -52,6 +52,9 @@ static const char *change_name(const struct call *call) {
         [EDIT(REVOKE_ROLE)] = "revoke-role",
     };
 
+    if (call->request->body_case == RAFTKV__V1__REQUEST__BODY_UPDATE_CERTIFICATES)
+        return call->request->update_certificates->certificate ? "revoke-certificate"
+                                                               : "revoke-all-certificates";
     return call->request->body_case == RAFTKV__V1__REQUEST__BODY_EDIT_ACCESS
                ? edits[call->request->edit_access->edit]
                : call->kind->name;

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "service/auth/rights.h"
+#include "service/core/clients.h"
 #include "service/core/core.h"
 
 static int allows_call(const struct call *call, struct failure *failure) {
@@ -33,10 +34,25 @@ static void deinit(struct service *service) {
     free(TAKE(service->auth));
 }
 
-static const struct request_handler *const handlers[] = {access_handlers, renewal_handlers, NULL};
+static void disconnect_revoked_clients(struct service *service) {
+    for (struct list *link = service->clients.next, *next; link != &service->clients; link = next) {
+        struct service_client *client = container_of(link, struct service_client, link);
+
+        next = link->next;
+        if (client->is_revoked || !client->certificate ||
+            !kv_certificate_is_revoked(service->access, client->certificate))
+            continue;
+        client->is_revoked = true;
+        client->on_revoked(client);
+    }
+}
+
+static const struct request_handler *const handlers[] = {access_handlers, certificate_handlers,
+                                                         renewal_handlers, NULL};
 
 const struct feature auth_feature = {
     .handlers = handlers,
     .init = init,
     .deinit = deinit,
+    .access_changed = disconnect_revoked_clients,
 };

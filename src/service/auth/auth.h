@@ -1,6 +1,6 @@
 /*
  * service/auth: users, roles and passwords, and the decision who may do what. It never logs or
- * forwards a password. May use the core; other features use rights.h and audit.h.
+ * forwards a password. May use the core; other features use rights.h, audit.h and user_record.h.
  */
 #pragma once
 
@@ -16,7 +16,12 @@ extern const struct feature auth_feature;
 #define EDIT(name) RAFTKV__V1__ACCESS_EDIT__ACCESS_EDIT_##name
 
 extern const struct request_handler access_handlers[];
+extern const struct request_handler certificate_handlers[];
 extern const struct request_handler renewal_handlers[];
+
+/* execute_access.c */
+/* `what` is "user" or "role". */
+int validate_access_name(const char *what, const char *name, struct failure *failure);
 
 /* without_roles.c */
 /* Whether the node has no roles, and yet does not take this caller for an administrator. */

@@ -10,6 +10,7 @@
 #include "service/auth/passwords.h"
 #include "service/auth/rights.h"
 #include "service/auth/ticket.h"
+#include "service/auth/user_record.h"
 #include "service/core/core.h"
 #include "service/core/protocol.h"
 #include "service/core/read.h"
@@ -76,7 +77,8 @@ static void propose_user(struct call *call) {
         set.password = &locked.message;
     }
     user.has_password = false; /* it is not stored */
-    write_propose_command(call, COMMAND_OF(SET_USER, set_user, &set));
+    user_record_keep_certificates(call->service->access, &user);
+    user_record_propose(call, user.name, COMMAND_OF(SET_USER, set_user, &set));
 }
 
 static void fail_for_administrator(struct call *call) {
@@ -284,7 +286,7 @@ static void authenticate(struct read *read) {
 
 /* ---- validation ---- */
 
-static int validate_user_name(const char *what, const char *name, struct failure *failure) {
+int validate_access_name(const char *what, const char *name, struct failure *failure) {
     if (!user_name_valid(name))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "'%s' is not a valid %s name; use 1 to %d letters, digits and the "
@@ -306,7 +308,7 @@ static int validate_role(const Raftkv__V1__Request *request, struct failure *fai
 
     if (!role)
         return failure_set(failure, ERROR_INVALID_ARGUMENT, "The request has no role.");
-    r = validate_user_name("role", role->name, failure);
+    r = validate_access_name("role", role->name, failure);
     if (r == 0 && role->n_permissions > PERMISSIONS_MAX)
         r = failure_set(failure, ERROR_TOO_LARGE, "The role has %zu permissions; the limit is %d.",
                         role->n_permissions, PERMISSIONS_MAX);
@@ -328,12 +330,12 @@ static int validate_set_user(const Raftkv__V1__Request *request, struct failure 
 
     if (!set->user)
         return failure_set(failure, ERROR_INVALID_ARGUMENT, "The request has no user.");
-    r = validate_user_name("user", set->user->name, failure);
+    r = validate_access_name("user", set->user->name, failure);
     if (r == 0 && set->user->n_roles > ROLES_OF_USER_MAX)
         r = failure_set(failure, ERROR_TOO_LARGE, "The user has %zu roles; the limit is %d.",
                         set->user->n_roles, ROLES_OF_USER_MAX);
     for (size_t i = 0; r == 0 && i < set->user->n_roles; i++)
-        r = validate_user_name("role", set->user->roles[i], failure);
+        r = validate_access_name("role", set->user->roles[i], failure);
     if (r == 0 && set->user->account == UINT32_MAX)
         r = failure_set(failure, ERROR_INVALID_ARGUMENT,
                         "%u is reserved and cannot be used as an account ID.", UINT32_MAX);
@@ -344,11 +346,11 @@ static int validate_set_user(const Raftkv__V1__Request *request, struct failure 
 }
 
 static int validate_remove_role(const Raftkv__V1__Request *request, struct failure *failure) {
-    return validate_user_name("role", request->remove_role->name, failure);
+    return validate_access_name("role", request->remove_role->name, failure);
 }
 
 static int validate_remove_user(const Raftkv__V1__Request *request, struct failure *failure) {
-    return validate_user_name("user", request->remove_user->name, failure);
+    return validate_access_name("user", request->remove_user->name, failure);
 }
 
 static int validate_authenticate(const Raftkv__V1__Request *request, struct failure *failure) {
@@ -383,9 +385,9 @@ static int validate_edit_access(const Raftkv__V1__Request *request, struct failu
         (edit->permission && !has_permission) || (edit->administer && !creates))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "The request sets a field that this kind of edit does not use.");
-    r = has_role ? validate_user_name("role", edit->role, failure) : 0;
+    r = has_role ? validate_access_name("role", edit->role, failure) : 0;
     if (r == 0 && has_user)
-        r = validate_user_name("user", edit->user, failure);
+        r = validate_access_name("user", edit->user, failure);
     return r == 0 && has_permission ? validate_edited_permission(edit, failure) : r;
 }
 

@@ -44,6 +44,7 @@ static int check_holder(const struct read *read, const char *holder, struct fail
     const struct asker *asker = &read->call->caller.asker;
     const struct signer *signer = read->call->service->signer;
     struct bytes certificate = text_bytes(read->call->request->renew_certificate->certificate);
+    const struct certificate_id id = signer->identify(certificate);
 
     if (!rights_administers(read->access, asker) && user != rights_find_user(read->access, asker))
         return failure_set(failure, ERROR_PERMISSION_DENIED,
@@ -52,6 +53,8 @@ static int check_holder(const struct read *read, const char *holder, struct fail
         return failure_set(failure, ERROR_NOT_FOUND,
                            "The certificate is not renewed, because the user %s does not exist.",
                            holder);
+    if (kv_certificate_is_revoked(read->access, &id))
+        return failure_set(failure, ERROR_PERMISSION_DENIED, "The certificate has been revoked.");
     /* A removed machine may have such a certificate, and a unit that renews it. */
     if (user->administers && signer->is_rotating && signer->changes_authority(signer, certificate))
         return failure_set(failure, ERROR_PERMISSION_DENIED,

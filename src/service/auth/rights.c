@@ -6,12 +6,15 @@
 #include "kv/kv.h"
 #include "proto/bytes.h"
 #include "service/auth/ticket.h"
+#include "service/core/clients.h"
 
 /* ---- callers ---- */
 
 const struct kv_user *rights_find_user(const struct kv_access *access, const struct asker *asker) {
     const struct kv_user *user;
 
+    if (kv_certificate_is_revoked(access, &asker->certificate))
+        return NULL;
     if (!asker->user[0])
         return kv_find_account(access, asker->account);
     user = kv_find_user(access, asker->user);
@@ -20,8 +23,8 @@ const struct kv_user *rights_find_user(const struct kv_access *access, const str
     if (user && asker->password_revision > 0 &&
         asker->password_revision != user->stored->password_revision)
         return NULL;
-    if (user && asker->password_revision == 0 && asker->invitation > 0 &&
-        asker->invitation < user->stored->id)
+    if (user && asker->password_revision == 0 && asker->certificate.invitation > 0 &&
+        asker->certificate.invitation < user->stored->id)
         return NULL;
     return user;
 }
@@ -30,7 +33,7 @@ bool rights_administers(const struct kv_access *access, const struct asker *aske
     const struct kv_user *user;
 
     if (asker->machine || kv_access_is_open(access))
-        return true;
+        return !kv_certificate_is_revoked(access, &asker->certificate);
     user = rights_find_user(access, asker);
     return user && user->administers;
 }
@@ -164,7 +167,10 @@ static int look_at_keys(const struct kv_user *user, const struct request_handler
 
 /* ---- all requests ---- */
 
-static int refuse_unknown(const struct asker *asker, struct failure *failure) {
+static int refuse_unknown(const struct kv_access *access, const struct asker *asker,
+                          struct failure *failure) {
+    if (kv_certificate_is_revoked(access, &asker->certificate))
+        return failure_set(failure, ERROR_UNAUTHENTICATED, CERTIFICATE_REVOKED);
     if (asker->unvouched)
         return failure_set(failure, ERROR_UNAVAILABLE,
                            "This node is not a member of the cluster; use another node.");
@@ -174,7 +180,7 @@ static int refuse_unknown(const struct asker *asker, struct failure *failure) {
     if (asker->password_revision > 0)
         return failure_set(failure, ERROR_UNAUTHENTICATED,
                            "The password that %s logged in with is no longer valid.", asker->user);
-    if (asker->user[0] && asker->invitation > 0)
+    if (asker->user[0] && asker->certificate.invitation > 0)
         return failure_set(failure, ERROR_UNAUTHENTICATED,
                            "The user %s that this certificate was issued to has been removed. Ask "
                            "an administrator for a new invitation.",
@@ -214,11 +220,11 @@ int rights_check(const struct kv_access *access, const struct asker *asker,
     needs = handler_needs(handler, request);
     if (needs == NEEDS_NOTHING && asker->status_rule != STATUS_IS_OPEN)
         needs = needs_on_port(request);
-    if (needs == NEEDS_NOTHING)
+    if (needs == NEEDS_NOTHING && !kv_certificate_is_revoked(access, &asker->certificate))
         return 0;
     user = rights_find_user(access, asker);
     if (!user)
-        return refuse_unknown(asker, failure);
+        return refuse_unknown(access, asker, failure);
     if (needs == NEEDS_USER)
         return 0;
     if (needs == NEEDS_KEYS)
@@ -235,7 +241,7 @@ int rights_check_reading(const struct kv_access *access, const struct asker *ask
         return 0;
     look.user = rights_find_user(access, asker);
     if (!look.user)
-        return refuse_unknown(asker, failure);
+        return refuse_unknown(access, asker, failure);
     look_at_range(&look, KV_READ, range);
     return look.result;
 }

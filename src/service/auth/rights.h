@@ -33,7 +33,8 @@ void look_at_unknown(struct look *look);
 /* Fails a call that is not allowed, and logs it. */
 void refuse_call(struct call *call, const struct failure *failure);
 
-/* Returns NULL if the user does not exist, or if the password has changed since the login. */
+/* Returns NULL if the user does not exist, if the password has changed since the login, or if the
+ * connection's certificate is revoked. */
 const struct kv_user *rights_find_user(const struct kv_access *access, const struct asker *asker);
 /* Whether the caller may do everything. */
 bool rights_administers(const struct kv_access *access, const struct asker *asker);

@@ -30,7 +30,7 @@ bool without_roles_distrusts(const struct service *service, const struct asker *
     if (is_certified && strcmp(asker->user, ADMINISTRATOR) == 0)
         return false;
     /* A cluster has invited this user, and only that cluster knows what the user may do. */
-    if (asker->invitation > 0)
+    if (asker->certificate.invitation > 0)
         return true;
     return service->signer && (!is_certified || is_empty(service));
 }

@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include "base/cluster/crl_summary.h"
 #include "base/list.h"
 #include "service/cluster/member_records.h"
 #include "service/core/feature.h"
@@ -37,7 +38,7 @@ struct cluster {
     size_t collections;        /* calls that wait for the status of all members */
     char *alarms[ALARM_COUNT]; /* their messages; NULL: not raised */
     bool unprotected;
-    char revocations[48]; /* for MemberStatus */
+    struct crl_summary revocations; /* for MemberStatus */
 };
 
 struct operation;

@@ -8,6 +8,7 @@
 #include "base/version.h"
 #include "proto/copy.h"
 #include "proto/health.h"
+#include "service/auth/user_record.h"
 #include "service/cluster/cluster.h"
 #include "service/cluster/revocations.h"
 #include "service/cluster/shared_settings.h"
@@ -63,8 +64,11 @@ Raftkv__V1__MemberStatus *service_local_status(struct service *service) {
     status->cluster_id = service->identity->cluster_id;
     status->unprotected = service->cluster->unprotected;
     status->avoids_leadership = view.impairments & IMPAIRMENT_AVOIDS;
-    if (service->cluster->revocations[0])
-        status->revocations = xstrdup(service->cluster->revocations);
+    if (service->cluster->revocations.all[0]) {
+        status->revocations = xstrdup(service->cluster->revocations.all);
+        status->local_revocations = xstrdup(service->cluster->revocations.local);
+        status->unlisted_revocations = user_records_count_unlisted(service);
+    }
     if (!DEFECT(SETTINGS_NOT_REPORTED))
         status->settings = xstrdup(service->shared_settings);
     if (not_ready)
@@ -81,8 +85,8 @@ void service_set_unprotected(struct service *service) {
     service->cluster->unprotected = true;
 }
 
-void service_set_revocations(struct service *service, const char *summary) {
-    snprintf(service->cluster->revocations, sizeof service->cluster->revocations, "%s", summary);
+void service_set_revocations(struct service *service, const struct crl_summary *summary) {
+    service->cluster->revocations = *summary;
 }
 
 void service_set_shared_settings(struct service *service, const char *text) {

@@ -1,7 +1,9 @@
 /* What the daemon, which owns the TLS files, reports of its CRLs. */
 #pragma once
 
+#include "base/cluster/crl_summary.h"
+
 struct service;
 
-/* Sets MemberStatus.revocations. */
-void service_set_revocations(struct service *service, const char *summary);
+/* Sets MemberStatus.revocations and .local_revocations. */
+void service_set_revocations(struct service *service, const struct crl_summary *summary);

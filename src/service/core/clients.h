@@ -23,8 +23,20 @@ struct client_window {
     uint64_t requests, work;
 };
 
-/* Private to the service. */
+/* For the journal, and for the client. */
+#define REVOKED_CLIENT_REASON "the certificate of the other side has been revoked"
+#define CERTIFICATE_REVOKED \
+    "The client's certificate has been revoked. Ask an administrator for a new invitation."
+
 struct service_client {
+    /* Set it before service_client_certified(). It is called if the certificate is revoked later,
+     * and should end the connection, so that the client comes back with its current files. It may
+     * close this client, but no other. */
+    void (*on_revoked)(struct service_client *client);
+    bool is_revoked; /* the service refuses its requests */
+
+    /* The rest is private to the service. */
+    const struct certificate_id *certificate; /* may be NULL */
     struct list link;
     uint64_t id;
     struct tenant *tenant; /* may be NULL */
@@ -44,7 +56,8 @@ struct service_client {
 /* Unless `latest` is NULL, the service stores the caller of the latest request there. */
 void service_client_open(struct service *service, struct service_client *client,
                          client_describe describe, struct asker *latest);
-/* Call it once before the first request, when `asker` has the user of the certificate. */
+/* Call it once before the first request, when `asker` has the user of the certificate. `asker`
+ * must last as long as the client. */
 void service_client_certified(struct service *service, struct service_client *client,
                               const struct asker *asker, struct client_certificate certificate);
 /* Call it after cancelling its calls and freeing its watchers, and before service_free(). */

@@ -77,6 +77,17 @@ static void write_ticket(const struct asker_ticket *ticket, Raftkv__V1__Asker *m
     message->ticket_issued = ticket->issued;
 }
 
+static void write_certificate(struct asker *asker, Raftkv__V1__Asker *message) {
+    struct certificate_id *id = &asker->certificate;
+
+    message->invitation = id->invitation;
+    message->certificate_issued = id->first_issued;
+    if (id->first_issued > 0)
+        message->certificate_serial = (ProtobufCBinaryData){sizeof id->serial, id->serial};
+    if (asker->password_revision != 0 || strcmp(asker->user, id->holder) != 0)
+        message->certificate_holder = id->holder;
+}
+
 uint64_t forward_send(struct call *call, Raftkv__V1__Request *request, uint64_t timeout,
                       uint64_t member, size_t seat) {
     Raftkv__V1__ForwardRequest question = RAFTKV__V1__FORWARD_REQUEST__INIT;
@@ -99,7 +110,7 @@ uint64_t forward_send(struct call *call, Raftkv__V1__Request *request, uint64_t 
     raftkv__v1__asker__init(&asker);
     asker.user = call->caller.asker.user;
     asker.account = call->caller.asker.account;
-    asker.invitation = call->caller.asker.invitation;
+    write_certificate(&call->caller.asker, &asker);
     asker.machine = call->caller.asker.machine;
     asker.password_revision = call->caller.asker.password_revision;
     if (asker.password_revision == PASSWORD_UNVERIFIED)
@@ -420,6 +431,19 @@ static void send_answer(void *data, const Raftkv__V1__Response *response) {
     forward_answers_send(call, PEER_MESSAGE_OF(FORWARD_RESPONSE, forward_response, &answer));
 }
 
+static void read_certificate(const Raftkv__V1__Asker *message, struct certificate_id *id) {
+    const char *holder = message->certificate_holder;
+
+    if (!holder[0] && message->password_revision == 0)
+        holder = message->user;
+    if (strlen(holder) <= USER_NAME_MAX)
+        strcpy(id->holder, holder);
+    id->invitation = message->invitation;
+    id->first_issued = message->certificate_issued;
+    if (message->certificate_serial.len == sizeof id->serial)
+        memcpy(id->serial, message->certificate_serial.data, sizeof id->serial);
+}
+
 /* A name that no user can have is nobody's, and not that of whom it begins with. */
 static struct asker read_asker(const struct service *service, const Raftkv__V1__Asker *message) {
     struct asker asker = {.unvouched = !message};
@@ -435,7 +459,7 @@ static struct asker read_asker(const struct service *service, const Raftkv__V1__
     asker.ticket.issued = message->ticket_issued;
     asker.ticket.cluster_id = service->identity->cluster_id;
     asker.account = message->account;
-    asker.invitation = message->invitation;
+    read_certificate(message, &asker.certificate);
     asker.machine = message->machine;
     if (message->address[0])
         escape_line(asker.address, sizeof asker.address, message->address);

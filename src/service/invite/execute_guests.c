@@ -5,13 +5,17 @@
  * 1. Reads the invitation by its ID and the hash of the secret. Most refusals end here, before the
  *    certificate request is parsed and without a log entry.
  * 2. For use-invitation: records the key in the log, which decides between simultaneous uses, and
- *    then signs. For add-invited-voter: sends add-voter, and then records that the node has joined.
+ *    then signs. A user's certificate is also recorded with the user, so that it can be revoked
+ *    when the invitation is long gone. For add-invited-voter: sends add-voter, and then records
+ * that the node has joined.
  */
 #include <stdio.h>
 #include <sys/param.h>
 
 #include "base/message_ids.h"
 #include "proto/bytes.h"
+#include "proto/copy.h"
+#include "proto/user_certificates.h"
 #include "service/cluster/cluster.h"
 #include "service/core/core.h"
 #include "service/core/protocol.h"
@@ -25,7 +29,14 @@ struct guest_call {
     struct call *step; /* the request that the node has sent for the guest; may be NULL */
     void (*next)(struct call *call, const Raftkv__V1__Response *response);
     uint64_t configuration_index;
+    Raftkv__V1__Invitation *recording; /* whose certificate the step records; may be NULL */
 };
+
+static void release_guest(void *state) {
+    struct guest_call *guest = state;
+
+    raftkv__v1__invitation__free_unpacked(guest->recording, NULL);
+}
 
 /* ---- steps ---- */
 
@@ -38,6 +49,12 @@ static void cancel_step(struct call *call) {
 
 static const struct phase phase_step = {.name = "waiting for the cluster", .leave = cancel_step};
 
+/* A certificate is valid without its record, so a leader that cannot store one stops no join. */
+static bool may_skip_step(const struct guest_call *guest, const Raftkv__V1__Error *error) {
+    return guest->recording && (error->code == RAFTKV__V1__ERROR_CODE__ERROR_CODE_UNSUPPORTED ||
+                                error->code == RAFTKV__V1__ERROR_CODE__ERROR_CODE_TOO_LARGE);
+}
+
 static void step_answered(void *data, const Raftkv__V1__Response *response) {
     struct call *call = data;
     struct guest_call *guest = call->state;
@@ -45,7 +62,7 @@ static void step_answered(void *data, const Raftkv__V1__Response *response) {
 
     guest->step = NULL;
     call->phase = &phase_routing;
-    if (response->error)
+    if (response->error && !may_skip_step(guest, response->error))
         call_answer(call, &error);
     else
         guest->next(call, response);
@@ -287,6 +304,51 @@ static void answer_use(struct call *call, const Raftkv__V1__Invitation *invitati
     call_answer(call, RESPONSE_OF(USE_INVITATION, use_invitation, &body));
 }
 
+static void certificate_recorded(struct call *call, const Raftkv__V1__Response *unused) {
+    const struct guest_call *guest = call->state;
+
+    (void)unused;
+    answer_use(call, guest->recording);
+}
+
+static void record_certificate(struct call *call, const Raftkv__V1__Invitation *invitation) {
+    const struct kv_user *user = kv_find_user(call->service->access, invitation->name);
+    _cleanup_(issued_deinit) struct issued trial = {0};
+    struct guest_call *guest = call->state;
+    Raftkv__V1__UpdateCertificatesRequest body;
+    Raftkv__V1__UserCertificate certificate;
+    struct certificate_id id;
+
+    if (!issue(call, invitation, &trial))
+        return;
+    id = call->service->signer->identify(buffer_bytes(&trial.certificate));
+    certificate = user_certificate_of(&id);
+    certificate.invitation = invitation->id;
+    certificate.host = call->request->use_invitation->host;
+    certificate.address = call->caller.asker.address;
+    if (user && user_certificate_is_revoked(user->stored->user, &certificate)) {
+        refuse(call, invitation, "was used for a certificate that has been revoked", ASK_AGAIN);
+        return;
+    }
+    if (user && user_certificate_find(user->stored->user, &certificate)) {
+        answer_use(call, invitation);
+        return;
+    }
+    raftkv__v1__update_certificates_request__init(&body);
+    body.user = invitation->name;
+    body.certificate = &certificate;
+    guest->recording = message_copy(&invitation->base);
+    take_step(call, REQUEST_OF(UPDATE_CERTIFICATES, update_certificates, &body),
+              certificate_recorded);
+}
+
+static void record_and_answer(struct call *call, const Raftkv__V1__Invitation *invitation) {
+    if (invitation->kind == INVITATION_KIND(USER))
+        record_certificate(call, invitation);
+    else
+        answer_use(call, invitation);
+}
+
 /* Refuses the call if it returns false. */
 static bool require_admission(struct call *call, const Raftkv__V1__Invitation *invitation,
                               const char *key) {
@@ -303,7 +365,7 @@ static void use_recorded(struct call *call, const Raftkv__V1__Response *response
     if (!invitation)
         refuse_unknown(call);
     else if (require_key(call, key) && require_admission(call, invitation, key))
-        answer_use(call, invitation);
+        record_and_answer(call, invitation);
 }
 
 /* A request that cannot succeed must not use up the token, so this signs once as a trial. */
@@ -327,7 +389,10 @@ static uint64_t time_of_use(const struct call *call, const Raftkv__V1__Invitatio
     uint64_t now = invite_now(call->service);
     uint64_t revoked = (uint64_t)signer->revoked_at(
         signer, invitation->kind == INVITATION_KIND(NODE), invitation->name);
+    const struct kv_user *user = kv_find_user(call->service->access, invitation->name);
 
+    if (user && invitation->kind == INVITATION_KIND(USER))
+        revoked = MAX(revoked, user->stored->user->revoked_until);
     return now > revoked ? now : revoked + 1;
 }
 
@@ -345,7 +410,7 @@ static void use_found(struct call *call, const Raftkv__V1__Response *response) {
     body.key = key;
     body.peer_address = call->request->use_invitation->peer_address;
     if (invitation->key[0] && strcmp(invitation->peer_address, body.peer_address) == 0)
-        answer_use(call, invitation);
+        record_and_answer(call, invitation);
     else
         update(call, &body, use_recorded);
 }
@@ -421,6 +486,7 @@ const struct request_handler guest_handlers[] = {
     {
         .body = RAFTKV__V1__REQUEST__BODY_USE_INVITATION,
         .state_size = sizeof(struct guest_call),
+        .release = release_guest,
         .needs = NEEDS_NOTHING,
         .validate = validate_use_invitation,
         .execute = execute_use,

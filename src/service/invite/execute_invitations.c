@@ -6,6 +6,7 @@
 #include "proto/bytes.h"
 #include "service/auth/audit.h"
 #include "service/auth/rights.h"
+#include "service/auth/user_record.h"
 #include "service/core/core.h"
 #include "service/core/protocol.h"
 #include "service/core/read_index.h"
@@ -19,7 +20,12 @@ static void propose(struct call *call, Raftkv__V1__InvitationCommand *body) {
         return;
     body->cluster_id = call->service->identity->cluster_id;
     body->time = invite_now(call->service);
-    write_propose_command(call, COMMAND_OF(INVITATION, invitation, body));
+    if (body->change_case == RAFTKV__V1__INVITATION_COMMAND__CHANGE_CREATE &&
+        call->request->create_invitation->n_roles > 0)
+        user_record_propose(call, body->create->invitation->name,
+                            COMMAND_OF(INVITATION, invitation, body));
+    else
+        write_propose_command(call, COMMAND_OF(INVITATION, invitation, body));
 }
 
 static void audit(const struct call *call, struct journal_event *event, const char *verb,
@@ -67,11 +73,48 @@ static void prepare_create(struct call *call) {
 /* "root" alone is the machine's root, and etcd's administrator has the same name. */
 static char user_named_root[] = "user root";
 
+static const char *missing_role(const struct call *call) {
+    const Raftkv__V1__CreateInvitationRequest *request = call->request->create_invitation;
+
+    for (size_t i = 0; i < request->n_roles; i++)
+        if (!kv_find_role(call->service->access, request->roles[i]))
+            return request->roles[i];
+    return NULL;
+}
+
+/* An invitation with roles replaces the user's record. Returns that record if it has certificates
+ * or revocations to lose. The roles then need a command of their own. */
+static const Raftkv__V1__User *find_record_to_keep(const struct call *call) {
+    const Raftkv__V1__CreateInvitationRequest *request = call->request->create_invitation;
+    const struct kv_user *found = kv_find_user(call->service->access, request->name);
+    const Raftkv__V1__User *user = found ? found->stored->user : NULL;
+
+    if (!user || request->n_roles == 0 || missing_role(call))
+        return NULL;
+    return user->n_certificates > 0 || user->revoked_until > 0 ? user : NULL;
+}
+
+/* Returns false if the user has the invitation's roles already. */
+static bool propose_roles(struct call *call, Raftkv__V1__User user) {
+    const Raftkv__V1__CreateInvitationRequest *request = call->request->create_invitation;
+    bool differ = user.n_roles != request->n_roles;
+
+    for (size_t i = 0; !differ && i < user.n_roles; i++)
+        differ = strcmp(user.roles[i], request->roles[i]) != 0;
+    if (!differ)
+        return false;
+    user.roles = request->roles;
+    user.n_roles = request->n_roles;
+    user_record_replace(call, &user);
+    return true;
+}
+
 static void execute_create(struct call *call) {
     const Raftkv__V1__CreateInvitationRequest *request = call->request->create_invitation;
     Raftkv__V1__InvitationCommand command = RAFTKV__V1__INVITATION_COMMAND__INIT;
     Raftkv__V1__StoredInvitation stored = RAFTKV__V1__STORED_INVITATION__INIT;
     Raftkv__V1__Invitation invitation;
+    const Raftkv__V1__User *kept = find_record_to_keep(call);
     struct audit_name creator = audit_name_of(call->service, &call->caller.asker);
     struct host *host = call->service->host;
     uint64_t now_ms = host->wall_clock(host);
@@ -83,11 +126,16 @@ static void execute_create(struct call *call) {
     }
     if (request->kind == INVITATION_KIND(NODE) && !invite_require_free_name(call, request->name))
         return;
+    if (kept && propose_roles(call, *kept))
+        return;
     raftkv__v1__invitation__init(&invitation);
     invitation.kind = request->kind;
     invitation.name = request->name;
-    invitation.roles = request->roles;
-    invitation.n_roles = request->n_roles;
+    invitation.roles = stored.roles = request->roles;
+    if (kept)
+        stored.n_roles = request->n_roles;
+    else
+        invitation.n_roles = request->n_roles;
     invitation.creator = !call->caller.asker.machine && strcmp(creator.text, "root") == 0
                              ? user_named_root
                              : creator.text;
@@ -157,29 +205,24 @@ static void relay_created(struct call *call, const Raftkv__V1__Response *respons
         call_fail_with(call, ERROR_INTERNAL, "The leader's response has no invitation.");
 }
 
-static const char *missing_role(const struct call *call) {
-    const Raftkv__V1__CreateInvitationRequest *request = call->request->create_invitation;
-
-    for (size_t i = 0; i < request->n_roles; i++)
-        if (!kv_find_role(call->service->access, request->roles[i]))
-            return request->roles[i];
-    return "of the invitation";
-}
-
 static void created(struct call *call, const struct kv_result *result) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_INVITATION_CREATED);
 
     switch (result->code) {
     case ERROR_OK:
         if (result->access)
-            audit_access(call, result->invitation->name);
+            audit_access(call, call->request->create_invitation->name);
+        if (!result->invitation) {
+            route_call(call); /* that was the command of propose_roles() */
+            break;
+        }
         audit(call, &event, "create", result->invitation);
         answer_created(call, result->invitation);
         break;
     case ERROR_NOT_FOUND:
         call_fail_with(call, ERROR_NOT_FOUND,
                        "The role %s does not exist; create it first with \"raftkvctl role set\".",
-                       missing_role(call));
+                       missing_role(call) ?: "of the invitation");
         break;
     case ERROR_BUSY:
         call_fail_with(call, ERROR_BUSY,
@@ -286,6 +329,7 @@ static void answer_list(struct read *read) {
     const struct kv_invitations *list = read->data;
     _cleanup_free_ Raftkv__V1__Invitation **invitations =
         xcalloc(list->count, sizeof(Raftkv__V1__Invitation *));
+    _cleanup_free_ Raftkv__V1__Invitation *shown = xcalloc(list->count, sizeof *shown);
     uint64_t now = invite_now(read->call->service);
 
     for (size_t i = 0; i < list->count; i++) {
@@ -295,8 +339,9 @@ static void answer_list(struct read *read) {
         if (stored->invitation->state == INVITATION_STATE(OPEN) &&
             creator_has_left(stored->invitation, read->access))
             stored->invitation->state = INVITATION_STATE(REVOKED);
+        shown[i] = kv_invitation_shown(stored);
         if (is_wanted(read->call, stored))
-            invitations[body.n_invitations++] = stored->invitation;
+            invitations[body.n_invitations++] = &shown[i];
     }
     body.invitations = invitations;
     body.revision = read->slice.revision;

@@ -25,12 +25,12 @@ void service_set_rotator(struct service *service, struct rotator *rotator) {
 /* Whether its certificate still gives access. An open connection outlasts its certificate. */
 static bool is_admitted(const struct service *service, const struct client_machine *machine) {
     const struct signer *signer = service->signer;
-    struct asker asker = {.invitation = machine->invitation};
+    struct asker asker = {.certificate = machine->id};
     int64_t revoked_at = signer ? signer->revoked_at(signer, false, machine->user) : 0;
 
     strcpy(asker.user, machine->user);
     return rights_find_user(service->access, &asker) &&
-           (revoked_at == 0 || machine->certificate.first_issued > revoked_at) &&
+           (revoked_at == 0 || (int64_t)machine->id.first_issued > revoked_at) &&
            (machine->connections > 0 ||
             machine->certificate.expires > (int64_t)invite_now(service));
 }
@@ -55,7 +55,7 @@ static void add_machines(const struct service *service, const struct list *machi
         item = body->machines[body->n_machines++];
         raftkv__v1__client_machine__init(item);
         item->user = machine->user;
-        item->invitation = machine->invitation;
+        item->invitation = machine->id.invitation;
         if (!machine->certificate.is_local)
             item->address = machine->address;
         item->has_new_ca = has_new;

@@ -18,8 +18,8 @@ void machines_deinit(struct client_machines *machines) {
 static int compare(const void *first, const void *second) {
     const struct client_machine *a = first, *b = second;
 
-    if (a->invitation != b->invitation)
-        return a->invitation < b->invitation ? -1 : 1;
+    if (a->id.invitation != b->id.invitation)
+        return a->id.invitation < b->id.invitation ? -1 : 1;
     return strcmp(a->user, b->user) ?: strcmp(a->address, b->address);
 }
 
@@ -40,7 +40,7 @@ static bool make_room(struct client_machines *machines) {
 /* NULL: the table is full of machines that are connected. */
 static struct client_machine *find_or_add(struct client_machines *machines,
                                           const struct asker *asker) {
-    struct client_machine wanted = {.invitation = asker->invitation}, **found, *machine;
+    struct client_machine wanted = {.id = asker->certificate}, **found, *machine;
 
     strcpy(wanted.user, asker->user);
     strcpy(wanted.address, asker->address);
@@ -63,9 +63,12 @@ void service_client_certified(struct service *service, struct service_client *cl
     struct client_machine *machine =
         service->signer && certificate.issuer != 0 ? find_or_add(machines, asker) : NULL;
 
+    client->certificate = &asker->certificate;
+    client->is_revoked = kv_certificate_is_revoked(service->access, client->certificate);
     if (!machine)
         return;
     client->machine = machine;
+    machine->id = asker->certificate;
     machine->certificate = certificate;
     machine->connections++;
     machine_note_issuer(machine, certificate.issuer, service->host->now(service->host));

@@ -4,6 +4,7 @@
  */
 #pragma once
 
+#include "base/cluster/certificate_id.h"
 #include "service/core/clients.h"
 
 enum { CLIENT_MACHINES_MAX = 10000 };
@@ -11,7 +12,7 @@ enum { CLIENT_MACHINES_MAX = 10000 };
 struct client_machine {
     /* These three identify it. Renewals keep the invitation, and each key has its own. */
     char user[USER_NAME_MAX + 1];
-    uint64_t invitation;
+    struct certificate_id id;
     char address[sizeof((struct asker *)NULL)->address];
 
     struct client_certificate certificate; /* of its latest connection */

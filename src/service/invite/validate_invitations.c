@@ -3,6 +3,7 @@
 #include <ctype.h>
 
 #include "base/user_name.h"
+#include "proto/user_certificates.h"
 #include "service/core/validate.h"
 #include "service/invite/invite.h"
 
@@ -67,6 +68,10 @@ int validate_use_invitation(const Raftkv__V1__Request *request, struct failure *
     const Raftkv__V1__UseInvitationRequest *body = request->use_invitation;
     int r = validate_proof(body->proof, failure);
 
+    if (r == 0 && strlen(body->host) > CERTIFICATE_ORIGIN_MAX)
+        return failure_set(failure, ERROR_TOO_LARGE,
+                           "The host name has %zu bytes; the limit is %d.", strlen(body->host),
+                           CERTIFICATE_ORIGIN_MAX);
     if (r == 0 && body->n_addresses > INVITED_ADDRESSES_MAX)
         r = failure_set(failure, ERROR_TOO_LARGE, "The node has %zu addresses; the limit is %d.",
                         body->n_addresses, INVITED_ADDRESSES_MAX);

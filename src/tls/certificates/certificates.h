@@ -127,14 +127,26 @@ int certificate_issue(const struct identity *identity, EVP_PKEY *key,
 /* The terms for renewing a certificate. Without a record of them, only the lifetime is set. */
 struct terms certificate_terms(const X509 *certificate, int64_t lifetime);
 
-/*
- * Creates a CRL with the entries of `previous` (may be NULL) and these certificates. It also
- * rejects the renewals of renewable ones, and all that were first issued to `holder` (may be NULL)
- * until now or `issued_until`, whichever is later; see serial.h. It is valid for as long as the CA.
- */
-int crl_new(const struct authority *authority, X509_CRL *previous, STACK_OF(X509) * certificates,
-            const struct identity *holder, int64_t issued_until, X509_CRL **ret,
-            struct failure *failure);
+struct crl_entry {
+    ASN1_INTEGER *serial;
+    int64_t date;
+};
+
+/* What to add to a CRL; see serial.h. All of it is optional. */
+struct crl_change {
+    STACK_OF(X509) * certificates; /* with the renewals of renewable ones */
+    /* All that were first issued to it until now or `issued_until`, whichever is later. */
+    const struct identity *holder;
+    int64_t issued_until;
+    struct crl_entry *entries;
+    size_t entry_count;
+    bool is_replicated; /* the cluster enforces all this by itself; see crl_entry_local_date() */
+};
+
+/* Creates a CRL with the entries of `previous` (may be NULL) and those of the change. It is valid
+ * for as long as the CA. */
+int crl_new(const struct authority *authority, X509_CRL *previous, const struct crl_change *change,
+            X509_CRL **ret, struct failure *failure);
 
 /* Reads to the end of the file. Returns 0 or a negative errno: -EFBIG above CERTIFICATE_FILE_MAX.
  */

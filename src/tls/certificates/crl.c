@@ -19,6 +19,35 @@ int64_t crl_name_revoked_at(X509_CRL *crl, const struct identity *identity) {
     return date_of_entry(crl, serial_of_name(identity));
 }
 
+bool crl_has_serial(X509_CRL *crl, const uint8_t serial[static CERTIFICATE_SERIAL_SIZE]) {
+    return date_of_entry(crl, serial_from_bytes(serial)) > 0;
+}
+
+int64_t crl_entry_local_date(const X509_REVOKED *entry) {
+    ASN1_GENERALIZEDTIME *local =
+        serial_is_ours(X509_REVOKED_get0_serialNumber(entry))
+            ? X509_REVOKED_get_ext_d2i(entry, NID_invalidity_date, NULL, NULL)
+            : NULL;
+    int64_t date = certificate_seconds(local ?: X509_REVOKED_get0_revocationDate(entry));
+
+    ASN1_GENERALIZEDTIME_free(local);
+    return date;
+}
+
+bool crl_entry_set_date(X509_REVOKED *entry, int64_t seconds, int64_t local_seconds) {
+    ASN1_GENERALIZEDTIME *local = ASN1_GENERALIZEDTIME_set(NULL, (time_t)local_seconds);
+    ASN1_TIME *date = ASN1_TIME_set(NULL, (time_t)seconds);
+    bool has_local = X509_REVOKED_get_ext_by_NID(entry, NID_invalidity_date, -1) >= 0;
+    bool set = local && date && X509_REVOKED_set_revocationDate(entry, date);
+
+    if (set && (has_local || local_seconds != seconds))
+        set = X509_REVOKED_add1_ext_i2d(entry, NID_invalidity_date, local, 0, X509V3_ADD_REPLACE) ==
+              1;
+    ASN1_GENERALIZEDTIME_free(local);
+    ASN1_TIME_free(date);
+    return set;
+}
+
 bool crl_lists(X509_CRL *crl, X509 *certificate) {
     _cleanup_(certificate_summary_deinit) struct certificate_summary summary = {0};
     const struct terms terms = certificate_terms(certificate, 0);

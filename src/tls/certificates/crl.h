@@ -1,6 +1,7 @@
 /* crl: questions about certificate revocation lists (RFC 5280, section 5). */
 #pragma once
 
+#include "base/cluster/certificate_id.h"
 #include "tls/certificates/certificates.h"
 
 /* Whether the CRL has the certificate's issuer name, and an entry that rejects it (serial.h). */
@@ -18,3 +19,13 @@ bool crl_has_issuer(X509_CRL *crl, STACK_OF(X509) * authorities, bool (*test)(X5
 bool crls_supersede(STACK_OF(X509_CRL) * list, X509_CRL *other);
 /* Adds a reference to `crl` to *list (may be NULL), keeping only the latest issue of it. */
 void crls_merge(STACK_OF(X509_CRL) * *list, X509_CRL *crl);
+
+bool crl_has_serial(X509_CRL *crl, const uint8_t serial[static CERTIFICATE_SERIAL_SIZE]);
+
+/*
+ * An entry may repeat a revocation that the cluster enforces by itself, and other members do not
+ * need it then. Its local date is the date that it would have without such revocations, or 0 if it
+ * would not exist. That is stored as the invalidity date, which does not affect verification.
+ */
+int64_t crl_entry_local_date(const X509_REVOKED *entry);
+bool crl_entry_set_date(X509_REVOKED *entry, int64_t seconds, int64_t local_seconds);

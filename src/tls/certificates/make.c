@@ -4,6 +4,7 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "tls/certificates/certificates.h"
@@ -280,44 +281,50 @@ static bool add_entry(X509_CRL *crl, X509_REVOKED *entry) {
     return false;
 }
 
-/* Takes ownership of the serial number, and replaces the date of an entry that has it already. */
-static bool set_entry(X509_CRL *crl, ASN1_INTEGER *serial, int64_t seconds) {
-    ASN1_TIME *date = ASN1_TIME_set(NULL, (time_t)seconds);
+/* Takes ownership of the serial number. The date of an entry that has it already is only raised. */
+static bool set_entry(X509_CRL *crl, ASN1_INTEGER *serial, int64_t date, bool is_replicated) {
     X509_REVOKED *entry = NULL;
-    bool set = serial && date;
+    int64_t local_date = 0;
+    bool set = serial;
 
     if (set && X509_CRL_get0_by_serial(crl, &entry, serial) == 0) {
         entry = X509_REVOKED_new();
         set = add_entry(crl, entry) && X509_REVOKED_set_serialNumber(entry, serial);
+    } else if (set) {
+        local_date = crl_entry_local_date(entry);
+        date = MAX(date, certificate_seconds(X509_REVOKED_get0_revocationDate(entry)));
     }
-    set = set && X509_REVOKED_set_revocationDate(entry, date);
     ASN1_INTEGER_free(serial);
-    ASN1_TIME_free(date);
-    return set;
+    return set && crl_entry_set_date(entry, date, is_replicated ? local_date : date);
 }
 
-static bool set_entries(X509_CRL *crl, X509_CRL *previous, STACK_OF(X509) * certificates,
-                        const struct identity *holder, int64_t issued_until) {
+static bool set_entries(X509_CRL *crl, X509_CRL *previous, const struct crl_change *change) {
+    const struct identity *holder = change->holder;
     STACK_OF(X509_REVOKED) *entries = previous ? X509_CRL_get_REVOKED(previous) : NULL;
     int64_t now = time(NULL);
 
     for (int i = 0; i < sk_X509_REVOKED_num(entries); i++)
         if (!add_entry(crl, X509_REVOKED_dup(sk_X509_REVOKED_value(entries, i))))
             return false;
-    for (int i = 0; i < sk_X509_num(certificates); i++) {
-        X509 *certificate = sk_X509_value(certificates, i);
+    for (size_t i = 0; i < change->entry_count; i++)
+        if (!set_entry(crl, ASN1_INTEGER_dup(change->entries[i].serial), change->entries[i].date,
+                       change->is_replicated))
+            return false;
+    for (int i = 0; i < sk_X509_num(change->certificates); i++) {
+        X509 *certificate = sk_X509_value(change->certificates, i);
         X509_REVOKED *listed;
 
         if (previous && X509_CRL_get0_by_cert(previous, &listed, certificate) == 1)
             continue;
-        if (!set_entry(crl, ASN1_INTEGER_dup(X509_get0_serialNumber(certificate)), now) ||
+        if (!set_entry(crl, ASN1_INTEGER_dup(X509_get0_serialNumber(certificate)), now,
+                       change->is_replicated) ||
             (certificate_terms(certificate, 0).renewable &&
-             !set_entry(crl, serial_of_key(certificate), now)))
+             !set_entry(crl, serial_of_key(certificate), now, change->is_replicated)))
             return false;
     }
-    if (holder &&
-        !set_entry(crl, serial_of_name(holder),
-                   after_revocation(crl, holder, issued_until > now ? issued_until : now)))
+    if (holder && !set_entry(crl, serial_of_name(holder),
+                             after_revocation(crl, holder, MAX(change->issued_until, now)),
+                             change->is_replicated))
         return false;
     return X509_CRL_sort(crl);
 }
@@ -345,16 +352,15 @@ static bool set_crl_issuer(X509_CRL *crl, X509 *issuer) {
            X509_CRL_add_ext(crl, sk_X509_EXTENSION_value(extensions, 0), -1);
 }
 
-int crl_new(const struct authority *authority, X509_CRL *previous, STACK_OF(X509) * certificates,
-            const struct identity *holder, int64_t issued_until, X509_CRL **ret,
-            struct failure *failure) {
+int crl_new(const struct authority *authority, X509_CRL *previous, const struct crl_change *change,
+            X509_CRL **ret, struct failure *failure) {
     _cleanup_(crl_free) X509_CRL *crl = X509_CRL_new();
     ASN1_TIME *now = X509_gmtime_adj(NULL, 0);
     bool made = crl && now && X509_CRL_set_version(crl, X509_CRL_VERSION_2) &&
                 set_crl_issuer(crl, authority->certificate) && set_crl_number(crl, previous) &&
                 X509_CRL_set1_lastUpdate(crl, now) &&
                 X509_CRL_set1_nextUpdate(crl, X509_get0_notAfter(authority->certificate)) &&
-                set_entries(crl, previous, certificates, holder, issued_until) &&
+                set_entries(crl, previous, change) &&
                 X509_CRL_sign(crl, authority->key, hash_for(authority->key));
 
     ASN1_TIME_free(now);

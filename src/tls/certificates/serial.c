@@ -7,17 +7,27 @@
 #include "base/check.h"
 
 /* Two bytes of magic, the kind, and the payload. A certificate's payload starts with the time. */
-enum { SERIAL_SIZE = 20, KIND_AT = 2, PAYLOAD_AT = 3, TIME_SIZE = 5 };
+enum { SERIAL_SIZE = CERTIFICATE_SERIAL_SIZE, KIND_AT = 2, PAYLOAD_AT = 3, TIME_SIZE = 5 };
 enum { PAYLOAD_SIZE = SERIAL_SIZE - PAYLOAD_AT };
 enum serial_kind { KIND_MANUAL, KIND_RENEWABLE, KIND_NODE_NAME, KIND_USER_NAME, KIND_KEY };
 
-static ASN1_INTEGER *make(enum serial_kind kind, const uint8_t payload[static PAYLOAD_SIZE]) {
-    uint8_t bytes[SERIAL_SIZE] = {'r', 'k', (uint8_t)kind};
+ASN1_INTEGER *serial_from_bytes(const uint8_t bytes[static CERTIFICATE_SERIAL_SIZE]) {
     ASN1_INTEGER *serial = ASN1_INTEGER_new();
 
-    memcpy(bytes + PAYLOAD_AT, payload, PAYLOAD_SIZE);
-    check(serial && ASN1_STRING_set(serial, bytes, sizeof bytes));
+    check(serial && ASN1_STRING_set(serial, bytes, SERIAL_SIZE));
     return serial;
+}
+
+static ASN1_INTEGER *make(enum serial_kind kind, const uint8_t payload[static PAYLOAD_SIZE]) {
+    uint8_t bytes[SERIAL_SIZE] = {'r', 'k', (uint8_t)kind};
+
+    memcpy(bytes + PAYLOAD_AT, payload, PAYLOAD_SIZE);
+    return serial_from_bytes(bytes);
+}
+
+bool serial_is_ours(const ASN1_INTEGER *serial) {
+    return ASN1_STRING_length(serial) == SERIAL_SIZE &&
+           memcmp(ASN1_STRING_get0_data(serial), "rk", KIND_AT) == 0;
 }
 
 ASN1_INTEGER *serial_new(const struct terms *terms) {
@@ -36,8 +46,7 @@ struct terms certificate_terms(const X509 *certificate, int64_t lifetime) {
     struct terms terms = {.lifetime = lifetime};
     char invitation[24];
 
-    if (ASN1_STRING_length(serial) != SERIAL_SIZE || memcmp(bytes, "rk", KIND_AT) != 0 ||
-        bytes[KIND_AT] > KIND_RENEWABLE)
+    if (!serial_is_ours(serial) || bytes[KIND_AT] > KIND_RENEWABLE)
         return terms;
     terms.renewable = bytes[KIND_AT] == KIND_RENEWABLE;
     for (int i = 0; i < TIME_SIZE; i++)
@@ -66,4 +75,22 @@ ASN1_INTEGER *serial_of_key(const X509 *certificate) {
 
     check(X509_pubkey_digest(certificate, EVP_sha256(), hash, NULL));
     return make(KIND_KEY, hash);
+}
+
+struct certificate_id certificate_identify(X509 *certificate) {
+    const struct terms terms = certificate_terms(certificate, 0);
+    struct certificate_id id = {0};
+    ASN1_INTEGER *of_key;
+
+    if (terms.first_issued == 0 || certificate_is_of_node(certificate) ||
+        X509_NAME_get_text_by_NID(X509_get_subject_name(certificate), NID_commonName, id.holder,
+                                  sizeof id.holder) <= 0)
+        return id;
+    id.invitation = terms.invitation;
+    id.first_issued = (uint64_t)terms.first_issued;
+    of_key = terms.renewable ? serial_of_key(certificate) : NULL;
+    memcpy(id.serial, ASN1_STRING_get0_data(of_key ?: X509_get0_serialNumber(certificate)),
+           SERIAL_SIZE);
+    ASN1_INTEGER_free(of_key);
+    return id;
 }

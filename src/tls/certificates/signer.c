@@ -13,6 +13,7 @@
 #include "base/without_const.h"
 #include "tls/certificates/crl.h"
 #include "tls/certificates/files.h"
+#include "tls/certificates/serial.h"
 #include "tls/certificates/trust.h"
 
 struct loaded {
@@ -87,6 +88,23 @@ static int64_t revoked_at(const struct signer *signer, bool of_node, const char 
         latest = date > latest ? date : latest;
     }
     return latest;
+}
+
+static bool lists(const struct signer *signer, const uint8_t serial[CERTIFICATE_SERIAL_SIZE]) {
+    const struct loaded *loaded = loaded_of(signer);
+
+    for (int i = 0; i < sk_X509_CRL_num(loaded->crls); i++)
+        if (crl_has_serial(sk_X509_CRL_value(loaded->crls, i), serial))
+            return true;
+    return false;
+}
+
+static struct certificate_id identify(struct bytes text) {
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    struct failure ignored;
+
+    check(certificate_from_pem(text, &certificate, &ignored) == 0);
+    return certificate_identify(certificate);
 }
 
 static int sign(const struct signer *signer, const struct signing_order *order, struct buffer *ret,
@@ -263,6 +281,8 @@ int signer_open(struct signer **ret, const char *directory, const struct trust *
     *loaded = (struct loaded){
         .signer = {.inspect = inspect,
                    .revoked_at = revoked_at,
+                   .lists = lists,
+                   .identify = identify,
                    .sign = sign,
                    .renew = renew,
                    .changes_authority = changes_authority,

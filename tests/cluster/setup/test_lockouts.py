@@ -40,8 +40,8 @@ def test_a_revocation_holds_if_the_clock_is_behind_or_says_how_far(network):
     assert "Revoked all" in message and "warning" not in message
     assert "revoked" in refusal(user.ctl("whoami"), 1)
     add_user(network, member, "alice").ok("whoami")
-    member.ok("user", "set", "bob", "app")
-    assert "no record of when" in refusal(member.ctl("certificate", "revoke", "user", "bob"), 0)
+    member.ok("invite", "db-9")
+    assert "no record of when" in refusal(member.ctl("certificate", "revoke", "node", "db-9"), 0)
     member.stop(member.name)
     for name in "alice", "admin":
         message = refusal(member.ctl("certificate", "revoke", "user", name), 0)

@@ -50,6 +50,14 @@ def restart_in_sandbox(machine):
     machine.enter = enter
 
 
+def revoke_only_in_crl(machine, *words, status=0):
+    """The command cannot reach the cluster, which would enforce the revocation by itself."""
+    cut_off = {"wrapper": ["unshare", "--net"], "DBUS_SYSTEM_BUS_ADDRESS": "unix:path=/run/no-bus"}
+    message = refusal(machine.ctl("certificate", "revoke", *words, **cut_off), status)
+    assert "not in force yet" in message
+    return message
+
+
 def create_dead_socket(machine):
     os.close(os.open(f"/proc/{machine.holder.pid}/root/run/raftkv-rotate.socket", os.O_CREAT))
 
@@ -447,8 +455,8 @@ def test_a_revocation_during_a_rotation_lasts_and_must_reach_all_members(network
         reach(member, rotation, TRUST, RENEW)
     for user in moved, by_file:
         user.ok("certificate", "renew")
-    second.ok("certificate", "revoke", "user", "shop")
-    second.ok("certificate", "revoke", files_of(by_file) / "tls.crt")
+    revoke_only_in_crl(second, "user", "shop")
+    revoke_only_in_crl(second, files_of(by_file) / "tls.crt")
     restart(second)
     wait_until("health reports it", lambda: "different CRLs" in first.ctl("health", "--strict").stderr)
     assert "[different-crls]" in refusal(first.ctl(*ROTATE), COMPARE_FAILED)
@@ -458,7 +466,7 @@ def test_a_revocation_during_a_rotation_lasts_and_must_reach_all_members(network
     for user in users:
         assert "revoked" in user.ctl("whoami").stderr
     reach(first, rotation, SWITCH)
-    assert "old CA work until" in refusal(first.ctl("certificate", "revoke", "user", "shop"), UNAVAILABLE)
+    assert "old CA work until" in revoke_only_in_crl(first, "user", "shop", status=UNAVAILABLE)
     shutil.copy(first.etc / "authority/ca.crl", second.etc / "authority")
     first.ok(*ROTATE)
     for user in moved, by_file:
@@ -481,7 +489,7 @@ def test_a_crl_that_was_never_loaded_is_found_before_anything_changes(network):
 
     with first.terminal("certificate", "rotate") as terminal:
         terminal.wait_for("Continue")
-        second.ok("certificate", "revoke", "user", "shop")
+        revoke_only_in_crl(second, "user", "shop")
         before = all_files()
         os.write(terminal.ours, b"y\n")
         terminal.wait_for(r"(?s)\[different-crls\].*nothing was changed")
@@ -577,7 +585,7 @@ def test_a_stage_does_not_undo_a_simultaneous_reload(network):
     with hanging(first, "/etc/raftkv/db-1/etcd.crt", with_loop=False) as calls:
         send(first, rotation, stage=TRUST)
         wait_until("it hangs", lambda: "etcd.crt" in calls.read_text())
-        first.ok("certificate", "revoke", "user", "shop")
+        revoke_only_in_crl(first, "user", "shop")
         first.nodes[first.name].send_signal(signal.SIGHUP)
         wait_until("it has reloaded", lambda: "revoked" in shop.ctl("whoami").stderr)
     wait_until("the stage ends", lambda: "Replacing the CA" in (first.directory / "db-1.journal").read_text())

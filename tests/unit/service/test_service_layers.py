@@ -6,7 +6,7 @@ import re
 import sys
 from pathlib import Path
 
-SHARED = {"auth/rights.h", "auth/audit.h", "auth/callers.h", "history/history.h"}
+SHARED = {"auth/rights.h", "auth/user_record.h", "auth/audit.h", "auth/callers.h", "history/history.h"}
 
 
 def is_allowed(folder, header):

@@ -309,6 +309,7 @@ static const struct {
     {"authenticate", "authenticate user=u"},
     {"who-am-i", "who_am_i"},
     {"renew-certificate: own", "renew_certificate certificate=x"},
+    {"update-certificates", "update_certificates user=x revoke_until=1"},
 };
 enum { ROWS = sizeof requests / sizeof *requests };
 

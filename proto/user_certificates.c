@@ -1,0 +1,68 @@
+#include "proto/user_certificates.h"
+
+#include <stdlib.h>
+
+#include "proto/bytes.h"
+
+typedef Raftkv__V1__UserCertificate Certificate;
+
+Certificate user_certificate_of(const struct certificate_id *id) {
+    Certificate certificate;
+
+    raftkv__v1__user_certificate__init(&certificate);
+    certificate.invitation = id->invitation;
+    certificate.issued = id->first_issued;
+    if (id->first_issued > 0)
+        certificate.serial = bytes_field(id->serial, sizeof id->serial);
+    return certificate;
+}
+
+Certificate user_certificate_of_invitation(const Raftkv__V1__Invitation *invitation) {
+    Certificate certificate;
+
+    raftkv__v1__user_certificate__init(&certificate);
+    certificate.invitation = invitation->id;
+    certificate.issued = invitation->used;
+    return certificate;
+}
+
+int user_certificate_compare(const Certificate *a, const Certificate *b) {
+    if (a->invitation != b->invitation)
+        return a->invitation < b->invitation ? -1 : 1;
+    return a->invitation > 0 ? 0 : bytes_compare(bytes_in(a->serial), bytes_in(b->serial));
+}
+
+static int compare_element(const void *wanted, const void *element) {
+    return user_certificate_compare(wanted, *(Certificate *const *)element);
+}
+
+Certificate *user_certificate_find(const Raftkv__V1__User *user, const Certificate *wanted) {
+    Certificate **found;
+
+    if (user->n_certificates == 0)
+        return NULL;
+    found = bsearch(wanted, user->certificates, user->n_certificates, sizeof(Certificate *),
+                    compare_element);
+    return found ? *found : NULL;
+}
+
+bool user_certificate_is_revoked(const Raftkv__V1__User *user, const Certificate *certificate) {
+    const Certificate *recorded = user_certificate_find(user, certificate);
+
+    return (recorded && recorded->revoked > 0) ||
+           (certificate->issued > 0 && certificate->issued <= user->revoked_until);
+}
+
+bool user_has_revocations(const Raftkv__V1__User *user) {
+    for (size_t i = 0; i < user->n_certificates; i++)
+        if (user->certificates[i]->revoked > 0)
+            return true;
+    return user->revoked_until > 0;
+}
+
+const Raftkv__V1__User *user_find(const Raftkv__V1__AccessResponse *access, const char *name) {
+    for (size_t i = 0; i < access->n_users; i++)
+        if (strcmp(access->users[i]->name, name) == 0)
+            return access->users[i];
+    return NULL;
+}

@@ -1,0 +1,199 @@
+#include "client/certificates/local_cluster.h"
+
+#include <sys/param.h>
+
+#include "client/core/invocation.h"
+#include "client/dbus/bus.h"
+#include "client/settings/local_admin.h"
+#include "client/settings/local_route.h"
+#include "config/parser.h"
+#include "proto/user_certificates.h"
+#include "tls/certificates/files.h"
+#include "tls/certificates/signer.h"
+
+enum { TIMEOUT_MS = 5000, BUS_PROBE_MS = 1000 };
+
+#define FIRST_ENFORCING_RELEASE "0.7.0"
+
+/* Replaces *response if it succeeds. */
+static int call(struct local_cluster *cluster, Request *request, Response **response) {
+    Response *received = NULL;
+    int r;
+
+    if (!cluster->transport)
+        return ERROR_UNAVAILABLE;
+    transport_set_deadline(cluster->transport, transport_now() + TIMEOUT_MS);
+    r = transport_call_checked(cluster->transport, request, &received, &cluster->failure);
+    if (r != 0)
+        return r;
+    response_free(response);
+    *response = received;
+    return 0;
+}
+
+static int read_access(struct local_cluster *cluster) {
+    Raftkv__V1__AccessRequest body = RAFTKV__V1__ACCESS_REQUEST__INIT;
+
+    return call(cluster, REQUEST_OF(ACCESS, access, &body), &cluster->access);
+}
+
+/* ---- connecting ---- */
+
+static bool uses_authority(const struct local_node *node, const char *directory) {
+    _cleanup_free_ char *of_node = xasprintf(CONFIG_DIRECTORY "/%s", node->name);
+    _cleanup_free_ char *path = certificate_path(of_node, FILE_AUTHORITIES);
+    _cleanup_(certificates_free) STACK_OF(X509) *trusted = NULL;
+    _cleanup_(authority_deinit) struct authority authority = {0};
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+    _cleanup_(certificate_free) X509 *own = NULL;
+    struct failure ignored;
+
+    if (signer_key_is_missing(directory))
+        return strcmp(directory, CONFIG_AUTHORITY_DIRECTORY) == 0 &&
+               certificate_load(of_node, &own, &ignored) == 0 &&
+               certificate_terms(own, 0).renewable;
+    return authority_is_shared(directory) && authority_load(directory, &authority, &ignored) == 0 &&
+           certificates_load(path, &trusted, &text, &ignored) == 0 &&
+           certificates_contain(trusted, authority.certificate);
+}
+
+static void disconnect(struct local_cluster *cluster) {
+    transport_free(TAKE(cluster->transport));
+    route_deinit(&cluster->route);
+    cluster->route = (struct route){0};
+}
+
+/* Root's own certificate is not used, because it may be the one to revoke. */
+static void connect_through(struct local_cluster *cluster, const struct local_node *node) {
+    struct route *route = &cluster->route;
+
+    disconnect(cluster);
+    if (bus_probe("system", node->name, BUS_PROBE_MS) == BUS_READY) {
+        route->bus = "system";
+        route->node = xstrdup(node->name);
+    } else {
+        route->endpoints = local_node_addresses(node, true);
+        local_admin_enable(&route->login, node->name);
+    }
+    cluster->transport = route_connect(route, TIMEOUT_MS);
+}
+
+/* A restored cluster has the CA of the original, so the CA may not show which one is meant. */
+static bool connect_to_only_cluster(struct local_cluster *cluster, const char *authority) {
+    _cleanup_free_ struct local_node *nodes = NULL;
+    size_t count = local_nodes_list(&nodes);
+    uint64_t id = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        _cleanup_(response_free) Response *status = NULL;
+
+        if (!nodes[i].is_readable || nodes[i].is_rehearsal || !uses_authority(&nodes[i], authority))
+            continue;
+        cluster->exists = true;
+        connect_through(cluster, &nodes[i]);
+        if (transport_get_status(cluster->transport, false, &status, &cluster->failure) != 0 ||
+            !status->status->self)
+            return false;
+        if (id != 0 && id != status->status->self->cluster_id) {
+            failure_set(
+                &cluster->failure, ERROR_INVALID_ARGUMENT,
+                "This machine has nodes of several clusters with this CA. Use another member.");
+            return false;
+        }
+        id = status->status->self->cluster_id;
+    }
+    return cluster->exists;
+}
+
+void local_cluster_open(struct local_cluster *cluster, const char *authority) {
+    Raftkv__V1__InvitationsRequest body = RAFTKV__V1__INVITATIONS_REQUEST__INIT;
+
+    *cluster = (struct local_cluster){0};
+    failure_set(&cluster->failure, ERROR_UNAVAILABLE,
+                "Run this command as root on a member that was set up with \"raftkvctl init\" or "
+                "\"raftkvctl join\".");
+    if (!connect_to_only_cluster(cluster, authority) || read_access(cluster) != 0 ||
+        call(cluster, REQUEST_OF(INVITATIONS, invitations, &body), &cluster->invitations) != 0)
+        disconnect(cluster);
+}
+
+void local_cluster_close(struct local_cluster *cluster) {
+    disconnect(cluster);
+    response_free(&cluster->access);
+    response_free(&cluster->invitations);
+}
+
+/* ---- requests ---- */
+
+static bool is_named(const struct identity *holder, char *name) {
+    return identity_same_name(holder, &(struct identity){holder->kind, .name = name});
+}
+
+static enum holder_state find_member(struct local_cluster *cluster, const struct identity *holder) {
+    Raftkv__V1__MembersRequest body = RAFTKV__V1__MEMBERS_REQUEST__INIT;
+    _cleanup_(response_free) Response *response = NULL;
+
+    if (call(cluster, REQUEST_OF(MEMBERS, members, &body), &response) != 0)
+        return HOLDER_UNCHECKED;
+    for (size_t i = 0; i < response->members->n_members; i++)
+        if (is_named(holder, response->members->members[i]->name))
+            return HOLDER_KNOWN;
+    return HOLDER_UNKNOWN;
+}
+
+struct holder_record local_cluster_look_up(struct local_cluster *cluster,
+                                           const struct identity *holder) {
+    bool is_node = holder->kind == CERTIFICATE_NODE;
+    struct holder_record record = {0};
+
+    if (!cluster->transport)
+        return record;
+    if (is_node)
+        record.state = find_member(cluster, holder);
+    else
+        record.state =
+            user_find(cluster->access->access, holder->name) ? HOLDER_KNOWN : HOLDER_UNKNOWN;
+    for (size_t i = 0; i < cluster->invitations->invitations->n_invitations; i++) {
+        const Raftkv__V1__Invitation *invitation =
+            cluster->invitations->invitations->invitations[i];
+
+        if (is_node != (invitation->kind == RAFTKV__V1__INVITATION_KIND__INVITATION_KIND_NODE) ||
+            !is_named(holder, invitation->name))
+            continue;
+        record.state = HOLDER_KNOWN;
+        record.last_issued = MAX(record.last_issued, (int64_t)invitation->used);
+    }
+    return record;
+}
+
+int local_cluster_update(struct local_cluster *cluster,
+                         Raftkv__V1__UpdateCertificatesRequest *body) {
+    _cleanup_(response_free) Response *response = NULL;
+    int r = call(cluster, REQUEST_OF(UPDATE_CERTIFICATES, update_certificates, body), &response);
+
+    if (r == ERROR_UNSUPPORTED)
+        return failure_set(&cluster->failure, ERROR_UNSUPPORTED,
+                           "This node or the leader runs a release before " FIRST_ENFORCING_RELEASE
+                           ".");
+    return r != 0 ? r : read_access(cluster);
+}
+
+char *local_cluster_list_old_members(struct local_cluster *cluster) {
+    _cleanup_(response_free) Response *response = NULL;
+    struct failure ignored; /* health reports them too */
+    char *names = NULL;
+
+    transport_set_deadline(cluster->transport, transport_now() + TIMEOUT_MS);
+    if (transport_get_status(cluster->transport, true, &response, &ignored) != 0)
+        return NULL;
+    for (size_t i = 0; i < response->status->n_members; i++) {
+        const Raftkv__V1__MemberStatus *member = response->status->members[i];
+        char *before = names;
+
+        if (!member->answers || strverscmp(member->version, FIRST_ENFORCING_RELEASE) >= 0)
+            continue;
+        names = xasprintf("%s%s%s", before ?: "", before ? ", " : "", member->name);
+        free(before);
+    }
+    return names;
+}

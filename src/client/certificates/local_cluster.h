@@ -1,0 +1,40 @@
+/* local_cluster: the cluster of this machine's node, for the commands that revoke certificates. */
+#pragma once
+
+#include "client/transport/route.h"
+#include "client/transport/transport.h"
+#include "tls/certificates/certificates.h"
+
+/* Must not be moved once it is open. */
+struct local_cluster {
+    bool exists;                 /* this machine has such a node */
+    struct transport *transport; /* NULL: the cluster cannot be used, as `failure` says */
+    Response *access, *invitations;
+    struct failure failure;
+    struct route route;
+};
+
+/* Finds the node that signs with the CA in this directory. If the directory has no key, any node
+ * from init or join will do. Uses D-Bus, or else any member. */
+void local_cluster_open(struct local_cluster *cluster, const char *authority);
+void local_cluster_close(struct local_cluster *cluster);
+
+enum holder_state {
+    HOLDER_UNCHECKED, /* no node has answered */
+    HOLDER_UNKNOWN,
+    HOLDER_KNOWN, /* as a user or member, or from an invitation */
+};
+
+struct holder_record {
+    enum holder_state state;
+    int64_t last_issued; /* the latest issue time of a certificate from an invitation; 0: none */
+};
+
+struct holder_record local_cluster_look_up(struct local_cluster *cluster,
+                                           const struct identity *holder);
+
+/* Sends the request, and reads `access` again. An error is described in cluster->failure. */
+int local_cluster_update(struct local_cluster *cluster,
+                         Raftkv__V1__UpdateCertificatesRequest *body);
+/* The members that are known to enforce only CRLs (malloc'd), or NULL. */
+char *local_cluster_list_old_members(struct local_cluster *cluster);

@@ -1,0 +1,218 @@
+/* update-certificates: records and revokes the certificates of a user; see user_record.h. */
+#include <inttypes.h>
+#include <sys/param.h>
+
+#include "proto/user_certificates.h"
+#include "service/auth/audit.h"
+#include "service/auth/auth.h"
+#include "service/auth/rights.h"
+#include "service/auth/user_record.h"
+#include "service/core/core.h"
+#include "service/core/write.h"
+
+#define TIME_MAX (UINT64_C(1) << 37) /* it must fit in a CRL, and in a serial number */
+
+typedef Raftkv__V1__UserCertificate Certificate;
+
+/* ---- validation ---- */
+
+static int validate_time(uint64_t time, struct failure *failure) {
+    if (time <= TIME_MAX)
+        return 0;
+    return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                       "The time %" PRIu64 " is too late; give it in seconds since 1970.", time);
+}
+
+static int validate_certificate(const Certificate *certificate, struct failure *failure) {
+    if (certificate->serial.len != CERTIFICATE_SERIAL_SIZE &&
+        (certificate->serial.len > 0 || certificate->invitation == 0))
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The certificate's serial has %zu bytes; it must have %d, or none if "
+                           "the invitation is set.",
+                           certificate->serial.len, CERTIFICATE_SERIAL_SIZE);
+    if (MAX(strlen(certificate->host), strlen(certificate->address)) > CERTIFICATE_ORIGIN_MAX)
+        return failure_set(failure, ERROR_TOO_LARGE,
+                           "The certificate's host and address may each have at most %d bytes.",
+                           CERTIFICATE_ORIGIN_MAX);
+    return validate_time(MAX(certificate->issued, certificate->revoked), failure);
+}
+
+static int validate_update(const Raftkv__V1__Request *request, struct failure *failure) {
+    const Raftkv__V1__UpdateCertificatesRequest *body = request->update_certificates;
+    int r = validate_access_name("user", body->user, failure);
+
+    if (r != 0)
+        return r;
+    if (!body->certificate == (body->revoke_until == 0))
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "Set either certificate or revoke_until.");
+    return body->certificate ? validate_certificate(body->certificate, failure)
+                             : validate_time(body->revoke_until, failure);
+}
+
+/* ---- changes to a copy of the user, whose list has room for one more certificate ---- */
+
+/* A certificate that follows a revocation is dated one second after it, even if that is in the
+ * future. Those from invitations need no entry afterwards, unlike a key that may be certified again
+ * by hand. */
+static void revoke_all(Raftkv__V1__User *user, uint64_t until) {
+    size_t kept = 0;
+
+    user->revoked_until = MAX(user->revoked_until + 1, until);
+    for (size_t i = 0; i < user->n_certificates; i++) {
+        user->revoked_until = MAX(user->revoked_until, user->certificates[i]->issued);
+        if (user->certificates[i]->invitation == 0)
+            user->certificates[kept++] = user->certificates[i];
+    }
+    user->n_certificates = kept;
+}
+
+static void remove_at(Raftkv__V1__User *user, size_t index) {
+    for (user->n_certificates--; index < user->n_certificates; index++)
+        user->certificates[index] = user->certificates[index + 1];
+}
+
+/* Forgets the oldest certificate that is not revoked, if the list is full. It stays valid. */
+static bool make_room(Raftkv__V1__User *user) {
+    for (size_t i = 0; user->n_certificates >= CERTIFICATES_OF_USER_MAX; i++) {
+        if (i >= user->n_certificates)
+            return false;
+        if (user->certificates[i]->revoked == 0)
+            remove_at(user, i);
+    }
+    return true;
+}
+
+/* What is recorded already wins, so that nothing can undo a revocation. */
+static void merge(Certificate *certificate, const Certificate *old) {
+    certificate->revoked = old->revoked ?: certificate->revoked;
+    certificate->issued = old->issued ?: certificate->issued;
+    if (old->serial.len > 0)
+        certificate->serial = old->serial;
+    certificate->host = old->host;
+    certificate->address = old->address;
+}
+
+static bool put_certificate(Raftkv__V1__User *user, Certificate *certificate) {
+    size_t at;
+
+    for (at = 0; at < user->n_certificates; at++) {
+        if (user_certificate_compare(user->certificates[at], certificate) != 0)
+            continue;
+        merge(certificate, user->certificates[at]);
+        user->certificates[at] = certificate;
+        return true;
+    }
+    if (!make_room(user))
+        return false;
+    at = user->n_certificates++;
+    for (; at > 0 && user_certificate_compare(user->certificates[at - 1], certificate) > 0; at--)
+        user->certificates[at] = user->certificates[at - 1];
+    user->certificates[at] = certificate;
+    return true;
+}
+
+/* ---- the request ---- */
+
+static bool gives_up_own(const struct call *call) {
+    const Raftkv__V1__UpdateCertificatesRequest *body = call->request->update_certificates;
+    const struct certificate_id *id = &call->caller.asker.certificate;
+    const Certificate own = user_certificate_of(id);
+
+    return body->certificate && body->certificate->revoked > 0 &&
+           strcmp(body->user, id->holder) == 0 &&
+           user_certificate_compare(body->certificate, &own) == 0;
+}
+
+static bool require_permission(struct call *call) {
+    const struct asker *asker = &call->caller.asker;
+    struct failure failure;
+
+    if (gives_up_own(call) || (rights_administers(call->service->access, asker) &&
+                               !without_roles_distrusts(call->service, asker)))
+        return true;
+    failure_set(&failure, ERROR_PERMISSION_DENIED,
+                "Users other than administrators may only revoke the certificate that they are "
+                "connected with.");
+    refuse_call(call, &failure);
+    return false;
+}
+
+/* Nothing that a user claims is stored: a false serial would put another's certificate in a CRL. */
+static Certificate requested_certificate(const struct call *call, uint64_t now) {
+    Certificate certificate = *call->request->update_certificates->certificate;
+
+    if (gives_up_own(call)) {
+        certificate = user_certificate_of(&call->caller.asker.certificate);
+        certificate.revoked = now;
+    }
+    return certificate;
+}
+
+static void execute_update(struct call *call) {
+    const Raftkv__V1__UpdateCertificatesRequest *body = call->request->update_certificates;
+    const struct kv_user *old = kv_find_user(call->service->access, body->user);
+    uint64_t now = call->service->host->wall_clock(call->service->host) / 1000;
+    _cleanup_free_ Certificate **list = NULL;
+    Certificate certificate;
+    Raftkv__V1__User user;
+
+    if (!require_permission(call))
+        return;
+    if (!old) {
+        call_fail_with(call, ERROR_NOT_FOUND, "The user %s does not exist.", body->user);
+        return;
+    }
+    user = *old->stored->user;
+    list = xcalloc(user.n_certificates + 1, sizeof(Certificate *));
+    for (size_t i = 0; i < user.n_certificates; i++)
+        list[i] = user.certificates[i];
+    user.certificates = list;
+    if (!body->certificate) {
+        revoke_all(&user, MAX(body->revoke_until, now));
+        user_record_replace(call, &user);
+        return;
+    }
+    certificate = requested_certificate(call, now);
+    if (!put_certificate(&user, &certificate)) {
+        call_fail_with(
+            call, ERROR_TOO_LARGE,
+            "User %s already has the maximum of %d revoked certificates. Revoke all with "
+            "\"raftkvctl certificate revoke user %s\".",
+            body->user, CERTIFICATES_OF_USER_MAX, body->user);
+        return;
+    }
+    user_record_replace(call, &user);
+}
+
+static void updated(struct call *call, const struct kv_result *result) {
+    const Raftkv__V1__UpdateCertificatesRequest *request = call->request->update_certificates;
+    Raftkv__V1__AccessChangedResponse body = RAFTKV__V1__ACCESS_CHANGED_RESPONSE__INIT;
+
+    if (result->code == ERROR_TOO_LARGE) {
+        call_fail_with(
+            call, ERROR_TOO_LARGE,
+            "Users and roles together would exceed their size limit. Remove some first.");
+        return;
+    }
+    if (result->code != ERROR_OK) {
+        write_fail(call, result);
+        return;
+    }
+    /* The use of an invitation has a message of its own. */
+    if (!request->certificate || request->certificate->revoked > 0)
+        audit_access(call, request->user);
+    body.revision = result->revision;
+    call_answer(call, RESPONSE_OF(UPDATE_CERTIFICATES, update_certificates, &body));
+}
+
+const struct request_handler certificate_handlers[] = {
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_UPDATE_CERTIFICATES,
+        .needs = NEEDS_USER,
+        .validate = validate_update,
+        .execute = execute_update,
+        .applied = updated,
+    },
+    {0},
+};
