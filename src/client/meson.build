@@ -134,6 +134,7 @@ lib_client = static_library(
     'setup/machine.c',
     'setup/marker.c',
     'setup/new_node.c',
+    'setup/old_certificate.c',
     'setup/origin.c',
     'setup/plan.c',
     'setup/program.c',

@@ -10,6 +10,7 @@
 #include "client/setup/credentials.h"
 #include "client/setup/dependents.h"
 #include "client/setup/join.h"
+#include "client/setup/old_certificate.h"
 #include "client/transport/invitation.h"
 #include "config/client_options.h"
 #include "config/parser.h"
@@ -65,6 +66,23 @@ static struct plan make_plan(struct task *task, const struct invitation_token *t
     return plan_make(SETUP_JOIN, &survey);
 }
 
+/* The revocation comes last. It disconnects running programs, which then find the new files. */
+static int replace_credentials(struct task *task, const struct invitation_token *token,
+                               const struct marker *marker,
+                               const Raftkv__V1__UseInvitationResponse *response,
+                               const char *members) {
+    _cleanup_(old_certificate_close) struct old_certificate old = {0};
+    int r;
+
+    if (!marker_key_is_installed(marker))
+        old_certificate_open(&old, marker->directory,
+                             credentials_trust(marker->directory, token) ? members : NULL);
+    r = credentials_install(task, marker, CERTIFICATE_USER, response);
+    if (r == 0)
+        old_certificate_revoke(&old);
+    return r;
+}
+
 /* The marker has no key afterwards if there was nothing to do. */
 static int write_files(struct task *task, const struct invitation_token *token,
                        struct marker *marker) {
@@ -87,14 +105,15 @@ static int write_files(struct task *task, const struct invitation_token *token,
         return 0;
     }
     r = credentials_request(task, token, marker, &identity, NULL, &response);
-    if (r == 0)
-        r = credentials_install(task, marker, CERTIFICATE_USER, response->use_invitation);
     if (r != 0)
         return r;
     replaced = response_replaced_clusters(response);
     /* If this fails, the user's first command tries again. */
     (void)replaced_files_save(&(struct replaced_places){.tls = directory}, &replaced);
     endpoints = invitation_list_members(token, response->use_invitation);
+    r = replace_credentials(task, token, marker, response->use_invitation, endpoints);
+    if (r != 0)
+        return r;
     return write_configuration(task, directory, endpoints);
 }
 

@@ -14,6 +14,7 @@
 #include "client/setup/dependents.h"
 #include "client/setup/former.h"
 #include "client/setup/new_node.h"
+#include "client/setup/old_certificate.h"
 #include "client/setup/origin.h"
 #include "client/setup/rehearsal.h"
 #include "client/setup/removal.h"
@@ -37,6 +38,13 @@ struct leaving {
 };
 
 /* ---- a user ---- */
+
+static void give_up_certificate(const char *directory, const char *members) {
+    _cleanup_(old_certificate_close) struct old_certificate old;
+
+    old_certificate_open(&old, directory, members);
+    old_certificate_revoke(&old);
+}
 
 static int forget_user(struct task *task, const char *directory) {
     _cleanup_free_ char *absolute = realpath(directory, NULL), *unit = NULL;
@@ -80,12 +88,16 @@ static int leave_as_user(struct task *task, const char *directory) {
     dependents_find(task, directory, false);
     if (!task->arguments->yes) {
         fprintf(stderr,
-                "This deletes the key and certificate in %s. The user stays in the cluster.\n",
+                "This revokes and deletes the key and certificate in %s. The user stays in the "
+                "cluster.\n",
                 directory);
         dependents_describe(task);
     }
     r = task_ask(task) ?: dependents_disable(task);
-    return r != 0 ? r : forget_user(task, directory);
+    if (r != 0)
+        return r;
+    give_up_certificate(directory, NULL);
+    return forget_user(task, directory);
 }
 
 /* ---- the membership ---- */
@@ -293,6 +305,9 @@ static int delete_files(struct leaving *leaving) {
         r = marker_create(task, &node->marker, CERTIFICATE_NODE);
     if (r == 0)
         r = remove_data(node);
+    if (r == 0 && (node->plan.steps & STEP_DELETE_CERTIFICATE) && leaving->members &&
+        node->survey.cluster != CLUSTER_ALONE)
+        give_up_certificate(leaving->own_directory, leaving->members);
     if (r == 0 && (node->plan.steps & STEP_DELETE_CERTIFICATE))
         r = forget_user(task, leaving->own_directory);
     if (r == 0 && (node->plan.steps & STEP_DELETE_AUTHORITY))
