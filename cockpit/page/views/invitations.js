@@ -55,12 +55,16 @@ export function invite({ node }, kind) {
     });
 }
 
-function revoke({ node }, { id, name }) {
+function revoke({ node }, { id, name, kind, state }) {
+    const yielded = kind === "node" ? "the CA's key" : "a certificate";
+
     new Dialog({
         title: `Revoke the invitation for ${name}?`,
         action: "Revoke",
         danger: true,
-        body: h("p", "Its token will no longer work. A certificate that was already issued for it stays valid."),
+        body: h("p", state === "used"
+            ? `Its token has already been used to obtain ${yielded}, which stays valid.`
+            : "Its token will no longer work."),
         submit: () => node.revokeInvitation(id),
     });
 }
@@ -74,7 +78,8 @@ export function render(context, { invitations = [] }) {
             Name: ({ name, id }) => h("b", { title: `ID ${id}` }, name),
             Kind: ({ kind }) => capitalize(kind),
             Roles: ({ roles = [] }) => roles.join(", ") || NONE,
-            State: ({ state }) => badge(STATE_KINDS[state] || "plain", capitalize(state)),
+            State: ({ state, key }) =>
+                badge(STATE_KINDS[state] || "plain", state === "revoked" && key ? "Revoked after use" : capitalize(state)),
             "Created by": ({ creator }) => creator,
             Expires: ({ expires }) => time(expires),
             Actions: invitation => ["open", "used"].includes(invitation.state) &&

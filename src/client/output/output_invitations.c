@@ -22,6 +22,13 @@ static const char *state_name(const Raftkv__V1__Invitation *invitation) {
     return state < sizeof names / sizeof *names ? names[state] : "unknown";
 }
 
+/* Revoking a token does not take back what it has yielded. */
+static const char *describe_state(const Raftkv__V1__Invitation *invitation) {
+    bool is_revoked = invitation->state == RAFTKV__V1__INVITATION_STATE__INVITATION_STATE_REVOKED;
+
+    return is_revoked && invitation->used > 0 ? "revoked-after-use" : state_name(invitation);
+}
+
 static struct json_object *json_invitation(const Raftkv__V1__Invitation *invitation) {
     struct json_object *object = json_from_fields(invitation, "id");
 
@@ -31,6 +38,8 @@ static struct json_object *json_invitation(const Raftkv__V1__Invitation *invitat
     json_add_fields(object, invitation, "creator");
     json_add_string(object, "created", certificate_time((int64_t)invitation->created).text);
     json_add_string(object, "expires", certificate_time((int64_t)invitation->expires).text);
+    if (invitation->used > 0)
+        json_add_string(object, "used", certificate_time((int64_t)invitation->used).text);
     if (*invitation->key)
         json_add_fields(object, invitation, "key");
     if (*invitation->peer_address)
@@ -54,7 +63,7 @@ void output_invitation_revoked(const struct output *output,
 
     json_print_or_text(output, json_invitation(invitation),
                        "invitation %" PRIu64 " for %s %s: %s\n", invitation->id,
-                       kind_name(invitation), name, state_name(invitation));
+                       kind_name(invitation), name, describe_state(invitation));
 }
 
 static void print_json(const struct output *output,
@@ -84,7 +93,7 @@ void output_invitations(const struct output *output,
         table_add_format(table, "%" PRIu64, invitation->id);
         table_add_format(table, "%s", kind_name(invitation));
         table_add(table, text_cell(invitation->name));
-        table_add_format(table, "%s", state_name(invitation));
+        table_add_format(table, "%s", describe_state(invitation));
         table_add_format(table, "%s", certificate_time((int64_t)invitation->expires).text);
         table_add(table, text_cell(invitation->creator));
         table_add(table, output_names_cell(invitation->roles, invitation->n_roles));

@@ -1,4 +1,5 @@
 /* invite and invitation: create, list and revoke invitations. */
+#include <inttypes.h>
 
 #include "base/address.h"
 #include "base/cluster/invitation_token.h"
@@ -99,6 +100,22 @@ static int fetch_invitations(struct invocation *invocation, Response **ret) {
     return invocation_call(invocation, REQUEST_OF(INVITATIONS, invitations, &body), ret);
 }
 
+static void warn_if_used(const Raftkv__V1__Invitation *invitation) {
+    const struct certificate_text used = certificate_time((int64_t)invitation->used);
+
+    if (invitation->used == 0)
+        return;
+    if (invitation->kind == RAFTKV__V1__INVITATION_KIND__INVITATION_KIND_NODE)
+        warning("Invitation %" PRIu64
+                " was used at %s, for the address %s, and has given out the CA's key. If "
+                "that was not you, run \"raftkvctl certificate rotate --stolen\".",
+                invitation->id, used.text, invitation->peer_address);
+    else
+        warning("Invitation %" PRIu64 " was used at %s. To revoke its certificate too, run "
+                "\"raftkvctl certificate revoke invitation %" PRIu64 "\" on a member.",
+                invitation->id, used.text, invitation->id);
+}
+
 static int revoke_id(struct invocation *invocation, uint64_t id) {
     Raftkv__V1__RevokeInvitationRequest body = RAFTKV__V1__REVOKE_INVITATION_REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
@@ -107,9 +124,12 @@ static int revoke_id(struct invocation *invocation, uint64_t id) {
     body.id = id;
     status = invocation_call(invocation, REQUEST_OF(REVOKE_INVITATION, revoke_invitation, &body),
                              &response);
-    if (status == 0 && response->revoke_invitation->invitation)
-        output_invitation_revoked(&invocation->output, response->revoke_invitation->invitation);
-    return status;
+    if (status != 0 || !response->revoke_invitation->invitation)
+        return status;
+    output_invitation_revoked(&invocation->output, response->revoke_invitation->invitation);
+    fflush(invocation->output.file);
+    warn_if_used(response->revoke_invitation->invitation);
+    return 0;
 }
 
 /* A used token still works for the key that has used it. */
@@ -126,8 +146,12 @@ static int revoke_name(struct invocation *invocation, const char *name) {
     for (size_t i = 0; status == 0 && i < response->invitations->n_invitations; i++) {
         const Raftkv__V1__Invitation *invitation = response->invitations->invitations[i];
 
-        if (strcmp(invitation->name, name) != 0 || !is_valid(invitation))
+        if (strcmp(invitation->name, name) != 0)
             continue;
+        if (!is_valid(invitation)) {
+            warn_if_used(invitation);
+            continue;
+        }
         found = true;
         status = revoke_id(invocation, invitation->id);
     }
