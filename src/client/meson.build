@@ -142,6 +142,7 @@ lib_client = static_library(
     'setup/rehearsal.c',
     'setup/removal.c',
     'setup/restore.c',
+    'setup/restored_access.c',
     'setup/rotate.c',
     'setup/rotate_members.c',
     'setup/rotate_users.c',

@@ -124,7 +124,7 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
         "AllowPlain= or ClientCertificates= would let anyone use the cluster before access control "
         "is on.",
         REFUSES(INIT, "Set them after init has finished."),
-        REFUSES(RESTORE, "Set them after init has finished.")),
+        REFUSES(RESTORE, "The backup enforces no roles. Set them after init has finished.")),
     ROW(ONLY_VOTER, "only-voter", WOULD_LOSE_QUORUM,
         "{node} is the only voter, so all keys are lost with it.",
         NEEDS_FORCE(LEAVE, "To delete the cluster, use --force.")),

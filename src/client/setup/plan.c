@@ -31,7 +31,8 @@ static hazard_set of_first_node(enum setup_command command, const struct survey 
     return of_marker(command, survey) | of_files(command, survey) |
            HAZARD_IF(USER_CERTIFICATE, survey->own == OWN_USER) |
            HAZARD_IF(FOREIGN_CERTIFICATE, survey->own == OWN_FOREIGN) |
-           HAZARD_IF(OPEN_PORT, survey->admits_strangers) | HAZARD_IF(CALLED, survey->is_called);
+           HAZARD_IF(OPEN_PORT, survey->admits_strangers && !survey->has_roles) |
+           HAZARD_IF(CALLED, survey->is_called);
 }
 
 static struct plan plan_init(const struct survey *survey) {

@@ -77,6 +77,7 @@ struct survey {
     enum own_certificate own;
     bool admits_strangers, has_other_node;
     bool has_dependents; /* dependents_find() */
+    bool has_roles;      /* the backup to restore has roles, and enforces them */
 
     /* The cluster: survivors_find() */
     enum old_cluster cluster;

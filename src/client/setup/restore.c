@@ -16,6 +16,8 @@
 
 /* In the marker, since a repeated command finds the CA that the first has created. */
 #define CREATES_AUTHORITY "authority=new\n"
+/* In the marker, since a repeated command may not read the backup again. */
+#define HAS_ROLES "roles=enforced\n"
 
 enum { BACKDATED_S = 3600 }; /* a new CA is valid from this long before its creation */
 
@@ -25,6 +27,7 @@ static bool has_note(const struct new_node *node, const char *line) {
 
 void restore_deinit(struct restore *restore) {
     backup_summary_deinit(&restore->summary);
+    restored_access_deinit(&restore->access);
 }
 
 /* Whether the directory has a ca.crt that lacks this CA, which may be NULL. */
@@ -97,7 +100,7 @@ static int check_source(struct restore *restore, char **ret_contents) {
         return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
                            "%.300s must be a regular file, or the directory of an archive.", path);
     r = backup_source_open(&source, path, &options, &task->failure)
-            ?: backup_keys_verify(&source.keys, &task->failure);
+            ?: restored_access_read(&restore->access, &source, &task->failure);
     if (r != 0)
         return in_file(path, r, &task->failure);
     restore->is_archive = source.kind == BACKUP_SOURCE_ARCHIVE;
@@ -131,7 +134,8 @@ static int note_source(struct restore *restore, bool creates_authority) {
         return r;
     cluster_ids_add_all(&restore->replaces, displaced.ids, displaced.count);
     free(node->marker.notes);
-    node->marker.notes = xasprintf("replaces=%s\n%s%s%s", cluster_ids_format(&displaced).text,
+    node->marker.notes = xasprintf("replaces=%s\n%s%s%s%s", cluster_ids_format(&displaced).text,
+                                   restored_access_is_enforced(&restore->access) ? HAS_ROLES : "",
                                    creates_authority ? CREATES_AUTHORITY : "", contents, request);
     return 0;
 }
@@ -264,6 +268,7 @@ int restore_examine_source(struct restore *restore) {
         r = note_source(restore, !authority.certificate || has_note(node, CREATES_AUTHORITY));
     else
         r = compare_source(restore);
+    node->survey.has_roles = has_note(node, HAS_ROLES);
     examine_authority(restore, authority.certificate);
     if (!restore->summary.header.settings.is_known)
         examine_settings(node);
@@ -341,11 +346,12 @@ void restore_begin(const struct restore *restore) {
         warning("A backup cannot show whether this CA was replaced later. If it was, it locks the "
                 "current users out, and its old key and certificates work again: run \"raftkvctl "
                 "certificate rotate --stolen\". Backups hold no CRL, so also repeat each "
-                "revocation made since this copy of the CA was saved.");
+                "revocation of a node made since this copy of the CA was saved.");
     if (!(restore->node->plan.steps & STEP_WRITE_DATA))
         return;
     if (!(restore->node->plan.steps & STEP_REHEARSE))
         warning(STAY_OFF);
+    restored_access_warn(&restore->access, task->arguments->restore);
     task_report(task, "Checked %s: %" PRIu64 " keys at revision %" PRIu64 ".",
                 task->arguments->restore, restore->summary.records,
                 restore->summary.header.snapshot.index);

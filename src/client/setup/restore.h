@@ -2,6 +2,7 @@
 #pragma once
 
 #include "backup/format/backup.h"
+#include "client/setup/restored_access.h"
 #include "client/setup/survivors.h"
 
 /* Needs restore_deinit(). */
@@ -10,6 +11,7 @@ struct restore {
     bool is_archive;
     struct cluster_ids replaces;   /* if the plan has STEP_REPLACE_CLUSTER */
     struct backup_summary summary; /* zeroed if an unfinished run has made the backup unnecessary */
+    struct restored_access access;
 };
 
 void restore_deinit(struct restore *restore);

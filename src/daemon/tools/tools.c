@@ -203,6 +203,7 @@ static int restore(const struct tool_options *options, const struct backup_sourc
     if (r != 0)
         return refuse_restore(options, r, &failure);
     report_restored(source, &restored.backup);
+    printf("Any later removals of users, revocations and password changes are undone.\n");
     backup_source_warn_if_stale(source, &restored.backup.header);
     backup_summary_deinit(&restored.backup);
     report_start(&restored.start, options);

@@ -1,0 +1,191 @@
+#include "client/setup/restored_access.h"
+
+#include <inttypes.h>
+
+#include "backup/format/shared_name.h"
+#include "client/core/invocation.h"
+#include "client/setup/addresses.h"
+#include "proto/user_certificates.h"
+
+enum { NAMES_SHOWN_MAX = 50 };
+
+typedef Raftkv__V1__StoredUser StoredUser;
+typedef Raftkv__V1__AccessRole Role;
+
+/* ---- reading ---- */
+
+static const char *name_of(const ProtobufCMessage *record) {
+    const StoredUser *stored = (const StoredUser *)record;
+
+    if (record->descriptor == &raftkv__v1__access_role__descriptor)
+        return ((const Role *)record)->name;
+    return stored->user ? stored->user->name : NULL;
+}
+
+static int add_record(struct access_records *records, const ProtobufCMessageDescriptor *type,
+                      struct bytes data, struct failure *failure) {
+    ProtobufCMessage *record;
+    const char *reason;
+
+    if (unpack(type, data.data, data.size, &unpack_peer_limits, &record, &reason) < 0)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The backup has a damaged user or role: %s", reason);
+    records->items = xrealloc(records->items, (records->count + 1) * sizeof(ProtobufCMessage *));
+    records->items[records->count++] = record;
+    if (!name_of(record))
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The backup has a user without a name.");
+    return 0;
+}
+
+static int collect(void *data, const struct snapshot_shared *record, struct failure *failure) {
+    struct restored_access *access = data;
+
+    switch (record->name.data[0]) {
+    case SHARED_USER:
+        return add_record(&access->users, &raftkv__v1__stored_user__descriptor, record->data,
+                          failure);
+    case SHARED_ROLE:
+        return add_record(&access->roles, &raftkv__v1__access_role__descriptor, record->data,
+                          failure);
+    case SHARED_OPEN:
+        access->is_disabled = true;
+        return 0;
+    default:
+        return 0;
+    }
+}
+
+int restored_access_read(struct restored_access *access, struct backup_source *source,
+                         struct failure *failure) {
+    access->has_later_changes = source->point.newest.revision > source->point.position.revision;
+    source->keys.shared = collect;
+    source->keys.data = access;
+    return backup_keys_verify(&source->keys, failure);
+}
+
+static void free_records(struct access_records *records) {
+    for (size_t i = 0; i < records->count; i++)
+        protobuf_c_message_free_unpacked(records->items[i], NULL);
+    free(records->items);
+}
+
+void restored_access_deinit(struct restored_access *access) {
+    free_records(&access->users);
+    free_records(&access->roles);
+}
+
+bool restored_access_is_enforced(const struct restored_access *access) {
+    return access->roles.count > 0 && !access->is_disabled;
+}
+
+/* ---- comparing with the end of the archive ---- */
+
+static int compare_name(const void *name, const void *element) {
+    return strcmp(name, name_of(*(ProtobufCMessage *const *)element));
+}
+
+static const void *find_namesake(const struct access_records *records,
+                                 const ProtobufCMessage *record) {
+    ProtobufCMessage **found;
+
+    if (records->count == 0)
+        return NULL;
+    found = bsearch(name_of(record), records->items, records->count, sizeof(ProtobufCMessage *),
+                    compare_name);
+    return found ? *found : NULL;
+}
+
+static bool has_role(const Raftkv__V1__User *user, const char *role) {
+    for (size_t i = 0; i < user->n_roles; i++)
+        if (strcmp(user->roles[i], role) == 0)
+            return true;
+    return false;
+}
+
+static void compare_certificates(const Raftkv__V1__User *user, const Raftkv__V1__User *later) {
+    bool needs_all = later->revoked_until > user->revoked_until;
+
+    for (size_t i = 0; !needs_all && i < later->n_certificates; i++) {
+        const Raftkv__V1__UserCertificate *certificate = later->certificates[i];
+
+        if (certificate->revoked == 0 || user_certificate_is_revoked(user, certificate))
+            continue;
+        /* The restored cluster cannot name a certificate that it has no record of. */
+        needs_all = certificate->invitation == 0 || !user_certificate_find(user, certificate);
+        if (!needs_all)
+            warning("The restore undoes the revocation of a certificate of %s. Afterwards, run "
+                    "\"raftkvctl certificate revoke invitation %" PRIu64 "\".",
+                    user->name, certificate->invitation);
+    }
+    if (needs_all)
+        warning("The restore undoes the revocation of certificates of %s. Afterwards, run "
+                "\"raftkvctl certificate revoke user %s\".",
+                user->name, user->name);
+}
+
+static void compare_user(const StoredUser *stored, const StoredUser *later) {
+    const Raftkv__V1__User *user = stored->user;
+
+    if (!later || later->id != stored->id) {
+        warning("The restore undoes the removal of the user %s. Afterwards, run \"raftkvctl user "
+                "remove %s\".",
+                user->name, user->name);
+        return;
+    }
+    compare_certificates(user, later->user);
+    if (stored->password && later->password_revision != stored->password_revision)
+        warning("The restore makes an earlier password of %s valid again.", user->name);
+    if (user->account > 0 && later->user->account != user->account)
+        warning("The restore gives the account %u back to %s.", user->account, user->name);
+    for (size_t i = 0; i < user->n_roles; i++)
+        if (!has_role(later->user, user->roles[i]))
+            warning("The restore gives the role %s back to %s.", user->roles[i], user->name);
+}
+
+static bool are_equal(const ProtobufCMessage *a, const ProtobufCMessage *b) {
+    size_t a_size, b_size;
+    _cleanup_free_ uint8_t *a_data = pack(a, 0, &a_size), *b_data = pack(b, 0, &b_size);
+
+    return a_size == b_size && memcmp(a_data, b_data, a_size) == 0;
+}
+
+/* Returns false if the end cannot be read, which may be why an earlier point is restored. */
+static bool compare_with_end(const struct restored_access *access, const char *path) {
+    _cleanup_(restored_access_deinit) struct restored_access end = {0};
+    _cleanup_(backup_source_close) struct backup_source source = {0};
+    struct failure ignored;
+
+    if (backup_source_open(&source, path, &(struct backup_source_options){0}, &ignored) != 0 ||
+        restored_access_read(&end, &source, &ignored) != 0)
+        return false;
+    for (size_t i = 0; i < access->users.count; i++)
+        compare_user((const StoredUser *)access->users.items[i],
+                     find_namesake(&end.users, access->users.items[i]));
+    for (size_t i = 0; i < access->roles.count; i++) {
+        const ProtobufCMessage *role = access->roles.items[i],
+                               *later = find_namesake(&end.roles, role);
+
+        if (!later || !are_equal(role, later))
+            warning("The restore undoes %s of the role %s.", later ? "a change" : "the removal",
+                    name_of(role));
+    }
+    return true;
+}
+
+void restored_access_warn(const struct restored_access *access, const char *path) {
+    _cleanup_free_ char *names = NULL;
+
+    if (access->users.count == 0)
+        return;
+    if (access->has_later_changes && compare_with_end(access, path)) {
+        notice("Any removals of users, revocations and password changes after the end of the "
+               "archive are undone too.");
+        return;
+    }
+    for (size_t i = 0; i < access->users.count && i < NAMES_SHOWN_MAX; i++)
+        word_list_add(&names, ", ", name_of(access->users.items[i]));
+    warning("Later removals of users, revocations, and changes of passwords and roles are undone; "
+            "repeat them afterwards. The restored users are: %s%s.",
+            names, access->users.count > NAMES_SHOWN_MAX ? ", and others" : "");
+}

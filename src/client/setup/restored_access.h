@@ -1,0 +1,25 @@
+/* The users and roles of a backup, and the access that restoring it gives back. */
+#pragma once
+
+#include "backup/backup_source.h"
+
+/* Users or roles, in the order of their names. */
+struct access_records {
+    ProtobufCMessage **items;
+    size_t count;
+};
+
+struct restored_access {
+    struct access_records users, roles;
+    bool is_disabled;
+    bool has_later_changes; /* its archive goes on */
+};
+
+/* Runs backup_keys_verify() on the source, and keeps its users and roles. */
+int restored_access_read(struct restored_access *access, struct backup_source *source,
+                         struct failure *failure);
+void restored_access_deinit(struct restored_access *access);
+
+bool restored_access_is_enforced(const struct restored_access *access);
+/* Warns of the access that comes back. An archive at `path` is read to its end for that. */
+void restored_access_warn(const struct restored_access *access, const char *path);
