@@ -180,7 +180,7 @@ ones *--force* does not override. With *--force*, each overridden hazard is prin
 		For a user: where to save the files. They belong to the owner of the directory. Default: _$RAFTKV\_TLS_ or _~/.config/raftkv_.
 
 	*--force*
-		For a user: replace an existing key, certificate and _ca.crt_. For a node: set its data and keys aside even if its old cluster
+		For a user: replace an existing key, certificate and _ca.crt_, and revoke the old certificate. For a node: set its data and keys aside even if its old cluster
 		still has a majority, or has another CA.
 
 *leave*
@@ -191,6 +191,7 @@ ones *--force* does not override. With *--force*, each overridden hazard is prin
 	If no member confirms that it has the CA's key, a removed node keeps a copy in _/etc/raftkv/authority.former-TIME_.
 
 	Without a node, it deletes a user's key, certificate and _client.conf_, and stops their renewal. The user stays in the cluster.
+	In both cases, the user's certificate is revoked, so that no copy of it works.
 
 	In both cases, root also disables and stops the singletons and pulls that use the node or the certificate, and the units of those singletons.
 
@@ -231,11 +232,12 @@ ones *--force* does not override. With *--force*, each overridden hazard is prin
 	Manages invitations. The actions are:
 
 	*list*
-		List the invitations. Their states are _open_, _used_, _joined_, _expired_ and _revoked_.
+		List the invitations. Their states are _open_, _used_, _joined_, _expired_, _revoked_ and _revoked-after-use_. In JSON, the last
+		is _revoked_, with the time in _used_.
 
 	*revoke* _ID_|_NAME_
 		Make a token invalid, or all tokens for a node or user. A certificate that was already issued stays valid; see
-		*certificate revoke*.
+		*certificate revoke*. The command warns if a token has been used.
 
 ## Keys
 
@@ -1126,7 +1128,7 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 ## Certificates
 
 *certificate* _ACTION_ [_ARGUMENT_...]
-	Manages keys and certificates for mutual TLS. Only *renew*, *revoke* and *rotate* may connect to a node. The actions are:
+	Manages keys and certificates for mutual TLS. Only *renew*, *list*, *revoke*, *update-crl* and *rotate* may connect to a node. The actions are:
 
 	*authority* [_NAME_]
 		Create a certificate authority (CA).
@@ -1154,14 +1156,26 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 		certificate's directory if there is one, and root acts as the owner of that directory. Any other command that succeeds over
 		TCP also renews such a certificate once half of its lifetime is over, if you own its directory.
 
+	*list* [_USER_]
+		List the certificates of invited users, with the ID of the invitation, and the host name and address that the machine had
+		when it joined.
+
 	*revoke* *node*|*user* _NAME_
 		Revoke all certificates for this name that the CA has recorded in its _issued.crt_, or that a node has issued or renewed.
-		This updates the CA's certificate revocation list (CRL), _ca.crl_. Copy that file to the _SigningDirectory_= of each node,
-		or else next to its _ca.crt_, and reload the nodes. A client with a _ca.crl_ refuses revoked nodes. If the cluster of
-		this machine does not know the name, a warning replaces the confirmation. *health* reports members with different CRLs.
+		For a user of a cluster from *init*, run it as root on any member, and it takes effect on all of them.
+
+		It also updates the CA's certificate revocation list (CRL), _ca.crl_. In all other cases, the command asks you to copy that
+		file to each node, and to reload the nodes; see _reference/revocation.md_.
+
+	*revoke* *invitation* _ID_
+		Revoke only the certificate that one machine of a user has got with this invitation.
 
 	*revoke* [_FILE_]
 		Revoke the certificate in a file in the same way. If it renews itself, this includes all its renewals.
+
+	*update-crl*
+		Add the cluster's revocations to this member's _ca.crl_. Releases before 0.7.0 enforce only that file, so copy it to all
+		members before a downgrade.
 
 	*rotate* [_KEY_...]
 		Replace the CA of a cluster from *init*, as root on a member. After a confirmation, all members trust a new CA, users renew

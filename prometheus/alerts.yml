@@ -279,7 +279,7 @@ groups:
           summary: '{{ $labels.instance }} has not finished replacing its CA'
           description: >-
             Anyone with the old CA's key may still have access. Repeat "raftkvctl certificate rotate". See
-            guide/certificates.md.
+            guide/replace-ca.md.
 
       - alert: RaftkvOverloaded
         expr: raftkv_alarm{alarm="overloaded"} == 1

@@ -186,8 +186,7 @@ def test_the_documented_commands_work(tmp_path):
     place = tmp_path / "etc"
     nearby = 'ssh() { shift; "$@"; }; scp() { test -f "$1"; }; systemctl() { :; }; set -eo pipefail; '
     path = f"{RAFTKVCTL.parent}:{os.environ['PATH']}"
-    pages = ("reference/manual-certificates.md", "guide/certificates.md")
-    text = "".join((REPOSITORY / "docs" / page).read_text() for page in pages)
+    text = (REPOSITORY / "docs/reference/manual-certificates.md").read_text()
     for block in blocks(text, "console"):
         for prompt, command, _ in commands(block):
             own = tmp_path / ("root" if prompt == "#" else "alice")

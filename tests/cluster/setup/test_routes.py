@@ -314,19 +314,19 @@ def test_root_reads_while_its_node_is_stopped_or_hangs(network):
         machine.nodes[machine.name].send_signal(signal.SIGCONT)
 
 
-def test_the_guides_revocation_reaches_every_member(network):
-    members = first, joined, third = form_cluster(network, 3)
-    user = add_user(network, first, "alice")
-    for host, member in zip(("nodeA", "nodeB", "nodeC"), (joined, first, third)):
-        write(joined.directory / f"{host}.pid", member.nodes[member.name].pid)
-        (joined.directory / host).symlink_to(member.etc)
+def test_the_documented_revocation_of_a_node_reaches_every_member(network):
+    *members, revoked = form_cluster(network, 4)
+    first = members[0]
+    for member in members:
+        write(first.directory / f"{member.name}.pid", member.nodes[member.name].pid)
+        (first.directory / member.name).symlink_to(member.etc)
     remote = 'set -e; scp() { cp "$1" "${2/:?etc?raftkv}"; }; ssh() { kill -HUP "$(cat "$1.pid")"; }; '
-    [block] = blocks(section("docs/guide/certificates.md", "## Revocation"), "console")
+    [block] = blocks(section("docs/reference/revocation.md", "## When a CRL is needed"), "console")
     for _, command, _ in commands(block):
-        shell(joined, remote + command)
-    for member, endpoint in zip(members, (ONE, TWO, THREE)):
-        whoami = ["whoami", f"--endpoints={endpoint}"]
-        wait_until(f"{member.name} refuses it", lambda: "revoked" in user.ctl(*whoami).stderr)
+        shell(first, remote + command)
+    for endpoint in ONE, TWO, THREE:
+        whoami, files = ["whoami", f"--endpoints={endpoint}"], "/etc/raftkv/db-4"
+        wait_until("it is refused", lambda: "revoked" in revoked.ctl(*whoami, RAFTKV_TLS=files).stderr)
 
 
 def test_a_user_who_names_endpoints_follows_a_rotation(network):
