@@ -89,6 +89,7 @@ struct sender {
     struct condition condition; /* as it last reported */
     uint64_t stored, stored_at; /* the last index that it reported as durable; when it first did */
     uint64_t denies_since;      /* it rejects entries that it has confirmed; 0: it does not */
+    uint64_t denials, denied_at; /* how many heartbeats it has rejected since; the last time */
     unsigned losses; /* connections that ended with entries in flight, since `stored` last rose */
     bool was_sent_state; /* and goes on from it in the log (snapshot.c) */
     uint64_t unreadable; /* an entry that could not be loaded for it; it gets the state instead */

@@ -129,6 +129,19 @@ void send_heard_from(struct member *member, uint64_t id,
         repairing_offer_state(member, id);
 }
 
+/* A follower that has forgotten rejects every heartbeat. Late rejections come in a few bursts, though
+ * a pause or a broken link may put much time between those. */
+static bool keeps_denying(const struct member *member, struct sender *sender) {
+    enum { DENIALS_MIN = 8 };
+    uint64_t now = member_now(member);
+
+    if (now - sender->denied_at >= member->heartbeat / 2) {
+        sender->denied_at = now;
+        sender->denials++;
+    }
+    return sender->denials >= DENIALS_MIN && now - sender->denies_since >= member->election_timeout;
+}
+
 /* Hazard L41. A late rejection is soon followed by a confirmation. A false verdict only costs a
  * probe, because a lower match index commits nothing. */
 void send_check_match(struct member *member, uint64_t id,
@@ -146,9 +159,9 @@ void send_check_match(struct member *member, uint64_t id,
     if (result->last_log_index >= match) {
         sender->denies_since = 0;
     } else if (sender->denies_since == 0) {
-        sender->denies_since = member_now(member);
-    } else if (result->rejected > 0 &&
-               member_now(member) - sender->denies_since >= member->election_timeout) {
+        sender->denies_since = sender->denied_at = member_now(member);
+        sender->denials = 1;
+    } else if (result->rejected > 0 && keeps_denying(member, sender)) {
         divergence_log_forgotten(member, id);
         libraft_forget_match(&member->raft, id);
         sender->denies_since = sender->stored = 0;

@@ -382,6 +382,21 @@ static void an_impaired_voter_keeps_its_leader_after_an_election_that_never_bega
 
 #define WITH(voters, test) cmocka_unit_test_setup_teardown(test, start_##voters, world_teardown)
 
+static void L41_late_rejections_are_not_taken_for_lost_entries(void **state) {
+    const struct raft_append_entries_result late = {.term = view_of(first).term, .rejected = 1};
+
+    (void)state;
+    world_propose(first, &proposals[0]);
+    world_pass(ELECTION_MS);
+    world_node(other(1))->cut = true;
+    for (int burst = 0; burst < 2; burst++) {
+        for (int i = 0; i < 20; i++)
+            send_check_match(member_of(first), other(1), &late);
+        world_pass(2 * ELECTION_MS);
+    }
+    assert_int_equal(follower_lag(member_of(first), other(1)), 0);
+}
+
 static void the_end_of_one_restriction_does_not_lift_another(void **state) {
     struct member *leader = member_of(first), *follower = member_of(other(1));
 
@@ -423,6 +438,7 @@ int main(void) {
         WITH(three, a_tie_breaker_waits_longer_after_each_failed_transfer),
         WITH(three, the_end_of_one_restriction_does_not_lift_another),
         WITH(three, L41_a_follower_that_lost_confirmed_entries_gets_them_from_the_same_leader),
+        WITH(three, L41_late_rejections_are_not_taken_for_lost_entries),
         WITH(three, L38_a_leader_is_elected_although_votes_take_longer_than_the_timeout),
         WITH(three, L39_followers_get_heartbeats_while_a_change_waits_for_the_disk),
     };
