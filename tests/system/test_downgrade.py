@@ -12,6 +12,8 @@ from packages import in_directory
 from singletons import UNITS, Singleton, each, form_cluster
 
 TTL = 30  # seconds; no restart of a node takes that long
+CRL = "/etc/raftkv/authority/ca.crl"
+STOLEN = "/root/stolen"
 
 
 @pytest.fixture
@@ -59,14 +61,20 @@ def change_settings(members):
 
 def prepare_downgrade(members):
     update_crl, link_settings, _ = blocks(section("docs/guide/upgrades.md", "## Downgrades"), "sh")
+    members[0].run("sh", "-ec", update_crl)
+    for host in members[1:]:
+        host.write(CRL, members[0].run("cat", CRL))
     for host in members:
+        host.run("systemctl", "reload", "raftkv.target")
         host.run("sh", "-ec", link_settings.replace("NAME", host.name))
 
 
-def assert_is_unchanged(members):
+def assert_is_unchanged(members, web):
     for host in members:
         settings = host.run("raftkvd", "--check-config", host.name)
         assert "HistorySec=1d " in settings and "QuotaBytes=2G " in settings
+        stolen = ["raftkvctl", f"--config={STOLEN}/client.conf", f"--endpoints={host.address}:4711"]
+        assert "revoked" in web.fails(*stolen, "list", "app/").output
 
 
 @pytest.mark.long
@@ -91,15 +99,19 @@ def test_an_upgrade_is_undone_and_repeated_under_writes_with_a_lock_and_a_single
         rotate(first)
         first.run("raftkvctl", "backup", "/root/new.backup")
         change_settings(members)
+        token = first.run("raftkvctl", "invite", "--user=alice", "--role=shop")
+        web.run("raftkvctl", "join", f"--directory={STOLEN}", "-", input=token)
+        members[1].run("raftkvctl", "certificate", "revoke", "user", "alice")
         prepare_downgrade(members)
         change_release(unit, released)
-        assert_is_unchanged(members)
+        assert_is_unchanged(members, web)
         first.run("raftkvctl", "check", "/root/new.backup")
         # A release before 0.5.0 lacks this unit, and leaves it active without a socket.
         socket = first.show("raftkv-rotate.socket", "FragmentPath")
         first.run("sh", "-c", f"rm {socket}; systemctl daemon-reload")
         change_release(unit, packages)
-        assert_is_unchanged(members)
+        assert_is_unchanged(members, web)
+        first.run("raftkvctl", "user", "remove", "alice")
         rotate(first)
 
     assert load.written > 0 and not load.failures

@@ -367,7 +367,7 @@ void restore_inherit_settings(const struct restore *restore, struct inheritance 
     inheritance->only_compares = node->survey.has_file;
     /* Without roles, only the demand for a certificate keeps strangers out. A cluster that had no
      * CA from init has used certificates in another way, or not at all. */
-    inheritance->omits_tls = true;
+    inheritance->omits_tls = !settings->is_known || !node->survey.has_roles;
     if (!settings->is_known || node->survey.has_file)
         return;
     node_addresses_inherit(node->task, &node->addresses, settings->etcd_port,

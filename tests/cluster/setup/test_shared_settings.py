@@ -1,11 +1,11 @@
-"""A cluster keeps its settings when its machines change."""
+"""A cluster keeps its settings and revocations when its machines change."""
 
 import re
 import shutil
 import signal
 
 from lib.cluster import RAFTKVD, run
-from lib.machines import set_up, stop, write
+from lib.machines import add_user, set_up, stop, write
 from lib.releases import LATEST, build_release
 from lib.small_disks import needs_mounts
 from lib.waiting import wait_until
@@ -74,13 +74,27 @@ def test_a_cluster_stays_the_same_when_all_machines_are_replaced_and_after_a_res
     members = [first := add_bare(network)]
     set_up(first, "init")
     assert not unusual.items() & settings_of(first).items()
+    first.ok("role", "set", "app", "read-write:app/")
+    stolen = add_user(network, first, "alice")
+    [certificate] = first.ok("certificate", "list", "alice")["certificates"]
+    kept, dismissed = add_user(network, first, "alice"), add_user(network, first, "bob")
+    authority = shutil.copytree(first.etc / "authority", directory / "saved")
+    first.ok("certificate", "revoke", "invitation", str(certificate["invitation"]))
+    first.ok("certificate", "revoke", "user", "bob")
+    (first.etc / "authority/ca.crl").unlink()  # or join would pass it on
     write(first.etc / "conf.d/local.conf", UNUSUAL)
     shutil.rmtree(first.home)  # a certificate now names no user, so root uses D-Bus
     stop(first)
     first.launch(first.name)
 
     def assert_is_the_same(machine):
-        assert unusual.items() <= settings_of(machine).items()
+        settings = settings_of(machine)
+        assert unusual.items() <= settings.items()
+        ask = [f"--endpoints={settings['AdvertiseClients']}", "whoami"]
+        kept.ok(*ask)
+        for user in stolen, dismissed:
+            refused = user.ctl(*ask)
+            assert refused.returncode != 0 and "revoked" in refused.stderr
 
     for _ in range(2 + 3):
         join(new := add_bare(network), members[-1])
@@ -90,7 +104,15 @@ def test_a_cluster_stays_the_same_when_all_machines_are_replaced_and_after_a_res
             assert not differences(new)
         assert_is_the_same(new)
 
-    assert unusual.items() <= settings_of(new, build_release(LATEST) / "src/daemon/raftkvd").items()
+    new.ok("backup", directory / "backup")
+    stop(*members)
+    restored = add_bare(network)
+    restore = ["init", f"--restore={directory / 'backup'}", f"--authority={authority}"]
+    restored.launch(restored.ok(*restore)["name"])
+    assert restored.ok(*restore)["finished"]
+    assert_is_the_same(restored)
+    for machine in new, restored:
+        assert unusual.items() <= settings_of(machine, build_release(LATEST) / "src/daemon/raftkvd").items()
 
 
 def test_written_values_win_and_the_health_names_each_difference(network):
