@@ -46,9 +46,12 @@ static X509 *certificate_of_user(const struct connection *connection) {
 }
 
 struct certificate_id caller_certificate_id(const struct connection *connection) {
-    X509 *shown = certificate_of_user(connection);
+    const struct tls *tls = connection->secure.tls;
+    const char *name = tls ? tls_peer_name(tls) : NULL;
 
-    return shown ? certificate_identify(shown) : (struct certificate_id){0};
+    if (!name || !name[0] || strlen(name) > USER_NAME_MAX)
+        return (struct certificate_id){0};
+    return certificate_identify(tls_peer_certificate(tls));
 }
 
 struct client_certificate caller_certificate(const struct connection *connection) {

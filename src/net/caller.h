@@ -12,8 +12,9 @@ bool caller_is_outsider(const struct connection *connection);
 /* The user name in the client's certificate, valid until the connection closes. Empty if there is
  * none, or if it is longer than USER_NAME_MAX: a truncated name could be another user's. */
 const char *caller_user(const struct connection *connection);
-/* These two are zeroed unless it has a user. */
+/* Also with CertificateUsers=no, where a revoked certificate must not admit a connection either. */
 struct certificate_id caller_certificate_id(const struct connection *connection);
+/* Zeroed unless it has a user. */
 struct client_certificate caller_certificate(const struct connection *connection);
 /* Writes HOST:PORT, or nothing but a NUL if the connection is broken. */
 void caller_address(const struct connection *connection, char *text, size_t size);
