@@ -74,6 +74,12 @@ def test_a_start_under_a_wrong_name_leaves_nothing_behind(host, waiting_node):
     host.run("systemctl", "reset-failed", "raftkv@typo")
 
 
+def test_presets_leave_an_enabled_node_enabled(host, waiting_node):
+    waiting_node.systemctl("enable")
+    assert "raftkv" not in host.run("sh", "-c", "systemctl preset-all 2>&1")
+    assert waiting_node.show("UnitFileState") == "enabled"
+
+
 def test_the_tour_goes_as_shown(host):
     for _, command, shown in [command for block in REST for command in block]:
         if command.startswith("apt-get"):
