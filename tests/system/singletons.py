@@ -12,7 +12,7 @@ from documents import blocks, document, section
 
 from hosts import NETWORK, wait_until
 
-GUIDES = ["docs/guide/singleton.md", "docs/guide/singleton-examples.md"]
+GUIDES = ["docs/guide/singleton.md", "docs/guide/singleton-examples.md", "docs/guide/configuration.md"]
 ADDRESS, ADDRESS_OF_NGINX = f"{NETWORK}.200", f"{NETWORK}.201"
 TTL = 6  # seconds
 UNITS = "/etc/systemd/system"
@@ -76,6 +76,11 @@ def guide_section(heading):
     return section(page, heading)
 
 
+def words_of(output):
+    """Revisions differ from run to run."""
+    return re.sub(r"(revision |--to=)\d+", r"\1N", output).split()
+
+
 def follow(heading, hosts, edit=str):
     """Saves the files of a section of the guide, and runs its commands."""
     text = edit(guide_section(heading)).replace("eth0", "host0")
@@ -94,7 +99,7 @@ def follow(heading, hosts, edit=str):
             elif shown:
                 wait_until(
                     f"{command} shows {shown}",
-                    lambda: host.run("bash", "-c", command).split() == shown.split(),
+                    lambda: words_of(host.run("bash", "-c", command)) == words_of(shown),
                 )
             else:
                 assert host.run("bash", "-c", command.replace("TOKEN", token)) == ""

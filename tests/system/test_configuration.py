@@ -1,0 +1,167 @@
+"""The guide to configuration, on three members and a web server that has only the client."""
+
+import http.client
+import re
+import subprocess
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from documents import blocks, document
+
+from hosts import BRIDGE, NETWORK, Host, wait_until
+from packages import Packages
+from servers import root_with_servers
+from singletons import UNITS, each, follow, form_cluster, on_disk
+
+UNIT = "raftkv-pull@nginx"
+# Records when its start began and ended, and with which settings. It is slow, so that two could overlap.
+REPORT = r"""[Service]
+Type=oneshot
+RemainAfterExit=yes
+DynamicUser=yes
+ExecStart=sh -c 'echo run $$(date +%%s%%N; sleep 0.5; date +%%s%%N) $$LEVEL $$(cat %d/password)'
+StandardOutput=truncate:/run/report
+"""
+
+
+@pytest.fixture(scope="module")
+def machines(work, root, bare_hosts, packages):
+    roots = [root, root, root, root_with_servers(work, root)]
+    hosts = [Host(work, path, number) for number, path in enumerate(roots, 51)]
+    client = Packages([file for file in packages.files if file.name.startswith("raftkv-client_")])
+    for unit in ("postgresql.service", "redis-server.service"):
+        on_disk(hosts[3], f"{UNITS}/{unit}").symlink_to("/dev/null")
+    for host in hosts:
+        host.boot()
+    each(lambda host: (client if host is hosts[3] else packages).install(host), hosts)
+    form_cluster(hosts[:3])
+    hosts[0].write("/root/sites/.git/HEAD", "ref: refs/heads/main\n")
+    follow("## Sites for nginx", hosts)
+    address = [f"{NETWORK}.250/24", "dev", BRIDGE]  # from which the tests reach nginx
+    subprocess.run(["ip", "address", "add", *address], check=True)
+    yield hosts
+    subprocess.run(["ip", "address", "delete", *address], check=True)
+    for host in hosts:
+        if host.is_on():
+            print(host.journal("--lines=40", "--unit=raftkv-pull@*"))
+        host.scrap()
+
+
+def fetch(web, port=8080):
+    connection = http.client.HTTPConnection(web.address, port, timeout=60)
+    try:
+        connection.request("GET", "/")
+        response = connection.getresponse()
+        return response.read().decode().strip() if response.status == 200 else response.status
+    except ConnectionRefusedError:
+        return None
+    finally:
+        connection.close()
+
+
+def push_site(member, answer, directive="return"):
+    """The two files are valid only together, so nginx would refuse a mixture."""
+    files = {
+        "shop.conf": f"server {{ listen 8080; {directive} 200 $v_{answer}; }}\n",
+        "variable.conf": f"geo $v_{answer} {{ default {answer}; }}\n",
+    }
+    for name, text in files.items():
+        on_disk(member, f"/root/sites/{name}").write_text(text)
+    return member.run("raftkvctl", "push", "/root/sites", "nginx", "--exclude=backends", "--yes")
+
+
+def test_a_push_is_served_and_can_be_undone(machines):
+    first, *_, web = machines
+    wait_until("nginx has the site", lambda: fetch(web) == "open")
+    assert web.run("ls", "-A", "/etc/nginx/shared") == "shop.conf\n"
+    undo = re.search("To undo this: (.*)", push_site(first, "closed"))[1]
+    wait_until("nginx has the change", lambda: fetch(web) == "closed")
+    first.run("bash", "-c", f"{undo} --yes")
+    wait_until("the change is undone", lambda: fetch(web) == "open")
+
+
+def test_the_two_commands_of_the_front_page(machines):
+    first, *_, web = machines
+    block = blocks(document("docs/guide/configuration.md"), "sh")[0]
+    assert block in blocks(document("README.md"), "sh")
+    push, pull = block.splitlines()
+    web.run("systemctl", "stop", UNIT)
+    web.run("systemd-run", "--unit=by-hand", "sh", "-c", f"exec {pull}")
+    first.write("/root/sites/more.conf", "server { listen 8082; return 200 more; }\n")
+    first.run("script", "--quiet", "--return", "--command", f"cd /root && {push}", "/dev/null", input="y\n")
+    wait_until("nginx has the site", lambda: fetch(web, 8082) == "more")
+    web.run("systemctl", "stop", "by-hand")
+    web.run("systemctl", "start", UNIT)
+
+
+def test_nginx_serves_through_100_pushes_of_which_a_third_are_broken(machines):
+    first, *_, web = machines
+    ended, good = threading.Event(), {wait_until("nginx has the site", lambda: fetch(web))}
+
+    def load():
+        answers = []
+        while not ended.wait(0.005):
+            answers.append(fetch(web))
+        return answers
+
+    with ThreadPoolExecutor() as pool:
+        clients = [pool.submit(load) for _ in range(2)]
+        try:
+            for number in map(str, range(100)):
+                if int(number) % 3 == 1:
+                    push_site(first, number, f"typo{number}")
+                    reason = f'At revision .* rejected.*unknown directive "typo{number}"'
+                    wait_until("it is rejected", lambda: re.match(reason, web.show(UNIT, "StatusText")))
+                else:
+                    good.add(number)
+                    push_site(first, number)
+                    wait_until("it is served", lambda: fetch(web) == number)
+        finally:
+            ended.set()
+    answers = [answer for client in clients for answer in client.result()]
+    assert set(answers) <= good and len(answers) > 100
+    assert "The command" not in web.journal(f"--unit={UNIT}") and web.show(UNIT, "NRestarts") == "0"
+
+
+def test_backends_come_and_go(machines):
+    first, *_, web = machines
+    follow("## Backends that come and go", machines, lambda text: text.replace("--ttl=30s", "--ttl=1h"))
+    wait_until("the backend is used", lambda: fetch(web, 8081) == fetch(web))
+    first.run("raftkvctl", "put", "nginx/backends/127.0.0.1:8080", "up", "--ttl=5")
+    wait_until("the backend is gone", lambda: fetch(web, 8081) == 502)
+
+
+def test_a_service_restarts_with_new_settings_on_one_machine_at_a_time(machines):
+    members = machines[:3]
+
+    def runs_with(level):
+        runs = sorted(host.run("cat", "/run/report", ok=(0, 1)).split() for host in members)
+        return all(run[3:] == [level, "hunter2"] for run in runs) and runs
+
+    each(lambda host: host.write(f"{UNITS}/report.service", REPORT), members)
+    follow("## Variables and secrets for an unchanged service", machines)
+    wait_until("all have started", lambda: runs_with("info"))
+    members[2].shut_down()
+    members[2].boot()  # pull starts before the machine's node
+    members[0].run("raftkvctl", "put", "report/environment", "LEVEL=debug")
+    runs = wait_until("all have restarted", lambda: runs_with("debug"))
+    times = [time for run in runs for time in run[1:3]]
+    assert times == sorted(times)
+
+
+def test_nginx_waits_only_for_the_first_copy(machines):
+    *members, web = machines
+    answer = wait_until("nginx has the site", lambda: fetch(web))
+    each(Host.power_off, machines)
+    web.boot()
+    assert fetch(web) == answer and web.show(UNIT, "StatusText").startswith("At revision")
+
+    web.run("systemctl", "stop", "nginx", UNIT)
+    web.run("rm", "-r", "/etc/nginx/shared", "/etc/nginx/.shared.raftkv")
+    web.run("systemctl", "start", "--no-block", "nginx")
+    wait_until("it waits", lambda: web.show(UNIT, "StatusText").startswith("Waiting for the first copy."))
+    assert web.show("nginx", "ActiveState") == "inactive"
+    for host in members:
+        host.boot()
+    wait_until("nginx has started", lambda: fetch(web) == answer)
