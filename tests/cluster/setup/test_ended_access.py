@@ -237,9 +237,14 @@ def test_a_revoked_token_shows_that_it_was_used(network):
     assert "CA's key" in member.ctl("invitation", "revoke", joined.name).stderr
     hint = f"certificate revoke invitation {invitation_of(member, user)}"
     assert hint in refusal(member.ctl("invitation", "revoke", "alice"), 0)
+    member.ok(*hint.split())
+    assert_revoked(files_of(user), member)
     table = run(*member.enter, member.raftkvctl, "invitation", "list", variables=member.variables).stdout
     assert [line.split()[3] for line in table.splitlines()[-3:]] == ["revoked-after-use"] * 2 + ["revoked"]
     assert ["used" in each for each in member.ok("invitation", "list")["invitations"]] == [True] * 3 + [False]
+    member.ok("invite", "--user=alice")
+    [command] = re.findall('"raftkvctl (.*)"', revoke(member, "user", "alice"))
+    assert member.ok(*command.split())["state"] == "revoked"
 
 
 def test_a_restore_keeps_earlier_revocations_and_names_the_access_that_returns(network, directory):

@@ -15,6 +15,7 @@ from lib.waiting import wait_until
 
 STRING = r'"((?:[^"\\\n]|\\.)*)"'
 MACROS = {"CONFIG_DIRECTORY": '"/etc/raftkv"', "ADMINISTRATOR": '"admin"', r"name \\\n": '"db-1"'}
+MACROS["PRIu64"] = '"lu"'
 
 
 def messages_in(path):

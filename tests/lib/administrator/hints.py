@@ -76,6 +76,12 @@ TESTED = {
     ],
     "test_a_cluster_is_set_back_to_a_point_of_its_archive": ["the same archive with --until="],
     "test_root_on_the_members_replaces_an_expired_ca": ['Run "raftkvctl certificate rotate" on each of them'],
+    "test_a_restore_keeps_earlier_revocations_and_names_the_access_that_returns": [
+        'Afterwards, run "raftkvctl user remove *"', 'Afterwards, run "raftkvctl certificate revoke *"',
+    ],
+    "test_a_revoked_token_shows_that_it_was_used": [
+        'run "raftkvctl certificate revoke *" on a member', '"raftkvctl invitation revoke *"',
+    ],
     "test_a_revoked_user_loses_open_watches_and_cannot_return": ['"revoke node NAME" or "revoke user NAME"'],
 }  # fmt: skip
 
