@@ -50,17 +50,26 @@ static void exclude_tree(struct directory_keys *keys, const char *literal, const
         exclude_keys(keys, literal, below);
 }
 
-/* A pattern may be meant for the key or for the path from the directory `top`. If it were read in
- * only one way, a file that was to be left out could be published. */
+static const char *without_dot(const char *path) {
+    return strncmp(path, "./", 2) == 0 ? path + 2 : path;
+}
+
+/* A pattern may be meant for the key, for the path from the directory `top`, or for the path as a
+ * shell completes it. If it were read in only one way, a file that was to be left out could be
+ * published. */
 static void add_pattern(struct directory_keys *keys, int top, const char *pattern) {
     const char *prefix = keys->selection.prefix;
+    _cleanup_free_ char *folder = selection_folder(without_dot(keys->selection.positional[0]));
+    const char *path = without_dot(pattern);
     size_t fixed = strcspn(pattern, "*?[\\");
     bool has_prefix = strncmp(pattern, prefix, strlen(prefix)) == 0;
 
     if (has_prefix || (pattern[fixed] && strncmp(pattern, prefix, fixed) == 0))
         exclude_tree(keys, "", pattern);
     if (*pattern != '*' && (!has_prefix || faccessat(top, prefix, F_OK, 0) == 0))
-        exclude_tree(keys, prefix, strncmp(pattern, "./", 2) == 0 ? pattern + 2 : pattern);
+        exclude_tree(keys, prefix, path);
+    if (folder && strncmp(path, folder, strlen(folder)) == 0)
+        exclude_tree(keys, prefix, path + strlen(folder));
 }
 
 /* ---- files ---- */
@@ -88,8 +97,9 @@ static int read_entry(void *data, struct walk_entry *entry, struct failure *fail
     _cleanup_close_ int fd = -1;
     int r;
 
-    entry->skip =
-        strcmp(entry->name, ".git") == 0 || !selection_contains(&keys->selection, text_bytes(key));
+    entry->skip = strcmp(entry->name, ".git") == 0 ||
+                  (is_directory && fnmatch(".?*" PULL_WORK_SUFFIX, entry->name, 0) == 0) ||
+                  !selection_contains(&keys->selection, text_bytes(key));
     if (entry->skip || is_directory)
         return 0;
     r = check_file(reader->top, entry, key, failure);

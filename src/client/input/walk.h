@@ -12,6 +12,9 @@
 /* Of the directories between a pushed or pulled file and the top. Each takes a descriptor. */
 enum { FILE_DEPTH_MAX = 64 };
 
+/* Of the hidden directory that pull keeps beside its own, and push leaves out. */
+#define PULL_WORK_SUFFIX ".raftkv"
+
 struct walk_entry {
     int at; /* the directory that holds it */
     const char *name;

@@ -33,7 +33,7 @@ def undo(site, output):
 def test_only_differences_are_written_in_one_revision_and_can_be_undone(site):
     first = {"same": "1", "a.b": "1", "a/b": "1", "gone": "1", "empty": ""}
     second = {"same": "1", "a.b": "2", "a": "2", "empty": ""}
-    site.push({**first, ".git/config": "x", "a/.git": "x"})
+    site.push({**first, ".git/config": "x", "a/.git": "x", ".a.raftkv/current": "x"})
     before = site.items()
     assert site.keys() == first
     assert site.push(second, "--dry-run").stdout.replace(site.prefix, "").splitlines() == [
@@ -66,11 +66,14 @@ def test_a_prefix_is_a_folder(site):
     assert site.files() == {"a": "1"}
 
 
-@pytest.mark.parametrize("pattern", ["{}own/*", "*/own/*", "own/*", "own", "own/", "./own", "{}own", "*own"])
+@pytest.mark.parametrize(
+    "pattern", ["{}own/*", "{1}/own", "*/own/*", "own/*", "own", "own/", "./own", "{}own", "*own"]
+)
 def test_what_is_excluded_is_neither_written_nor_deleted(site, pattern):
     site.prefix += "town/"
     site.push({"a": "1", "own/old": "1"})
-    output = site.push({"a": "2", "own/secret": "2"}, f"--exclude={pattern.format(site.prefix)}").stdout
+    exclude = f"--exclude={pattern.format(site.prefix, site.source)}"
+    output = site.push({"a": "2", "own/secret": "2"}, exclude).stdout
     assert site.keys() == {"a": "2", "own/old": "1"}
     site.ctl("put", f"{site.prefix}own/old", "3")
     undo(site, output)
