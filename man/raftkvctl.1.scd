@@ -603,7 +603,7 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 	to undo it and the JSON output are those of *revert*. The JSON output also has _created_, and _to\_revision_ is the
 	revision of the push.
 
-	Anything named _.git_ is left out, and so are empty subdirectories and file modes. Keys with a lease are left alone. If a
+	Anything named _.git_ is left out, and so are the private directories of *pull*, empty subdirectories and file modes. Keys with a lease are left alone. If a
 	file has the name of such a key, it is skipped, and the exit status is 7. Nothing is written if there is no file, or if one
 	is unreadable, larger than 4 MiB, or not a regular file.
 
@@ -612,7 +612,7 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 	deletes also rewrites one unchanged key. A larger push prints a warning first, and is written as *revert* writes.
 
 	*--exclude*=_PATTERN_
-		Neither write nor delete what matches this pattern, as a whole key or as a path from _DIRECTORY_. If a subdirectory
+		Neither write nor delete what matches this pattern, as a whole key, or as a path with or without _DIRECTORY_. If a subdirectory
 		matches, all that is below it is left out. May be repeated.
 
 	*--dry-run*
@@ -631,11 +631,11 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 
 	Files get the owner, group, mode, ACL and SELinux label of _DIRECTORY_, without the permission to execute. A missing
 	_DIRECTORY_ is created with mode 755, less the umask. It must not be a mount point or a symbolic link, and its file system must
-	support RENAME\_EXCHANGE, which NFS does not. Beside it, the private directory _.NAME.raftkv_ holds the state and the previous
+	support RENAME\_EXCHANGE, which NFS does not. Its parent must be writable: there, the private directory _.NAME.raftkv_ holds the state and the previous
 	version. Delete that when you no longer pull.
 
 	_COMMAND_ runs after the files have changed, without a time limit. If it fails, the exit status is 1. Until it has succeeded,
-	each later *pull* repeats it. Both commands find the revision in *$RAFTKV\_REVISION*.
+	each later *pull* with a command runs that. Both commands find the revision in *$RAFTKV\_REVISION*.
 
 	*--prepare*=_COMMAND_
 		Run this shell command in each new version, which is rejected if the command fails or exceeds *--timeout*=. The last 8 KiB

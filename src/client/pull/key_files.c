@@ -20,7 +20,7 @@ static const char *fault_of_part(const uint8_t *part, size_t size) {
     if (size == 0)
         return "has an empty part";
     if (size <= 2 && memcmp(part, "..", size) == 0)
-        return "has the part . or ..";
+        return "has the part \".\" or \"..\"";
     if (size > NAME_MAX)
         return "has a part of more than 255 bytes";
     return memchr(part, '\0', size) ? "has a NUL byte" : NULL;

@@ -23,8 +23,10 @@ struct pull {
     struct pull_hooks hooks;
     struct pull_report report;
     int signals;
+    bool leaves_command; /* that of an earlier pull is due, and this one has none */
 
-    struct raftkv_client *client;
+    struct raftkv_client *client; /* the transport's, unless `endpoints` is set */
+    char *endpoints;              /* of client.conf, once they have changed */
     struct raftkv_mirror *mirror;
     uint64_t revision;  /* of the mirror's last change; 0: a part of it has yet to arrive */
     uint64_t burst_end; /* the latest time for the update; LOOP_NEVER: no change is waiting */
@@ -55,8 +57,9 @@ static void take_revision(void *data, uint64_t revision) {
         pull->revision = revision;
 }
 
-static void start_mirror(struct pull *pull, uint32_t limit_ms) {
-    const struct mirror_options options = {.limit_ms = limit_ms, .exact = take_revision};
+static void start_mirror(struct pull *pull) {
+    const struct mirror_options options = {.limit_ms = pull->invocation->arguments->timeout_ms,
+                                           .exact = take_revision};
 
     pull->mirror =
         mirror_new(pull->client, raftkv_prefix(pull->prefix), options, take_change, pull);
@@ -99,7 +102,7 @@ static int run_command(struct pull *pull) {
     /* The command may wait for a service that is ordered after this unit, so that must be ready. */
     pull_report_status(&pull->report, pull->hooks.command ? "The command is running." : NULL);
     r = pull_hooks_run_command(&pull->hooks, pull->target.revision, &failure);
-    if (r == 0)
+    if (r == 0 && !pull->leaves_command)
         r = pull_target_note_command_done(&pull->target, &failure);
     pull_report_problem(&pull->report, PULL_COMMAND, r != 0 ? failure.message : NULL);
     schedule(pull, PULL_COMMAND, r != 0);
@@ -119,7 +122,7 @@ static int read_keys(struct pull *pull) {
     struct failure failure = {0};
     int r;
 
-    start_mirror(pull, pull->invocation->arguments->timeout_ms);
+    start_mirror(pull);
     r = client_wait_until(pull->client, has_result, pull, -1);
     cause = r != 0 ? raftkv_client_failure(pull->client) : raftkv_mirror_failure(pull->mirror);
     if (!cause)
@@ -140,6 +143,31 @@ static int pull_once(struct pull *pull) {
 
 /* ---- --follow ---- */
 
+static void ignore_complaint(void *data, int priority, const char *file, unsigned line,
+                             const char *message) {
+    (void)data, (void)priority, (void)file, (void)line, (void)message;
+}
+
+/* After a restore on other machines, the administrator corrects client.conf. */
+static void reload_endpoints(struct pull *pull) {
+    _cleanup_(client_options_deinit) struct client_options settings = {0};
+    const struct route *route = pull->invocation->route;
+    struct raftkv_client *client;
+    struct failure ignored;
+
+    if (!route->endpoints_file ||
+        client_options_load(&settings, route->config, ignore_complaint, NULL) != 0 ||
+        !settings.endpoints ||
+        strcmp(settings.endpoints, pull->endpoints ?: route->settings.endpoints) == 0 ||
+        login_new_client(&route->login, settings.endpoints, &client, &ignored) != 0)
+        return;
+    if (pull->endpoints)
+        raftkv_client_free(pull->client);
+    free(pull->endpoints);
+    pull->endpoints = xstrdup(settings.endpoints);
+    pull->client = client;
+}
+
 /* Even a refusal is waited out, because a role or a certificate can be corrected. */
 static void check_mirror(struct pull *pull) {
     const struct raftkv_failure *failure = raftkv_mirror_failure(pull->mirror);
@@ -150,6 +178,7 @@ static void check_mirror(struct pull *pull) {
         pull_report_problem(&pull->report, PULL_READ, problem);
         pull->mirror = raftkv_mirror_free(pull->mirror);
         pull->due[PULL_READ] = loop_now() + READ_RETRY_MS;
+        reload_endpoints(pull);
     } else if (raftkv_mirror_no_leader(pull->mirror)) {
         pull_report_problem(&pull->report, PULL_READ,
                             "The cluster has no leader or cannot be reached.");
@@ -181,7 +210,7 @@ static void run_due_step(struct pull *pull) {
     if (due_time(pull, step) > loop_now())
         return;
     if (step == PULL_READ)
-        start_mirror(pull, pull->invocation->arguments->timeout_ms);
+        start_mirror(pull);
     else if (step == PULL_UPDATE)
         update_directory(pull);
     else
@@ -208,6 +237,9 @@ static int pull_until_signal(struct pull *pull) {
             return fail_local(pull->invocation, "%s", strerror(-r));
         if (pull->mirror)
             check_mirror(pull);
+        if (pull_target_is_lost(&pull->target))
+            return fail_local(pull->invocation, "%s has been deleted or moved. Start pull again.",
+                              pull->target.work_path);
         run_due_step(pull);
     }
 }
@@ -229,6 +261,7 @@ static int open_and_pull(struct pull *pull, const struct arguments *arguments) {
         pull->hooks.prepare = arguments->prepare;
     if (arguments->command_at < arguments->positional_count)
         pull->hooks.command = arguments->positional + arguments->command_at;
+    pull->leaves_command = pull->target.command_due && !pull->hooks.command;
     sigprocmask(SIG_BLOCK, NULL, &pull->hooks.mask);
     pull_hooks_probe(&pull->hooks, pull->target.work);
     route_export(invocation->route);
@@ -255,6 +288,9 @@ int run_pull(struct invocation *invocation, const struct arguments *arguments) {
         return fail_usage(invocation, "pull works only over TCP; remove --bus=.");
     status = open_and_pull(&pull, arguments);
     raftkv_mirror_free(pull.mirror);
+    if (pull.endpoints)
+        raftkv_client_free(pull.client);
+    free(pull.endpoints);
     pull_report_deinit(&pull.report);
     pull_target_close(&pull.target);
     close_descriptor(&pull.signals);

@@ -70,7 +70,7 @@ int pull_target_read_permissions(const struct pull_target *target,
     if (r == -EPERM)
         return failure_set(failure, ERROR_PERMISSION_DENIED,
                            "This user cannot give files the owner and group of %s. Run pull as "
-                           "that owner, or as root.",
+                           "root, or as that owner with that group.",
                            target->path);
     return r < 0 ? fail_in_work(target, r, PERMISSIONS, failure) : 0;
 }
@@ -176,7 +176,7 @@ static int locate(struct pull_target *target, const char *path, struct failure *
         return failure_at_path(failure, target->parent, parent, NULL);
     above = strcmp(parent, "/") == 0 ? "" : parent;
     target->path = xasprintf("%s/%s", above, name);
-    target->work_path = xasprintf("%s/.%s.raftkv", above, name);
+    target->work_path = xasprintf("%s/.%s" PULL_WORK_SUFFIX, above, name);
     target->name = target->path + strlen(above) + 1;
     return 0;
 }
@@ -223,7 +223,8 @@ static int open_work(struct pull_target *target, struct failure *failure) {
     target->work = open_or_create(target->parent, strrchr(target->work_path, '/') + 1, 0700);
     if (target->work < 0)
         return failure_set(failure, ERROR_INTERNAL,
-                           "pull needs the work directory %s beside its directory: %s.",
+                           "Cannot create the work directory %s: %s. pull must be able to write to "
+                           "the parent of its directory.",
                            target->work_path, strerror(-target->work));
     if (fstat(target->work, &status) < 0 || status.st_uid != geteuid())
         return failure_set(failure, ERROR_PERMISSION_DENIED,
@@ -259,6 +260,13 @@ int pull_target_open(struct pull_target *target, const char *path, struct failur
     if (r != 0)
         return r;
     return read_state(target, &files, &manifest, failure);
+}
+
+bool pull_target_is_lost(const struct pull_target *target) {
+    struct stat opened, named;
+
+    return fstat(target->work, &opened) < 0 || lstat(target->work_path, &named) < 0 ||
+           opened.st_dev != named.st_dev || opened.st_ino != named.st_ino;
 }
 
 void pull_target_close(struct pull_target *target) {

@@ -20,6 +20,8 @@ struct pull_target {
 
 /* Creates what is missing, and completes a switch that was interrupted. */
 int pull_target_open(struct pull_target *target, const char *path, struct failure *failure);
+/* Whether the work directory is no longer at its path. */
+bool pull_target_is_lost(const struct pull_target *target);
 void pull_target_close(struct pull_target *target);
 
 /* Reads the directory's permissions. If it has been deleted, it is created with the last ones. */

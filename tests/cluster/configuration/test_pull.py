@@ -10,11 +10,12 @@ from pathlib import Path
 import pytest
 
 from lib.cluster import RAFTKVCTL, RAFTKVD, run
+from lib.ctl import Ctl
 from lib.protocol import raftkv
 from lib.pulling import Site, write_tree
 from lib.rights import needs_namespaces, refusal_of
 from lib.small_disks import needs_mounts, own_mounts
-from lib.waiting import wait_until
+from lib.waiting import LIMIT, wait_until
 
 NOT_FOUND, INVALID = 10 + raftkv.ERROR_CODE_NOT_FOUND, 10 + raftkv.ERROR_CODE_INVALID_ARGUMENT
 ACL, DEFAULT_ACL = "system.posix_acl_access", "system.posix_acl_default"
@@ -220,6 +221,7 @@ def test_a_failed_command_is_repeated(site):
     command = ["--", "sh", "-c", f"rm {site.directory}/allowed && {site.command[-1]}"]
     site.push({"a": "1"})
     assert "The command ended with status 1" in site.pull(*command, status=1).stderr
+    site.pull()
     assert "cannot be started: no-such: No such file" in site.pull("--", "no-such", status=1).stderr
     with site.following(*command) as follower:
         follower.wait_for("The command ended with status 1")
@@ -251,3 +253,28 @@ def test_outages_are_waited_out_and_a_restored_cluster_is_followed(make_cluster,
         assert run(RAFTKVD, *node.command()[1:], *restore).returncode == 0
         node.start()
         wait_until("it has followed", lambda: follower.status() and site.files() == {"a": "saved"})
+
+
+def test_corrected_endpoints_are_used_once_the_cluster_is_gone(site, make_cluster):
+    def point_to(cluster):
+        path.write_text(f"[Client]\nEndpoints={cluster.nodes[0].client_address}\n")
+
+    old, path = make_cluster(1), site.directory / "client.conf"
+    site.push({"a": "new"})
+    site.ctl = Ctl(f"--config={path}")
+    point_to(old)
+    site.push({"a": "old"})
+    with site.following("--timeout=2", NOTIFY_SOCKET=""):
+        site.wait_for({"a": "old"})
+        old.nodes[0].stop()
+        point_to(site.cluster)
+        site.wait_for({"a": "new"})
+
+
+def test_it_ends_if_its_work_directory_is_deleted(site):
+    site.push({"a": "1"})
+    with site.following() as follower:
+        follower.wait_for("At revision")
+        (site.directory / ".target.raftkv").rename(site.directory / "deleted")
+        site.push({"a": "2"})
+        assert follower.process.wait(LIMIT) == 1 and "Start pull again" in follower.said()
