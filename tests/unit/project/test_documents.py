@@ -9,6 +9,11 @@ import sys
 from pathlib import Path
 
 SOURCES = ["src", "proto", "tests", "bench", "dbus", "debian", "systemd", "scripts", "man"]
+PRINTED_BY_RELEASES = """
+    guide/certificates.md guide/disk-space.md guide/recovery.md guide/verify.md reference/damage.md
+    reference/hazards.md reference/manual-certificates.md
+""".split()
+FIRST_SCREEN = 24  # lines
 
 
 def documents(repository):
@@ -49,6 +54,24 @@ def check_names(page, words, files):
                 yield f"{page}: there is no file {name}"
 
 
+def check_printed_pages(repository, paths):
+    """Messages, alerts and comments name pages, and released programs go on printing those that they know."""
+    named = set(PRINTED_BY_RELEASES)
+    for path in paths:
+        text = path.read_text(errors="replace")
+        named.update(re.findall(r"\b(?:guide|reference|internals)/[\w-]+\.md", text))
+    for page in sorted(named):
+        if not (repository / "docs" / page).exists():
+            yield f"a program or a source file names docs/{page}, which does not exist"
+
+
+def check_first_screen(page):
+    lines = page.read_text().splitlines()
+    first = next((number for number, line in enumerate(lines, 1) if line.startswith("```")), 0)
+    if first > FIRST_SCREEN:
+        yield f"{page}: the first example is on line {first}, and should be within the first {FIRST_SCREEN}"
+
+
 def main():
     repository = Path(sys.argv[1]).resolve()
     paths = [path for folder in SOURCES for path in (repository / folder).rglob("*") if path.is_file()]
@@ -57,6 +80,8 @@ def main():
     files = {str(path) for path in paths}
     faults = [fault for page in documents(repository) for fault in check_links(page)]
     faults += [fault for page in documents(repository) for fault in check_names(page, words, files)]
+    faults += check_printed_pages(repository, [*paths, repository / "prometheus/alerts.yml"])
+    faults += [fault for page in repository.glob("docs/guide/*.md") for fault in check_first_screen(page)]
     print("\n".join(faults) or "All links and names of the documents lead somewhere.")
     sys.exit(1 if faults else 0)
 
