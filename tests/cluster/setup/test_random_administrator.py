@@ -2,7 +2,7 @@
 
 import pytest
 
-from lib.administrator.actions import Administrator
+from lib.administrator.actions import WEIGHTS, Administrator
 from lib.administrator.backup_host import BackupHost
 from lib.administrator.site import Site
 from lib.releases import build_release
@@ -49,12 +49,14 @@ def test_it_finds_the_faults_of_release_0_5(directory):
 
 
 @pytest.mark.long
-def test_it_finds_the_faults_of_release_0_6(directory):
+def test_it_finds_the_faults_of_release_0_6(directory, monkeypatch):
+    for action, weight in ("rehearse", 100), ("replace_and_return", 40):  # only to find them sooner
+        monkeypatch.setitem(WEIGHTS, action, (weight, 0))
     programs = build_release(RELEASE_0_6) / "src"
     missing = {"rehearsal refused", "rehearsal changed files", "end of rehearsal changed files"}
     missing |= {"command", "lock", "program", "archiver"}  # the clients that go back
     for seed in range(1, 21):
-        for fault in administer(directory / str(seed), seed, 50, programs):
+        for fault in administer(directory / str(seed), seed, 10, programs):
             missing -= set(str(fault).split()) if fault.kind == "client went back" else {fault.kind}
         if not missing:
             return
