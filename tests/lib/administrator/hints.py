@@ -96,7 +96,7 @@ OTHERS = [
     "while raftkvctl is not used", "raftkvctl with this one", "--authority= takes a copy",
     "--etcd-port= (", "--metrics-port= (", "--lifetime= (",
     # These only show more about a node that does not run.
-    'See "journalctl --unit=*"', '"busctl list" shows it',
+    'See "journalctl --unit=*"', '"busctl list" shows it', '"raftkvd --check-config *" shows them',
 ]  # fmt: skip
 
 
