@@ -14,10 +14,11 @@ class Packages:
         self.etcd = etcd  # raftkv-etcd, which releases before 0.3.0 lack
 
     def install(self, host):
-        """apt finds the dependencies in its cache."""
+        """apt finds the dependencies in its cache. Returns all that it has printed."""
         for file in self.files:
             host.copy_in(file, f"/tmp/{file.name}")
-        host.run("apt-get", "-y", "--allow-downgrades", "install", *(f"/tmp/{file.name}" for file in self.files))
+        paths = [f"/tmp/{file.name}" for file in self.files]
+        return host.run("sh", "-c", 'apt-get -y --allow-downgrades install "$@" 2>&1', "sh", *paths)
 
 
 def in_directory(directory):

@@ -33,7 +33,7 @@ def change_release(unit, packages):
     version = packages.files[0].name.split("_")[1]
     for host in unit.hosts:
         active, run = unit.settled(), unit.running()
-        packages.install(host)
+        assert ("admits revoked users" in packages.install(host)) == version.startswith("0.6.")
         wait_until("the cluster is healthy", lambda: host.run("raftkvctl", "health", "--strict"))
         assert unit.running().token == run.token
         if host != active:
