@@ -17,6 +17,8 @@ from roots import pristine_root, suites
 LIFETIME = 20  # seconds; a renewal has half of that, even on a busy machine
 ETCD = " --etcd-port=2379"
 OPTIONS = {"raftkvctl init": f"{ETCD} --lifetime={LIFETIME}s", "raftkvctl join TOKEN": ETCD}
+# The guides do not show this line, because their cluster has the default lifetime.
+COPIED = f"raftkvctl: Copied the cluster's settings: CertificateLifetimeSec={LIFETIME}s.\n"
 # What Patroni's etcd3 driver does to hold the leader key. Prints when the node's certificate expires.
 PATRONI = """
 import base64, http.client, json, ssl, sys
@@ -63,6 +65,9 @@ class Site:
             command += OPTIONS.get(command.removesuffix(" > /dev/null"), "")
             script = f"{{ {command.replace('TOKEN', self.token or '')}; }} 2>&1"
             said = host.run("bash", "-c", script)
+            if command.startswith("raftkvctl join TOKEN"):
+                assert COPIED in said
+                said = said.replace(COPIED, "")
             if found := re.search(r"raftkv_invite_\w+", said):
                 self.token = found[0]
                 self.tokens.append(self.token)
