@@ -86,8 +86,12 @@ class Site:
         return int(self.web.run("python3", "-c", PATRONI, SHOP, self.hosts[name].address, user="www-data"))
 
     def shop_expires(self):
-        shown = json.loads(self.web.run("raftkvctl", "-o", "json", "certificate", "show", f"{SHOP}/tls.crt"))
-        return datetime.fromisoformat(shown["certificates"][0]["until"]).timestamp()
+        return expiry_of(self.web, SHOP)
+
+
+def expiry_of(host, directory):
+    shown = json.loads(host.run("raftkvctl", "-o", "json", "certificate", "show", f"{directory}/tls.crt"))
+    return datetime.fromisoformat(shown["certificates"][0]["until"]).timestamp()
 
 
 def of_guide(heading):
@@ -151,6 +155,10 @@ def refuse_a_foreign_token(site):
     first, second = site.hosts["db-1"], site.hosts["db-2"]
     first.boot()
     wait_until("it knows of its removal", lambda: first.show("raftkv@db-1.service", "ExecMainStatus") == "3")
+    wait_until(
+        "root's certificate is valid again, so that leave revokes it",
+        lambda: expiry_of(first, "/root/.config/raftkv") > time.time() + LIFETIME / 2,
+    )
     site.follow_page("retire")
     assert first.run("sh", "-c", "find /etc/systemd/system -name 'raftkv*@*'; ls /var/lib/raftkv") == ""
     first.run("raftkvctl", "init", "--name=other")
