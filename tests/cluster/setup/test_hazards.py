@@ -143,7 +143,8 @@ def test_a_backup_knows_its_ca_its_ports_and_the_lifetime(network, directory):
     first.launch(first.name)
     result = first.ctl(*words)
     assert SAME_CA in result.stdout and "cannot show whether this CA was replaced later" in result.stderr
-    assert (first.etc / "db-1.conf").read_text() == settings
+    copied = "[Raft]\nElectionTimeoutSec=5s\n"  # from the drop-in that was purged
+    assert (first.etc / "db-1.conf").read_text() == settings.replace("[TLS]\nCert", f"{copied}[TLS]\nCert")
 
 
 def test_a_restore_warns_of_what_a_backup_does_not_record(network, directory):
