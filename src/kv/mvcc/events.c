@@ -27,6 +27,7 @@ enum {
 };
 
 enum { SAMPLE_INTERVAL = 31 }; /* a prime, because writes often follow a cycle */
+enum { EARLY_END_SHARE = 4 };  /* of its size, which a slice reaches in any case */
 enum { PREFETCHED_EVENTS = 4 };
 
 struct kv_event_key {
@@ -44,6 +45,7 @@ struct slice {
     struct buffer keys;   /* of struct kv_event_key */
     size_t sample_interval, loads;
     size_t sample_work, estimated_work; /* of loading the last sample, and all postponed events */
+    uint64_t sample_id;                 /* of the last sample whose value is in a value file */
     bool misjudged;                     /* the estimate has led to a wrong end */
     struct kv_position from, next;
     uint64_t floor;    /* the oldest revision that the slice reads */
@@ -56,6 +58,10 @@ struct slice {
 
 static size_t work_done(const struct slice *slice) {
     return slice->work + slice->estimated_work + slice->events->bytes;
+}
+
+static size_t count_values(const struct slice *slice) {
+    return slice->values.size / sizeof(struct state_value);
 }
 
 static void end_at(struct slice *slice, const struct kv_change *change, struct bytes key) {
@@ -133,11 +139,23 @@ static int load_parts(struct slice *slice, struct kv_event *event, unsigned part
     return 0;
 }
 
+/* A value file has the values of successive revisions, in key order. Two slices that share it would
+ * each read most of its pages, in many small pieces, so a slice prefers to end where the file does.
+ */
+static void note_value_file(struct slice *slice, uint64_t id) {
+    if (slice->sample_id != 0 && work_done(slice) >= slice->size / EARLY_END_SHARE &&
+        !state_values_share_file(slice->state, slice->sample_id, id))
+        slice->size = 0;
+    slice->sample_id = id;
+}
+
 static int load_sample(struct slice *slice, struct kv_event *event, unsigned parts) {
-    size_t before = work_done(slice);
+    size_t before = work_done(slice), earlier = count_values(slice);
     int r = load_parts(slice, event, parts);
 
     slice->sample_work = work_done(slice) - before;
+    if ((parts & KV_VALUE) && count_values(slice) > earlier)
+        note_value_file(slice, ((const struct state_value *)slice->values.data)[earlier].id);
     return r;
 }
 
@@ -274,7 +292,7 @@ static int load_in_key_order(struct slice *slice, const struct kv_event_key *key
     if (slice->misjudged)
         return 0;
     return state_read_values(slice->state, (struct state_value *)slice->values.data,
-                             slice->values.size / sizeof(struct state_value));
+                             count_values(slice));
 }
 
 static size_t count_keys_below(const struct kv_event_slice *slice, struct bytes key) {

@@ -20,7 +20,7 @@
  * read sequentially. On the state lane it would delay writes for too long. */
 enum {
     SMALL_SLICE = 512 * 1024,
-    LARGE_SLICE = 7680 * 1024,
+    LARGE_SLICE = 10 * 1024 * 1024,
     STATE_LANE_SLICE_MAX = 4 * 1024 * 1024,
 };
 

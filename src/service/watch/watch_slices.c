@@ -15,7 +15,7 @@
 #include "service/watch/watches.h"
 
 enum {
-    SLICES_BYTES_MAX = 15 * 1024 * 1024, /* two large ones */
+    SLICES_BYTES_MAX = 20 * 1024 * 1024, /* two large ones */
     UNUSED_MS = 1000,                    /* after which a slice is dropped */
 
     /* Limits of one turn of the loop. */

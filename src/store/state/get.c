@@ -153,6 +153,10 @@ int state_read_values(struct state *state, struct state_value *values, size_t co
     return value_batch_read(&batch, &state->reader, state->layout, false);
 }
 
+bool state_values_share_file(const struct state *state, uint64_t id, uint64_t other) {
+    return lookup_value_file(state->layout, id) == lookup_value_file(state->layout, other);
+}
+
 int state_get(struct state *state, const void *key, size_t key_size, struct state_record *ret) {
     return state_get_at(state, (struct bytes){key, key_size}, 0, false, ret);
 }

@@ -57,6 +57,8 @@ struct state_value {
  * and *ret_id identifies it; otherwise *ret_id is 0. */
 int state_locate_at(struct state *state, struct bytes key, uint64_t revision,
                     struct state_record *ret, uint64_t *ret_id);
+/* Whether two ids of state_locate_at() are in the same value file. */
+bool state_values_share_file(const struct state *state, uint64_t id, uint64_t other);
 /* Reads values file by file, which is much quicker than one by one. The state must not have changed
  * since they were located. Reorders `values`. */
 int state_read_values(struct state *state, struct state_value *values, size_t count);

@@ -112,6 +112,27 @@ static void events_have_their_values_and_can_be_selected_by_key(void **state) {
     check_slices(fixture, MIB / 2, MIB);
 }
 
+static void slices_end_soon_after_their_value_files(void **state) {
+    enum { FILES = 3, FILE_VALUES = KEYS / FILES, UNSAMPLED = 31 };
+    struct kv_fixture *fixture = *state;
+    uint64_t revision = 1;
+
+    for (unsigned i = 1; i <= KEYS; i++) {
+        put(fixture, i, (size_t)3 * KIB);
+        if (i % FILE_VALUES == 0) {
+            state_close(fixture->state);
+            fixture->state = open_state(fixture->directory, 0);
+        }
+    }
+    for (uint64_t end = FILE_VALUES + 1; end < KEYS; end += FILE_VALUES) {
+        struct kv_event_slice slice = read_from(fixture, revision, 2 * MIB / 3);
+
+        revision = slice.next.revision;
+        assert_in_range(revision, end, end + UNSAMPLED);
+        kv_changes_deinit(&slice.events);
+    }
+}
+
 static void large_values_after_a_small_sample_do_not_enlarge_a_slice(void **state) {
     struct kv_fixture *fixture = *state;
 
@@ -207,6 +228,7 @@ static void a_derived_total_equals_the_count_of_a_scan(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(events_have_their_values_and_can_be_selected_by_key),
+        TEST(slices_end_soon_after_their_value_files),
         TEST(large_values_after_a_small_sample_do_not_enlarge_a_slice),
         TEST(a_large_sample_does_not_split_a_small_revision),
         TEST(a_derived_total_equals_the_count_of_a_scan),

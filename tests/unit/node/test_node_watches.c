@@ -443,7 +443,7 @@ static bool has_no_slices(void) {
 static bool have_caught_up(void) {
     bool result = true;
 
-    assert_true(watches_of_node()->slices.bytes < 16 * 1024 * 1024);
+    assert_true(watches_of_node()->slices.bytes <= 20 * 1024 * 1024);
     for (struct copy *copy = copies; copy < copies + COPIES; copy++) {
         if (!copy->watcher)
             continue;
@@ -476,7 +476,7 @@ static uint64_t count_reads(struct copy start, size_t count) {
 }
 
 static void watches_that_start_late_or_pause_share_the_reads_of_the_first(void **state) {
-    struct copy start = start_with_history(150);
+    struct copy start = start_with_history(200);
     uint64_t alone = count_reads(start, 1);
 
     (void)state;
