@@ -864,7 +864,7 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 
 	In JSON, the object _health_ has the _state_ (_healthy_, _degraded_, _unavailable_ if writes fail, or
 	_unknown_ if the node is no current member or has too few answers), the number of _tolerated\_failures_ of voters, and the _problems_.
-	Finished repairs, the alarm _quota-near_ and differing values of _QuotaBytes_= are listed as _warnings_, and do not change the state. In a pipe, the problems
+	Finished repairs, the alarm _quota-near_ and differing shared settings are listed as _warnings_, and do not change the state. In a pipe, the problems
 	go to standard error if the state is unavailable or unknown. The exit status is still 0. *status* also warns about
 	members that other machines can reach without TLS; in JSON they have _"unprotected": true_.
 
