@@ -28,7 +28,7 @@ are not read with *--bus*=, or by *check* and *backup-etcd*. *raftkv-bench*(1) d
 The syntax, the drop-ins in _client.conf.d_ and the checks are those of *raftkv.conf*(5). After an error, *raftkvctl* exits
 with status 2. A default file that the user may not read is skipped with a warning.
 
-A node refuses a file that has a [Client] section. If _/etc/raftkv/client.conf_ has a [Node] section instead, it belongs
+If _/etc/raftkv/client.conf_ has a [Node] section, it belongs
 to a node named _client_, and *raftkvctl* does not read it as its own.
 
 # [CLIENT] SECTION

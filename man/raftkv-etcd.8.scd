@@ -65,9 +65,8 @@ data, unless that user cannot use all of its files. It still reads the files for
 Each start and restore creates the file _proxy_ in the directory. It makes etcd fail, which would otherwise start there as an empty
 store. Remove it to go back to etcd.
 
-If the directory holds etcd's _member/snap_ or _member/wal_, *raftkv-etcd* changes nothing and exits. To move the data, save
-a snapshot with *etcdctl snapshot save*, and stop all members. On each machine, rename _member_ to _member.old_, and run
-*raftkv-etcd snapshot restore* with the member's *--name*, *--data-dir* and *--initial-\** flags.
+If the directory holds etcd's _member/snap_ or _member/wal_, *raftkv-etcd* changes nothing and exits. To move the data, see
+_guide/move-from-etcd.md_.
 
 A node without data does not create a cluster while a subdirectory holds data of etcd, or one such as _raftkv.old_ holds that of a
 node. Restore first, or move that subdirectory elsewhere.
@@ -92,13 +91,12 @@ start it with *--force-new-cluster* if the other members are lost.
 
 ## Repair
 
-A member with damaged files gets its data back from the others, as with _Repair=yes_ in *raftkv.conf*(5). It needs no TLS for that,
-and keeps its name, its client URL and the member ID that etcd's clients see. Meanwhile it is not ready, and _/livez_ answers only on
+A member with damaged files gets its data back from the others, as with _Repair=yes_ in *raftkv.conf*(5). It needs no TLS for that.
+Meanwhile it is not ready, and _/livez_ answers only on
 *--listen-metrics-urls*. A member with an empty data directory
 is not repaired: as with etcd, remove it and add it again. *--raftkv-repair=false* turns repairs off.
 
-A member that cannot read some of its keys has the alarm CORRUPT. If no other member has the data, stop it, salvage its data directory
-with *raftkvd*(8), and give the resulting file to *snapshot restore*.
+If no other member has the data, salvage it as _reference/manual-recovery.md_ describes.
 
 ## The service
 
@@ -138,8 +136,7 @@ differently never form a cluster together; they log an error and wait. When the 
 connections once, so requests that were waiting fail and must be repeated. A member that was restored alone may be started with any
 name and URLs.
 
-Keys keep their revisions, leases their IDs, and users their passwords. What raftkv cannot represent of a user or role is left
-out with a warning. New revisions are far higher than the old ones. The conversion needs temporary room for the data, in
+_reference/etcd-data.md_ says what is moved. The conversion needs temporary room for the data, in
 *$TMPDIR* or else next to the data directory.
 
 The options *--name*, *--data-dir*, *--initial-cluster*, *--initial-cluster-token* and *--initial-advertise-peer-urls* are as
@@ -147,15 +144,14 @@ for a node. The directory may hold other files, but no data of etcd or raftkv. A
 file _restore-unfinished_ in it, and the node does not start until a restore has succeeded.
 
 *--skip-hash-check*
-	Do not require or check the SHA-256 of etcd's file. _member/snap/db_ has none, and may lack the last writes. The
+	Do not require or check the SHA-256 of etcd's file. _member/snap/db_ has none. The
 	checksums of a raftkv backup are always checked.
 
 *--bump-revision*=_N_
 	Make new revisions at least _N_ higher than the file's. This is needed only if the system clock is wrong.
 
 *--continue-revisions*
-	Start just above the file's revision, plus *--bump-revision*, and not at a number with 14 digits. This is for clients
-	that keep only 32 bits. Use it on all members, and only if no client has seen a higher revision.
+	As in *raftkvd*(8), plus *--bump-revision*. Use it on all members, and only if no client has seen a higher revision.
 
 *--mark-compacted*, *--initial-memory-map-size*, *--wal-dir*
 	No effect. A restored cluster has no history, and its log is in the data directory.
@@ -163,11 +159,11 @@ file _restore-unfinished_ in it, and the node does not start until a restore has
 ## Going back to etcd
 
 *snapshot export* converts _BACKUP_ into a snapshot that *etcdutl snapshot restore* accepts. _BACKUP_ is a raftkv backup, "-" for
-standard input, or the directory of an archive, whose latest state is used. Keys keep their revisions and versions, leases their IDs
-and TTLs, and users their roles. Authentication stays on or off. Earlier revisions count as compacted.
+standard input, or the directory of an archive, whose latest state is used. Authentication stays on or off.
+_reference/etcd-data.md_ says what etcd receives.
 
 Passwords cannot be converted. Warnings name the users who need a new one, and whatever else etcd cannot hold or needs a setting
-for. Every administrator gets the role _root_.
+for.
 
 _FILE_ is created with mode 0600, or replaced, only when the snapshot is complete. The command reports a replacement.
 A damaged backup is refused. The conversion needs

@@ -33,9 +33,7 @@ fencing tokens as 64-bit integers.
 ## Reads
 
 Reads are _linearizable_ by default: a read sees every write that was acknowledged before it started. A _stale_ read
-needs no leader. It returns the node's local data, which may be out of date, and the revision of that data. If the
-client specifies a minimum revision, the node waits until it has reached it, so a client can read its own writes on any
-node. Reads never write to the log.
+needs no leader. It returns the node's local data, which may be out of date, and the revision of that data. Reads never write to the log.
 
 ## Ranges
 
@@ -53,14 +51,12 @@ atomically, at one revision.
 
 A _watch_ delivers each change to a set of keys exactly once, in revision order. It starts at the current revision, or at any
 revision that is still in the history. Every node serves watches. A watch never skips a change silently: if it cannot
-continue, it ends with an error and the revision from which to resume. If the node has had no leader for 3 seconds, it
-notifies the client and keeps the watch open.
+continue, it ends with an error and the revision from which to resume.
 
 ## Leases, sessions and locks
 
 A _lease_ expires unless its owner renews it within its time to live. The keys attached to it are then deleted. A lease
-may expire late, but never early. Time without a leader does not count. A new leader continues with the last
-saved remaining time, so a crash of the leader can extend a lease.
+may expire late, but never early.
 
 A _session_ is a lease whose owner numbers each write, so that a write that is sent twice takes effect only once. Locks
 and elections are built from keys with leases. Each holder receives a higher _fencing token_ than the previous one.
@@ -83,18 +79,8 @@ write only if it belongs to a session.
 A _voter_ counts towards the majority. A _non-voter_ only replicates the data. Each member has a name, a peer address, a
 client address, and a random ID that is generated with its data directory. A cluster has at most 32 members.
 
-A member with damaged files repairs itself with data from the leader. So does one that has lost its whole disk, if it has
-_Repair=empty_ and a certificate for its name; see *raftkv.conf*(5). Otherwise a node with an empty disk is a new member: remove the old
-member, then add the new one under the same name.
-
-To move a member, restart it with new addresses in its configuration. It announces them to the cluster. If several move at
-once, list the new peer addresses of all members in _Join=_ or _InitialCluster=_ on each of them.
-
-*raftkvctl init* creates a cluster with TLS and access control, and *invite* and *join* add a machine to it. An administrator adds a
-node that is already configured with *raftkvctl member add*. A node can also request to join, with
-_Join=_. The leader's _AllowJoin=_ setting determines whether the request is refused, held for an administrator, or
-accepted. Use the same setting on all members, since any of them may become leader. With _AutoPromote=_, an up-to-date
-non-voter replaces a voter that has stopped responding. See *raftkv.conf*(5).
+*raftkvctl init* creates a cluster with TLS and access control, and *invite* and *join* add a machine to it. For other ways
+to add or replace a member, see *member* in *raftkvctl*(1), and _Join=_, _Repair=_ and _AutoPromote=_ in *raftkv.conf*(5).
 
 # INTERFACES
 
@@ -118,7 +104,7 @@ _/etc/raftkv/pull/NAME.conf_
 	The settings of _raftkv-pull@NAME.service_. See *pull* in *raftkvctl*(1).
 
 _/usr/share/doc/raftkv_
-	Guides, design documents, and an example configuration with all keys and their defaults. Read the guide
+	The manual, with the directories _guide_ and _reference_, and an example configuration with all keys and their defaults. Read the guide
 	_upgrades_ before you install a new release.
 
 _/usr/share/raftkv/raftkv.proto_

@@ -17,7 +17,7 @@ _/etc/raftkv/NAME.conf.d/\*.conf_
 The node _NAME_ reads its configuration file, then the drop-ins in _conf.d_, which apply to all nodes of the machine, and then
 its own drop-ins. Each directory is read in the order of the names, and later settings override earlier ones. _conf.d_ is not
 read for a file outside _/etc/raftkv_.
-A node that has never had a file listens on loopback and waits; any other refuses to start without one.
+*raftkvd*(8) says when a node starts without a file.
 Do not name a node _client_: _/etc/raftkv/client.conf_ is for
 *raftkv-client.conf*(5), and a node refuses a file with a [Client] section.
 
@@ -27,8 +27,7 @@ quoted. A path must be quoted if it contains a space followed by "#" or ";".
 
 If a value is invalid, the node does not start, and reports the file, the line and the allowed values. A key that is in
 the wrong section or looks like a misspelling is also an error, and the message suggests a correction. Keys are
-case-sensitive. Other unknown keys cause a warning. *raftkvd --check-config* _NAME_ runs these checks without starting
-the node, and prints the value and origin of each key.
+case-sensitive. Other unknown keys cause a warning. *raftkvd --check-config* _NAME_ runs these checks without starting the node.
 
 A size is a number of bytes with an optional suffix B, K, M, G or T (base 1024). A time span is one or more numbers with
 a unit (ms, s, min, h, d), as in _1min 30s_. A number without a unit means seconds.
@@ -123,8 +122,8 @@ The copies stay when you remove a key from a drop-in. To return to the default, 
 *Bootstrap*=
 	If _yes_, a node with an empty data directory creates a new cluster with itself as the only member. If _no_, it waits
 	to be added. Enable this only on the first node of a new cluster. It has no effect while the node has data. If the
-	directory is lost, the node creates a second cluster, and stops with exit status 4 as soon as a member of the original one
-	connects to it. Remove the setting once the cluster exists. Default: _no_.
+	directory is lost, the node creates a second cluster; see _reference/manual-setup.md_.
+	Remove the setting once the cluster exists. Default: _no_.
 
 *Join*=
 	The peer addresses of a cluster to join if the data directory is empty: 1 to 16 _HOST:PORT_ entries, separated by
@@ -134,11 +133,8 @@ The copies stay when you remove a key from a drop-in. To return to the default, 
 
 *InitialCluster*=
 	The voters of a new cluster: 1 to 9 _NAME=HOST:PORT_ entries with their peer addresses, separated by spaces or commas.
-	Use the same entries on all nodes, in any order. This node's entry must be the address that it advertises. Nodes with
-	empty data directories form one cluster once a majority of them is up, and the others become voters when they start. An
-	empty node that finds an existing cluster creates none, and requests to join it; if it has been a member before, it
-	must be removed and added again, unless _Repair=empty_ replaces it.
-	A majority of empty nodes that reaches no member forms a new cluster. A member uses
+	Use the same entries on all nodes, in any order. This node's entry must be the address that it advertises. _reference/manual-setup.md_
+	says how the cluster forms, and when empty nodes form a second one. A member uses
 	the addresses like those of _Join_=. The setting cannot be combined with _Bootstrap=yes_ or _Join_=. Default: none.
 
 *InitialClusterToken*=
@@ -154,17 +150,15 @@ The copies stay when you remove a key from a drop-in. To return to the default, 
 	Changes take effect on reload.
 
 *Leadership*=
-	_allow_ or _avoid_. With _avoid_, the node is a tie-breaker, such as a small machine at a third site. It stores all data
-	and votes, but lets the others run for election first. If it is elected anyway, it hands over as soon as a healthy voter
-	has caught up, and at the earliest after two election timeouts. It keeps leading while no other member can. Do not set
+	_allow_ or _avoid_. With _avoid_, the node is a tie-breaker, such as a small machine at a third site. It votes, but
+	leads only while no other member can; see _guide/two-sites.md_. Do not set
 	this on all nodes: that only delays elections. Default: _allow_.
 	Changes take effect on reload.
 
 *Repair*=
 	_no_, _yes_ or _empty_. With _yes_, a member whose files are damaged, or whose data differs from a majority's, gets the data
-	from the others. If it has lost its log or identity, a new member of the same name and role replaces it. A repair begins
-	only while the other running voters are a majority, most voters have an intact log, and one has an intact state. Until then,
-	a member with an intact log keeps voting. A fourth repair without a day's pause is refused.
+	from the others. If it has lost its log or identity, a new member of the same name and role replaces it. _reference/damage.md_
+	says when a repair has to wait.
 	With _no_, a damaged node does not start.
 	_empty_ also replaces a member that starts at its address with an empty data directory, or with neither identity nor log,
 	if its certificate proves its name.
@@ -173,8 +167,8 @@ The copies stay when you remove a key from a drop-in. To return to the default, 
 
 *MaxConnections*=
 	The maximum number of concurrent client connections. The etcd port may have as many again. If the limit of open files
-	is too low for that, the two ports share it, and each may take seven eighths. One user can take 95% of the connections,
-	or about 90% if the limit is low; the rest is reserved for other users and administrators.
+	is too low for that, the two ports share it, and each may take seven eighths. Some connections are reserved; see
+	_reference/errors-and-limits.md_.
 	Takes a whole number from 1 to 100000. Default: _15000_.
 	Changes take effect on reload.
 
@@ -209,9 +203,7 @@ The copies stay when you remove a key from a drop-in. To return to the default, 
 	watch from a negative revision is canceled. Default: _no_.
 
 *EtcdLifecycle*=
-	If _yes_, the node answers on the etcd port and reports readiness only once it is a member, has a leader and has caught up. It
-	exits with status 0 when it is removed. _Name_= may change, and a node that root starts reads the files for TLS as root.
-	See *raftkv-etcd*(8). Default: _no_.
+	If _yes_, the node's readiness, exit status, name and access to TLS files follow the rules of *raftkv-etcd*(8). Default: _no_.
 
 *EtcdMaxRequestBytes*=
 	The maximum size of a write through the etcd v3 API. Other requests may be 512K larger. One value has at most 4M.
@@ -246,8 +238,7 @@ The copies stay when you remove a key from a drop-in. To return to the default, 
 	Changes take effect on reload.
 
 *ReserveBytes*=
-	The disk space to keep free. A leader with less free space transfers leadership. Unless a majority of the voters has
-	this much, writes that need space fail with NoSpace. Keys can always be deleted. Takes a size from 32M to 64G. Default:
+	The disk space to keep free. _reference/disk-space.md_ says what happens with less. Takes a size from 32M to 64G. Default:
 	_64M_.
 	Changes take effect on reload.
 
@@ -271,15 +262,14 @@ The copies stay when you remove a key from a drop-in. To return to the default, 
 	The least important messages to log: _emerg_, _alert_, _crit_, _err_, _warning_, _notice_, _info_ or _debug_.
 	*systemctl service-log-level* changes it while the node runs. Default: _info_.
 
-To change a member's addresses, see *Members* in *raftkv*(7).
+To change a member's addresses, see _guide/members.md_.
 
 # [RAFT] SECTION
 
 *ElectionTimeoutSec*=
 	How long a follower waits for a message from the leader before it starts an election. A shorter timeout speeds up
 	failover, but a slow network or disk is then more likely to cause needless elections.
-	A disk operation that takes longer than this, and than 500ms, raises the alarm _disk-slow_, and a leader then hands over
-	to a voter with a faster disk. Takes a time span from 50ms to 1min. Default: _1s_.
+	A disk operation that takes longer than this, and than 500ms, raises the alarm _disk-slow_. Takes a time span from 50ms to 1min. Default: _1s_.
 
 *HeartbeatSec*=
 	The interval between the leader's heartbeats. Takes a time span from 10ms to 20s, and must not exceed a third of the
@@ -325,8 +315,7 @@ To change a member's addresses, see *Members* in *raftkv*(7).
 
 *QuotaBytes*=
 	The maximum total size of the current keys and values, without their history; 0 sets no limit. A write that would grow the
-	data beyond it fails with NoSpace. The alarm _quota-near_ is raised at 80%. With _EtcdLifecycle_=yes, the quota is not
-	enforced while the data is already larger. The leader's setting decides about writes.
+	data beyond it fails with NoSpace. See _reference/disk-space.md_. The leader's setting decides about writes.
 	Locks and elections have a reserve of 1/32 of the quota, from 16K to 16M. It is added to the quota, or with
 	_EtcdLifecycle_=yes taken out of it.
 	Takes a size from 0 to 1T. Default: _0_.
@@ -358,8 +347,7 @@ _ca.crt_ first among its credentials (LoadCredential= in *systemd.exec*(5)), the
 file. *raftkvctl certificate* creates them. If none of them exists, TLS is disabled. If only some exist, or one is unusable, the node
 does not start.
 
-A node certificate has the extended key usages serverAuth and clientAuth, and one common name: the node's name, or a host name that
-gives the node's name when each dash and dot is replaced by an underscore. A node accepts a peer only if its certificate is from a
+_reference/tls.md_ lists the fields of a node certificate. A node accepts a peer only if its certificate is from a
 trusted CA and matches its name. A trusted CA may be an intermediate one.
 
 A reload reads the files again and closes connections whose certificates are revoked or no longer trusted. If the new files are
@@ -379,7 +367,7 @@ unusable, the node keeps the current ones. systemd credentials change only at a 
 *RevocationList*=
 	Certificate revocation lists (CRLs) in PEM or DER format. If this is set, the file must exist; otherwise a _ca.crl_ next to
 	*Authority*= is used if there is one. The default file, a credential named _ca.crl_ and CRLs in the CA file always apply as well.
-	An expired CRL stays in force. Default: _/etc/raftkv/NAME/ca.crl_.
+	Default: _/etc/raftkv/NAME/ca.crl_.
 
 *ClientCertificates*=
 	Whether clients must present a certificate. _require_ refuses clients without one, _allow_ verifies a certificate if

@@ -14,8 +14,7 @@ raftkvctl - read, write and administer a raftkv cluster
 necessary. See *raftkv*(7) for an overview.
 
 The endpoints come from *--endpoints*=, _$RAFTKV\_ENDPOINTS_ or *raftkv-client.conf*(5); otherwise see *THE LOCAL NODE*.
-Given several endpoints, *raftkvctl* starts with the first, also dials the next if there is no answer within 0.25 s, and uses the
-node that answers first. It moves on if a node reports that it did not execute the request. *get*, *list*, *status*, *members*,
+*raftkvctl* moves on to another endpoint if a node reports that it did not execute the request. *get*, *list*, *status*, *members*,
 *verify-leader* and *health* also move on if a node stops responding; see ENDPOINTS in *libraftkv*(3).
 
 *put*, *delete*, *txn*, *import*, *revert* and *push* are retried in the same way. They take effect only once, because each write belongs to a session
@@ -74,8 +73,8 @@ you have written. Without systemd they write the files and name the program to s
 raftkv, and repeat the command. Their JSON output
 has _kind_, _name_, _steps_ and _finished_, and if that is false _start_. They accept no option that selects a connection.
 
-*init*, *join*, *leave*, *recover* and *certificate rotate* first examine the machine. A refusal lists every hazard by name, and says which
-ones *--force* does not override. With *--force*, each overridden hazard is printed as a warning. _reference/hazards.md_ lists them.
+*init*, *join*, *leave*, *recover* and *certificate rotate* first examine the machine. _reference/hazards.md_ explains their
+refusals, and what *--force* overrides.
 
 *init*
 	Creates a cluster of one node, with TLS and access control. As root, it creates a CA in _/etc/raftkv/authority_, certificates for
@@ -225,8 +224,7 @@ ones *--force* does not override. With *--force*, each overridden hazard is prin
 		Do not ask for confirmation. Required if standard input is not a terminal.
 
 	*--force*
-		Go on although the node does not answer, was removed or is damaged, a majority is running, another survivor has newer data or belongs to
-		another cluster, a running member hangs or refuses TLS, a survivor has stopped meanwhile, or there is no room for the copy.
+		Go on despite the hazards that need this option; see _reference/hazards.md_.
 
 *invitation* _ACTION_ [_ID_|_NAME_]
 	Manages invitations. The actions are:
@@ -241,8 +239,7 @@ ones *--force* does not override. With *--force*, each overridden hazard is prin
 
 ## Keys
 
-Keys are 1 to 4096 bytes long, and values up to 4 MiB. Both can contain any bytes. Put "--" before an argument that starts with "-",
-unless it is a number.
+Put "--" before an argument that starts with "-", unless it is a number.
 
 *put* _KEY_ _VALUE_
 	Sets the key and prints the revision of the write. Returns once a majority of the voters has the write on disk. If _VALUE_ is
@@ -735,8 +732,7 @@ Access control is off until the first role is created. After that, a request mus
 
 ## Locks and elections
 
-These commands work only over TCP, except *elect --show*. _NAME_ must not contain "/". On a node from *init* or *join*, root needs
-no certificate for them: they sign one for the user admin with the CA's key, and keep it in memory.
+These commands work only over TCP, except *elect --show*. _NAME_ must not contain "/".
 
 *lock* _NAME_ -- _COMMAND_...
 	Acquires the lock _NAME_, runs the command, and releases the lock. The exit status is that of the command, or 128 plus the
@@ -746,7 +742,6 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 	The command's environment contains RAFTKV_LOCK_NAME, RAFTKV_LOCK_KEY (the holder's key) and RAFTKV_LOCK_TOKEN, a fencing token
 	that increases with each new holder. A machine that was suspended can run on for a moment after it has lost the lock. To be
 	safe from that, the protected resource must refuse a token lower than the highest it has seen.
-	_/usr/share/doc/raftkv-client/examples_ has a script that does so, and a unit that runs on one machine at a time.
 
 	The lock has a lease, which is renewed through any endpoint. If renewals fail, the command gets SIGTERM after two thirds of the
 	time to live and SIGKILL after five sixths, before another client can acquire the lock. The same happens if *raftkvctl* is
@@ -834,8 +829,8 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 	from being started on a standby. For an enabled singleton, _raftkv-singleton-generator_ blocks the unit from early
 	boot on. A warning in the status and the journal names what the lock does not cover.
 
-	The unit is stopped after two thirds of the time to live without a renewal, and killed after five sixths. While the lease is
-	renewed, a stop takes as long as the unit needs. If the unit fails or ends, the next machine takes over. *singleton* waits
+	If renewals fail, the unit is stopped and killed like the command of *lock*. If it fails or ends, the next
+	machine takes over. *singleton* waits
 	through outages of any length. Its exit status is 2 if the unit does not exist, is not suitable, or is enabled while its
 	singleton is not, or if another singleton covers the same service.
 
@@ -939,7 +934,7 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 	Succeeds if the node is already a non-voter. Use *add-voter* to promote it.
 
 	*--expected-index*=_INDEX_
-		Proceed only if this is the current configuration index (see *members*).
+		As for *add-voter*.
 
 *accept* _NAME_
 	Adds a node that is waiting to join, like *add-voter* with the address that the node announced. Fails with NotFound if no such
@@ -949,7 +944,7 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 		Add the node as a non-voter.
 
 	*--expected-index*=_INDEX_
-		Proceed only if this is the current configuration index (see *members*).
+		As for *add-voter*.
 
 *reject* _NAME_
 	Rejects a node that is waiting to join. The current leader stops listing it as pending, but *accept* can still add it.
@@ -959,7 +954,7 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 	within ten election timeouts. A voter with a full disk does not count, unless the cluster already refuses writes for lack of space.
 
 	*--expected-index*=_INDEX_
-		Proceed only if this is the current configuration index (see *members*).
+		As for *add-voter*.
 
 	*--force*
 		Skip the quorum check. The removal and all writes are then blocked until enough voters return. If they never do, the
@@ -969,7 +964,7 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 	Demotes the voter to a non-voter. The quorum check of *remove-server* applies.
 
 	*--expected-index*=_INDEX_
-		Proceed only if this is the current configuration index (see *members*).
+		As for *add-voter*.
 
 	*--force*
 		See *remove-server*.
@@ -1009,7 +1004,7 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 	gets the alarm _data-differs_, and one that agrees loses it. Members that are down or far behind are reported as
 	unchecked. Without *--timeout*=, the comparison may take an hour.
 
-	Unless a member that differs repairs itself, stop it, remove it with *member remove*, and add it again with an empty data directory.
+	_guide/verify.md_ says what to do if a member differs.
 
 	The JSON output has _revision_ and _members_. A member has _name_, _verdict_ (agrees, differs or unchecked) and _detail_, and
 	also _hash_ and _keys_ if it answered.
@@ -1174,8 +1169,7 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 		Revoke the certificate in a file in the same way. If it renews itself, this includes all its renewals.
 
 	*update-crl*
-		Add the cluster's revocations to this member's _ca.crl_. Releases before 0.7.0 enforce only that file, so copy it to all
-		members before a downgrade.
+		Add the cluster's revocations to this member's _ca.crl_. A downgrade needs this; see _guide/upgrades.md_.
 
 	*rotate* [_KEY_...]
 		Replace the CA of a cluster from *init*, as root on a member. After a confirmation, all members trust a new CA, users renew
@@ -1183,8 +1177,7 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 		again, and open invitations end. It waits *--timeout*= for each member, and by default a minute for the users; repeat it to
 		continue. If keys are given, as *show* prints them, every other member must have one of them. The output is like that of *init*.
 
-		If the CA has expired, run it on each member. It extends the CA there by 30 days and restarts the node, and on the last member it
-		replaces the CA. All users must then be invited again.
+		If the CA has expired, run it on each member; see _guide/replace-ca.md_.
 
 	*show* [_FILE_...]
 		Show the subject, issuer and expiry date of certificates and signing requests. If a node has renewed the certificate in its
@@ -1194,8 +1187,7 @@ no certificate for them: they sign one for the user admin with the CA's key, and
 
 	A node's files are in _/etc/raftkv/NAME_, and yours are in _$RAFTKV\_TLS_ or _~/.config/raftkv_. _tls.key_ is the key, _tls.crt_
 	the certificate, and _ca.crt_ contains the trusted CAs. A CA's directory contains _ca.key_ and _ca.crt_. Node keys are readable
-	by the group _raftkv_, and other keys only by their owner. A warning is printed for a certificate with less than a tenth of its
-	lifetime left.
+	by the group _raftkv_, and other keys only by their owner.
 
 	The JSON output has the array _certificates_, whose objects have _file_, _kind_, _signed_, _name_, _addresses_, _issuer_, _from_,
 	_until_, _ends\_soon_ and _key_. *request* and *sign* always print PEM.
@@ -1386,8 +1378,7 @@ _RAFTKV_CONFIG_
 	The default for *--config*=.
 
 _RAFTKV_TLS_
-	The directory that contains your key, your certificate and the trusted CAs. The default is the first of
-	_$CREDENTIALS\_DIRECTORY_, _~/.config/raftkv_ and _/etc/raftkv/client_ that has a _ca.crt_. _$HOME_ need not be set; see
+	The directory that contains your key, your certificate and the trusted CAs. For the default, see _TLS_= in
 	*raftkv-client.conf*(5). TLS is used if these files exist. The value _no_ disables TLS.
 
 # EXIT STATUS

@@ -21,9 +21,9 @@ raftkvd - a node of a replicated key-value store
 *raftkvd* runs the node _NAME_. It stores the log and the data in the node's data directory, replicates them within the
 cluster, and serves requests over TCP and D-Bus. See *raftkv*(7) for an overview.
 
-It reads _/etc/raftkv/NAME.conf_, then the drop-ins in _/etc/raftkv/conf.d_ and _/etc/raftkv/NAME.conf.d_; see *raftkv.conf*(5). All of
-them are optional, but a file that is named with *--config* must exist. Once a node has run with a file, or only with
-drop-ins, it refuses to start or reload without them. To return to the defaults, leave an empty file.
+It reads the files of *raftkv.conf*(5). All of them are optional, but a file that is named with *--config* must exist.
+Once a node has run with a file, or only with drop-ins, it refuses to start or reload without them.
+To return to the defaults, leave an empty file.
 
 To catch a wrong name, a node that is in no cluster refuses to start without its file if the machine has another node. Nodes that
 only wait on other ports do not count. A drop-in replaces the file only if it sets _ListenClients=_ to another address.
@@ -33,8 +33,7 @@ until it is a member or has a leader.
 
 If the data directory is empty, the node creates a new cluster (_Bootstrap=yes_, _InitialCluster=_),
 requests to join one (_Join=_, subject
-to the leader's _AllowJoin=_), or waits. While it waits, requests for data fail immediately with _NoLeader_. A member of a
-cluster can add it with *raftkvctl member add*, and the method *CreateCluster* of *org.raftkv1*(5) makes it a new cluster.
+to the leader's _AllowJoin=_), or waits. While it waits, requests for data fail immediately with _NoLeader_. See _reference/manual-setup.md_.
 
 To run a node as a service, use *systemctl enable --now raftkv@NAME*. The unit runs as the user raftkv and restarts the
 node after a failure, with no limit on the attempts. Its watchdog terminates the node if the event loop or the disk
@@ -56,8 +55,8 @@ terminal and as a service.
 	connect.
 
 *--check-config*
-	Check the configuration and exit. Errors are reported with the file, the line and the allowed values. If there are
-	none, each key is printed with its value and origin (file and line, or _default_), followed by a line that confirms
+	Check the configuration and exit. If there are no errors,
+	each key is printed with its value and origin (file and line, or _default_), followed by a line that confirms
 	that the configuration is valid. The TLS files are checked too. A certificate that lacks an address which the node advertises
 	to clients causes a warning. It is an error if there are no files, unless the node has always run without.
 
@@ -70,17 +69,15 @@ terminal and as a service.
 	the only member of a new cluster. The whole file is verified before anything is written. Progress is shown on a
 	terminal.
 
-	_PATH_ may also be a snapshot of etcd 3.4 to 3.7, or _member/snap/db_ of a stopped member. Keys keep their revisions,
-	leases their IDs, and users their passwords. What raftkv cannot represent of a user or role is left out with a warning.
+	_PATH_ may also be a snapshot of etcd 3.4 to 3.7, or _member/snap/db_ of a stopped member. See _reference/etcd-data.md_.
 	The data is converted in *$TMPDIR* or /var/tmp, which needs room for it.
 
-	If _PATH_ is a directory written by *raftkvctl archive*, the state at its end is restored. That is the end of its
-	newest cluster, and a warning names an earlier one. The state is built in *$TMPDIR* or
+	If _PATH_ is a directory written by *raftkvctl archive*, the state at its end is restored. See _reference/backups.md_.
+	The state is built in *$TMPDIR* or
 	/var/tmp, which needs room for the data and for twice the changes since the last base.
 
 *--until*=_POINT_
-	With *--restore*= of an archive, restore the state at this revision or time. Times are written as in *raftkvctl*(1), such
-	as "10 min ago" or "2026-03-01 14:30:00". The state at a time has the changes that were made before that second. A point
+	With *--restore*= of an archive, restore the state at this revision or time. Times are written as in *raftkvctl*(1). A point
 	in a gap, or behind a damaged or missing file, is refused with the nearest points that work.
 
 *--recover*
@@ -98,8 +95,7 @@ terminal and as a service.
 	For this option and *--verify*, an argument with a slash is _DATA-DIR_: a data directory, or that of *raftkv-etcd*(8). No
 	configuration is read then.
 
-	Lines that start with _Missing_ name the revisions, key ranges, leases, users and roles that the backup lacks. A version
-	that may be outdated is left out, and access control stays on if roles may be lost. The exit status is 0 whenever a
+	_reference/manual-recovery.md_ explains the lines that start with _Missing_. The exit status is 0 whenever a
 	backup was written. With the alarm _data-differs_, a warning says that the saved data may be wrong.
 
 *--min-revision*=_N_
@@ -169,9 +165,8 @@ _/etc/raftkv/NAME/tls.crt_, _tls.key_, _ca.crt_, _ca.crl_
 	*raftkv.conf*(5).
 
 _/var/lib/raftkv/NAME_
-	The default data directory; see _DataDirectory_=. Never copy it to another node. A member that is restored from a
-	disk image catches up or is repaired. If a majority is restored, the writes after the images may be lost, unless a
-	voter that has them is running.
+	The default data directory; see _DataDirectory_=. Never copy it to another node. For disk images, see
+	_guide/disk-images.md_.
 
 _/var/lib/raftkv/NAME/damaged_
 	The files that the last repair has set aside; see _Repair_=. They are only for analysis, and may be deleted.
@@ -196,7 +191,7 @@ SIGTERM, SIGINT
 	exits. A second signal makes it exit immediately. Neither this nor a crash loses acknowledged writes.
 
 SIGHUP
-	Reload the configuration and the TLS files, and close connections whose certificates are no longer trusted.
+	Reload the configuration and the TLS files.
 	*raftkv.conf*(5) says which keys take effect immediately; the node logs changes that require a restart. If the
 	configuration is invalid, nothing changes. *systemctl reload raftkv@NAME* checks the configuration, fails if it is
 	invalid, and otherwise sends this signal. It does not wait for the node, which usually applies the changes within a
@@ -211,9 +206,6 @@ invalid UTF-8 are escaped in all messages and fields.
 
 To change the log level of a running node, use *systemctl service-log-level raftkv@NAME debug*. This requires D-Bus; see
 *org.freedesktop.LogControl1*(5). A restart resets the level to *LogLevel*=.
-
-Logging never blocks the node. If the journal or standard error cannot accept a message immediately, it is dropped, and
-a later warning reports how many messages were lost.
 
 ; Generated by scripts/references from systemd/raftkv.catalog
 
