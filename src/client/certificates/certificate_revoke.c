@@ -365,6 +365,14 @@ static int select_certificates(struct revocation *revocation) {
                             revocation->selected, &revocation->task->failure);
 }
 
+static void advise_repeating(int error, const char *reason) {
+    warning("The revocation is not in force yet, because the cluster has not confirmed it: %s",
+            reason);
+    warning("Repeat this command once %s. Until then, the revocation is only in the CRL, which "
+            "backups do not hold, so a restore can undo it.",
+            error == ERROR_UNSUPPORTED ? "all members are upgraded" : "the cluster has a leader");
+}
+
 static int carry_out(struct revocation *revocation, bool has_authority) {
     const char *reason = revocation->cluster.failure.message;
     int r;
@@ -379,8 +387,7 @@ static int carry_out(struct revocation *revocation, bool has_authority) {
     if (!has_authority || revocation->invitation > 0)
         return failure_set(&revocation->task->failure, r > 0 ? r : ERROR_UNAVAILABLE, "%s", reason);
     if (r != ERROR_NOT_FOUND)
-        warning("The revocation is not in force yet, because the cluster has not confirmed it: %s",
-                reason);
+        advise_repeating(r, reason);
     return revoke_in_crl(revocation);
 }
 

@@ -314,6 +314,8 @@ def test_a_downgrade_readmits_nobody_silently_and_keeps_the_same_state(network):
     first.ok("transfer-leadership", second.name)
     for files in given_up, files_of(bob):
         assert_revoked(files, second)
+    assert "Repeat this command once all members are upgraded" in revoke(first, "user", "bob")
+    shutil.copy(second.etc / "authority/ca.crl", first.etc / "authority")
     carol = add_user(network, first, "carol")
 
     # The old release has stored the same records, which are enough once it is upgraded.

@@ -444,7 +444,9 @@ def test_revoke_confirms_only_a_name_that_the_cluster_knows(network):
         message = refusal(first.ctl("certificate", "revoke", kind, name), 0)
         assert "warning: The cluster has no" in message and "Revoked" not in message
     first.stop(first.name)
-    assert "no node of this machine" in first.ctl("certificate", "revoke", "user", "alice").stderr
+    message = refusal(first.ctl("certificate", "revoke", "user", "alice"), 0)
+    assert "no node of this machine" in message
+    assert message.index("Repeat this command once the cluster has a leader") < message.index("copy")
 
 
 def test_a_revocation_during_a_rotation_lasts_and_must_reach_all_members(network):
