@@ -57,6 +57,12 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
     ROW(NOT_SPARE, "not-spare", ALREADY_EXISTS,
         "Node {node} already exists, and is not a rehearsal.",
         REFUSES(RESTORE, "Rehearse on another machine, or with another --name=.")),
+    /* The node is a rehearsal, which must end before a real restore. */
+    ROW(REHEARSAL, "rehearsal", ALREADY_EXISTS,
+        "Node {node} is a rehearsal. Ending it deletes its copy of the data.",
+        REFUSES(RESTORE,
+                "End the rehearsal first, with \"raftkvctl leave --name={node} --force\"."),
+        NEEDS_FORCE(LEAVE, "To end it, use --force.")),
     /* The node has data. `join` refuses only if the node has no configuration from `init` or
      * `join`. */
     ROW(DATA, "data", ALREADY_EXISTS,

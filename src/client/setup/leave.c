@@ -247,6 +247,8 @@ static bool is_only_for(const struct new_node *node, const char *directory) {
 static const char *describe_membership(const struct plan *plan) {
     if (plan->steps & STEP_REMOVE_MEMBER)
         return "will be removed from its cluster. This also stops it";
+    if (plan->hazards & HAZARD(REHEARSAL))
+        return "is a rehearsal. This stops it";
     if (plan->hazards & HAZARD(ONLY_VOTER))
         return "is the only voter, so ALL KEYS WILL BE LOST. This stops it";
     if (plan->hazards & STAYS_LISTED)
@@ -263,8 +265,10 @@ static void describe(const struct leaving *leaving) {
             node->task->name, describe_membership(&node->plan), node->options.data_directory,
             node->file, node->marker.directory);
     if (node->plan.steps & STEP_DELETE_AUTHORITY)
-        fprintf(stderr, "  the CA in %s; invitations and renewals need a copy on another node\n",
-                authority_directory(node->task->arguments));
+        fprintf(stderr, "  the CA in %s%s\n", authority_directory(node->task->arguments),
+                node->survey.was_rehearsal
+                    ? ""
+                    : "; invitations and renewals need a copy on another node");
     if (node->plan.steps & STEP_DELETE_CERTIFICATE)
         fprintf(stderr, "  your key and certificate in %s\n", leaving->own_directory);
     dependents_describe(node->task);

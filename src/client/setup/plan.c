@@ -100,6 +100,9 @@ static struct plan plan_restore(const struct survey *survey) {
     }
     plan.steps |= STEP_IF(REPLACE_CLUSTER, !survey->original_serves);
     plan.hazards |= HAZARD_IF(NOT_SPARE, survey->wants_rehearsal);
+    /* The cluster would keep the rehearsal's name and ports. The other hazards may end with it. */
+    if (survey->was_rehearsal && is_set_up(survey))
+        plan.hazards = HAZARD(REHEARSAL);
     return plan;
 }
 
@@ -192,8 +195,11 @@ static struct plan plan_leave(const struct survey *survey) {
         plan.hazards |=
             plan.steps & STEP_REMOVE_MEMBER ? HAZARD(LAST_CA_KEY) : HAZARD(UNCONFIRMED_CA_KEY);
     plan.hazards |=
-        HAZARD_IF(LAST_CA_KEY, survey->owns_authority && survey->key_copy == EVIDENCE_AGAINST) |
-        HAZARD_IF(FORMER_DATA, survey->has_former_data);
+        HAZARD_IF(LAST_CA_KEY, survey->owns_authority && survey->key_copy == EVIDENCE_AGAINST);
+    /* A rehearsal has only copies of the data and the CA. */
+    if (survey->was_rehearsal && (plan.hazards & (HAZARD(ONLY_VOTER) | HAZARD(NODE_SILENT))))
+        plan.hazards = HAZARD(REHEARSAL);
+    plan.hazards |= HAZARD_IF(FORMER_DATA, survey->has_former_data);
     plan.steps |= STEP_IF(COPY_AUTHORITY, plan.hazards & HAZARD(UNCONFIRMED_CA_KEY)) |
                   STEP_IF(DELETE_AUTHORITY, survey->owns_authority) |
                   STEP_IF(DELETE_CERTIFICATE, survey->owns_certificate);

@@ -349,9 +349,11 @@ void restore_begin(const struct restore *restore) {
                 "revocation of a node made since this copy of the CA was saved.");
     if (!(restore->node->plan.steps & STEP_WRITE_DATA))
         return;
-    if (!(restore->node->plan.steps & STEP_REHEARSE))
+    /* After a rehearsal, the commands that these warnings advise would go to the real cluster. */
+    if (!(restore->node->plan.steps & STEP_REHEARSE)) {
         warning(STAY_OFF);
-    restored_access_warn(&restore->access, task->arguments->restore);
+        restored_access_warn(&restore->access, task->arguments->restore);
+    }
     task_report(task, "Checked %s: %" PRIu64 " keys at revision %" PRIu64 ".",
                 task->arguments->restore, restore->summary.records,
                 restore->summary.header.snapshot.index);

@@ -34,7 +34,7 @@ class Guide:
         self.restore, self.read, self.leave = (line.split()[1:] for line in lines)
 
     def begin(self, machine, *options):
-        machine.ok(*self.restore, *options)
+        assert "removals of users" not in refusal(machine.ctl(*self.restore, *options), 0)
         machine.launch("test")
         said = " ".join(machine.ok(*self.restore, *options)["steps"])
         assert self.read[0] in said and " ".join(self.leave) in said
@@ -42,7 +42,9 @@ class Guide:
 
     def end(self, machine):
         machine.stop("test")
-        machine.ok(*self.leave, "--yes")
+        warnings = refusal(machine.ctl(*self.leave, "--yes"), 0)
+        assert "[rehearsal]" in warnings and warnings.count("warning:") == 1
+        return warnings
 
 
 @pytest.fixture
@@ -93,3 +95,15 @@ def test_a_member_rehearses_only_with_a_second_node(guide):
     assert member.ok("get", "app/colour")["value"] == "real"
     guide.end(member)
     assert without_issued(files_of(member.home, member.etc)) == without_issued(before)
+
+
+def test_a_real_restore_does_not_take_over_a_forgotten_rehearsal(network, guide):
+    host, real = network.add(), [word for word in guide.restore if word not in ("--rehearse", "--name=test")]
+    guide.begin(host)
+    stop(guide.member)
+    for options in [], ["--force"]:
+        message = refusal(host.ctl(*real, *options), ALREADY_EXISTS)
+        assert f'End the rehearsal first, with "raftkvctl {" ".join(guide.leave)}"' in message
+        assert "use --force" not in message
+    guide.end(host)
+    assert host.ok(*real)["name"] == host.name

@@ -63,6 +63,9 @@ TESTED = {
     "test_a_rehearsal_leaves_the_backup_host_as_it_was": [
         "Reach it with --config=", 'To end the rehearsal, run "raftkvctl leave --name=* --force"',
     ],
+    "test_a_real_restore_does_not_take_over_a_forgotten_rehearsal": [
+        'End the rehearsal first, with "raftkvctl leave --name=* --force"',
+    ],
     "test_a_member_rehearses_only_with_a_second_node": ["with another --name="],
     "test_what_is_salvaged_can_be_restored": [
         'run "raftkvd --salvage=FILE *" on its machine, *"raftkvctl init --restore=FILE --force"',

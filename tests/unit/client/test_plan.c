@@ -147,6 +147,7 @@ static void verify_rehearsal(const struct survey *s, const struct outcome *o) {
     without_caller.own = OWN_NONE;
     assert_true(replaces == (!rehearses && !s->original_serves));
     IMPLIES(s->wants_rehearsal, rehearses || !o->runs_by_force);
+    IMPLIES(s->was_rehearsal && s->has_file, rehearses || !o->runs_by_force);
     IMPLIES(rehearses, !has_node || s->was_rehearsal);
     IMPLIES(rehearses, !(o->printed & HAZARD(FOREIGN_CERTIFICATE)));
     IMPLIES(
@@ -254,6 +255,11 @@ static void verify_leave(const struct survey *s, const struct outcome *o) {
     IMPLIES(s->data == DATA_OF_REMOVED && s->key_copy != EVIDENCE_AGAINST, o->runs);
 }
 
+static void verify_end_of_rehearsal(const struct survey *s, const struct outcome *o) {
+    assert_true(!o->runs && o->runs_by_force && o->printed == HAZARD(REHEARSAL));
+    assert_int_equal(o->steps, s->owns_authority ? STEP_DELETE_AUTHORITY : 0);
+}
+
 static void leave_deletes_no_last_copy_unannounced(void **state) {
     (void)state;
     for_all(SETUP_LEAVE, (struct survey){0},
@@ -261,6 +267,14 @@ static void leave_deletes_no_last_copy_unannounced(void **state) {
                    FLAG(owns_certificate), CHOICE(key_copy, EVIDENCE_AGAINST),
                    FLAG(has_former_data)),
             verify_leave);
+    for_all(SETUP_LEAVE,
+            (struct survey){.origin = NODE_FROM_SETUP,
+                            .has_file = true,
+                            .was_rehearsal = true,
+                            .data = DATA_OF_MEMBER,
+                            .cluster = CLUSTER_ALONE},
+            FIELDS(FLAG(answers), FLAG(owns_authority), CHOICE(key_copy, EVIDENCE_AGAINST)),
+            verify_end_of_rehearsal);
 }
 
 static void verify_recover(const struct survey *s, const struct outcome *o) {
