@@ -234,6 +234,9 @@ static bool is_only_for(const struct new_node *node, const char *directory) {
     for (size_t i = 0; i < count; i++) {
         _cleanup_free_ char *other = xasprintf(CONFIG_DIRECTORY "/%s", nodes[i].name);
 
+        /* A rehearsal only borrows a member's files, and would never delete them. */
+        if (nodes[i].is_rehearsal && !node->survey.was_rehearsal)
+            continue;
         if (strcmp(nodes[i].name, node->task->name) != 0 && trust_same_authority(other, directory))
             return false;
     }

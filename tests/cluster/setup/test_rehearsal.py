@@ -44,7 +44,6 @@ class Guide:
         machine.stop("test")
         warnings = refusal(machine.ctl(*self.leave, "--yes"), 0)
         assert "[rehearsal]" in warnings and warnings.count("warning:") == 1
-        return warnings
 
 
 @pytest.fixture
@@ -107,3 +106,13 @@ def test_a_real_restore_does_not_take_over_a_forgotten_rehearsal(network, guide)
         assert "use --force" not in message
     guide.end(host)
     assert host.ok(*real)["name"] == host.name
+
+
+def test_a_member_that_leaves_before_its_rehearsal_leaves_no_key_behind(guide):
+    member = guide.member
+    guide.begin(member)
+    stop(member)
+    member.ok("leave", f"--name={member.name}", "--force", "--yes")
+    assert member.ok(*guide.read)["value"] == "blue"
+    guide.end(member)
+    assert [path for path in files_of(member.home, member.etc) if path.suffix == ".key"] == []
