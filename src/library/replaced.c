@@ -78,7 +78,8 @@ static int check_cluster(const struct connection *connection, struct failure *fa
     return failure_set(failure, ERROR_UNAVAILABLE,
                        "%s is in cluster %016" PRIx64
                        ", which a recovery or a restore has replaced. "
-                       "To go back to it on purpose, stop the new cluster%s%s%s.",
+                       "Use the new cluster's members as endpoints, or join it. "
+                       "To go back on purpose, stop the new cluster%s%s%s.",
                        connection->address, connection->cluster_id, paths ? " and delete " : "",
                        paths ?: "", is_in_memory ? ", then restart this program" : "");
 }

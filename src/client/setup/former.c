@@ -270,3 +270,14 @@ void former_refuse_clusters(const struct cluster_ids *replaced, const char *own_
         warning("Your commands may reach the old cluster if it returns, because its replacement "
                 "cannot be recorded in your home directory.");
 }
+
+/* The records stay, because the token may have come from an old member by mistake. */
+void former_warn_if_refused(uint64_t cluster_id, const char *own_directory) {
+    _cleanup_free_ char *paths =
+        replaced_files_find(&(struct replaced_places){.tls = own_directory}, cluster_id);
+
+    if (paths)
+        warning("Your commands will refuse this cluster, which a recovery or a restore has "
+                "replaced. To go back to it on purpose, stop the new cluster and delete %s.",
+                paths);
+}

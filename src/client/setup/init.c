@@ -248,6 +248,10 @@ static int finish(struct new_node *node, const char *own_directory) {
     if (!task->arguments->saved_authority)
         notice("hint: " SAVE_AUTHORITY);
     task_report(task, "%s is ready. To add a node, run \"raftkvctl invite NAME\".", task->name);
+    if (task->arguments->restore && node->data.replaces.count == 0)
+        warning("This cluster replaces no other, so clients keep using the original while it runs. "
+                "If you meant to replace it, stop all its members, and repeat this command with "
+                "--force.");
     return 0;
 }
 

@@ -256,10 +256,11 @@ static int set_up(struct new_node *node, const struct invitation_token *token,
         dependents_restart(task);
     if (r == 0)
         r = marker_remove(task, &node->marker, CERTIFICATE_NODE);
-    if (r == 0)
-        task_report(task, "%s is a voter of cluster %016" PRIx64 ".", task->name,
-                    token->cluster_id);
-    return r;
+    if (r != 0)
+        return r;
+    task_report(task, "%s is a voter of cluster %016" PRIx64 ".", task->name, token->cluster_id);
+    former_warn_if_refused(token->cluster_id, own_directory);
+    return 0;
 }
 
 int join_as_node(struct task *task, const struct invitation_token *token) {

@@ -9,6 +9,7 @@
 #include "client/setup/addresses.h"
 #include "client/setup/credentials.h"
 #include "client/setup/dependents.h"
+#include "client/setup/former.h"
 #include "client/setup/join.h"
 #include "client/setup/old_certificate.h"
 #include "client/transport/invitation.h"
@@ -175,6 +176,7 @@ int join_as_user(struct task *task, const struct invitation_token *token) {
     r = run_as_owner(write_files, task, token, &marker);
     if (r != 0 || !marker.key)
         return r;
+    former_warn_if_refused(token->cluster_id, directory);
     dependents_restart(task);
     r = credentials_keep_renewed(task, directory);
     return r != 0 ? r : run_as_owner(finish, task, token, &marker);

@@ -1,5 +1,6 @@
 """A client that has met a recovered or restored cluster refuses the one that it replaces."""
 
+import json
 import re
 import shutil
 from contextlib import closing
@@ -8,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from lib.cluster import RAFTKVCTL, run
-from lib.machines import add_user, form_cluster, purge, set_up, stop, write
+from lib.machines import add_user, form_cluster, purge, refusal, set_up, stop, write
 from lib.releases import build_release
 from lib.residents import REFUSAL, Archiver, Reader
 from lib.small_disks import needs_mounts
@@ -33,7 +34,9 @@ def replaced_by(data):
 def finish(machine, *words):
     machine.ok(*words)
     machine.launch(machine.name)
-    assert machine.ok(*words)["finished"]
+    result = machine.ctl(*words)
+    assert result.returncode == 0 and json.loads(result.stdout)["finished"], result.stderr
+    return result.stderr
 
 
 def records_in(result):
@@ -122,6 +125,30 @@ def test_new_members_and_later_restores_know_all_replaced_clusters(network, dire
     purge(new)
     new.ok(*restore)
     assert replaced_by(new.data / new.name) == expected
+
+
+@needs_mounts
+def test_restore_and_join_say_which_cluster_the_clients_will_use(network, directory):
+    [original], spare = form_cluster(network, 1), network.add()
+    original.ok("backup", directory / "backup")
+    saved = shutil.copytree(original.etc / "authority", directory / "saved")
+    restore = "init", f"--restore={directory}/backup", f"--authority={saved}"
+    assert finish(spare, *restore).endswith("stop all its members, and repeat this command with --force.\n")
+    stop(original, spare)
+    assert "replaces no other" not in finish(spare, *restore, "--force")
+    assert cluster_of(original) in replaced_by(spare.data / spare.name)
+
+    stop(spare)
+    spare.ok("leave", "--force", "--yes")
+    original.launch(original.name)
+    as_node = finish(spare, "join", original.ok("invite", spare.name)["token"])
+    as_user = refusal(spare.ctl("join", "--force", original.ok("invite", "--user=admin")["token"]), 0)
+    result = spare.ctl("list")
+    assert "Use the new cluster's members as endpoints" in result.stderr
+    for record in records_in(result):
+        assert str(record) in as_node and str(record) in as_user
+        record.unlink()
+    spare.ok("list")
 
 
 @needs_mounts

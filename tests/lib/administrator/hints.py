@@ -66,6 +66,7 @@ TESTED = {
     "test_a_real_restore_does_not_take_over_a_forgotten_rehearsal": [
         'End the rehearsal first, with "raftkvctl leave --name=* --force"',
     ],
+    "test_restore_and_join_say_which_cluster_the_clients_will_use": ["and repeat this command with --force"],
     "test_a_member_rehearses_only_with_a_second_node": ["with another --name="],
     "test_what_is_salvaged_can_be_restored": [
         'run "raftkvd --salvage=FILE *" on its machine, *"raftkvctl init --restore=FILE --force"',
