@@ -108,7 +108,7 @@ refusals, and what *--force* overrides.
 	*--restore*=_PATH_
 		Start with the keys, leases, users and roles of this backup or archive, which is verified first. Without *--authority*=, it uses
 		the CA of this machine, or else creates one and lists the users to invite again. Once an unfinished run has restored the data, the
-		command refuses a different backup or point. It always refuses on a machine that a running cluster lists as a member; to find that out,
+		command refuses a different backup or point. It always refuses for a node that a running cluster lists as a member; to find that out,
 		it needs that cluster's CA or one of its certificates. The defaults of *--etcd-port*=, *--metrics-port*= and *--lifetime*=
 		come from the backup, as do the SHARED SETTINGS of *raftkv.conf*(5); a warning says if it lacks them.
 
@@ -116,7 +116,7 @@ refusals, and what *--force* overrides.
 		With *--restore*=, only test the backup: replace no cluster, and leave your certificate and _client.conf_ alone. This is implied
 		on a client's machine while the original cluster serves. The default of *--port*= is then 4721.
 		Reach the node with *--config*=_/etc/raftkv/NAME/rehearsal/client.conf_.
-		*leave* deletes only what the rehearsal has created.
+		On a member, it needs another *--name*=. *leave* deletes only what the rehearsal has created.
 
 	*--min-revision*=_N_
 		With *--restore*=, make all new revisions higher than _N_ (at most 2^52). See *raftkvd*(8).
