@@ -19,4 +19,4 @@ void hints_for_alarms(FILE *file, size_t line_width, const Raftkv__V1__StatusRes
 void hint_for_lost_majority(FILE *file, const Raftkv__V1__StatusResponse *status);
 
 #define REPLACE_ADMIN_CERTIFICATE "\"raftkvctl invite --user=admin | raftkvctl join --force -\""
-#define SEE_RECOVERY "If the majority is gone for good, see guide/recovery.md."
+#define SEE_RECOVERY "If the majority is gone for good, see guide/lost-majority.md."
