@@ -1347,11 +1347,11 @@ An operation's members are _key_, _value_, and its options with "-" replaced by 
 
 These variables override *raftkv-client.conf*(5).
 
-When *raftkvctl* runs a command, as *lock* and *watch* do, it passes its own endpoints and credentials in these variables. Whatever
-a *raftkvctl* in that command names itself takes precedence over them: an option, a variable with another value, or a setting in the file of
-its own *--config*= or _$RAFTKV\_CONFIG_. If that file has only other endpoints, the credentials from the parent's options and files are
-not used. With *--endpoints*= alone they are, so that the command can ask another member. A command that names another user or
-certificate does not use the parent's login.
+A command that *raftkvctl* runs inherits its endpoints and credentials in these variables. What a *raftkvctl* there names itself takes
+precedence: an option, a changed variable, or a file that it selects with *--config*=, _$RAFTKV\_CONFIG_, _$XDG\_CONFIG\_HOME_,
+_$CREDENTIALS\_DIRECTORY_ or _$HOME_. The account's own home, which *runuser* and *sudo* set, selects nothing.
+A file with only other endpoints drops the credentials from the parent's options and files; *--endpoints*= alone keeps them.
+*--config=none* drops them and the endpoints only if those came from a file. Another user or certificate drops the parent's login.
 
 *leave*, *recover* and *certificate rotate* act on this machine. They refuse to run if a variable selects another cluster. *leave* also
 refuses if one selects another node or another user's files. To proceed, name the target with *--name*= or, for *leave*, *--directory*=. *init* and *join* use only

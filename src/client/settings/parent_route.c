@@ -1,5 +1,6 @@
 #include "client/settings/parent_route.h"
 
+#include <pwd.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -7,6 +8,7 @@
 #include "base/inherited.h"
 #include "base/memory.h"
 #include "base/saved_endpoints.h"
+#include "config/parser.h"
 #include "tls/certificates/files.h"
 #include "tls/user.h"
 
@@ -99,28 +101,78 @@ static bool is_same_list(const char *endpoints, const char *other) {
 }
 
 /* The same list stays inherited, because the parent adds the members that have joined since. */
-static void drop_endpoints(struct arguments *arguments, const char *own) {
-    if (!own || inheritance_of("RAFTKV_ENDPOINTS") == NOT_INHERITED ||
-        is_same_list(own, getenv("RAFTKV_ENDPOINTS")))
-        return;
+static bool replaces_endpoints(const char *own) {
+    return own && inheritance_of("RAFTKV_ENDPOINTS") != NOT_INHERITED &&
+           !is_same_list(own, getenv("RAFTKV_ENDPOINTS"));
+}
+
+static void drop_endpoints(struct arguments *arguments) {
     unsetenv("RAFTKV_ENDPOINTS");
     if (!arguments->given[OPTION_ENDPOINTS])
         arguments->endpoints = NULL;
 }
 
+static bool is_own_variable(const char *variable) {
+    return is_own(environment_value(variable), variable);
+}
+
+/* runuser and sudo set $HOME to the account's home, so that value is not the command's choice. */
+static bool names_directory_of_user(void) {
+    const char *home = environment_value("HOME");
+    const struct passwd *account;
+
+    if (environment_value("XDG_CONFIG_HOME"))
+        return is_own_variable("XDG_CONFIG_HOME");
+    if (!is_own(home, "HOME"))
+        return false;
+    account = getpwuid(geteuid());
+    return !account || strcmp(account->pw_dir, home) != 0;
+}
+
+static const char *own_credentials(void) {
+    return is_own_variable("CREDENTIALS_DIRECTORY") ? tls_directory_of_unit() : NULL;
+}
+
+static bool names_directory_with_file(void) {
+    const char *credentials = own_credentials();
+    _cleanup_free_ char *of_user = names_directory_of_user() ? client_options_file_of_user() : NULL;
+    _cleanup_free_ char *of_unit =
+        credentials ? xasprintf("%s/" CONFIG_CLIENT_FILE, credentials) : NULL;
+
+    return (of_user && access(of_user, F_OK) == 0) || (of_unit && access(of_unit, F_OK) == 0);
+}
+
+void parent_route_choose_files(struct arguments *arguments) {
+    struct tls_choice *tls = &arguments->tls;
+
+    if (!environment_value(INHERITED_VARIABLE) || is_own(arguments->config, "RAFTKV_CONFIG"))
+        return;
+    if (names_directory_with_file())
+        drop("RAFTKV_CONFIG", &arguments->config, REPLACED);
+    if (own_credentials() && !is_own(tls->directory, "RAFTKV_TLS") &&
+        !is_own(tls->authority, TLS_VARIABLE_AUTHORITY) &&
+        !is_own(tls->certificate, TLS_VARIABLE_CERTIFICATE))
+        tls->directory = own_credentials();
+}
+
 void parent_route_drop_overridden(struct arguments *arguments,
                                   const struct client_options *settings) {
     static const struct client_options none;
-    const struct client_options *file =
-        is_own(arguments->config, "RAFTKV_CONFIG") ? settings : &none;
-    bool is_other_cluster;
+    const struct client_options *file;
+    bool names_config = is_own(arguments->config, "RAFTKV_CONFIG");
+    bool rejects_file, is_other_cluster;
 
     if (!environment_value(INHERITED_VARIABLE))
         return;
+    file = names_config || names_directory_with_file() ? settings : &none;
+    rejects_file =
+        names_config && strcmp(arguments->config, CONFIG_NONE) == 0 && route_inherits_from_file();
     is_other_cluster =
-        file->endpoints && !endpoint_lists_overlap(file->endpoints, getenv("RAFTKV_ENDPOINTS"));
+        rejects_file ||
+        (file->endpoints && !endpoint_lists_overlap(file->endpoints, getenv("RAFTKV_ENDPOINTS")));
     drop_login(arguments, file,
                is_other_cluster || names_other_certificate(&arguments->tls, file->tls));
     drop_tls(arguments, reason_for(file->tls, is_other_cluster));
-    drop_endpoints(arguments, file->endpoints);
+    if (rejects_file || replaces_endpoints(file->endpoints))
+        drop_endpoints(arguments);
 }

@@ -3,6 +3,10 @@
 
 #include "client/core/options.h"
 
+/* Prefers the files in a directory that the command names with a variable, such as
+ * $XDG_CONFIG_HOME, to those of its parent. Call it before the files are read. */
+void parent_route_choose_files(struct arguments *arguments);
+
 /*
  * Removes the inherited settings that would override what the command names itself, from the
  * arguments and, for its own children, from the environment. `settings` are those of its files.

@@ -54,6 +54,8 @@ static int read_files(struct invocation *invocation, struct arguments *arguments
                       struct route *route) {
     if ((arguments->cert || arguments->key) && !arguments->tls.certificate != !arguments->tls.key)
         return fail_usage(invocation, "--cert and --key must be given together.");
+    parent_route_choose_files(arguments);
+    route->config = arguments->config;
     if ((!route->config || strcmp(route->config, CONFIG_NONE) != 0) &&
         client_options_load(&route->settings, route->config, report, NULL) != 0)
         return EXIT_STATUS_USAGE;

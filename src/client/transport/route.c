@@ -13,6 +13,9 @@
 #include "base/saved_endpoints.h"
 #include "library/internal.h"
 
+/* In INHERITED_VARIABLE, before the entries: the endpoints are those of a client.conf. */
+#define FROM_FILE "file:"
+
 /* Like the environment, this belongs to the process. */
 static struct {
     int fd; /* of the file that INHERITED_MEMBERS_VARIABLE names */
@@ -100,11 +103,34 @@ static void export_endpoints(char **record, const char *endpoints) {
     setenv(INHERITED_MEMBERS_VARIABLE, path, true);
 }
 
+bool route_inherits_from_file(void) {
+    const char *record = environment_value(INHERITED_VARIABLE);
+
+    return record && strstr(record, FROM_FILE) &&
+           inheritance_of("RAFTKV_ENDPOINTS") != NOT_INHERITED;
+}
+
+static bool is_from_file(const struct route *route) {
+    return route->endpoints_file ||
+           (route_inherits_from_file() &&
+            endpoint_lists_overlap(route->endpoints, getenv("RAFTKV_ENDPOINTS")));
+}
+
+/* They keep their values. The record lets a child see that it has changed one. */
+static void export_directories(char **record) {
+    static const char *const variables[] = {"HOME", "XDG_CONFIG_HOME", "CREDENTIALS_DIRECTORY"};
+
+    for (size_t i = 0; i < sizeof variables / sizeof *variables; i++)
+        export_text(record, variables[i], environment_value(variables[i]));
+}
+
 void route_export(const struct route *route) {
     _cleanup_free_ char *record = NULL;
 
     if (route->bus)
         return;
+    record = xstrdup(is_from_file(route) ? FROM_FILE : "");
+    export_directories(&record);
     export_config(&record, route->config);
     export_tls(&record, &route->login.tls);
     /* Without a certificate in a file, the child may prefer D-Bus. */
@@ -112,7 +138,7 @@ void route_export(const struct route *route) {
         export_endpoints(&record, route->endpoints);
     export_text(&record, "RAFTKV_USER", route->login.user);
     export_path(&record, "RAFTKV_PASSWORD_FILE", route->password_file, "-");
-    setenv(INHERITED_VARIABLE, record ?: "", true);
+    setenv(INHERITED_VARIABLE, record, true);
 }
 
 void route_export_members(const struct raftkv_client *client) {

@@ -30,3 +30,5 @@ void route_deinit(struct route *route);
 void route_export(const struct route *route);
 /* After route_export(): passes on the members that this client knows, also to running children. */
 void route_export_members(const struct raftkv_client *client);
+/* In a child: whether its inherited endpoints were read from a client.conf. */
+bool route_inherits_from_file(void);

@@ -171,6 +171,14 @@ AS_SHOP, ELSEWHERE = f"--config={SHOP}/client.conf", "--config=/etc/plain.conf"
     ("lines", "node", "user"),
     [
         ([AS_SHOP, ELSEWHERE], "db-4", ""),
+        ([AS_SHOP, "XDG_CONFIG_HOME=/etc/other/.config"], "db-4", ""),
+        ([AS_SHOP, "HOME=/etc/other", ""], "db-4", ""),
+        ([f"HOME=/etc/other {AS_SHOP}", ""], MEMBER, "shop"),
+        ([AS_SHOP, "HOME=/etc/account"], MEMBER, "shop"),
+        ([AS_SHOP, "HOME=/missing"], MEMBER, "shop"),
+        ([f"RAFTKV_TLS=no {ELSEWHERE}", f"CREDENTIALS_DIRECTORY={SHOP}"], MEMBER, "shop"),
+        ([AS_SHOP, "--config=none"], "db-2", "admin"),
+        ([ELSEWHERE, "", "RAFTKV_CONFIG=none"], "db-2", "admin"),
         ([AS_SHOP, "RAFTKV_CONFIG=/etc/plain.conf"], "db-4", ""),
         ([f"{FILES} {BOB}", ELSEWHERE], "db-4", ""),
         ([f"RAFTKV_ENDPOINTS={ONE}", ELSEWHERE], "db-4", ""),
@@ -197,7 +205,8 @@ def test_what_a_child_names_overrides_what_it_inherits(machines, lines, node, us
         return ["env", *(w for w in words if w[0] != "-"), RAFTKVCTL, *(w for w in words if w[0] == "-")]
 
     def ask(command):
-        parents = [word for line in lines[:-1] for word in (*start_of(line), "lock", "parent", "--")]
+        locks = ([*start_of(line), "lock", f"parent-{depth}", "--"] for depth, line in enumerate(lines[:-1]))
+        parents = [word for lock in locks for word in lock]
         words = [*machine.enter, *parents, *start_of(lines[-1]), "--output=json", command]
         result = run(*words, variables=machine.variables)
         assert result.returncode == 0, result.stderr
@@ -206,7 +215,13 @@ def test_what_a_child_names_overrides_what_it_inherits(machines, lines, node, us
     machine = machines["joined"]
     machine.ok("role", "set", "app", "read-write:app/", "read-write:locks/")
     write(machine.directory / "etc/bob.conf", "[Client]", "User=bob", "PasswordFile=/etc/password")
-    assert re.fullmatch(node, ask("status")["node"]) and ask("whoami")["user"] == user
+    for home in "other", "account":
+        write(machine.directory / f"etc/{home}/.config/raftkv/client.conf", "[Client]", f"Endpoints={PLAIN}")
+    accounts = write(machine.directory / "etc/passwd", "root:x:0:0::/etc/account:/bin/sh")
+    try:
+        assert re.fullmatch(node, ask("status")["node"]) and ask("whoami")["user"] == user
+    finally:
+        accounts.unlink()
 
 
 # Commands that act on this machine
