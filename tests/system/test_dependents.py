@@ -3,7 +3,7 @@
 import pytest
 
 from hosts import Host, wait_until
-from singletons import UNITS, each, overview
+from singletons import UNITS, each, overview, wait_for_status
 
 USUAL, APART = "raftkv-singleton@usual.service", "raftkv-singleton@apart.service"
 SLEEP = "[Service]\nExecStart=sleep infinity\n"

@@ -69,16 +69,29 @@ static char *find_mount(const struct unit *service) {
     return NULL;
 }
 
+static bool has_singleton(const char *unit) {
+    _cleanup_free_ char *singleton = xasprintf("raftkv-singleton@%s.service", unit);
+
+    return is_in_unit_directories("*.{wants,requires}/", singleton) ||
+           run_file_exists(unit, "lease") || run_file_exists(unit, "standby");
+}
+
 static char *find_trigger(const struct manager *manager) {
     const struct unit *service = manager_service(manager);
     const char *list = service->state.triggered_by;
     char name[UNIT_NAME_SIZE];
 
-    while (next_name(&list, name))
-        if (strcmp(name, manager->units[0].name) != 0)
-            return xasprintf("%s is not covered, and also tries to start %s on a standby. Disable "
-                             "and stop it. To keep it, enable raftkv-singleton@%s.service instead.",
-                             name, service->name, name);
+    while (next_name(&list, name)) {
+        if (strcmp(name, manager->units[0].name) == 0)
+            continue;
+        if (has_singleton(name))
+            return xasprintf("%s can have only one lock, but %s has a singleton too. Disable and "
+                             "stop one of the two singletons.",
+                             service->name, name);
+        return xasprintf("%s is not covered, and also tries to start %s on a standby. Disable "
+                         "and stop it. To keep it, enable raftkv-singleton@%s.service instead.",
+                         name, service->name, name);
+    }
     return NULL;
 }
 
