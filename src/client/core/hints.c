@@ -120,8 +120,8 @@ static const char *const of_alarms[ALARM_COUNT] = {
         "The member's journal names the file. Unless it repairs itself, " REPLACE_MEMBER,
     [ALARM_REPAIR_BLOCKED] = "The member's journal says what its repair waits for.",
     [ALARM_REPAIRING] = "The member is getting its data from the others. No action is needed.",
-    [ALARM_REPAIRED] =
-        "Check the member's disk, memory and kernel log. The alarm ends after a day.",
+    [ALARM_REPAIRED] = "Check the member's disk, memory and kernel log, unless its data was only "
+                       "out of date. The alarm ends after a day.",
     [ALARM_DISK_SLOW] = "Check the member's storage and its kernel log.",
     [ALARM_QUOTA_REACHED] = "Delete keys, or raise QuotaBytes=; see \"raftkvctl usage\".",
     [ALARM_QUOTA_NEAR] = "Find out which keys grow with \"raftkvctl usage\", or raise QuotaBytes=.",

@@ -20,6 +20,10 @@ uint32_t repair_count(const struct node *node) {
     return repairs_recent(last->request.count, last->time, node->host->wall_clock(node->host));
 }
 
+bool repair_suspects_hardware(const struct repair *repair) {
+    return strcmp(repair->last.request.cause, CAUSE_OUTDATED) != 0;
+}
+
 void repair_log(const struct node *node, int priority, const char *message_id, const char *format,
                 ...) {
     struct journal_event event = JOURNAL_EVENT(message_id);
@@ -95,7 +99,8 @@ static enum alarm describe(struct node *node, char **ret) {
     }
     if (repair_count(node) == 0)
         return ALARM_COUNT;
-    *ret = xasprintf("check the hardware; the cause was: %s", cause);
+    *ret = xasprintf("%sthe cause was: %s",
+                     repair_suspects_hardware(repair) ? "check the hardware; " : "", cause);
     return ALARM_REPAIRED;
 }
 

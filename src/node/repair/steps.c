@@ -35,7 +35,7 @@ static enum damage find_damage(const struct node *node, const char **ret_cause) 
     const struct scrub_status *scrub = &node->storage->scrubbing.status;
 
     if (rollback_is_outdated(node) || is_abandoned_successor(node)) {
-        *ret_cause = "the data directory is out of date";
+        *ret_cause = CAUSE_OUTDATED;
         return DAMAGE_MEMBER;
     }
     if (has_lost_directory(node)) {

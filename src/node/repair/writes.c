@@ -58,8 +58,10 @@ static void write_work(struct job *job) {
 static void complete(struct repair *repair) {
     if (repair->phase == REPAIR_FINISHING)
         repair_log(repair->node, LOG_WARNING, MESSAGE_REPAIR_FINISHED,
-                   "The repair has finished. Check the disk and the memory of this machine. The "
-                   "cause was: %s.",
+                   "The repair has finished.%s The cause was: %s.",
+                   repair_suspects_hardware(repair)
+                       ? " Check the disk and the memory of this machine."
+                       : "",
                    repair->last.request.cause);
     repair->last = repair->write.last;
     repair_enter(repair, repair->write.then);
@@ -164,8 +166,7 @@ void repair_move_files(struct node *node, uint64_t member_id) {
         (struct wanted_repair){begun.request, .unusable = true, .granted_at = begun.time,
                                .diverged_at = begun.diverged_at};
     repair_log(node, LOG_NOTICE, MESSAGE_REPAIR_BEGUN,
-               "The repair begins. This node moves its damaged files to %s/%s, and %s.",
-               repair->path,
+               "The repair begins. This node moves its old files to %s/%s, and %s.", repair->path,
                begun.diverged_at != 0 ? REPAIR_DIVERGED_DIRECTORY : REPAIR_DAMAGED_DIRECTORY,
                keeps_log ? "receives a fresh state" : "becomes a new member of the same name");
     start_write(node, (struct repair_write){.run = set_aside,

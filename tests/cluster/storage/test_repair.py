@@ -235,6 +235,8 @@ def test_a_directory_that_was_rolled_back_is_replaced(make_cluster):
     node.launch()
     wait_until_repaired(node)
     assert node.status().id != before and "out of date" in alarms(node)["repaired"]
+    said = node.said() + alarms(node)["repaired"]
+    assert [advice for advice in ("hardware", "Check the disk", "damaged files") if advice in said] == []
 
 
 def test_an_empty_directory_is_replaced_only_with_the_setting(secured):
