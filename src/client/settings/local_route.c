@@ -349,9 +349,19 @@ static void route_to(const struct arguments *arguments, struct route *route,
         choose_identity(arguments, route, node);
 }
 
+/* A rehearsal would grant the locks of the real cluster a second time, and serve its old files. */
+static size_t list_candidates(const struct arguments *arguments, struct local_node **ret) {
+    size_t count = local_nodes_list(ret), kept = 0;
+
+    for (size_t i = 0; i < count; i++)
+        if (!(*ret)[i].is_rehearsal || !(arguments->flags & COMMAND_KEEPS_RUNNING))
+            (*ret)[kept++] = (*ret)[i];
+    return kept;
+}
+
 void local_route_find(const struct arguments *arguments, struct route *route) {
     _cleanup_free_ struct local_node *nodes = NULL;
-    size_t count = local_nodes_list(&nodes);
+    size_t count = list_candidates(arguments, &nodes);
     const struct local_node *node = choose_node(nodes, count);
 
     if (arguments->flags & COMMAND_ANY_MEMBER)

@@ -95,6 +95,16 @@ static bool unit_depends(sd_bus *bus, const char *unit, const char *directory, b
     return depends;
 }
 
+bool dependents_have_other_node(const struct task *task) {
+    _cleanup_free_ struct local_node *nodes = NULL;
+    size_t count = local_nodes_list(&nodes);
+
+    for (size_t i = 0; i < count; i++)
+        if (!nodes[i].is_rehearsal && strcmp(nodes[i].name, task->name) != 0)
+            return true;
+    return false;
+}
+
 bool dependents_find(struct task *task, const char *directory, bool of_node) {
     _cleanup_(string_list_deinit) struct string_list units = {0};
     _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
@@ -104,9 +114,10 @@ bool dependents_find(struct task *task, const char *directory, bool of_node) {
         return false;
     client_units_list(bus, &units, &task->other_clients);
     for (size_t i = 0; i < units.count; i++) {
-        bool depends = unit_depends(bus, units.of[i], directory, of_node);
-
-        string_list_add(depends ? &task->dependents : &task->other_clients, units.of[i]);
+        if (unit_depends(bus, units.of[i], directory, of_node))
+            string_list_add(&task->dependents, units.of[i]);
+        else if (of_node) /* its endpoints may have the node under another name */
+            string_list_add(&task->other_clients, units.of[i]);
     }
     names = join_names(&task->dependents);
     hazard_set_subject(task, HAZARD_DEPENDENT_UNITS, "%.200s%s", names ?: "",
@@ -119,7 +130,8 @@ static void name_other_clients(const struct task *task) {
 
     if (names)
         notice("hint: These units run raftkvctl with settings of their own, and were left as they "
-               "are: %s.",
+               "are: %s. They are affected only if those settings name the node or the directory "
+               "that was changed.",
                names);
 }
 

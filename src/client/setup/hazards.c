@@ -233,7 +233,7 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
     ROW(UNVERIFIED_CA, "unverified-ca", ALREADY_EXISTS,
         "This backup does not show whether the CA in {} is the current one. If it was replaced, it "
         "locks the current users out, and admits the holders of the old key and certificates: then "
-        "run \"raftkvctl certificate rotate --stolen\".",
+        "run \"raftkvctl certificate rotate --stolen\". A rehearsal needs no such step.",
         WARNS(RESTORE)),
     /* Neither the backup nor the options give the ports and the certificates' lifetime. */
     ROW(DEFAULT_SETTINGS, "default-settings", INVALID_ARGUMENT,

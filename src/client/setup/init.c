@@ -82,8 +82,11 @@ static int examine(struct restore *restore, const char *own_directory) {
     if (plan_make(task->command, survey).steps & STEP_REHEARSE) {
         own_directory = NULL; /* it stays as it is */
         r = rehearsal_choose_addresses(node);
+        if (task->arguments->port != ENDPOINT_DEFAULT_PORT)
+            return r; /* no unit finds it */
     }
-    survey->has_dependents = dependents_find(task, own_directory, !survey->has_other_node);
+    survey->has_dependents =
+        dependents_find(task, own_directory, !dependents_have_other_node(task));
     return r;
 }
 

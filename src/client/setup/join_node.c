@@ -59,7 +59,7 @@ static int examine(struct new_node *node, const struct invitation_token *token,
         bool keeps_certificate = survey->own == OWN_FOREIGN && !task->arguments->force;
 
         survey->has_dependents = dependents_find(task, keeps_certificate ? NULL : own_directory,
-                                                 !survey->has_other_node);
+                                                 !dependents_have_other_node(task));
     }
     if (survey->is_voter && !survey->has_file)
         return 0;

@@ -346,9 +346,11 @@ static int decide(struct leaving *leaving) {
         leaving->own_directory = node->rehearsal;
         survey->owns_authority &= rehearsal_has_created_authority(node);
         survey->owns_certificate = false;
+        dependents_find(node->task, node->rehearsal, false);
+    } else {
+        dependents_find(node->task, survey->owns_certificate ? leaving->own_directory : NULL,
+                        !dependents_have_other_node(node->task) || survey->owns_authority);
     }
-    dependents_find(node->task, survey->owns_certificate ? leaving->own_directory : NULL,
-                    !survey->has_other_node || survey->owns_authority);
     if (survey->origin != NODE_FROM_SETUP || survey->unfinished == SETUP_LEAVE)
         return new_node_decide(node, 0);
     if (survey->data == DATA_OF_MEMBER)

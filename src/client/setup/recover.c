@@ -244,7 +244,7 @@ static void take_units_along(struct recovery *recovery) {
     const char *directory = recovery->own_directory;
     bool is_of_cluster = directory && credentials_examine(task, directory) != OWN_FOREIGN;
 
-    dependents_find(task, is_of_cluster ? directory : NULL, true);
+    dependents_find(task, is_of_cluster ? directory : NULL, !recovery->node.survey.was_rehearsal);
     dependents_restart(task);
 }
 

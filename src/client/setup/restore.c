@@ -340,17 +340,18 @@ void restore_examine_cluster(struct restore *restore, const char *own_directory,
 
 void restore_begin(const struct restore *restore) {
     struct task *task = restore->node->task;
+    /* After a rehearsal, the commands that these warnings advise would go to the real cluster. */
+    bool warns = !(restore->node->plan.steps & STEP_REHEARSE);
 
     /* Also in a repeated run, which is the one that reports the CA as unchanged. */
-    if (restore->node->survey.current_ca == EVIDENCE_FOR)
+    if (warns && restore->node->survey.current_ca == EVIDENCE_FOR)
         warning("A backup cannot show whether this CA was replaced later. If it was, it locks the "
                 "current users out, and its old key and certificates work again: run \"raftkvctl "
                 "certificate rotate --stolen\". Backups hold no CRL, so also repeat each "
                 "revocation of a node made since this copy of the CA was saved.");
     if (!(restore->node->plan.steps & STEP_WRITE_DATA))
         return;
-    /* After a rehearsal, the commands that these warnings advise would go to the real cluster. */
-    if (!(restore->node->plan.steps & STEP_REHEARSE)) {
+    if (warns) {
         warning(STAY_OFF);
         restored_access_warn(&restore->access, task->arguments->restore);
     }
@@ -372,8 +373,10 @@ void restore_inherit_settings(const struct restore *restore, struct inheritance 
     inheritance->omits_tls = !settings->is_known || !node->survey.has_roles;
     if (!settings->is_known || node->survey.has_file)
         return;
-    node_addresses_inherit(node->task, &node->addresses, settings->etcd_port,
-                           settings->metrics_port);
+    /* On those ports, a rehearsal would get the clients of the real cluster. */
+    if (!(node->plan.steps & STEP_REHEARSE))
+        node_addresses_inherit(node->task, &node->addresses, settings->etcd_port,
+                               settings->metrics_port);
     if (inheritance->lifetime_ms == 0 &&
         node->options.lifetime_ms / 1000 == CERTIFICATE_LIFETIME_DEFAULT &&
         setup_options_check_lifetime(settings->lifetime_ms, NULL) == 0)

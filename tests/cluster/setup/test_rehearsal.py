@@ -1,12 +1,13 @@
 """A rehearsal changes nothing that it did not create, and replaces no cluster."""
 
+import re
 import shutil
 from contextlib import closing
 
 import pytest
 
 from documents import examples
-from lib.machines import add_user, files_of, form_cluster, refusal, stop
+from lib.machines import add_user, files_of, refusal, set_up, stop
 from lib.residents import Reader
 from lib.small_disks import needs_mounts
 from lib.waiting import wait_until
@@ -25,7 +26,9 @@ class Guide:
     """Its commands, and a cluster that has changed since its backup."""
 
     def __init__(self, network, directory):
-        [self.member] = form_cluster(network, 1)
+        self.member = network.add()
+        set_up(self.member, "init", "--etcd-port=2379", "--metrics-port=2381")
+        self.member.ok("role", "set", "app", "read-write:app/")
         self.member.ok("put", "app/colour", "blue")
         self.member.ok("backup", directory / "raftkv.backup")
         self.member.ok("put", "app/colour", "real")
@@ -34,7 +37,9 @@ class Guide:
         self.restore, self.read, self.leave = (line.split()[1:] for line in lines)
 
     def begin(self, machine, *options):
-        assert "removals of users" not in refusal(machine.ctl(*self.restore, *options), 0)
+        warnings = refusal(machine.ctl(*self.restore, *options), 0)
+        assert "removals of users" not in warnings and "--stolen" not in warnings
+        assert not re.search("(?m)^Listen(Etcd|Metrics)", (machine.etc / "test.conf").read_text())
         machine.launch("test")
         said = " ".join(machine.ok(*self.restore, *options)["steps"])
         assert self.read[0] in said and " ".join(self.leave) in said
@@ -83,6 +88,13 @@ def test_a_rehearsal_keeps_the_machines_own_copy_of_the_ca(network, guide):
     guide.begin(host)
     guide.end(host)
     assert without_issued(files_of(authority)) == without_issued(before)
+
+
+def test_a_rehearsal_grants_locks_only_to_commands_that_name_it(network, guide):
+    host = network.add()
+    guide.begin(host)
+    assert "127.0.0.1:4711" in host.ctl("lock", "--nonblock", "job", "--", "true").stderr
+    assert host.ctl(guide.read[0], "lock", "job", "--", "true").returncode == 0
 
 
 def test_a_member_rehearses_only_with_a_second_node(guide):
