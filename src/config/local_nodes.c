@@ -81,12 +81,25 @@ size_t local_nodes_list(struct local_node **ret) {
     return count;
 }
 
-uint64_t local_node_cluster_id(const struct local_node *node) {
+static bool load_identity(const struct local_node *node, struct buffer *text) {
     _cleanup_free_ char *path = xasprintf("%s/" DIRECTORY_IDENTITY, node->data_directory);
+
+    return file_load(path, O_NONBLOCK, IDENTITY_SIZE_MAX, text) == 0;
+}
+
+bool local_node_is_removed(const struct local_node *node) {
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+    char word[32];
+
+    return load_identity(node, &text) &&
+           store_text_get((const char *)text.data, "removed", word, sizeof word) == 0;
+}
+
+uint64_t local_node_cluster_id(const struct local_node *node) {
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
     uint64_t cluster_id = 0;
 
-    if (file_load(path, O_NONBLOCK, IDENTITY_SIZE_MAX, &text) == 0)
+    if (load_identity(node, &text))
         (void)store_text_get_cluster_id((const char *)text.data, &cluster_id);
     return cluster_id;
 }

@@ -27,6 +27,8 @@ struct local_node {
 size_t local_nodes_list(struct local_node **ret);
 /* Reads its data directory. 0: it is in no cluster, or the caller may not know. */
 uint64_t local_node_cluster_id(const struct local_node *node);
+/* Whether its data directory, if the caller may read that, records its removal. */
+bool local_node_is_removed(const struct local_node *node);
 /* The name (malloc'd) of a member that has data in the default place but no NAME.conf, or NULL. */
 char *local_node_without_file(void);
 

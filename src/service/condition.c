@@ -110,7 +110,8 @@ int condition_check(struct node_condition condition, enum use use, const struct 
     if (row == &rows[OBSTACLE_NEW])
         return failure_set(
             failure, ERROR_UNAVAILABLE,
-            "%s is not in a cluster. If there is none yet, create one with raftkvctl init. "
+            "%s is not in a cluster. If it was in one, check that its data is mounted. "
+            "If there is none yet, create one with raftkvctl init. "
             "Otherwise use raftkvctl join, or run this on a member: raftkvctl member add %s %s",
             node->name, node->name, node->peer_address);
     if (!row->after)

@@ -11,6 +11,7 @@
 #include "base/cluster/alarm.h"
 #include "base/memory.h"
 #include "client/output/text.h"
+#include "client/transport/route.h"
 #include "proto/health.h"
 
 #define GET_CERTIFICATE_WITH(command)                                                         \
@@ -160,7 +161,8 @@ void hint_for_unreachable(FILE *file, const char *message, const char *origin) {
     if (print_hint(file, of_tls, ERROR_OK, message) ||
         print_hint(file, of_errors, ERROR_UNAUTHENTICATED, message))
         return;
-    print_hint(file, of_addresses, ERROR_OK, message);
+    if (!origin || strcmp(origin, ORIGIN_REMOVED) != 0)
+        print_hint(file, of_addresses, ERROR_OK, message);
     if (origin)
         fprintf(file, "raftkvctl: hint: %s\n", origin);
 }

@@ -337,6 +337,8 @@ static void route_to(const struct arguments *arguments, struct route *route,
     replace(&route->origin, xasprintf("The node is configured in " CONFIG_DIRECTORY "/%s.conf; see "
                                       "\"systemctl status raftkv@%s\".",
                                       node->name, node->name));
+    if (local_node_is_removed(node))
+        replace(&route->origin, xstrdup(ORIGIN_REMOVED));
     if (!keeps_default)
         replace(&route->endpoints, endpoint_of(node));
     if (lacks_files && local_admin_is_available())

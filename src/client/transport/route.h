@@ -5,6 +5,10 @@
 #include "config/client_options.h"
 
 #define CONFIG_NONE "none" /* for --config= */
+/* An origin that explains by itself why nothing listens. */
+#define ORIGIN_REMOVED                                                                             \
+    "The node of this machine was removed from its cluster. To delete its files, run \"raftkvctl " \
+    "leave\"."
 
 /* Constant strings point into `settings`, argv or the environment. The others are malloc'd. */
 struct route {
