@@ -1,9 +1,11 @@
 """What the set-up commands do with the units that depend on a machine's cluster."""
 
+import re
+
 import pytest
 
 from hosts import Host, wait_until
-from singletons import UNITS, each, overview, wait_for_status
+from singletons import UNITS, each, overview
 
 USUAL, APART = "raftkv-singleton@usual.service", "raftkv-singleton@apart.service"
 SLEEP = "[Service]\nExecStart=sleep infinity\n"
@@ -27,6 +29,11 @@ def ctl(host, *words):
 
 def wait_for_lock(member, unit):
     wait_until(f"{member.name} has the lock of {unit}", lambda: overview(member).get(unit, {}).get("host"))
+
+
+def wait_for_status(host, instance, pattern):
+    unit = f"raftkv-singleton@{instance}.service"
+    wait_until(f"{unit} says {pattern}", lambda: re.fullmatch(pattern, host.show(unit, "StatusText")))
 
 
 def test_units_follow_their_machine_unless_they_have_a_cluster_of_their_own(machines):
@@ -79,3 +86,46 @@ def test_units_follow_their_machine_unless_they_have_a_cluster_of_their_own(mach
     assert f"Disabled and stopped {APART}." in ctl(host, "leave", "--yes", "--directory=/etc/apart")
     wait_until("only the other one is left", lambda: host.show("usual", "ActiveState") == "active")
     assert host.show("apart", "ActiveState") == "inactive"
+
+
+def test_a_singleton_enters_neither_a_rehearsal_nor_a_cluster_after_a_purge(machines, packages):
+    host, other = machines
+    ctl(other, "init")
+    for machine in machines:
+        machine.write(f"{UNITS}/usual.service", SLEEP)
+    other.run("systemctl", "enable", "--now", USUAL)
+    wait_for_lock(other, "usual.service")
+
+    token = other.run("raftkvctl", "invite", "--user=apart", "--role=admin").strip()
+    host.run("systemctl", "enable", USUAL)
+    assert USUAL not in ctl(host, "join", "--directory=/etc/apart", token)
+    ctl(host, "--config=/etc/apart/client.conf", "backup", "/root/backup")
+    for name in "ca.crt", "ca.key":
+        host.write(f"/root/authority/{name}", other.run("cat", f"/etc/raftkv/authority/{name}"))
+    host.run("chmod", "-R", "go=", "/root/authority")
+    ctl(host, "init", "--rehearse", "--name=test", "--restore=/root/backup", "--authority=/root/authority")
+    host.run("systemctl", "start", USUAL)
+    wait_for_status(host, "usual", "standby; waiting for the cluster.*")
+    token = other.run("raftkvctl", "invite", host.name).strip()
+    assert f"now use this cluster: {USUAL}." in ctl(host, "join", token)
+    assert USUAL not in ctl(host, "leave", "--name=test", "--force", "--yes")
+    wait_for_status(host, "usual", f"standby; active on {other.name}.*")
+
+    ctl(other, "member", "remove", host.name)
+    host.run("systemctl", "stop", f"raftkv@{host.name}")
+    wait_for_status(host, "usual", f"standby; active on {other.name}.*")
+    assert f"into another cluster: {USUAL}." in host.fails("raftkvctl", "init").output
+    host.run("apt-get", "-y", "purge", "raftkv")
+    host.run("systemctl", "restart", USUAL)  # it forgets its cluster, as in a reboot
+    packages.install(host)
+    assert f"into another cluster: {USUAL}." in host.fails("raftkvctl", "init").output
+    assert host.show("usual", "ActiveState") == "inactive"
+
+    # A second timer that has a singleton is not advised to get one.
+    timer = "[Timer]\nOnActiveSec=1d\nUnit=job.service\n"
+    other.write(f"{UNITS}/job.service", SLEEP)
+    other.write(f"{UNITS}/a.timer", f"[Unit]\nAfter=b.timer\n{timer}")
+    other.write(f"{UNITS}/b.timer", timer)
+    other.run("systemctl", "enable", "raftkv-singleton@a.timer.service", "raftkv-singleton@b.timer.service")
+    other.run("systemctl", "start", "raftkv-singleton@a.timer.service")
+    wait_for_status(other, "a.timer", ".*b.timer has a singleton too.*")

@@ -55,6 +55,16 @@ void client_unit_read_relation(sd_bus *bus, const char *unit, const char *proper
         string_list_add(units, name);
 }
 
+/* The status is all that a singleton of an earlier release publishes on a standby. */
+bool client_unit_knows_holder(sd_bus *bus, const char *unit) {
+    _cleanup_(sd_bus_message_unrefp) sd_bus_message *reply =
+        get_property(bus, unit, SYSTEMD ".Service", "StatusText", "s");
+    const char *text;
+
+    return reply && sd_bus_message_read(reply, "s", &text) > 0 &&
+           (has_prefix(text, "standby; active on ") || has_prefix(text, "active here"));
+}
+
 /* ---- the units ---- */
 
 static bool runs_raftkvctl(sd_bus *bus, const char *unit) {

@@ -1,6 +1,7 @@
 /* client_units: asks systemd which of the system's units run raftkvctl, and with what settings. */
 #pragma once
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <systemd/sd-bus.h>
 
@@ -26,3 +27,5 @@ void client_unit_read_environment(sd_bus *bus, const char *unit, struct string_l
 /* A property that lists other units, such as WantedBy. */
 void client_unit_read_relation(sd_bus *bus, const char *unit, const char *property,
                                struct string_list *units);
+/* Whether it is a singleton that reports on which machine its unit is active. */
+bool client_unit_knows_holder(sd_bus *bus, const char *unit);

@@ -15,6 +15,8 @@
 #include "config/client_options.h"
 #include "tls/user.h"
 
+#define PURGE_NOTE "/var/lib/misc/raftkv-purged" /* from debian/raftkv.postrm */
+
 /* Returns a malloc'd text, or NULL for an empty list. */
 static char *join_names(const struct string_list *units) {
     char *text = NULL;
@@ -100,9 +102,21 @@ bool dependents_have_other_node(const struct task *task) {
     size_t count = local_nodes_list(&nodes);
 
     for (size_t i = 0; i < count; i++)
-        if (!nodes[i].is_rehearsal && strcmp(nodes[i].name, task->name) != 0)
+        if (!nodes[i].is_rehearsal && !local_node_is_removed(&nodes[i]) &&
+            strcmp(nodes[i].name, task->name) != 0)
             return true;
     return false;
+}
+
+bool dependents_had_cluster(const struct task *task) {
+    _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
+
+    if (task->dependents.count == 0 || units_open_manager(&bus) < 0)
+        return false;
+    for (size_t i = 0; i < task->dependents.count; i++)
+        if (client_unit_knows_holder(bus, task->dependents.of[i]))
+            return true;
+    return access(PURGE_NOTE, F_OK) == 0;
 }
 
 bool dependents_find(struct task *task, const char *directory, bool of_node) {

@@ -18,6 +18,8 @@
 bool dependents_find(struct task *task, const char *directory, bool of_node);
 /* Whether units without settings could use another node than the task's. They use no rehearsal. */
 bool dependents_have_other_node(const struct task *task);
+/* Whether one of those that were found is in a cluster now, or a purge has deleted their node. */
+bool dependents_had_cluster(const struct task *task);
 
 /* Tells the user what dependents_disable() will do. */
 void dependents_describe(const struct task *task);

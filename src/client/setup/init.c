@@ -87,6 +87,7 @@ static int examine(struct restore *restore, const char *own_directory) {
     }
     survey->has_dependents =
         dependents_find(task, own_directory, !dependents_have_other_node(task));
+    survey->units_had_cluster = dependents_had_cluster(task);
     return r;
 }
 

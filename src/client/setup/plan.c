@@ -158,7 +158,8 @@ static struct plan with_dependents(struct plan plan, enum setup_command command,
     const hazard_set signs = HAZARD(ORIGINAL_RUNNING) | HAZARD(SECOND_CLUSTER) | HAZARD(CALLED) |
                              HAZARD(MAJORITY) | HAZARD(UNRELATED_DATA) | HAZARD(UNRELATED_FILES) |
                              HAZARD(USER_KEY);
-    bool had_cluster = command == SETUP_INIT && survey->own >= OWN_LEFTOVER;
+    bool had_cluster =
+        command == SETUP_INIT && (survey->own >= OWN_LEFTOVER || survey->units_had_cluster);
     bool lives_on = had_cluster || (plan.hazards & signs) || (plan.steps & STEP_REHEARSE);
 
     if (survey->has_dependents && plan.steps != 0 && lives_on)

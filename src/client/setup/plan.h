@@ -76,8 +76,9 @@ struct survey {
     enum machine_ca authority;
     enum own_certificate own;
     bool admits_strangers, has_other_node;
-    bool has_dependents; /* dependents_find() */
-    bool has_roles;      /* the backup to restore has roles, and enforces them */
+    bool has_dependents;    /* dependents_find() */
+    bool units_had_cluster; /* dependents_had_cluster() */
+    bool has_roles;         /* the backup to restore has roles, and enforces them */
 
     /* The cluster: survivors_find() */
     enum old_cluster cluster;
