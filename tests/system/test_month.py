@@ -149,7 +149,7 @@ class Site:
         refusal = host.fails("sh", "-c", restore).output
         assert "[dependent-units]" in refusal and NGINX in refusal
         host.run("systemctl", "disable", NGINX)
-        shell(host, restore)
+        shell(host, f"{restore} --rehearse")
         read = "raftkvctl --config /etc/raftkv/*/rehearsal/client.conf get days/set_up"
         assert shell(host, read) == "done\n"
 
