@@ -47,7 +47,7 @@ struct rpc_server {
     uint32_t size_limit; /* of a gRPC message; 0: RPC_MESSAGE_SIZE_MAX */
 };
 
-enum { RPC_CALL_SIZE = 1024 }; /* with space for a small request */
+enum { RPC_CALL_SIZE = 1120 }; /* with space for a small request */
 
 struct rpc_call {
     const struct rpc_method *method;
