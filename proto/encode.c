@@ -137,7 +137,7 @@ struct oneof {
 static struct oneof find_oneof(const ProtobufCMessageDescriptor *type) {
     struct oneof oneof = {.type = type};
 
-    for (size_t i = 0; i < type->n_fields; i++) {
+    for (size_t i = 0; i < type->n_fields && i < MASK_FIELDS; i++) {
         const ProtobufCFieldDescriptor *field = &type->fields[i];
         bool in_oneof = field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF;
 
@@ -149,7 +149,7 @@ static struct oneof find_oneof(const ProtobufCMessageDescriptor *type) {
     return oneof;
 }
 
-/* A bit for each field that may be set. A request has dozens of bodies,
+/* A bit for each of the first MASK_FIELDS fields that may be set. A request has dozens of bodies,
  * and looking at each would take longer than encoding the one that it has. */
 static uint64_t possible_fields(const ProtobufCMessage *message) {
     static _Thread_local struct oneof cache[CACHED_TYPES];
@@ -162,12 +162,14 @@ static uint64_t possible_fields(const ProtobufCMessage *message) {
     if (oneof->case_offset == 0)
         return oneof->others;
     body = wire_find_field(type, *(const uint32_t *)((const char *)message + oneof->case_offset));
-    return oneof->others | (body ? UINT64_C(1) << (body - type->fields) : 0);
+    if (!body || body - type->fields >= MASK_FIELDS)
+        return oneof->others;
+    return oneof->others | UINT64_C(1) << (body - type->fields);
 }
 
 STEP void prepend_message(struct output *output, const ProtobufCMessage *message) {
     const ProtobufCFieldDescriptor *fields = message->descriptor->fields;
-    size_t count = message->descriptor->n_fields;
+    size_t count = message->descriptor->n_fields, masked = count < MANY_FIELDS ? 0 : MASK_FIELDS;
 
     for (size_t i = message->n_unknown_fields; i-- > 0;) {
         const ProtobufCMessageUnknownField *unknown = &message->unknown_fields[i];
@@ -175,11 +177,10 @@ STEP void prepend_message(struct output *output, const ProtobufCMessage *message
         prepend(output, unknown->data, unknown->len);
         prepend_varint(output, (uint64_t)unknown->tag << 3 | unknown->wire_type);
     }
-    if (count < MANY_FIELDS || count > MASK_FIELDS) {
-        for (size_t i = count; i-- > 0;)
-            prepend_if_set(output, &fields[i], (const char *)message);
+    for (size_t i = count; i-- > masked;)
+        prepend_if_set(output, &fields[i], (const char *)message);
+    if (masked == 0)
         return;
-    }
     for (uint64_t left = possible_fields(message); left != 0;) {
         int last = 63 - __builtin_clzll(left);
 
