@@ -103,7 +103,7 @@ STEP void prepend_repeated(struct output *output, const ProtobufCFieldDescriptor
     if (!(field->flags & PROTOBUF_C_FIELD_FLAG_PACKED)) {
         while (count-- > 0)
             prepend_field(output, field, values + count * step);
-    } else if (count > 0) {
+    } else {
         while (count-- > 0)
             prepend_value(output, field->type, values + count * step);
         prepend_varint(output, output->size - before);
@@ -120,11 +120,14 @@ STEP bool is_set(const ProtobufCFieldDescriptor *field, const char *base) {
 
 STEP void prepend_if_set(struct output *output, const ProtobufCFieldDescriptor *field,
                          const char *base) {
-    if (field->label == PROTOBUF_C_LABEL_REPEATED)
-        prepend_repeated(output, field, *(char *const *)(base + field->offset),
-                         *(const size_t *)(base + field->quantifier_offset));
-    else if (is_set(field, base))
+    if (field->label == PROTOBUF_C_LABEL_REPEATED) {
+        size_t count = *(const size_t *)(base + field->quantifier_offset);
+
+        if (count > 0)
+            prepend_repeated(output, field, *(char *const *)(base + field->offset), count);
+    } else if (is_set(field, base)) {
         prepend_field(output, field, base + field->offset);
+    }
 }
 
 /* The first oneof of a message type. */
@@ -151,7 +154,7 @@ static struct oneof find_oneof(const ProtobufCMessageDescriptor *type) {
 
 /* A bit for each of the first MASK_FIELDS fields that may be set. A request has dozens of bodies,
  * and looking at each would take longer than encoding the one that it has. */
-static uint64_t possible_fields(const ProtobufCMessage *message) {
+STEP uint64_t possible_fields(const ProtobufCMessage *message) {
     static _Thread_local struct oneof cache[CACHED_TYPES];
     const ProtobufCMessageDescriptor *type = message->descriptor;
     struct oneof *oneof = &cache[(uintptr_t)type / sizeof *type % CACHED_TYPES];
