@@ -199,8 +199,8 @@ struct connection {
     uint64_t members_heard; /* `heard` at the last answer to that */
     bool in_no_cluster;     /* according to that answer */
 
-    uint64_t cluster_id;         /* 0: unknown */
     bool needs_cluster_id;       /* calls wait for it, because the cluster may be a replaced one */
+    uint64_t cluster_id;         /* 0: unknown */
     struct cluster_ids replaces; /* according to the node */
 
     bool logs_in;           /* a login or its probe is in flight, ... */

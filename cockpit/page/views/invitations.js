@@ -78,8 +78,10 @@ export function render(context, { invitations = [] }) {
             Name: ({ name, id }) => h("b", { title: `ID ${id}` }, name),
             Kind: ({ kind }) => capitalize(kind),
             Roles: ({ roles = [] }) => roles.join(", ") || NONE,
-            State: ({ state, key }) =>
-                badge(STATE_KINDS[state] || "plain", state === "revoked" && key ? "Revoked after use" : capitalize(state)),
+            State: ({ state, key }) => badge(
+                STATE_KINDS[state] || "plain",
+                state === "revoked" && key ? "Revoked after use" : capitalize(state),
+            ),
             "Created by": ({ creator }) => creator,
             Expires: ({ expires }) => time(expires),
             Actions: invitation => ["open", "used"].includes(invitation.state) &&
