@@ -203,9 +203,9 @@ struct connection {
     uint64_t cluster_id;         /* 0: unknown */
     struct cluster_ids replaces; /* according to the node */
 
-    bool logs_in;           /* a login or its probe is in flight, ... */
-    uint64_t login_started; /* ... since this time */
     uint64_t login_id;      /* calls from this id on were sent as the user; 0: not logged in */
+    uint64_t login_started; /* if `logs_in` is set */
+    bool logs_in;           /* a login or its probe is in flight */
     bool login_is_outdated; /* it is repeated before the next call */
     bool accepts_passwords; /* it has TLS, or the probe succeeded */
 };
