@@ -566,6 +566,7 @@ def test_requests_make_a_node_parse_its_files_once_for_each_change(network):
 
 def test_a_node_serves_while_its_tls_files_hang(network):
     [first] = form_cluster(network, 1)
+    first.ok("user", "set", "alice")
     tls = client_context(first.etc / first.name)
     with first.client(tls) as early, first.client(tls) as late:
         # The node looks for this file after it has read the CRLs.
