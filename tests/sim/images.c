@@ -163,6 +163,38 @@ static bool advises_recovery(const struct machine *machine) {
                                                      node->peers->rollback.complaints.count > 0));
 }
 
+/* Half of the voters that it lists know that they were removed. */
+static bool lacks_majority(const struct machine *machine) {
+    struct configuration members;
+    size_t removed = 0;
+
+    member_peers(machine->node->member, &members);
+    for (unsigned i = 1; i <= machine_count; i++) {
+        const struct server *server = configuration_find_name(&members, machines[i].name);
+
+        removed += server && server->role == MEMBER_VOTER && machines[i].node &&
+                   member_awaits_adding(machines[i].node->member);
+    }
+    return removed > 0 && 2 * removed >= configuration_voters(&members);
+}
+
+/* All remaining members are back at a time before those removals. A member that only lags sees the
+ * same, so no node may advise a recovery. raftkvctl health reports the missing majority. */
+static bool majority_was_removed(void) {
+    bool has_member = false;
+
+    for (unsigned i = 1; i <= machine_count; i++) {
+        const struct node *node = machines[i].node;
+
+        if (!node || node->member->entries.last_index == 0 || member_awaits_adding(node->member))
+            continue;
+        if (!lacks_majority(&machines[i]))
+            return false;
+        has_member = true;
+    }
+    return has_member;
+}
+
 static const char *obstacle_under(const struct machine *leader, const struct machine *machine) {
     const char *obstacle = serving_obstacle(machine);
     const struct member *own = leader->node->member;
@@ -179,7 +211,7 @@ static const char *obstacle_under(const struct machine *leader, const struct mac
 /* With `at_limit`, advice counts as an outcome. Returns NULL if all is well. */
 static const char *find_fault(bool at_limit) {
     static char text[256];
-    bool has_leader = false, has_advice = false;
+    bool has_leader = false, has_advice = at_limit && majority_was_removed();
 
     for (unsigned i = 1; i <= machine_count; i++) {
         has_advice |= at_limit && advises_recovery(&machines[i]);
