@@ -356,6 +356,21 @@ int log_file_clean(const char *directory, uint32_t file, uint32_t rewrite_from,
     return 0;
 }
 
+int log_file_clear_lone_header(const char *directory, uint32_t file) {
+    _cleanup_close_ int fd = open_file(directory, file, O_RDONLY);
+    struct file_header header = {0};
+    ssize_t n = fd < 0 ? fd : store_read_at(fd, &header, sizeof header, 0);
+    struct log_rest rest = {0};
+    int r;
+
+    if (n < 0)
+        return (int)n;
+    if (all_zero((const uint8_t *)&header, sizeof header))
+        return 0;
+    r = log_file_search(directory, (struct position){file, sizeof header}, &rest);
+    return r < 0 || rest.nonzero ? r : log_file_clean(directory, file, 0, 0);
+}
+
 int log_floor_read(const char *directory, struct log_floor *ret) {
     _cleanup_free_ char *text = NULL;
     struct log_floor floor;

@@ -37,6 +37,8 @@ int log_files_list(const char *directory, uint32_t first, struct log_files *ret,
 void log_files_span(const char *directory, uint32_t *ret_first, uint32_t *ret_last);
 /* Checks the header and the size of a file that was begun. -EBADMSG: they are wrong. */
 int log_file_check_header(const char *directory, uint32_t file);
+/* Overwrites the header, which may be incomplete, with zeros if nothing follows it. */
+int log_file_clear_lone_header(const char *directory, uint32_t file);
 char *log_file_path(const char *directory, uint32_t file);
 
 /* Makes an empty file of that size, durably; what was there under that name goes. Negative errno:

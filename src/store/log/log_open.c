@@ -23,6 +23,7 @@ enum {
 /* What is known of the log on disk while it is opened. */
 struct opening {
     const struct log_store_options *options;
+    bool may_write; /* not for a verification */
     struct log_files files;
     struct log_floor floor;
     struct log_scan scan;
@@ -356,8 +357,12 @@ static int read_files(const struct log_store *log, const struct log_files *files
 /* Which files there are, and whether those that have to be are. */
 static int find_files(struct log_store *log, struct opening *opening, struct failure *failure) {
     int floor_result = log_floor_read(log->directory, &opening->floor);
-    int r = log_files_list(log->directory, opening->floor.first, &opening->files, failure);
+    int r;
 
+    /* The library refuses a torn header. A failure here shows again when the file is read. */
+    if (opening->may_write && floor_result == 0 && opening->floor.member_id == log->member_id)
+        (void)log_file_clear_lone_header(log->directory, opening->floor.file + 1);
+    r = log_files_list(log->directory, opening->floor.first, &opening->files, failure);
     if (r == 0)
         r = judge_floor(log, opening, floor_result, failure);
     return r == 0 ? read_files(log, &opening->files, failure) : r;
@@ -419,7 +424,7 @@ static struct log_store *new_log(const struct log_store_options *options) {
 
 int log_store_open(struct log_store **ret, const struct log_store_options *options,
                    struct log_recovery *ret_recovery, struct failure *failure) {
-    struct opening opening = {.options = options};
+    struct opening opening = {.options = options, .may_write = true};
     struct log_recovery recovery = {0};
     struct log_store *log = new_log(options);
     int r = open_log(log, &opening, failure);

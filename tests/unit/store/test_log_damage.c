@@ -739,6 +739,32 @@ static void a_torn_beginning_of_a_file_is_cut_and_reported(void **state) {
     expect_cut(test, 2, 0, index - layout.count);
 }
 
+/* The same, and the library's first write to the file was cut short. */
+static void a_file_with_only_its_first_bytes_is_begun_again(void **state) {
+    struct test_log *test = *state;
+    _cleanup_free_ char *floor = NULL;
+    _cleanup_free_ char *second = file_path(test, 2);
+    uint64_t index = 0;
+
+    test_log_open(test);
+    test_write(test, ++index, 1, 1, ENTRY_SIZE);
+    assert_int_equal(store_read_file(test->directory, "floor", &floor), 0);
+    do
+        test_write(test, ++index, 1, 1, ENTRY_SIZE);
+    while (access(second, F_OK) != 0);
+    for (off_t size = 1; size <= FIRST_OFFSET + CONTENT_OFFSET; size++) {
+        test_log_close(test);
+        assert_int_equal(truncate(second, size), 0);
+        assert_int_equal(truncate(second, FILE_SIZE), 0);
+        expect_refused(test, 0, "log"); /* the floor says that more had been synced */
+        rewind_floor(test, floor);
+        test_log_open(test);
+        assert_int_equal(test->recovery.last_index, index - 1);
+        test_write(test, index, 1, 1, ENTRY_SIZE);
+    }
+    expect_clean(test, index);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, damage_setup, test_log_teardown)
@@ -780,6 +806,7 @@ int main(void) {
         TEST(a_file_that_was_only_made_ready_is_no_damage),
         TEST(a_torn_first_record_of_a_file_is_cut_and_reported),
         TEST(a_torn_beginning_of_a_file_is_cut_and_reported),
+        TEST(a_file_with_only_its_first_bytes_is_begun_again),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
