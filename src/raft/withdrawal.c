@@ -366,13 +366,14 @@ static void update_reported_delay(struct withdrawal *withdrawal) {
     withdrawal->own.disk_delay_ms = (uint32_t)MAX(withdrawal->disk.delay_ms, takeover);
 }
 
-/* The average rises slowly, is bounded, and falls with the first fast write, so that past stalls do
- * not delay the escape from a leader's disk that hangs. */
+/* The estimate rises at once, because disks often become slow together. It is bounded, and falls
+ * with the first fast write, so that past stalls do not delay the escape from a disk that hangs. */
 void withdrawal_note_write(struct member *member, uint64_t took_ms) {
     struct withdrawal *withdrawal = &member->withdrawal;
     uint64_t took = MIN(took_ms, member->election_timeout / TAKEOVER_WRITES);
+    uint64_t average = (3 * withdrawal->usual_write_ms + took) / 4;
 
-    withdrawal->usual_write_ms = MIN((3 * withdrawal->usual_write_ms + took) / 4, 2 * took);
+    withdrawal->usual_write_ms = MIN(MAX(average, took), 2 * took);
     update_reported_delay(withdrawal);
 }
 

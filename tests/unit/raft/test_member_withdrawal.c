@@ -163,6 +163,13 @@ static void only_a_long_stall_counts_against_disks_that_are_always_slow(void **s
     assert_true(world_run(another_leads, ELECTION_MS));
 }
 
+static void disks_count_as_slow_from_their_first_slow_write(void **state) {
+    (void)state;
+    write_at_followers(1, ELECTION_MS / 4);
+    report_stall(first, 3 * ELECTION_MS / 2);
+    assert_leadership_stays();
+}
+
 static void disks_that_are_fast_again_take_over_without_delay(void **state) {
     (void)state;
     write_at_followers(10, ELECTION_MS / 4);
@@ -174,6 +181,7 @@ static void followers_that_report_nothing_must_have_stored_the_write_sooner(void
     (void)state;
     world_node(other(1))->hold_writes = world_node(other(2))->hold_writes = true;
     hang_with_a_write();
+    report_stall(first, 3 * ELECTION_MS);
     world_pass(2 * ELECTION_MS);
     world_node(other(1))->hold_writes = world_node(other(2))->hold_writes = false;
     assert_false(world_run(another_leads, 3 * HEARTBEAT_MS));
@@ -422,6 +430,7 @@ int main(void) {
         WITH(two, a_leader_stays_if_no_majority_exists_without_its_disk),
         WITH(three, a_slow_disk_counts_only_against_much_faster_ones),
         WITH(three, only_a_long_stall_counts_against_disks_that_are_always_slow),
+        WITH(three, disks_count_as_slow_from_their_first_slow_write),
         WITH(three, disks_that_are_fast_again_take_over_without_delay),
         WITH(three, followers_that_report_nothing_must_have_stored_the_write_sooner),
         WITH(three, leadership_goes_to_the_mildest_impairment_and_stays_there),
