@@ -9,30 +9,31 @@ enum {
     EXPECTED_MAX = 32,  /* more writers are faster in batches that overlap */
     WAIT_MS = 2,
     PAUSE_MS = 50, /* without expecting anyone, after a wait in vain */
-    AVERAGED_COMMITS = 8,
-    COMMIT_US_MAX = 2 * WAIT_MS * 1000, /* so that one stall does not dominate the average */
+    AVERAGED_SAMPLES = 8,
+    SAMPLE_US_MAX = 2 * WAIT_MS * 1000, /* so that one stall does not dominate the average */
 };
 
 static bool is_busy(size_t waiting, size_t in_flight) {
     return in_flight >= BUSY_ENTRIES && waiting < MIN(MAX(in_flight, FEW_ENTRIES), FULL_ENTRIES);
 }
 
-void group_commit_note_completion(struct group_commit *group, uint64_t now_us) {
-    uint64_t took = MIN(now_us - group->submitted_at_us, COMMIT_US_MAX);
+static void add_sample(uint64_t *average_us, uint64_t took_us) {
+    uint64_t sample = MIN(took_us, SAMPLE_US_MAX);
 
-    group->active_at = now_us / 1000;
-    if (group->submitted_at_us == 0)
-        return;
-    group->submitted_at_us = 0;
-    if (group->commit_us == 0)
-        group->commit_us = took;
-    group->commit_us = ((AVERAGED_COMMITS - 1) * group->commit_us + took) / AVERAGED_COMMITS;
+    *average_us = ((AVERAGED_SAMPLES - 1) * (*average_us ?: sample) + sample) / AVERAGED_SAMPLES;
 }
 
-static void note_idleness(struct group_commit *group, uint64_t now_us) {
-    if (group->idle_since_us == 0)
-        group->idle_since_us = now_us;
-    if (now_us > group->idle_since_us + group->commit_us)
+void group_commit_note_completion(struct group_commit *group, uint64_t now_us) {
+    group->active_at = now_us / 1000;
+    if (group->submitted_at_us != 0)
+        add_sample(&group->commit_us, now_us - group->submitted_at_us);
+    group->submitted_at_us = 0;
+}
+
+/* One writer that is late by chance must not end the sharing, so the average decides. */
+static void note_idle_wait(struct group_commit *group, uint64_t now_us) {
+    add_sample(&group->idle_us, now_us - group->idle_since_us);
+    if (MIN(group->idle_us, now_us - group->idle_since_us) > group->commit_us)
         group->paused_until = now_us / 1000 + PAUSE_MS;
 }
 
@@ -54,11 +55,14 @@ uint64_t group_commit_wait(struct group_commit *group, size_t waiting, size_t in
         group->until = now + WAIT_MS;
     if (waiting != group->waiting)
         note_arrival(group, waiting, in_flight, now);
-    if (in_flight == 0)
-        note_idleness(group, now_us);
     expects = now >= group->paused_until && waiting < MIN(group->writers, EXPECTED_MAX);
-    if (now < group->until && (expects || is_busy(waiting, in_flight)))
+    if (now < group->until && (expects || is_busy(waiting, in_flight))) {
+        if (in_flight == 0 && group->idle_since_us == 0)
+            group->idle_since_us = now_us;
         return group->until - now;
+    }
+    if (group->idle_since_us != 0)
+        note_idle_wait(group, now_us);
     if (expects && !is_busy(waiting, in_flight) && now >= group->active_at + WAIT_MS)
         group->paused_until = now + PAUSE_MS;
     group->writers = waiting + in_flight;

@@ -9,7 +9,7 @@
  *
  * A single writer never waits. Writers may not return, for example because they take turns with a
  * lock, or because each write is from another client. Waiting can save them at most one commit, so
- * if it leaves the cluster idle for longer, the leader stops expecting them for a while.
+ * if it usually leaves the cluster idle for longer, the leader stops expecting them for a while.
  */
 #pragma once
 
@@ -26,6 +26,7 @@ struct group_commit {
     uint64_t submitted_at_us; /* of the submission that is being timed; 0: none */
     uint64_t commit_us;       /* the recent average, from a submission to its completion */
     uint64_t idle_since_us; /* proposals have been waiting with none in flight; 0: they have not */
+    uint64_t idle_us;       /* the recent average of such waits */
 };
 
 /* Returns within how many milliseconds to ask again, or 0 if the caller must submit now. */

@@ -60,6 +60,20 @@ static void a_wait_in_vain_is_not_repeated_for_a_while(void **state) {
 
 enum { COMMIT_US = 300, RETURN_US = 100, STEP_US = 10 };
 
+static void one_late_writer_does_not_end_the_sharing(void **state) {
+    struct group_commit group = {0};
+    uint64_t now = START;
+
+    (void)state;
+    assert_int_equal(group_commit_wait(&group, 2, 0, now), 0);
+    for (unsigned round = 1; round <= 100; round++) {
+        group_commit_note_completion(&group, now += COMMIT_US);
+        assert_int_not_equal(group_commit_wait(&group, 1, 0, now += RETURN_US), 0);
+        now += round % 10 == 0 ? 2 * COMMIT_US : RETURN_US;
+        assert_int_equal(group_commit_wait(&group, 2, 0, now), 0);
+    }
+}
+
 /* A leader for one second. `writers` write again soon after each response, and other clients write
  * once each, at this interval. Returns how many puts each of the former gets done. */
 static size_t puts_of(size_t writers, uint64_t interval_us) {
@@ -120,6 +134,7 @@ int main(void) {
         cmocka_unit_test(many_writers_do_not_wait_for_each_other),
         cmocka_unit_test(nobody_is_expected_after_an_idle_moment),
         cmocka_unit_test(a_wait_in_vain_is_not_repeated_for_a_while),
+        cmocka_unit_test(one_late_writer_does_not_end_the_sharing),
         cmocka_unit_test(beside_steady_writes_a_writer_waits_for_about_one_commit_at_most),
         cmocka_unit_test(writers_that_return_within_a_commit_keep_sharing_it),
     };
