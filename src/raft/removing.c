@@ -62,13 +62,12 @@ static void explain_shortage(const struct remaining_voters *voters, struct failu
                 enough_respond ? " with a working disk, free space and a current log" : "");
 }
 
-static void log_forced(const struct member *member, const struct failure *against) {
+static void log_forced(const struct member *member, const char *risk) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_CHANGE_FORCED);
 
     member_event(&event, member, member->change->name);
     journal_with(LOG_WARNING, event.fields, "Member %s is %s by force: %s", member->change->name,
-                 member->change->kind == CHANGE_REMOVE ? "removed" : "made a non-voter",
-                 against->message);
+                 member->change->kind == CHANGE_REMOVE ? "removed" : "made a non-voter", risk);
 }
 
 /* The wait for the proof ends early enough for the caller to get the reason instead of a timeout.
@@ -103,8 +102,8 @@ static bool may_lose_voter(struct member *member, uint64_t id) {
         return true;
     explain_shortage(&voters, &failure);
     if (member->change->force) {
-        if (!enough_respond)
-            log_forced(member, &failure);
+        log_forced(member, enough_respond ? "The disks of the remaining voters were not checked."
+                                          : failure.message);
         return true;
     }
     if (has_waited(member, enough_respond))
