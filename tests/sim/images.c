@@ -195,6 +195,24 @@ static bool majority_was_removed(void) {
     return has_member;
 }
 
+/* A restored voter waits for the log of a member whose promotion was under way. That member cannot
+ * be elected yet, so only the advice to stop it, or to recover on it, ends the wait. */
+static bool promotion_is_awaited(void) {
+    for (unsigned i = 1; i <= machine_count; i++) {
+        const struct node *node = machines[i].node;
+        struct configuration members;
+        const struct server *awaited;
+
+        if (!node || !node->peers->rollback.is_refused)
+            continue;
+        member_peers(node->member, &members);
+        awaited = configuration_find(&members, node->peers->witnesses.awaited);
+        if (awaited && awaited->role != MEMBER_VOTER && server_is_to_vote(awaited))
+            return true;
+    }
+    return false;
+}
+
 static const char *obstacle_under(const struct machine *leader, const struct machine *machine) {
     const char *obstacle = serving_obstacle(machine);
     const struct member *own = leader->node->member;
@@ -226,7 +244,9 @@ static const char *find_fault(bool at_limit) {
             return text;
         }
     }
-    return has_leader || (has_advice && member_lists_differ()) ? NULL : "there is no leader";
+    if (has_leader || (has_advice && (member_lists_differ() || promotion_is_awaited())))
+        return NULL;
+    return "there is no leader";
 }
 
 static void describe(const struct machine *machine) {
