@@ -143,7 +143,7 @@ static void report_cutoff(const char *name, int64_t until) {
 
 /* ---- only in the CRL ---- */
 
-/* The name is revoked anyway: it may be that of a member that was removed long ago. */
+/* The name is revoked anyway: it may be that of a user or member that was removed long ago. */
 static void report_holder(const struct issuer *issuer, const struct identity *holder,
                           struct holder_record record, bool is_recorded) {
     enum holder_state state = record.state;
@@ -373,15 +373,6 @@ static void advise_repeating(int error, const char *reason) {
             error == ERROR_UNSUPPORTED ? "all members are upgraded" : "the cluster has a leader");
 }
 
-/* A misspelled name must not make this machine's CRL differ from those of the other members. */
-static void report_unknown_user(const struct revocation *revocation) {
-    show_selected(revocation);
-    warning("The cluster has no user %s, and no record of a certificate for that name, so nothing "
-            "was changed. See \"raftkvctl user list\". For a user that was removed, give the "
-            "certificate file instead.",
-            revocation->holder.name);
-}
-
 static int carry_out(struct revocation *revocation, bool has_authority) {
     const char *reason = revocation->cluster.failure.message;
     int r;
@@ -395,10 +386,6 @@ static int carry_out(struct revocation *revocation, bool has_authority) {
     }
     if (!has_authority || revocation->invitation > 0)
         return failure_set(&revocation->task->failure, r > 0 ? r : ERROR_UNAVAILABLE, "%s", reason);
-    if (revocation->record.state == HOLDER_UNKNOWN && sk_X509_num(revocation->selected) == 0) {
-        report_unknown_user(revocation);
-        return 0;
-    }
     if (r != ERROR_NOT_FOUND)
         advise_repeating(r, reason);
     return revoke_in_crl(revocation);

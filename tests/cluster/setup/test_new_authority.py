@@ -443,8 +443,7 @@ def test_revoke_confirms_only_a_name_that_the_cluster_knows(network):
     for kind, name in ("user", "alcie"), ("node", "alice"), ("user", "db-1"):
         before = (first.etc / "authority/ca.crl").read_text()
         message = refusal(first.ctl("certificate", "revoke", kind, name), 0)
-        is_extended = (first.etc / "authority/ca.crl").read_text() != before
-        assert is_extended == ("copy" in message) == (kind == "node")
+        assert (first.etc / "authority/ca.crl").read_text() != before and "copy" in message
         assert "warning: The cluster has no" in message and "Revoked" not in message
     first.stop(first.name)
     message = refusal(first.ctl("certificate", "revoke", "user", "alice"), 0)
