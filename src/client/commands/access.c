@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "client/commands/commands.h"
 #include "client/output/text.h"
+#include "proto/user_certificates.h"
 
 /* Works for any kind of change, because they all have the same type of response. */
 static int change(struct invocation *invocation, Request *request) {
@@ -22,6 +23,22 @@ static int look(struct invocation *invocation, Response **ret) {
     Raftkv__V1__AccessRequest body = RAFTKV__V1__ACCESS_REQUEST__INIT;
 
     return invocation_call(invocation, REQUEST_OF(ACCESS, access, &body), ret);
+}
+
+/* For warnings, which must not make the command fail. Returns NULL after an error. */
+static Response *look_quietly(struct invocation *invocation) {
+    Raftkv__V1__AccessRequest body = RAFTKV__V1__ACCESS_REQUEST__INIT;
+    struct failure failure = {0};
+    Response *response = NULL;
+
+    if (transport_call_checked(invocation->transport, REQUEST_OF(ACCESS, access, &body), &response,
+                               &failure) != 0)
+        return NULL;
+    return response;
+}
+
+static bool is_enforced(const Raftkv__V1__AccessResponse *access) {
+    return access->n_roles > 0 && !access->disabled;
 }
 
 /* ---- roles ---- */
@@ -129,17 +146,11 @@ static bool has_role(const Raftkv__V1__AccessResponse *access, const char *name)
     return false;
 }
 
-/* Only a warning, because the first administrator has to be created before the role. The user is
- * already changed, so a failure to list the roles is not reported. */
+/* Only a warning, because the first administrator has to be created before the role. */
 static void warn_of_unknown_roles(struct invocation *invocation, const Raftkv__V1__User *user) {
-    Raftkv__V1__AccessRequest body = RAFTKV__V1__ACCESS_REQUEST__INIT;
-    _cleanup_(response_free) Response *response = NULL;
-    struct failure failure = {0};
+    _cleanup_(response_free) Response *response = look_quietly(invocation);
 
-    if (transport_call_checked(invocation->transport, REQUEST_OF(ACCESS, access, &body), &response,
-                               &failure) != 0)
-        return;
-    for (size_t i = 0; i < user->n_roles; i++)
+    for (size_t i = 0; response && i < user->n_roles; i++)
         if (!has_role(response->access, user->roles[i]))
             warning("role %s does not exist, and grants nothing until it is "
                     "created.",
@@ -208,14 +219,40 @@ int run_user_token(struct invocation *invocation, const struct arguments *argume
     return send_password(invocation, password_generate(), true);
 }
 
+/* Revocations are stored with their user. A certificate from an invitation needs none after the
+ * removal, as long as access control is on. */
+static bool removal_undoes_revocations(struct invocation *invocation, const char *name) {
+    _cleanup_(response_free) Response *response = look_quietly(invocation);
+    const Raftkv__V1__User *user = response ? user_find(response->access, name) : NULL;
+
+    for (size_t i = 0; user && i < user->n_certificates; i++)
+        if (user->certificates[i]->revoked > 0 &&
+            (user->certificates[i]->invitation == 0 || !is_enforced(response->access)))
+            return true;
+    return user && user->revoked_until > 0;
+}
+
 int run_user_remove(struct invocation *invocation, const struct arguments *arguments) {
+    uint64_t deadline = transport_now() + arguments->timeout_ms;
     Raftkv__V1__RemoveUserRequest body;
+    bool undoes_revocations;
+    int status;
 
     if (check_user_name(invocation, arguments->positional[0]) != 0)
         return EXIT_STATUS_USAGE;
     raftkv__v1__remove_user_request__init(&body);
     body.name = arguments->positional[0];
-    return change(invocation, REQUEST_OF(REMOVE_USER, remove_user, &body));
+    /* Without a leader, the removal must still have the time to report that. */
+    transport_set_deadline(invocation->transport, deadline - arguments->timeout_ms / 2);
+    undoes_revocations = removal_undoes_revocations(invocation, body.name);
+    transport_set_deadline(invocation->transport, deadline);
+    status = change(invocation, REQUEST_OF(REMOVE_USER, remove_user, &body));
+    if (status == 0 && undoes_revocations)
+        warning("The revocations of %s were removed too. Those certificates can work again if you "
+                "reuse the name or turn access control off. To prevent that, run \"raftkvctl "
+                "certificate revoke user %s\" on a member, and copy the CRL to the others.",
+                body.name, body.name);
+    return status;
 }
 
 int run_user_list(struct invocation *invocation, const struct arguments *arguments) {
@@ -256,7 +293,7 @@ int run_auth_status(struct invocation *invocation, const struct arguments *argum
     (void)arguments;
     if (status != 0)
         return status;
-    enabled = response->access->n_roles > 0 && !response->access->disabled;
+    enabled = is_enforced(response->access);
     if (invocation->output.json)
         fprintf(invocation->output.file, "{\"enabled\":%s}\n", enabled ? "true" : "false");
     else

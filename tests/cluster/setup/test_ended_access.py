@@ -181,6 +181,17 @@ def test_a_certificate_that_was_replaced_or_given_up_counts_nowhere(network):
     assert f"certificate revoke invitation {invitation}" in refusal(stays.ctl("leave", "--yes"), 0)
 
 
+def test_copies_stay_valid_if_the_certificate_is_deleted_first(network):
+    [member] = form_cluster(network, 1)
+    user = add_user(network, member, "shop")
+    copy = copy_of(user)
+    for name in "tls.crt", "tls.key":
+        (files_of(user) / name).unlink()
+    user.ok("join", "--force", member.ok("invite", "--user=shop")["token"])
+    user.ok("put", "app/x", "1")
+    assert use(member, copy, "get", "app/x").returncode == 0
+
+
 @pytest.mark.parametrize("with_bus", [True, False])
 def test_root_outlasts_a_revocation_of_admin_on_another_member(network, with_bus):
     first, second = form_cluster(network, 2, with_bus=with_bus)
@@ -225,6 +236,20 @@ def test_users_revoke_only_their_own_certificate_and_mistakes_are_refused(networ
     assert_revoked(files_of(other), member)
     for user in one, add_user(network, member, "shop"):
         user.ok("put", "app/x", "1")
+
+
+def test_the_removal_of_a_revoked_user_says_how_to_keep_it_out(network):
+    first, second = form_cluster(network, 2)
+    stolen = files_of(add_user(network, first, "alice"))
+    add_user(network, first, "shop").ok("leave", "--yes")
+    assert refusal(first.ctl("user", "remove", "shop"), 0) == ""
+    assert RECORDED in revoke(first, "user", "alice")
+    [command] = re.findall('"raftkvctl (.*)"', refusal(first.ctl("user", "remove", "alice"), 0))
+    assert "copy" in refusal(first.ctl(*command.split()), 0)
+    shutil.copy(first.etc / "authority/ca.crl", second.etc / "authority")
+    first.ok("auth", "disable")
+    restart(first, second)
+    assert_revoked(stolen, first, second)
 
 
 def test_a_revoked_token_shows_that_it_was_used(network):
