@@ -156,6 +156,15 @@ def log_in(connect, server, name, password):
     return connect(server, token=connect(server).call("Authenticate", name=name, password=password).token)
 
 
+def test_a_user_with_the_most_certificates_is_exported(place):
+    fields = dict(serial=bytes(20), issued=1, revoked=2, host="web", address="192.0.2.1")
+    certificates = [dict(invitation=number + 1, **fields) for number in range(1000)]
+    stored = command.StoredUser(user=dict(name="fleet", certificates=certificates))
+    write_backup(place, records=[*ADMINISTRATOR, DISABLED, shared(b"U", stored, name="fleet")])
+    export(place)
+    assert b"fleet" in (place / "etcd.db").read_bytes()
+
+
 def test_an_unfinished_range_delete_counts_and_leases_expire(connect, place):
     keys = [key(b"a/again", REVISION), key(b"a/hidden", 10), key(b"b", 10), key(b"lock", 11, lease=5)]
     records = [shared(b"D", command.StoredDelete(revision=20, range=dict(prefix=b"a/")), 20)]
