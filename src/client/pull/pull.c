@@ -143,11 +143,6 @@ static int pull_once(struct pull *pull) {
 
 /* ---- --follow ---- */
 
-static void ignore_complaint(void *data, int priority, const char *file, unsigned line,
-                             const char *message) {
-    (void)data, (void)priority, (void)file, (void)line, (void)message;
-}
-
 /* After a restore on other machines, the administrator corrects client.conf. */
 static void reload_endpoints(struct pull *pull) {
     _cleanup_(client_options_deinit) struct client_options settings = {0};
@@ -156,7 +151,7 @@ static void reload_endpoints(struct pull *pull) {
     struct failure ignored;
 
     if (!route->endpoints_file ||
-        client_options_load(&settings, route->config, ignore_complaint, NULL) != 0 ||
+        client_options_load(&settings, route->config, config_ignore_report, NULL) != 0 ||
         !settings.endpoints ||
         strcmp(settings.endpoints, pull->endpoints ?: route->settings.endpoints) == 0 ||
         login_new_client(&route->login, settings.endpoints, &client, &ignored) != 0)

@@ -57,10 +57,6 @@ static bool names_file(const struct arguments *arguments) {
     return arguments->config && strcmp(arguments->config, CONFIG_NONE) != 0;
 }
 
-static void ignore(void *data, int priority, const char *file, unsigned line, const char *message) {
-    (void)data, (void)priority, (void)file, (void)line, (void)message;
-}
-
 /* These return the name of the variable, or NULL. */
 static const char *selects_other_node(const struct arguments *arguments,
                                       const struct local_node *node) {
@@ -70,7 +66,7 @@ static const char *selects_other_node(const struct arguments *arguments,
     if (arguments->endpoints)
         return leads_elsewhere(arguments->endpoints, own) ? "RAFTKV_ENDPOINTS" : NULL;
     if (!names_file(arguments) ||
-        client_options_load(&settings, arguments->config, ignore, NULL) != 0)
+        client_options_load(&settings, arguments->config, config_ignore_report, NULL) != 0)
         return NULL;
     return leads_elsewhere(settings.endpoints, own) ? "RAFTKV_CONFIG" : NULL;
 }

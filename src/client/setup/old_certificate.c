@@ -11,18 +11,13 @@
 
 enum { TIMEOUT_MS = 5000 };
 
-static void ignore_report(void *data, int priority, const char *file, unsigned line,
-                          const char *message) {
-    (void)data, (void)priority, (void)file, (void)line, (void)message;
-}
-
 static char *find_endpoints(const char *directory, const char *members) {
     _cleanup_free_ char *path = xasprintf("%s/" SAVED_ENDPOINTS_FILE, directory);
     _cleanup_(client_options_deinit) struct client_options options = {0};
     char *list = saved_endpoints_find(directory);
 
     /* The user may have written that file. */
-    if (!list && client_options_load(&options, path, ignore_report, NULL) == 0)
+    if (!list && client_options_load(&options, path, config_ignore_report, NULL) == 0)
         endpoint_list_merge(&list, options.endpoints);
     endpoint_list_merge(&list, members);
     return list ?: xstrdup(ENDPOINT_DEFAULT);
