@@ -204,7 +204,7 @@ const struct command commands[] = {
      OPTIONS(OPTION_FOLLOW, OPTION_PREPARE), 2, INT_MAX, run_pull, GROUP_KEYS,
      .examples = "raftkvctl pull nginx/ ./copy\n"
                  "raftkvctl pull nginx/ /etc/nginx/shared --prepare='nginx -t' -- nginx -s reload",
-     .flags = COMMAND_ANY_MEMBER | COMMAND_NEEDS_TCP,
+     .flags = COMMAND_ANY_MEMBER | COMMAND_NEEDS_TCP | COMMAND_DEPLOYS,
      .variant = {OPTION_FOLLOW, COMMAND_ANY_MEMBER | COMMAND_NEEDS_TCP | COMMAND_KEEPS_RUNNING}},
     {"diff", "[KEY]", "Show how keys have changed",
      "Compares KEY, or the keys selected by --prefix, --match and --exclude, between two points. A "

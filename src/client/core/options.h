@@ -54,6 +54,7 @@ enum command_flag {
     COMMAND_OWN_CLUSTER = 1 << 6, /* it changes this machine's cluster, and can reach no other */
     COMMAND_OWN_FILES = 1 << 7,   /* it deletes this machine's node, or else the caller's files */
     COMMAND_TAKES_VALUE = 1 << 8, /* its second argument is a value, which may be secret */
+    COMMAND_DEPLOYS = 1 << 9,     /* it installs what it reads on this machine */
 };
 
 /*

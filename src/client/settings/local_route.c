@@ -356,7 +356,8 @@ static size_t list_candidates(const struct arguments *arguments, struct local_no
     size_t count = local_nodes_list(ret), kept = 0;
 
     for (size_t i = 0; i < count; i++)
-        if (!(*ret)[i].is_rehearsal || !(arguments->flags & COMMAND_KEEPS_RUNNING))
+        if (!(*ret)[i].is_rehearsal ||
+            !(arguments->flags & (COMMAND_KEEPS_RUNNING | COMMAND_DEPLOYS)))
             (*ret)[kept++] = (*ret)[i];
     return kept;
 }
