@@ -81,8 +81,9 @@ static int examine(struct restore *restore, const char *own_directory) {
         restore_examine_cluster(restore, own_directory, caller);
     if (plan_make(task->command, survey).steps & STEP_REHEARSE) {
         own_directory = NULL; /* it stays as it is */
-        r = rehearsal_choose_addresses(node);
-        if (task->arguments->port != ENDPOINT_DEFAULT_PORT)
+        if (rehearsal_avoids_defaults(node))
+            r = rehearsal_choose_addresses(node);
+        if (task->default_port != 0 && task->arguments->port != ENDPOINT_DEFAULT_PORT)
             return r; /* no unit finds it */
     }
     survey->has_dependents =
@@ -113,10 +114,8 @@ static int write_files(struct new_node *node, const char *own_directory,
     struct task *task = node->task;
     int64_t lifetime = (int64_t)((inheritance->lifetime_ms ?: node->options.lifetime_ms) / 1000);
     bool rehearses = node->plan.steps & STEP_REHEARSE;
-    int r = rehearses ? rehearsal_begin(node) : rehearsal_end(node);
+    int r = marker_create(task, &node->marker, CERTIFICATE_NODE);
 
-    if (r == 0)
-        r = marker_create(task, &node->marker, CERTIFICATE_NODE);
     if (r == 0 && task->arguments->restore)
         r = restore_prepare_files(node);
     if (r == 0)
@@ -279,9 +278,14 @@ static int set_up(struct new_node *node, const char *own_directory) {
         restore_begin(&restore);
         restore_inherit_settings(&restore, &inheritance);
     }
-    if (node->plan.steps & STEP_REHEARSE)
+    if (node->plan.steps & STEP_REHEARSE) {
+        r = rehearsal_begin(node, own_directory);
         own_directory = node->rehearsal;
-    r = write_files(node, own_directory, &inheritance);
+    } else {
+        r = rehearsal_end(node);
+    }
+    if (r == 0)
+        r = write_files(node, own_directory, &inheritance);
     if (r == 0 && (node->plan.steps & STEP_WRITE_DATA))
         r = restore_data(&restore);
     if (r != 0)

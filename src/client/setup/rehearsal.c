@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include "base/address.h"
 #include "base/environment.h"
 #include "base/store_text.h"
 #include "client/setup/credentials.h"
@@ -26,8 +27,20 @@ void rehearsal_examine(struct new_node *node) {
     survey->wants_rehearsal = node->task->arguments->rehearse;
     survey->is_client = tls || (settings && access(settings, F_OK) == 0) ||
                         access(CONFIG_DIRECTORY "/" CONFIG_CLIENT_FILE, F_OK) == 0;
-    if (survey->wants_rehearsal || survey->was_rehearsal)
+    if ((survey->wants_rehearsal || survey->was_rehearsal) && rehearsal_avoids_defaults(node))
         node->task->default_port = REHEARSAL_PORT;
+}
+
+bool rehearsal_avoids_defaults(const struct new_node *node) {
+    const struct survey *survey = &node->survey;
+    char host[ADDRESS_MAX + 1];
+    unsigned port;
+
+    if (survey->has_file && address_split(node->options.client_address, host, &port) == 0 &&
+        port == ENDPOINT_DEFAULT_PORT)
+        return false;
+    return survey->wants_rehearsal || survey->is_client || survey->own != OWN_NONE ||
+           survey->has_other_node || survey->has_file;
 }
 
 int rehearsal_choose_addresses(struct new_node *node) {
@@ -69,10 +82,12 @@ static char *claim(const struct new_node *node, const char *key, const char *dir
     return absolute_path(directory);
 }
 
-int rehearsal_begin(struct new_node *node) {
+int rehearsal_begin(struct new_node *node, const char *own_directory) {
     struct task *task = node->task;
     _cleanup_free_ char *authority = claim(node, AUTHORITY, authority_directory(task->arguments));
-    _cleanup_free_ char *user = claim(node, USER, task->arguments->directory);
+    bool fills_own =
+        task->arguments->directory || !(node->survey.has_file || rehearsal_avoids_defaults(node));
+    _cleanup_free_ char *user = claim(node, USER, fills_own ? own_directory : NULL);
     _cleanup_free_ char *lines =
         xasprintf(AUTHORITY "=%s\n" USER "=%s\n", authority ?: "", user ?: "");
     int r = certificate_directory_create(node->marker.directory, CERTIFICATE_NODE, &task->failure);
@@ -84,6 +99,9 @@ int rehearsal_begin(struct new_node *node) {
         return r;
     if (task->arguments->directory && !user)
         warning("%s is in use, so the rehearsal leaves it as it is.", task->arguments->directory);
+    if (node->survey.is_client && !node->survey.wants_rehearsal && !node->survey.has_file)
+        warning("The original cluster is running, so this is a rehearsal. Commands without "
+                "--config= still go to the original.");
     return task_write_configuration(task, node->rehearsal, LIST_FILE, lines);
 }
 

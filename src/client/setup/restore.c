@@ -374,7 +374,7 @@ void restore_inherit_settings(const struct restore *restore, struct inheritance 
     if (!settings->is_known || node->survey.has_file)
         return;
     /* On those ports, a rehearsal would get the clients of the real cluster. */
-    if (!(node->plan.steps & STEP_REHEARSE))
+    if (!(node->plan.steps & STEP_REHEARSE) || !rehearsal_avoids_defaults(node))
         node_addresses_inherit(node->task, &node->addresses, settings->etcd_port,
                                settings->metrics_port);
     if (inheritance->lifetime_ms == 0 &&

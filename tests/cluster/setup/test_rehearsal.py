@@ -39,6 +39,7 @@ class Guide:
     def begin(self, machine, *options):
         warnings = refusal(machine.ctl(*self.restore, *options), 0)
         assert "removals of users" not in warnings and "--stolen" not in warnings
+        assert ("still go to the original" in warnings) == ("--rehearse" not in self.restore)
         assert not re.search("(?m)^Listen(Etcd|Metrics)", (machine.etc / "test.conf").read_text())
         machine.launch("test")
         said = " ".join(machine.ok(*self.restore, *options)["steps"])
@@ -90,10 +91,26 @@ def test_a_rehearsal_keeps_the_machines_own_copy_of_the_ca(network, guide):
     assert without_issued(files_of(authority)) == without_issued(before)
 
 
-def test_a_rehearsal_grants_locks_only_to_commands_that_name_it(network, guide):
+def test_without_the_option_a_spare_with_the_ca_gets_the_usual_ports_and_certificate(network, guide):
+    host = network.add()
+    shutil.copytree(guide.member.etc / "authority", host.etc / "authority")
+    before = files_of(host.home, host.etc)
+    guide.restore.remove("--rehearse")
+    host.ok(*guide.restore, "--address=192.0.2.12")
+    host.launch("test")
+    host.ok(*guide.restore, "--address=192.0.2.12")
+    assert re.search("(?m)^ListenEtcd=.*:2379", (host.etc / "test.conf").read_text())
+    tls = str(host.home / ".config/raftkv")
+    assert host.ok("--endpoints=192.0.2.12:4711", "get", "app/colour", RAFTKV_TLS=tls)["value"] == "blue"
+    guide.end(host)
+    assert without_issued(files_of(host.home, host.etc)) == without_issued(before)
+
+
+def test_a_rehearsal_serves_locks_and_pulls_only_to_commands_that_name_it(network, guide):
     host = network.add()
     guide.begin(host)
     assert "127.0.0.1:4711" in host.ctl("lock", "--nonblock", "job", "--", "true").stderr
+    assert "127.0.0.1:4711" in host.ctl("pull", "--timeout=1", "app/", host.data / "copy").stderr
     assert host.ctl(guide.read[0], "lock", "job", "--", "true").returncode == 0
 
 
