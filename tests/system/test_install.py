@@ -19,6 +19,8 @@ ETCD = " --etcd-port=2379"
 OPTIONS = {"raftkvctl init": f"{ETCD} --lifetime={LIFETIME}s", "raftkvctl join TOKEN": ETCD}
 # The guides do not show this line, because their cluster has the default lifetime.
 COPIED = f"raftkvctl: Copied the cluster's settings: CertificateLifetimeSec={LIFETIME}s.\n"
+# Only for a valid certificate. That of db-1 expires while it is off, and a removed node soon stops renewing.
+REVOKED = "raftkvctl: Revoked the old certificate of admin, and with it any copies.\n"
 # What Patroni's etcd3 driver does to hold the leader key. Prints when the node's certificate expires.
 PATRONI = """
 import base64, http.client, json, ssl, sys
@@ -74,6 +76,7 @@ class Site:
             if command == "raftkvctl status":  # a member may not have met the others yet
                 wait_until(shown, lambda: forms(host.run("bash", "-c", STATUS_ON_TERMINAL)) == forms(shown))
             else:
+                said, shown = said.replace(REVOKED, ""), shown.replace(REVOKED, "")
                 assert forms(said) == forms(shown), f"{command}: {said}"
 
     def follow_page(self, name):
@@ -155,10 +158,6 @@ def refuse_a_foreign_token(site):
     first, second = site.hosts["db-1"], site.hosts["db-2"]
     first.boot()
     wait_until("it knows of its removal", lambda: first.show("raftkv@db-1.service", "ExecMainStatus") == "3")
-    wait_until(
-        "root's certificate is valid again, so that leave revokes it",
-        lambda: expiry_of(first, "/root/.config/raftkv") > time.time() + LIFETIME / 2,
-    )
     site.follow_page("retire")
     assert first.run("sh", "-c", "find /etc/systemd/system -name 'raftkv*@*'; ls /var/lib/raftkv") == ""
     first.run("raftkvctl", "init", "--name=other")
@@ -194,4 +193,5 @@ def test_the_guide_leads_to_a_cluster_that_outlives_its_certificates_and_its_fir
     assert site.web.run("raftkvctl", "get", "app/count") == f"{load.written}\n"
     for name in ("db-2", "db-3"):
         assert site.hosts[name].show(f"raftkv@{name}.service", "NRestarts") == "0"
+    wait_until("root's certificate on db-1 has expired", lambda: time.time() > lost + LIFETIME + 1)
     refuse_a_foreign_token(site)
