@@ -22,9 +22,9 @@ from builds import BUILD_ROOT, LOGS, test_flags, use_compiler_cache
 # A whole run has four queues of suites, each with its niceness, which run side by side. The first three often
 # wait for timers and disks. The last one computes at a lower priority, and so uses the idle time.
 QUEUES = [
-    (0, ["short-build", "system", "sanitize-threads"]),
-    (0, ["build", "cluster"]),
-    (0, ["build-releases", "etcd", "clients", "sanitize-daemon"]),
+    (0, ["short-build", "system-main", "sanitize-threads"]),
+    (0, ["build", "cluster", "sanitize-daemon"]),
+    (0, ["build-releases", "etcd", "clients", "system-guides"]),
     (7, ["build-sanitize", "sanitize", "sanitize-faults", "fuzz", "unit", "faults", "cost", "sim", "lint"]),
 ]
 SHORT_QUEUES = [(0, ["short-cluster", "short-etcd"]), (7, ["unit", "short-sim"])]

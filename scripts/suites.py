@@ -32,6 +32,10 @@ THREAD_TESTS = [
 ]
 THREAD_TARGETS = ["src/daemon/raftkvd", "tests/lib/programs/failing-disk.so", "tests/unit/test_lanes"]
 THREAD_CLIENTS = ["src/client/raftkvctl", "bench/raftkv-bench"]  # those of build-test serve
+# These system tests boot their own hosts, so a whole run has them beside the others.
+SYSTEM_GUIDES = [
+    f"tests/system/test_{name}.py" for name in ("dependents", "emergencies", "front_page", "install", "month")
+]
 PYTEST_NOTHING_SELECTED = 5  # its exit status
 
 
@@ -196,7 +200,7 @@ def run_clients(run: Run) -> None:
     run_daemon_tests(run, build("build-test"), "clients")
 
 
-def run_system(run: Run, marks: str = "not long") -> None:
+def run_system(run: Run, marks: str = "not long", selected: Sequence[str] = ()) -> None:
     """The tests run in namespaces of their own where that is possible; otherwise they skip themselves."""
     sys.path.insert(0, str(REPOSITORY / "tests/system"))
     import isolation
@@ -206,7 +210,7 @@ def run_system(run: Run, marks: str = "not long") -> None:
     if not reason:
         roots.pristine_root()  # here, because the tests have no network
     wrapper = [] if reason else ["/usr/bin/python3", "tests/system/isolation.py"]
-    run_pytest(run, "system", ["-m", marks, *([LONG_LIMIT] if marks == "long" else [])], wrapper)
+    run_pytest(run, "system", ["-m", marks, *([LONG_LIMIT] if marks == "long" else []), *selected], wrapper)
 
 
 def run_lint(run: Run) -> None:
@@ -294,6 +298,8 @@ SUITES: dict[str, Callable[[Run], object]] = {
     "sanitize-faults": run_sanitized_faults,
     "fuzz": lambda run: run_meson(run, build("build-sanitize"), "fuzz"),
     "system": run_system,
+    "system-main": lambda run: run_system(run, selected=[f"--ignore={path}" for path in SYSTEM_GUIDES]),
+    "system-guides": lambda run: run_system(run, selected=SYSTEM_GUIDES),
     "fresh": run_fresh,
     "long": run_long,
 }
