@@ -143,7 +143,8 @@ refusals, and what *--force* overrides.
 		Invite a person or an application instead, and create the user if necessary. To log in, put *--user*= before the command.
 
 	*--role*=_ROLE_,...
-		Replace the user's roles with these, which must exist. Can be repeated.
+		Replace the user's roles with these, which must exist. Can be repeated. If the command fails, the roles of a user who has
+		joined before may have changed all the same.
 
 	*--ttl*=_SECONDS_
 		How long the token is valid, from 1 second to 30 days. Units such as _10min_ are accepted. Default: 1d.
