@@ -33,7 +33,7 @@ static const struct {
     {MESSAGE_MEMBER_REPLACED, BAD_DISK},
     {MESSAGE_LOGS_DIVERGED, BAD_DISK},
     {MESSAGE_ROLLBACK_WAITS, BAD_DISK},
-    {MESSAGE_ROLLBACK_ACCEPTED, BAD_DISK},
+    {MESSAGE_ROLLBACK_ACCEPTED, BAD_DISK | EXCUSE_STRAY}, /* old rejections look like L41 */
     {MESSAGE_NODE_IS_COPY, ANY_EXCUSE},
     {MESSAGE_SECOND_CLUSTER, TWO_SIDES},
     {MESSAGE_OTHER_CLUSTER, TWO_SIDES},
@@ -50,6 +50,10 @@ static unsigned given;
 
 void advice_excuse(unsigned excuses) {
     given |= excuses;
+}
+
+void advice_withdraw(unsigned excuses) {
+    given &= ~excuses;
 }
 
 static bool is_excused(unsigned excuses) {

@@ -11,10 +11,13 @@ enum excuse {
     EXCUSE_DAMAGE = 1 << 0,      /* a disk was corrupted or wiped, or has returned an error */
     EXCUSE_IMAGE = 1 << 1,       /* an earlier content of a disk was restored */
     EXCUSE_SECOND_NODE = 1 << 2, /* a copy or a second cluster may run under a member's name */
+    EXCUSE_STRAY = 1 << 3, /* an old message arrives after newer ones, unlike on a real link */
 };
 
 /* From now on, any node may report what these excuses explain. */
 void advice_excuse(unsigned excuses);
+/* For an excuse that explains only the present event. */
+void advice_withdraw(unsigned excuses);
 /* Checks each message of the journal from now on, and adds it to the trace. */
 void advice_watch_journal(void);
 /* An event is over that touched the machine. */

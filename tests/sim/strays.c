@@ -1,5 +1,6 @@
 #include "strays.h"
 
+#include "advice.h"
 #include "base/memory.h"
 #include "network.h"
 #include "node/node.h"
@@ -39,10 +40,12 @@ static void arrive(struct happening *happening) {
 
     if (to->life == copy->to_life && machine_up(to)) {
         record("%s > %s: %zu bytes, astray", from->name, to->name, copy->size);
+        advice_excuse(EXCUSE_STRAY);
         if (node_receive(to->node, copy->member_id, copy->data, copy->size, &reason) != 0) {
             oracle_refused(from, to, reason);
             network_break(from->number, to->number);
         }
+        advice_withdraw(EXCUSE_STRAY);
         machine_turn(to);
     }
     free(copy->data);
