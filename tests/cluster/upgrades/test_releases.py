@@ -444,7 +444,7 @@ def test_released_protobuf_fields_are_unchanged(release):
 
 @pytest.mark.parametrize("release", RELEASES)
 def test_the_table_of_option_versions_matches_the_released_schema(release):
-    table = (REPOSITORY / "proto/versions.c").read_text()
+    table = (REPOSITORY / "proto/versions.c").read_text().partition("/* Since 0.7.0.")[0]
     listed = {
         name.title().replace("_", ""): set(range(1, int(last) + 1))
         for name, last, protocol in re.findall(r"\{&raftkv__v1__(\w+)__descriptor, (\d+), (\d+)\}", table)
