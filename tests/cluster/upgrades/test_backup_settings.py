@@ -1,11 +1,11 @@
-"""The fields for the CA and the ports in a backup's header, which 0.5.0 does not know."""
+"""Earlier releases restore backups and archives, although those have fields that they do not know."""
 
 import shutil
 
 from lib.cluster import RAFTKVCTL, environment, run
-from lib.machines import set_up
+from lib.machines import add_user, set_up, stop
 from lib.processes import start_process
-from lib.releases import build_release
+from lib.releases import LATEST, build_release
 from lib.small_disks import needs_mounts
 from lib.waiting import LIMIT, wait_until
 
@@ -42,3 +42,31 @@ def test_each_release_restores_the_backups_of_the_other(network, directory):
         assert result.returncode == 0 and "[unverified-ca]" in result.stderr
         assert ("--etcd-port=" in result.stderr) != has_settings
         assert ("=30d" in (new.etc / f"{new.name}.conf").read_text()) == has_settings
+
+
+def test_the_latest_release_restores_users_with_revocations_and_later_changes(network, directory):
+    first = network.add()
+    set_up(first, "init", "--lifetime=30d")
+    first.ok("role", "set", "app", "read-write:app/")
+    command = [RAFTKVCTL, "archive", directory / "archive"]
+    archiver = start_process(command, directory / "archiver", environment(**first.variables), first.enter)
+    wait_until("there is a base", lambda: list(directory.glob("archive/*.base")))
+    add_user(network, first, "shop").ok("leave", "--yes")
+    first.ok("certificate", "revoke", "user", "shop")
+    first.ok("put", "key", "value", "--ttl=1h")
+    first.ok("backup", directory / "backup")
+    comparison = ["diff", f"--source={directory / 'archive'}", "key"]
+    wait_until("the key is archived", lambda: first.ctl(*comparison).returncode == 0)
+    archiver.terminate()
+    archiver.wait(LIMIT)
+    authority = f"--authority={shutil.copytree(first.etc / 'authority', directory / 'saved')}"
+    stop(first)
+
+    for source in "backup", "archive":
+        old = network.add()
+        old.use_programs(build_release(LATEST) / "src")
+        restore = [*INIT, f"--restore={directory / source}", authority]
+        old.launch(old.ok(*restore)["name"])
+        assert old.ok(*restore)["finished"]
+        assert old.ok("get", "key")["value"] == "value"
+        assert [user["name"] for user in old.ok("user", "list")["users"]] == ["admin", "shop"]
