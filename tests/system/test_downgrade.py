@@ -12,6 +12,7 @@ from packages import in_directory
 from singletons import UNITS, Singleton, each, form_cluster
 
 TTL = 30  # seconds; no restart of a node takes that long
+UPDATE_CRL, LINK_SETTINGS, _, DELETE_LINKS = blocks(section("docs/guide/upgrades.md", "## Downgrades"), "sh")
 CRL = "/etc/raftkv/authority/ca.crl"
 STOLEN = "/root/stolen"
 
@@ -60,13 +61,12 @@ def change_settings(members):
 
 
 def prepare_downgrade(members):
-    update_crl, link_settings, _ = blocks(section("docs/guide/upgrades.md", "## Downgrades"), "sh")
-    members[0].run("sh", "-ec", update_crl)
+    members[0].run("sh", "-ec", UPDATE_CRL)
     for host in members[1:]:
         host.write(CRL, members[0].run("cat", CRL))
     for host in members:
         host.run("systemctl", "reload", "raftkv.target")
-        host.run("sh", "-ec", link_settings.replace("NAME", host.name))
+        host.run("sh", "-ec", LINK_SETTINGS.replace("NAME", host.name))
 
 
 def assert_is_unchanged(members, web):
@@ -110,6 +110,8 @@ def test_an_upgrade_is_undone_and_repeated_under_writes_with_a_lock_and_a_single
         socket = first.show("raftkv-rotate.socket", "FragmentPath")
         first.run("sh", "-c", f"rm {socket}; systemctl daemon-reload")
         change_release(unit, packages)
+        for host in members:
+            assert host.run("sh", "-ec", f"{DELETE_LINKS}\nfind /etc/raftkv -type l") == ""
         assert_is_unchanged(members, web)
         first.run("raftkvctl", "user", "remove", "alice")
         rotate(first)
