@@ -62,6 +62,7 @@ TESTED = {
     ],
     "test_a_rehearsal_leaves_the_backup_host_as_it_was": [
         "Reach it with --config=", 'To end the rehearsal, run "raftkvctl leave --name=* --force"',
+        "Commands without --config= still go to the original",
     ],
     "test_a_real_restore_does_not_take_over_a_forgotten_rehearsal": [
         'End the rehearsal first, with "raftkvctl leave --name=* --force"',
