@@ -1,5 +1,6 @@
 """The work that bench/cost-growth measures. The rows of a dimension run in their order."""
 
+import math
 import random
 import shutil
 from collections.abc import Callable
@@ -17,12 +18,32 @@ HOUR_MS = 3600 * 1000
 WATCHERS = 6  # connections
 
 
+class Reason(NamedTuple):
+    """Why a job needs more than is allowed; see docs/reference/performance.md."""
+
+    text: str
+    ratio_max: float  # that it explains
+
+
+NO_INDEX = Reason("there is no index by revision, so each request scans the range", math.inf)
+CACHE = Reason("only the smaller state fits into the cache", 45)
+SCATTERED = Reason("outside the cache, each change needs its own block", 90)
+PASSES = Reason("one pass over the history serves 2,048 watches", 30)
+COPY = Reason("each change copies the index of users and roles", 4)
+COPY_FOR_EACH = COPY._replace(ratio_max=30)
+WHOLE_LIST = Reason("it reads the list of all users and roles", 10)
+
+
 class Row(NamedTuple):
     title: str
     work: int  # how many times as much the larger cluster is asked to do: 1 or 10
     run: Callable[[Cluster], object]
     changes: bool = False  # later rows depend on it; it runs once, and its background work counts
-    reason: str = ""  # why the job needs more than is allowed
+    reason: Reason | None = None
+
+
+def explained(reason: Reason, *rows: Row) -> list[Row]:
+    return [row._replace(reason=reason) for row in rows]
 
 
 def key(number: int) -> bytes:
@@ -153,9 +174,20 @@ HISTORY = [
     repeated("list at an old revision", lambda c: c.request("list", limit=10, revision=c.old_revision)),
     request("history", key=key(0), limit=2),
     repeated("revision_time", lambda c: c.request("revision_time", revision=c.old_revision)),
+]
+CHANGES = [
     Row("a watch catches up", 10, catch_up),
     Row("the same with previous values", 10, partial(catch_up, previous=True)),
     Row("changes, as for an archive", 10, read_changes),
+]
+PAGES = [
+    Row("pages", 10, pages),
+    Row("pages with totals, in reverse", 10, partial(pages, with_total=True, reverse=True)),
+    Row("etcd: pages", 10, lambda c: etcd_pages(c, c.revision())),
+    Row("etcd: pages at an old revision", 10, lambda c: etcd_pages(c, c.old_revision)),
+    Row("etcd: pages, each at the latest revision", 10, lambda c: etcd_pages(c, 0)),
+    Row("etcd: pages in reverse", 10, lambda c: etcd_pages(c, c.revision(), sort_order=2)),
+    Row("etcd: pages with a filter", 10, lambda c: etcd_pages(c, c.revision(), min_mod_revision=1)),
 ]
 COPIES = [
     command("verify"),
@@ -165,18 +197,13 @@ COPIES = [
 COMPACT = Row("compact", 10, lambda c: c.request("compact", revision=c.revision()), changes=True)
 KEYS = [
     Row("create the keys", 10, put_keys, changes=True),
-    Row("overwrite them", 10, put_keys, changes=True),
+    Row("overwrite them", 10, put_keys, changes=True, reason=CACHE),
     *SMALL,
     *HISTORY,
-    Row("pages", 10, pages),
-    Row("pages with totals, in reverse", 10, partial(pages, with_total=True, reverse=True)),
+    *explained(SCATTERED, *CHANGES),
+    *explained(CACHE, *PAGES),
     Row("pages by revision", 10, partial(pages, sort="SORT_TARGET_MODIFY_REVISION", limit=10 * PAGE),
-        reason="there is no index by revision, so each request scans the range"),
-    Row("etcd: pages", 10, lambda c: etcd_pages(c, c.revision())),
-    Row("etcd: pages at an old revision", 10, lambda c: etcd_pages(c, c.old_revision)),
-    Row("etcd: pages, each at the latest revision", 10, lambda c: etcd_pages(c, 0)),
-    Row("etcd: pages in reverse", 10, lambda c: etcd_pages(c, c.revision(), sort_order=2)),
-    Row("etcd: pages with a filter", 10, lambda c: etcd_pages(c, c.revision(), min_mod_revision=1)),
+        reason=NO_INDEX),
     Row("etcd: all keys", 10, etcd_range),
     Row("etcd: all keys by revision", 10, partial(etcd_range, sort_target=3, sort_order=1)),
     repeated("etcd: count again", partial(etcd_range, count_only=True)),
@@ -193,13 +220,13 @@ KEYS = [
     command("revert --prefix=app/ --to={old} --yes", changes=True),
     command("diff --prefix=app/ --source={directory}/saved"),
     command("push {directory}/files app/ --yes", changes=True),
-    command("import {directory}/saved --keep-existing"),
+    *explained(CACHE, command("import {directory}/saved --keep-existing")),
     command("delete --prefix=app/", changes=True),
     request("list", title="list the deleted range", prefix=PREFIX),
     command("import {directory}/saved", changes=True),
     for_all("delete each key", "delete", lambda number: {"key": key(number)}),
     request("list", title="list the deleted keys", prefix=PREFIX),
-    command("revert --prefix=app/ --source={directory}/saved --yes", changes=True),
+    *explained(CACHE, command("revert --prefix=app/ --source={directory}/saved --yes", changes=True)),
     COMPACT,
 ]  # fmt: skip
 
@@ -215,6 +242,7 @@ VERSIONS = [
     for_all("overwrite it", "put", lambda number: {"key": key(0), "value": b"%0100d" % number}),
     *SMALL,
     *HISTORY,
+    *CHANGES,
     repeated("an old list in reverse", lambda c: c.request("list", reverse=True, revision=c.old_revision)),
     repeated("list at a recent revision", lambda c: c.request("list", revision=c.old_revision + c.size - 5)),
     command(f"history {key(0).decode()} --show-time"),
@@ -267,7 +295,7 @@ WATCHES = [
     Row("an event for each watch", 10, notify_watches, changes=True),
     repeated("watch_progress", lambda c: c.watchers[0].call("watch_progress", watch=1)),
     Row("cancel the watches", 10, cancel_watches, changes=True),
-    Row("resume them from before those events", 10, resume_watches),
+    Row("resume them from before those events", 10, resume_watches, reason=PASSES),
     Row("watch one key many times", 10, partial(start_watches, key_of=lambda _: key(0)), changes=True),
     Row("an event for all watches", 10, notify_watches, changes=True),
     Row("close their connections", 10, close_watchers, changes=True),
@@ -336,19 +364,18 @@ def read_as_user(cluster: Cluster) -> None:
 USERS = [
     Row("create the first role", 1, add_first_role, changes=True),
     for_all("create the roles", "set_role", role),
-    for_all("create the users", "set_user", user),
+    *explained(COPY_FOR_EACH, for_all("create the users", "set_user", user)),
     *SMALL,
-    request("set_role", 60, **role(0)),
-    request("set_user", 60, **user(0)),
+    *explained(COPY, request("set_role", 60, **role(0)), request("set_user", 60, **user(0))),
     Row("log in and read with access control", 1, read_as_user),
     command("user list"),
     command("role list"),
-    command("user set u0 r1", work=1),
+    *explained(WHOLE_LIST, command("user set u0 r1", work=1)),
     command("whoami", work=1),
     etcd_call("Auth/UserList", 3, work=10),
-    etcd_call("Auth/AuthStatus", 60),
+    *explained(WHOLE_LIST, etcd_call("Auth/AuthStatus", 60)),
     *COPIES,
-    for_all("remove the users", "remove_user", lambda number: {"name": f"u{number}"}),
+    *explained(COPY_FOR_EACH, for_all("remove the users", "remove_user", lambda n: {"name": f"u{n}"})),
     for_all("remove the roles", "remove_role", lambda number: {"name": f"r{number}"}),
 ]
 
