@@ -34,12 +34,17 @@ static struct member_view view_of(const struct machine *machine) {
 
 /* Retries as a client would. Returns whether a write was acknowledged in time. */
 static bool write_within(struct machine *machine, uint64_t limit) {
+    uint64_t life = machine->life;
     static bool done;
 
     done = false;
-    for (uint64_t end = world_now() + limit; !done && world_now() < end; step())
-        if (clients_idle())
-            clients_write(machine, &done);
+    for (uint64_t end = world_now() + limit; !done && world_now() < end; step()) {
+        struct machine *target =
+            machine_up(machine) && machine->life == life ? machine : oracle_leader();
+
+        if (target && clients_idle())
+            clients_write(target, &done);
+    }
     return done;
 }
 
@@ -162,9 +167,13 @@ static void set_differs(struct machine *machine, bool differs) {
 }
 
 static void check_differing_leader(struct machine *leader) {
+    uint64_t life = leader->life;
+
     advice_excuse(EXCUSE_DAMAGE);
     set_differs(leader, true);
     must(write_within(leader, RESUME_LIMIT), "writes stall after the leader's data differs");
+    if (!machine_up(leader) || leader->life != life)
+        return; /* it has begun its repair, which clears the alarm */
     must(view_of(leader).state != MEMBER_LEADER, "%s leads with data that differs", leader->name);
     set_differs(leader, false);
 }
