@@ -17,12 +17,18 @@
 /* Returns NULL if the record is invalid. */
 static void *decode_record(struct exported_accounts *accounts,
                            const ProtobufCMessageDescriptor *type, struct bytes data) {
+    static const struct unpack_limits limits = {
+        .size = SHARED_DATA_MAX,
+        .repeated = 1024,
+        .fields = 4096 + 8 * CERTIFICATES_OF_USER_MAX,
+        .depth = 4,
+    };
     ProtobufCMessage *message;
     const char *reason;
 
     accounts->bytes += data.size;
     if (accounts->bytes > ACCESS_BYTES_MAX ||
-        unpack(type, data.data, data.size, &unpack_peer_limits, &message, &reason) < 0)
+        unpack(type, data.data, data.size, &limits, &message, &reason) < 0)
         return NULL;
     return message;
 }
