@@ -19,7 +19,7 @@ int rehearsal_choose_addresses(struct new_node *node);
 
 /* Writes the list, and so marks the node as a rehearsal. */
 int rehearsal_begin(struct new_node *node, const char *own_directory);
-/* Once the node is configured: writes its client.conf, and a certificate for --directory=. */
+/* Once the node is configured: writes its client.conf, and a certificate for the caller. */
 int rehearsal_configure(struct new_node *node, int64_t lifetime);
 /* Says how to use and to end it. */
 void rehearsal_report(const struct new_node *node);
