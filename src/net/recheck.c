@@ -11,7 +11,7 @@ void recheck_cancel(struct connection *c) {
 }
 
 void connection_distrust(struct connection *c, const char *reason) {
-    if (!c->finishing)
+    if (!c->closing && !c->finishing)
         c->events->distrusted(c, reason);
 }
 

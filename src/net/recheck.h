@@ -14,5 +14,5 @@ void recheck_all(struct network *network);
 bool recheck_after_handshake(struct connection *connection);
 /* Call when a connection closes. */
 void recheck_cancel(struct connection *connection);
-/* Treats the connection like one that has failed the check. */
+/* Treats the connection like one that has failed the check, unless it is already ending. */
 void connection_distrust(struct connection *connection, const char *reason);

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "base/check.h"
 #include "base/memory.h"
 #include "base/without_const.h"
 #include "net/caller.h"
@@ -607,6 +608,7 @@ static void on_ended(struct connection *connection, int status) {
 static void on_closed(struct connection *connection) {
     struct client_session *session = container_of(connection, struct client_session, connection);
 
+    check(!session->grace.active && !session->refusal.active);
     forget_guest(session);
     service_client_close(session->sessions->service, &session->client);
     port_release(&session->sessions->port, &session->slot);

@@ -2,6 +2,7 @@
 #include <arpa/inet.h>
 #include <malloc.h>
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -492,6 +493,33 @@ static void a_client_that_leaves_has_its_requests_cancelled(void **state) {
     await_connections(world, 0);
 }
 
+/* The service knows a client until the loop has freed its connection, and may call it until then. */
+static void a_revocation_at_any_stage_leaves_no_deadline_in_a_freed_session(void **state) {
+    enum { OPEN, FINISHING, CLOSING, STAGES };
+    struct world *world = *state;
+    struct client_sessions *sessions = &world->door->sessions;
+
+    world->service.hold = true;
+    for (int stage = OPEN; stage < STAGES; stage++) {
+        struct client_session *session;
+        struct wire wire;
+
+        connect_wire(world, &wire);
+        send_get(&wire, 1);
+        await_count(world, &world->service.holding, 1);
+        session = LIST_FIRST(&sessions->open);
+        if (stage == FINISHING)
+            client_session_reject(session, ERROR_BUSY, "Rejected.");
+        if (stage == CLOSING)
+            client_session_close(session);
+        session->client.on_revoked(&session->client);
+        answer_held(&world->service);
+        wire_close(&wire);
+        await_connections(world, 0);
+        assert_true(LIST_EMPTY(&sessions->port.network.deadlines));
+    }
+}
+
 static void closing_the_door_cancels_what_is_under_way(void **state) {
     struct world *world = *state;
     struct wire wire;
@@ -948,6 +976,7 @@ int main(void) {
         TEST(a_request_of_the_greatest_length_is_taken),
         TEST(a_client_with_too_much_in_flight_is_not_read_until_it_has_less),
         TEST(a_client_that_leaves_has_its_requests_cancelled),
+        TEST(a_revocation_at_any_stage_leaves_no_deadline_in_a_freed_session),
         TEST(closing_the_door_cancels_what_is_under_way),
         TEST(whoever_has_all_answers_is_told_that_the_node_stops),
         TEST(whoever_waits_for_an_answer_gets_it_before_the_goodbye),
@@ -972,6 +1001,7 @@ int main(void) {
         TEST(names_and_wildcards_can_be_listened_on),
     };
 
+    signal(SIGPIPE, SIG_IGN); /* as in the daemon */
     journal_set_level(LOG_EMERG);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
