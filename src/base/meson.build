@@ -34,6 +34,7 @@ lib_base = static_library(
     'journal.c',
     'memory.c',
     'moment.c',
+    'persistent_tree.c',
     'progress.c',
     'resolver.c',
     'saved_endpoints.c',

@@ -47,7 +47,7 @@ unit_tests = [
     'link': [support['directories'], lib_archive, lib_format, proto_libraries],
   },
 
-  {'folder': 'base', 'names': ['address', 'allocator', 'crc32c', 'invitation-token', 'moment', 'released-phrases', 'sorter'], 'link': lib_base},
+  {'folder': 'base', 'names': ['address', 'allocator', 'crc32c', 'invitation-token', 'moment', 'persistent-tree', 'released-phrases', 'sorter'], 'link': lib_base},
   {'folder': 'base', 'names': ['file'], 'link': [support['directories'], lib_base]},
 
   {'folder': 'client', 'names': ['client', 'client_bus', 'client_tcp'], 'link': client_libraries, 'dependencies': client_dependencies},

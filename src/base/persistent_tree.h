@@ -1,0 +1,40 @@
+/*
+ * persistent_tree: a sorted set of pointers, whose versions share what has not changed. Keeping a
+ * version takes one reference. A change copies only the shared nodes on its path, so other threads
+ * may read and release their versions meanwhile. NULL is the empty tree.
+ */
+#pragma once
+
+#include <stddef.h>
+
+struct persistent_tree;
+
+/* As for bsearch(), but it gets the item itself. */
+typedef int (*persistent_tree_compare)(const void *key, const void *item);
+
+struct persistent_tree_type {
+    persistent_tree_compare order; /* of two items */
+    /* Both are NULL if something else keeps the items alive. */
+    void (*ref)(void *item);
+    void (*unref)(void *item);
+};
+
+/* Returns its argument. */
+struct persistent_tree *persistent_tree_ref(struct persistent_tree *tree);
+void persistent_tree_unref(struct persistent_tree *tree, const struct persistent_tree_type *type);
+
+/* Adds the item, or replaces an equal one. */
+void persistent_tree_put(struct persistent_tree **tree, const struct persistent_tree_type *type,
+                         void *item);
+/* Removes the item that is equal to this one, if there is any. */
+void persistent_tree_remove(struct persistent_tree **tree, const struct persistent_tree_type *type,
+                            const void *item);
+
+size_t persistent_tree_count(const struct persistent_tree *tree);
+/* Returns NULL after the last item. */
+void *persistent_tree_at(const struct persistent_tree *tree, size_t index);
+/* In these two, `compare` must agree with the order of the tree, but may match several items. */
+void *persistent_tree_find(const struct persistent_tree *tree, const void *key,
+                           persistent_tree_compare compare);
+size_t persistent_tree_count_before(const struct persistent_tree *tree, const void *key,
+                                    persistent_tree_compare compare);
