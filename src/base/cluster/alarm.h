@@ -2,7 +2,7 @@
  */
 #pragma once
 
-/* The most severe first. docs/guide/monitoring.md describes them. */
+/* The most severe first. docs/reference/alarms.md describes them. */
 enum alarm {
     ALARM_DATA_DIFFERS,
     ALARM_FILE_DAMAGED,
