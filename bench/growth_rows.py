@@ -29,9 +29,6 @@ NO_INDEX = Reason("there is no index by revision, so each request scans the rang
 CACHE = Reason("only the smaller state fits into the cache", 45)
 SCATTERED = Reason("outside the cache, each change needs its own block", 90)
 PASSES = Reason("one pass over the history serves 2,048 watches", 30)
-COPY = Reason("each change copies the index of users and roles", 4)
-COPY_FOR_EACH = COPY._replace(ratio_max=30)
-WHOLE_LIST = Reason("it reads the list of all users and roles", 10)
 
 
 class Row(NamedTuple):
@@ -62,8 +59,8 @@ def request(kind: str, times: int = 150, work: int = 1, title: str = "", **field
     return repeated(title or kind, lambda c: c.request(kind, **fields), times, work)
 
 
-def etcd_call(method: str, times: int = 150, work: int = 1) -> Row:
-    return repeated(f"etcd: {method}", lambda c: next(c.etcds).call(method, "Empty"), times, work)
+def etcd_call(method: str, times: int = 150, work: int = 1, kind: str = "Empty", **fields: Any) -> Row:
+    return repeated(f"etcd: {method}", lambda c: next(c.etcds).call(method, kind, **fields), times, work)
 
 
 def command(line: str, work: int = 10, changes: bool = False) -> Row:
@@ -348,6 +345,11 @@ def add_first_role(cluster: Cluster) -> None:
     cluster.request("edit_access", edit="ACCESS_EDIT_ADD_ROLE", role="admin", administer=True)
 
 
+def add_and_remove_user(cluster: Cluster) -> None:
+    cluster.request("set_user", user={"name": "temporary"})
+    cluster.command("user remove temporary")
+
+
 def read_as_user(cluster: Cluster) -> None:
     cluster.request("set_user", user={"name": "admin", "roles": ["admin"]}, password="secret")
     cluster.request("set_user", **user(1), password="secret")
@@ -364,18 +366,23 @@ def read_as_user(cluster: Cluster) -> None:
 USERS = [
     Row("create the first role", 1, add_first_role, changes=True),
     for_all("create the roles", "set_role", role),
-    *explained(COPY_FOR_EACH, for_all("create the users", "set_user", user)),
+    for_all("create the users", "set_user", user),
     *SMALL,
-    *explained(COPY, request("set_role", 60, **role(0)), request("set_user", 60, **user(0))),
+    request("set_role", 60, **role(0)),
+    request("set_user", 60, **user(0)),
     Row("log in and read with access control", 1, read_as_user),
     command("user list"),
     command("role list"),
-    *explained(WHOLE_LIST, command("user set u0 r1", work=1)),
+    command("user set u0 r1", work=1),
+    Row("raftkvctl user remove temporary", 1, add_and_remove_user),
+    command("auth status", work=1),
     command("whoami", work=1),
     etcd_call("Auth/UserList", 3, work=10),
-    *explained(WHOLE_LIST, etcd_call("Auth/AuthStatus", 60)),
+    etcd_call("Auth/AuthStatus", 60),
+    etcd_call("Auth/UserGet", 60, kind="AuthUserGetRequest", name="u0"),
+    etcd_call("Auth/RoleGet", 60, kind="AuthRoleGetRequest", role="r0"),
     *COPIES,
-    *explained(COPY_FOR_EACH, for_all("remove the users", "remove_user", lambda n: {"name": f"u{n}"})),
+    for_all("remove the users", "remove_user", lambda number: {"name": f"u{number}"}),
     for_all("remove the roles", "remove_role", lambda number: {"name": f"r{number}"}),
 ]
 

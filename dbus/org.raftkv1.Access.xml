@@ -93,12 +93,14 @@
 
     <!--
         GetAccess:
-        @options: none are defined
+        @options: only_named (b): return only what the other options name, if it exists; user (s): a user, with its
+            roles; role (s): a role
         @results: roles, users (aa{sv}): in the format of SetRole and SetUser; each user also includes has_password (b),
             certificates (aa{sv}) and revoked_until (t), as in UpdateCertificates;
-            disabled (b): roles exist, but are not enforced; revision (t): the revision of the last change
+            disabled (b): roles exist, but are not enforced; enforced (b): roles exist, and are enforced;
+            revision (t): the revision of the last change
 
-        Returns all users and roles.
+        Returns the users and roles.
     -->
     <method name="GetAccess">
       <arg name="options" type="a{sv}" direction="in"/>

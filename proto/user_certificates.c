@@ -59,10 +59,3 @@ bool user_has_revocations(const Raftkv__V1__User *user) {
             return true;
     return user->revoked_until > 0;
 }
-
-const Raftkv__V1__User *user_find(const Raftkv__V1__AccessResponse *access, const char *name) {
-    for (size_t i = 0; i < access->n_users; i++)
-        if (strcmp(access->users[i]->name, name) == 0)
-            return access->users[i];
-    return NULL;
-}

@@ -21,6 +21,3 @@ Raftkv__V1__UserCertificate *user_certificate_find(const Raftkv__V1__User *user,
 bool user_certificate_is_revoked(const Raftkv__V1__User *user,
                                  const Raftkv__V1__UserCertificate *certificate);
 bool user_has_revocations(const Raftkv__V1__User *user);
-
-/* Returns NULL if the list has no such user. */
-const Raftkv__V1__User *user_find(const Raftkv__V1__AccessResponse *access, const char *name);

@@ -94,7 +94,8 @@ static const struct {
     {&raftkv__v1__member_update__descriptor, 4, 7},
     {&raftkv__v1__rotate_authority_request__descriptor, 2, 8},
     {&raftkv__v1__rotation__descriptor, 7, 8},
-    /* Since 0.7.0. Earlier nodes of protocol 8 ignore these fields, or refuse their request. */
+    /* Since 0.7.0. Earlier nodes ignore these fields, or refuse their request. */
+    {&raftkv__v1__access_request__descriptor, 3, 3},
     {&raftkv__v1__update_certificates_request__descriptor, 3, 8},
     {&raftkv__v1__use_invitation_request__descriptor, 5, 8},
     {&raftkv__v1__user__descriptor, 6, 8},

@@ -121,7 +121,7 @@ const struct mapped_method mapped_methods[] = {
     {ACCESS, "RemoveUser", BODY(REMOVE_USER), MANAGE, ARGUMENTS("name"), EMPTY_OPTIONS},
     {ACCESS, "EditAccess", BODY(EDIT_ACCESS), MANAGE, ARGUMENTS("edit"),
      OPTIONS("user", "role", "permission", "administer")},
-    {ACCESS, "GetAccess", BODY(ACCESS), MANAGE, EMPTY_OPTIONS},
+    {ACCESS, "GetAccess", BODY(ACCESS), MANAGE, OPTIONS("only_named", "user", "role")},
     {ACCESS, "WhoAmI", BODY(WHO_AM_I), ANYONE, EMPTY_OPTIONS},
     {ACCESS, "UpdateCertificates", BODY(UPDATE_CERTIFICATES), MANAGE, ARGUMENTS("user"),
      OPTIONS("certificate", "revoke_until")},

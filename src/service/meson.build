@@ -6,6 +6,7 @@ lib_service = static_library(
     'auth/callers.c',
     'auth/execute_access.c',
     'auth/execute_certificates.c',
+    'auth/execute_listing.c',
     'auth/execute_renewal.c',
     'auth/passwords.c',
     'auth/rights.c',

@@ -3,6 +3,7 @@
 #include "admin.h"
 #include "clients.h"
 #include "kv/invitations.h"
+#include "proto/access_list.h"
 #include "proto/user_certificates.h"
 #include "tests/support/fake_signer.h"
 
@@ -82,7 +83,7 @@ static void used(void *data, const Raftkv__V1__Response *response) {
 /* Access control is off, so only a revocation can refuse this read or write. */
 static void use(struct happening *happening) {
     struct certificate *certificate = container_of(happening, struct certificate, next_use);
-    Raftkv__V1__AccessRequest body = RAFTKV__V1__ACCESS_REQUEST__INIT;
+    Raftkv__V1__AccessRequest body = access_request_for_all();
 
     certificate->must_fail = certificate->confirmed;
     if (chance_one_in(4))

@@ -4,6 +4,7 @@
 #include "client/certificates/certificate.h"
 #include "client/output/json.h"
 #include "client/output/text.h"
+#include "proto/access_list.h"
 #include "proto/user_certificates.h"
 
 /* One of these is set. */
@@ -82,7 +83,7 @@ static void print(const struct output *output, const char *name,
 
 int run_certificate_list(struct invocation *invocation, const struct arguments *arguments) {
     Raftkv__V1__InvitationsRequest of_invitations = RAFTKV__V1__INVITATIONS_REQUEST__INIT;
-    Raftkv__V1__AccessRequest of_access = RAFTKV__V1__ACCESS_REQUEST__INIT;
+    Raftkv__V1__AccessRequest of_access = access_request_for_all();
     _cleanup_(response_free) Response *access = NULL, *invitations = NULL;
     const char *name = arguments->positional_count > 0 ? arguments->positional[0] : NULL;
     int status = invocation_call(invocation, REQUEST_OF(ACCESS, access, &of_access), &access);

@@ -12,6 +12,7 @@
 #include "client/certificates/cluster_crl.h"
 #include "client/certificates/issuer.h"
 #include "client/certificates/local_cluster.h"
+#include "proto/access_list.h"
 #include "proto/user_certificates.h"
 #include "tls/certificates/crl.h"
 #include "tls/certificates/serial.h"

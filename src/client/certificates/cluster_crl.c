@@ -7,6 +7,7 @@
 #include "client/certificates/local_cluster.h"
 #include "client/settings/local_admin.h"
 #include "config/parser.h"
+#include "proto/access_list.h"
 #include "proto/user_certificates.h"
 #include "tls/certificates/serial.h"
 

@@ -7,7 +7,7 @@
 #include "client/settings/local_admin.h"
 #include "client/settings/local_route.h"
 #include "config/parser.h"
-#include "proto/user_certificates.h"
+#include "proto/access_list.h"
 #include "tls/certificates/files.h"
 #include "tls/certificates/signer.h"
 
@@ -32,7 +32,7 @@ static int call(struct local_cluster *cluster, Request *request, Response **resp
 }
 
 static int read_access(struct local_cluster *cluster) {
-    Raftkv__V1__AccessRequest body = RAFTKV__V1__ACCESS_REQUEST__INIT;
+    Raftkv__V1__AccessRequest body = access_request_for_all();
 
     return call(cluster, REQUEST_OF(ACCESS, access, &body), &cluster->access);
 }

@@ -4,7 +4,7 @@
 #include "base/memory.h"
 #include "client/commands/commands.h"
 #include "client/output/text.h"
-#include "proto/user_certificates.h"
+#include "proto/access_list.h"
 
 /* Works for any kind of change, because they all have the same type of response. */
 static int change(struct invocation *invocation, Request *request) {
@@ -20,14 +20,14 @@ static int change(struct invocation *invocation, Request *request) {
 }
 
 static int look(struct invocation *invocation, Response **ret) {
-    Raftkv__V1__AccessRequest body = RAFTKV__V1__ACCESS_REQUEST__INIT;
+    Raftkv__V1__AccessRequest body = access_request_for_all();
 
     return invocation_call(invocation, REQUEST_OF(ACCESS, access, &body), ret);
 }
 
 /* For warnings, which must not make the command fail. Returns NULL after an error. */
-static Response *look_quietly(struct invocation *invocation) {
-    Raftkv__V1__AccessRequest body = RAFTKV__V1__ACCESS_REQUEST__INIT;
+static Response *look_quietly(struct invocation *invocation, const char *user) {
+    Raftkv__V1__AccessRequest body = access_request_for(user, "");
     struct failure failure = {0};
     Response *response = NULL;
 
@@ -35,10 +35,6 @@ static Response *look_quietly(struct invocation *invocation) {
                                &failure) != 0)
         return NULL;
     return response;
-}
-
-static bool is_enforced(const Raftkv__V1__AccessResponse *access) {
-    return access->n_roles > 0 && !access->disabled;
 }
 
 /* ---- roles ---- */
@@ -139,19 +135,12 @@ static int check_user_name(struct invocation *invocation, const char *name) {
     return 0;
 }
 
-static bool has_role(const Raftkv__V1__AccessResponse *access, const char *name) {
-    for (size_t i = 0; i < access->n_roles; i++)
-        if (strcmp(access->roles[i]->name, name) == 0)
-            return true;
-    return false;
-}
-
 /* Only a warning, because the first administrator has to be created before the role. */
 static void warn_of_unknown_roles(struct invocation *invocation, const Raftkv__V1__User *user) {
-    _cleanup_(response_free) Response *response = look_quietly(invocation);
+    _cleanup_(response_free) Response *response = look_quietly(invocation, user->name);
 
     for (size_t i = 0; response && i < user->n_roles; i++)
-        if (!has_role(response->access, user->roles[i]))
+        if (!role_find(response->access, user->roles[i]))
             warning("role %s does not exist, and grants nothing until it is "
                     "created.",
                     user->roles[i]);
@@ -222,12 +211,12 @@ int run_user_token(struct invocation *invocation, const struct arguments *argume
 /* Revocations are stored with their user. A certificate from an invitation needs none after the
  * removal, as long as access control is on. */
 static bool removal_undoes_revocations(struct invocation *invocation, const char *name) {
-    _cleanup_(response_free) Response *response = look_quietly(invocation);
+    _cleanup_(response_free) Response *response = look_quietly(invocation, name);
     const Raftkv__V1__User *user = response ? user_find(response->access, name) : NULL;
 
     for (size_t i = 0; user && i < user->n_certificates; i++)
         if (user->certificates[i]->revoked > 0 &&
-            (user->certificates[i]->invitation == 0 || !is_enforced(response->access)))
+            (user->certificates[i]->invitation == 0 || !roles_are_enforced(response->access)))
             return true;
     return user && user->revoked_until > 0;
 }
@@ -286,14 +275,15 @@ int run_auth_enable(struct invocation *invocation, const struct arguments *argum
 }
 
 int run_auth_status(struct invocation *invocation, const struct arguments *arguments) {
+    Raftkv__V1__AccessRequest body = access_request_for("", "");
     _cleanup_(response_free) Response *response = NULL;
-    int status = look(invocation, &response);
+    int status = invocation_call(invocation, REQUEST_OF(ACCESS, access, &body), &response);
     bool enabled;
 
     (void)arguments;
     if (status != 0)
         return status;
-    enabled = is_enforced(response->access);
+    enabled = roles_are_enforced(response->access);
     if (invocation->output.json)
         fprintf(invocation->output.file, "{\"enabled\":%s}\n", enabled ? "true" : "false");
     else

@@ -12,6 +12,7 @@
 #include "client/dbus/bus_messages.h"
 #include "client/transport/transport.h"
 #include "library/internal.h"
+#include "proto/access_list.h"
 #include "proto/dbus/fields.h"
 #include "proto/requests.h"
 
@@ -179,6 +180,19 @@ static int show_operation(struct transport *base, const Raftkv__V1__Request *req
     return transport_call(base, &show, ret, failure);
 }
 
+/* Nodes before 0.7.0 ignore only_named over TCP, but refuse it on the bus. */
+static bool cannot_select_users(const Raftkv__V1__Request *request, const sd_bus_error *error) {
+    return request->body_case == RAFTKV__V1__REQUEST__BODY_ACCESS && request->access->only_named &&
+           bus_error_code(error->name ?: "") == ERROR_INVALID_ARGUMENT;
+}
+
+static int list_all_users(struct transport *base, Raftkv__V1__Response **ret,
+                          struct failure *failure) {
+    Raftkv__V1__AccessRequest all = access_request_for_all();
+
+    return transport_call(base, REQUEST_OF(ACCESS, access, &all), ret, failure);
+}
+
 /* Makes the following calls end at the deadline, including those that sd-bus makes by itself.
  * Returns their timeout in microseconds, which is never 0: that would select the default. */
 static uint64_t limit_calls(const struct bus_transport *t) {
@@ -277,6 +291,8 @@ static int send_once(struct transport *base, Raftkv__V1__Request *request,
         *is_older = true;
         return send_once(base, request, ret, failure);
     }
+    if (r < 0 && cannot_select_users(request, &error))
+        return list_all_users(base, ret, failure);
     if (r < 0)
         return interpret_error(t, &error, r, request, ret, failure);
     if (is_operation(request) &&

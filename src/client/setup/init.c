@@ -21,6 +21,7 @@
 #include "client/setup/new_node.h"
 #include "client/setup/setup.h"
 #include "config/parser.h"
+#include "proto/access_list.h"
 
 enum { CALLER_WAIT_MS = 2200 }; /* members dial a missing peer at least every 2 s */
 
@@ -188,7 +189,7 @@ static int create_administrator(struct task *task, struct transport *transport) 
 }
 
 static int set_up_cluster(struct new_node *node, const char *own_directory) {
-    Raftkv__V1__AccessRequest body = RAFTKV__V1__ACCESS_REQUEST__INIT;
+    Raftkv__V1__AccessRequest body = access_request_for_all();
     _cleanup_(response_free) Response *response = NULL;
     struct transport *transport = new_node_connect(node, own_directory);
     int r = create_cluster(node->task, transport);

@@ -11,6 +11,7 @@
 #include "client/setup/former.h"
 #include "client/setup/program.h"
 #include "client/setup/rehearsal.h"
+#include "proto/access_list.h"
 #include "tls/rotation/replaced.h"
 #include "tls/rotation/stages.h"
 
@@ -478,7 +479,7 @@ int restore_data(const struct restore *restore) {
 
 /* Users and roles stay as they were saved, because applications depend on them. */
 int restore_report(struct new_node *node, const char *own_directory) {
-    Raftkv__V1__AccessRequest body = RAFTKV__V1__ACCESS_REQUEST__INIT;
+    Raftkv__V1__AccessRequest body = access_request_for_all();
     _cleanup_(response_free) Response *response = NULL;
     _cleanup_free_ char *names = NULL;
     struct task *task = node->task;
@@ -492,7 +493,7 @@ int restore_report(struct new_node *node, const char *own_directory) {
             has_administrator = true;
         else
             word_list_add(&names, ", ", response->access->users[i]->name);
-    if (response && (response->access->n_roles == 0 || response->access->disabled))
+    if (response && !roles_are_enforced(response->access))
         warning("Access control is off in the restored data. See \"raftkvctl help role\".");
     else if (!has_administrator)
         warning("The restored data has no administrator named " ADMINISTRATOR ". Add one with "

@@ -6,6 +6,7 @@
 
 #include "client/certificates/issuer.h"
 #include "config/parser.h"
+#include "proto/access_list.h"
 #include "proto/user_certificates.h"
 #include "tls/certificates/crl.h"
 #include "tls/certificates/serial.h"
@@ -94,7 +95,7 @@ static void note_issued(struct rotate_users *users, const struct issuer *issuer)
 
 int rotate_find_users(struct rotate *rotate, struct rotate_users *users) {
     Raftkv__V1__InvitationsRequest invitations = RAFTKV__V1__INVITATIONS_REQUEST__INIT;
-    Raftkv__V1__AccessRequest body = RAFTKV__V1__ACCESS_REQUEST__INIT;
+    Raftkv__V1__AccessRequest body = access_request_for_all();
     _cleanup_(issuer_close) struct issuer issuer = ISSUER_NULL;
     struct new_node *node = &rotate->node;
     const Raftkv__V1__AccessResponse *access;

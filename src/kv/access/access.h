@@ -36,14 +36,22 @@ bool kv_access_is_disabled(const struct kv_access *access);
 /* In the order of their names; NULL after the last. */
 const Raftkv__V1__AccessRole *kv_role_at(const struct kv_access *access, size_t index);
 const Raftkv__V1__StoredUser *kv_user_at(const struct kv_access *access, size_t index);
+/* The role need not exist. */
+const Raftkv__V1__StoredUser *kv_user_with_role_at(const struct kv_access *access, const char *role,
+                                                   size_t index);
+const Raftkv__V1__StoredUser *kv_user_with_revocations_at(const struct kv_access *access,
+                                                          size_t index);
 
+struct kv_grant;
 struct kv_role;
 struct kv_user {
     Raftkv__V1__StoredUser *stored;
     struct kv_role **roles; /* without roles that no longer exist */
     size_t role_count;
     bool administers;
-    _Atomic unsigned references; /* private */
+    /* Private: */
+    _Atomic unsigned references;
+    struct kv_grant *grants;
 };
 /* These return NULL if there is no match. */
 const struct kv_user *kv_find_user(const struct kv_access *access, const char *name);
@@ -81,8 +89,3 @@ bool kv_user_may(const struct kv_user *user, enum kv_right right, const struct k
 /* Whether the user with this ID (Command.user) may write the key. A removed user may not. Without
  * access control, the result is always true. */
 bool kv_may_write(const struct kv_access *access, uint64_t user, struct bytes key);
-
-/* Lists all users and roles, without passwords. The list points into `access`. Free it with
- * kv_access_list_deinit(). */
-void kv_access_list(const struct kv_access *access, Raftkv__V1__AccessResponse *ret);
-void kv_access_list_deinit(Raftkv__V1__AccessResponse *list);

@@ -86,10 +86,12 @@ static int add_role(const struct edit *edit) {
 }
 
 static int delete_role(struct edit *edit) {
-    int r = access_remove(edit->writer, SHARED_ROLE, edit->request->role);
+    const char *role = edit->request->role;
+    int r = access_remove(edit->writer, SHARED_ROLE, role);
+    const Raftkv__V1__StoredUser *user;
 
-    for (size_t i = 0; r == 0 && kv_user_at(edit->before, i); i++)
-        r = set_role_of(edit, kv_user_at(edit->before, i), false);
+    for (size_t i = 0; r == 0 && (user = kv_user_with_role_at(edit->before, role, i)); i++)
+        r = set_role_of(edit, user, false);
     return r;
 }
 

@@ -76,7 +76,6 @@ static int load(struct state *state, uint64_t version, struct kv_access **ret) {
         kv_access_unref(loading.access);
         return r;
     }
-    access_complete(loading.access);
     *ret = loading.access;
     return 0;
 }

@@ -31,12 +31,10 @@ int access_finish(const struct writer *writer, struct kv_access **ret);
 
 struct kv_access *access_new(uint64_t version);
 void access_disable(struct kv_access *access);
-/* These take ownership of the message. Add all roles and then all users, each sorted by name. */
+/* These take ownership of the message. It is quickest to add the roles first. */
 void access_add_role(struct kv_access *access, Raftkv__V1__AccessRole *role);
 void access_add_user(struct kv_access *access, Raftkv__V1__StoredUser *user);
-/* Builds the indexes, after the last user was added. */
-void access_complete(struct kv_access *access);
-/* Copies a complete one, except for access_disable(). */
+/* Copies all except the effect of access_disable(), in constant time. */
 struct kv_access *access_copy(const struct kv_access *access, uint64_t version);
 /* These change a copy that is not shared yet. They take ownership of the message; NULL removes. */
 void access_replace_role(struct kv_access *access, const char *name,

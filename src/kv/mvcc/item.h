@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/without_const.h"
+#include "kv/core/order.h"
 #include "kv/mvcc/list.h"
 
 /* An item that points to the key and the record's value. Do not deinitialize it. */
@@ -29,8 +30,4 @@ static inline struct kv_item item_copy(const struct kv_item *item) {
 
 static inline struct bytes item_key(const struct kv_item *item) {
     return (struct bytes){item->key, item->key_size};
-}
-
-static inline int order_of(uint64_t a, uint64_t b) {
-    return (a > b) - (a < b);
 }

@@ -47,8 +47,8 @@ static void disconnect_revoked_clients(struct service *service) {
     }
 }
 
-static const struct request_handler *const handlers[] = {access_handlers, certificate_handlers,
-                                                         renewal_handlers, NULL};
+static const struct request_handler *const handlers[] = {
+    access_handlers, access_listing_handlers, certificate_handlers, renewal_handlers, NULL};
 
 const struct feature auth_feature = {
     .handlers = handlers,

@@ -16,6 +16,7 @@ extern const struct feature auth_feature;
 #define EDIT(name) RAFTKV__V1__ACCESS_EDIT__ACCESS_EDIT_##name
 
 extern const struct request_handler access_handlers[];
+extern const struct request_handler access_listing_handlers[];
 extern const struct request_handler certificate_handlers[];
 extern const struct request_handler renewal_handlers[];
 

@@ -1,4 +1,4 @@
-/* Requests for users and roles. The leader changes them, and any member can read them. */
+/* Changes of users and roles, which the leader makes, and logins, which any member checks. */
 #include <stdio.h>
 #include <string.h>
 
@@ -217,14 +217,6 @@ static void answer_access_changed(struct call *call, const struct kv_result *res
 
 /* ---- reads ---- */
 
-static void answer_access(struct read *read) {
-    Raftkv__V1__AccessResponse list;
-
-    kv_access_list(read->access, &list);
-    call_answer(read->call, RESPONSE_OF(ACCESS, access, &list));
-    kv_access_list_deinit(&list);
-}
-
 /* Uses this node's roles, and so works without a leader. */
 static void execute_who_am_i(struct call *call) {
     const struct kv_access *access = call->service->access;
@@ -409,7 +401,6 @@ static void prepare_set_user(struct call *call) {
         route_call(call);
 }
 
-static const struct reader access_reader = {.answer = answer_access};
 static const struct reader authenticate_reader = {.answer = authenticate};
 
 const struct request_handler access_handlers[] = {
@@ -448,13 +439,6 @@ const struct request_handler access_handlers[] = {
         .validate = validate_edit_access,
         .execute = execute_edit,
         .applied = answer_access_changed,
-    },
-    {
-        .body = RAFTKV__V1__REQUEST__BODY_ACCESS,
-        .needs = NEEDS_ADMINISTRATOR,
-        .execute = read_index_wait,
-        .reads_state = true,
-        .reader = &access_reader,
     },
     {
         .body = RAFTKV__V1__REQUEST__BODY_AUTHENTICATE,

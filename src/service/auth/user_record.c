@@ -44,9 +44,12 @@ static uint32_t count_unlisted(const struct signer *signer, const Raftkv__V1__Us
 }
 
 uint32_t user_records_count_unlisted(const struct service *service) {
+    const Raftkv__V1__StoredUser *stored;
     uint32_t count = 0;
 
-    for (size_t i = 0; service->signer && kv_user_at(service->access, i); i++)
-        count += count_unlisted(service->signer, kv_user_at(service->access, i)->user);
+    if (!service->signer)
+        return 0;
+    for (size_t i = 0; (stored = kv_user_with_revocations_at(service->access, i)); i++)
+        count += count_unlisted(service->signer, stored->user);
     return count;
 }

@@ -256,3 +256,22 @@ def test_without_a_leader_a_user_gets_the_status_and_the_cause(make_cluster: Any
     wait_until("a get fails as NoLeader", lambda: run(*get, input=TOKEN).returncode == 15)
     backup = [*login, "--timeout=2", "backup", "-"]  # longer than the shortest login, to get its error
     wait_until("a backup says why", lambda: "A login needs a leader" in run(*backup, input=TOKEN).stderr)
+
+
+def test_a_list_of_named_users_and_roles_has_no_others(make_cluster: Any) -> None:
+    with enable_roles(make_cluster(1).leader()) as admin:
+
+        def listed(**names: str) -> list[str]:
+            access = admin.call("access", only_named=True, **names)
+            assert access.enforced and access.revision == revision
+            return [each.name for each in [*access.users, *access.roles]]
+
+        for name in "own", "other":
+            admin.call("set_role", role={"name": name})
+        revision = admin.call("set_user", user={"name": "shop", "roles": ["own", "missing", "own"]}).revision
+        assert listed() == listed(user="unknown", role="missing") == []
+        assert listed(user="shop") == listed(user="shop", role="own") == ["shop", "own"]
+        assert listed(user="shop", role="other") == ["shop", "other", "own"]
+        assert refusal(admin, "access", user="shop") == "INVALID_ARGUMENT"
+        admin.call("edit_access", edit="ACCESS_EDIT_DISABLE")
+        assert not admin.call("access", only_named=True).enforced

@@ -401,6 +401,18 @@ def test_the_status_of_a_released_node_is_read_over_the_bus(released_cluster):
     assert status["health"]["state"] == "healthy" and status["members"][0]["history_bytes"] > 0
 
 
+@pytest.mark.parametrize("release", [RELEASE_0_2, LATEST])
+def test_commands_on_one_user_work_with_a_node_that_can_only_list_all(released_cluster, release):
+    (node,) = released_cluster(release, 1).nodes
+    bus = [RAFTKVCTL, f"--bus={node.bus.address}", f"--node={node.name}"]
+    assert "role admin does not exist" in ctl(node, "user", "set", "alice", "admin", "--account=4711").stderr
+    assert ctl(node, "auth", "status").stdout == "disabled\n"
+    wait_until("it is on the bus", lambda: run(*bus, "role", "set", "admin", "administer").returncode == 0)
+    warnings = run(*bus, "user", "set", "bob", "admin", "typo", check=True).stderr
+    assert "role typo does not exist" in warnings and "role admin" not in warnings
+    assert run(*bus, "auth", "status").stdout == "enabled\n"
+
+
 def test_a_request_that_a_release_does_not_know_asks_for_an_upgrade(released_cluster):
     cluster = released_cluster(LAST_0_1)
     leader, current = cluster.leader(), cluster.followers()[0]

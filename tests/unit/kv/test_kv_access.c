@@ -488,6 +488,26 @@ static void a_change_does_not_load_the_other_users_and_roles_again(void **data) 
     kv_access_unref(after);
 }
 
+static void a_change_touches_few_of_many_users(void **data) {
+    struct kv_fixture *fixture = *data;
+    const Raftkv__V1__StoredUser *stored;
+    struct kv_access *before;
+    size_t touched = 0;
+    char name[16];
+
+    set_administrator(fixture);
+    for (int i = 0; i < 500; i++) {
+        sprintf(name, "u%d", i);
+        assert_int_equal(set_user(fixture, name, 0, name, NULL), ERROR_OK);
+    }
+    before = get_access(fixture);
+    assert_int_equal(set_role(fixture, "u77", "app/", READ), ERROR_OK);
+    for (size_t i = 0; (stored = kv_user_at(before, i)); i++)
+        touched += kv_find_user(before, stored->user->name)->references > 1;
+    assert_in_range(touched, 1, 40);
+    kv_access_unref(before);
+}
+
 static const char *random_name(struct kv_fixture *fixture) {
     static const char *const names[] = {"a", "ab", "b", "c", "s", "t"};
 
@@ -506,6 +526,21 @@ static void change_at_random(struct kv_fixture *fixture) {
         set_role(fixture, name, other, number);
     else
         set_user(fixture, name, number < 8 ? number : 0, other, random_name(fixture));
+}
+
+static void check_users_with_role(const struct kv_access *access, const char *role) {
+    const Raftkv__V1__StoredUser *stored;
+    size_t count = 0;
+
+    for (size_t i = 0; (stored = kv_user_at(access, i)); i++) {
+        bool has_role = false;
+
+        for (size_t j = 0; j < stored->user->n_roles; j++)
+            has_role |= strcmp(stored->user->roles[j], role) == 0;
+        if (has_role)
+            assert_ptr_equal(kv_user_with_role_at(access, role, count++), stored);
+    }
+    assert_null(kv_user_with_role_at(access, role, count));
 }
 
 /* Also checks the indexes. */
@@ -548,6 +583,7 @@ static void changed_users_and_roles_equal_those_that_are_loaded(void **data) {
                 cached->data = kv_access_unref(cached->data);
             access = get_access(fixture);
             describe(access, texts[loads]);
+            check_users_with_role(access, random_name(fixture));
             kv_access_unref(access);
         }
         assert_string_equal(texts[0], texts[1]);
@@ -580,6 +616,7 @@ int main(void) {
                                         kv_setup, kv_teardown),
         cmocka_unit_test_setup_teardown(a_change_does_not_load_the_other_users_and_roles_again,
                                         kv_setup, kv_teardown),
+        cmocka_unit_test_setup_teardown(a_change_touches_few_of_many_users, kv_setup, kv_teardown),
         cmocka_unit_test_setup_teardown(changed_users_and_roles_equal_those_that_are_loaded,
                                         kv_setup, kv_teardown),
     };

@@ -25,8 +25,8 @@ void etcd_add_health(struct etcd *etcd, struct rpc_server *server, struct http_s
 void etcd_authorize_status(struct etcd_call *call, etcd_handler next);
 /* Reads the users and roles, which only an administrator may do. */
 void etcd_read_access(struct etcd_call *call, etcd_done done);
-/* NULL: there is none. */
-const Raftkv__V1__User *etcd_find_user(const Raftkv__V1__AccessResponse *access, const char *name);
+/* The same for one user, or for none with "". */
+void etcd_read_user(struct etcd_call *call, const char *name, etcd_done done);
 /* `user` may be NULL. */
 bool etcd_has_role(const Raftkv__V1__User *user, const char *role);
 /* "http://" or "https://". */

@@ -1,6 +1,7 @@
 /* Logging in, and reading users and roles. */
 #include "api/etcd/admin/admin.h"
 #include "kv/access/etcd_role.h"
+#include "proto/access_list.h"
 
 static void reply_authenticate(struct etcd_call *call, const Raftkv__V1__Response *response) {
     enum error_code code = response->error ? (enum error_code)response->error->code : ERROR_OK;
@@ -60,23 +61,22 @@ void etcd_authorize_status(struct etcd_call *call, etcd_handler next) {
 }
 
 void etcd_read_access(struct etcd_call *call, etcd_done done) {
-    Raftkv__V1__AccessRequest access = RAFTKV__V1__ACCESS_REQUEST__INIT;
+    Raftkv__V1__AccessRequest access = access_request_for_all();
 
     etcd_submit(call, REQUEST_OF(ACCESS, access, &access), done);
 }
 
-const Raftkv__V1__User *etcd_find_user(const Raftkv__V1__AccessResponse *access, const char *name) {
-    for (size_t i = 0; i < access->n_users; i++)
-        if (strcmp(access->users[i]->name, name) == 0)
-            return access->users[i];
-    return NULL;
+void etcd_read_user(struct etcd_call *call, const char *name, etcd_done done) {
+    Raftkv__V1__AccessRequest access = access_request_for(name, "");
+
+    etcd_submit(call, REQUEST_OF(ACCESS, access, &access), done);
 }
 
 static void reply_status(struct etcd_call *call, const Raftkv__V1__Response *response) {
     Etcd__AuthStatusResponse reply = ETCD__AUTH_STATUS_RESPONSE__INIT;
 
     reply.header = etcd_header(call, 0);
-    reply.enabled = response->access->n_roles > 0 && !response->access->disabled;
+    reply.enabled = roles_are_enforced(response->access);
     reply.authrevision = response->access->revision ?: 1;
     etcd_reply(call, &reply.base);
 }
@@ -86,35 +86,41 @@ static void reply_status(struct etcd_call *call, const Raftkv__V1__Response *res
 static void handle_status(struct etcd_call *call) {
     if (call->etcd->settings.access_rules)
         call->asker.machine = true;
-    etcd_read_access(call, reply_status);
+    etcd_read_user(call, "", reply_status);
 }
 
 static int order_names(const void *a, const void *b) {
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
+struct own_access {
+    Raftkv__V1__AccessRequest request;
+    etcd_done done;
+};
+
 /* Under etcd's rules, users may read their own record and roles. The native request is only for
  * administrators, so once it has identified such a user, the node repeats it with its own rights.
  * `done` must then reveal only what is_denied() allows. */
 static void on_access_tried(struct etcd_call *call, const Raftkv__V1__Response *response) {
-    const etcd_done *done = call->data;
+    struct own_access *own = call->data;
 
     if (!response->error) {
-        (*done)(call, response);
+        own->done(call, response);
     } else if (response->error->code == RAFTKV__V1__ERROR_CODE__ERROR_CODE_PERMISSION_DENIED &&
                call->etcd->settings.access_rules && call->asker.user[0]) {
         call->asker.machine = true;
-        etcd_read_access(call, *done);
+        etcd_submit(call, REQUEST_OF(ACCESS, access, &own->request), own->done);
     } else {
         etcd_fail_native(call, response->error);
     }
 }
 
-static void read_own_access(struct etcd_call *call, etcd_done done) {
-    Raftkv__V1__AccessRequest access = RAFTKV__V1__ACCESS_REQUEST__INIT;
+static void read_own_access(struct etcd_call *call, const char *user, const char *role,
+                            etcd_done done) {
+    struct own_access *own = call->data = etcd_alloc(call, sizeof *own);
 
-    call->data = memcpy(etcd_alloc(call, sizeof done), &done, sizeof done);
-    etcd_try(call, REQUEST_OF(ACCESS, access, &access), on_access_tried);
+    *own = (struct own_access){access_request_for(user, role), done};
+    etcd_try(call, REQUEST_OF(ACCESS, access, &own->request), on_access_tried);
 }
 
 /* Fails the call if it returns true. */
@@ -138,7 +144,7 @@ bool etcd_has_role(const Raftkv__V1__User *user, const char *role) {
 
 static void reply_user_get(struct etcd_call *call, const Raftkv__V1__Response *response) {
     const Etcd__AuthUserGetRequest *request = call->request;
-    const Raftkv__V1__User *user = etcd_find_user(response->access, request->name);
+    const Raftkv__V1__User *user = user_find(response->access, request->name);
     Etcd__AuthUserGetResponse reply = ETCD__AUTH_USER_GET_RESPONSE__INIT;
     char *roles[ROLES_OF_USER_MAX];
 
@@ -157,7 +163,9 @@ static void reply_user_get(struct etcd_call *call, const Raftkv__V1__Response *r
 }
 
 static void handle_user_get(struct etcd_call *call) {
-    read_own_access(call, reply_user_get);
+    const Etcd__AuthUserGetRequest *request = call->request;
+
+    read_own_access(call, request->name, "", reply_user_get);
 }
 
 static void reply_user_list(struct etcd_call *call, const Raftkv__V1__Response *response) {
@@ -193,24 +201,24 @@ static void handle_role_list(struct etcd_call *call) {
 static void reply_role_get(struct etcd_call *call, const Raftkv__V1__Response *response) {
     Etcd__AuthRoleGetResponse reply = ETCD__AUTH_ROLE_GET_RESPONSE__INIT;
     const Etcd__AuthRoleGetRequest *request = call->request;
-    const Raftkv__V1__User *caller = etcd_find_user(response->access, call->asker.user);
+    const Raftkv__V1__User *caller = user_find(response->access, call->asker.user);
+    const Raftkv__V1__AccessRole *role = role_find(response->access, request->role);
 
     if (is_denied(call, etcd_has_role(caller, request->role)))
         return;
-    for (size_t i = 0; i < response->access->n_roles; i++) {
-        if (strcmp(response->access->roles[i]->name, request->role) != 0)
-            continue;
-        reply.header = etcd_header(call, 0);
-        reply.perm =
-            kv_role_to_etcd(response->access->roles[i], rpc_arena(call->rpc), &reply.n_perm);
-        etcd_reply(call, &reply.base);
+    if (!role) {
+        etcd_fail(call, RPC_FAILED_PRECONDITION, ETCD_ROLE_NOT_FOUND);
         return;
     }
-    etcd_fail(call, RPC_FAILED_PRECONDITION, ETCD_ROLE_NOT_FOUND);
+    reply.header = etcd_header(call, 0);
+    reply.perm = kv_role_to_etcd(role, rpc_arena(call->rpc), &reply.n_perm);
+    etcd_reply(call, &reply.base);
 }
 
 static void handle_role_get(struct etcd_call *call) {
-    read_own_access(call, reply_role_get);
+    const Etcd__AuthRoleGetRequest *request = call->request;
+
+    read_own_access(call, call->asker.user, request->role, reply_role_get);
 }
 
 const struct rpc_method etcd_auth_methods[] = {

@@ -1,6 +1,7 @@
 /* Changing users and roles. Each method is one atomic native write. */
 #include "api/etcd/admin/admin.h"
 #include "api/etcd/admin/permission.h"
+#include "proto/access_list.h"
 #include "proto/requests.h"
 
 #define EDIT(name) RAFTKV__V1__ACCESS_EDIT__ACCESS_EDIT_##name
@@ -85,14 +86,14 @@ static const char *why_no_administrator(const Raftkv__V1__User *root) {
 }
 
 static void enable(struct etcd_call *call, const Raftkv__V1__Response *response) {
-    const Raftkv__V1__User *root = etcd_find_user(response->access, ROOT);
+    const Raftkv__V1__User *root = user_find(response->access, ROOT);
     Raftkv__V1__EditAccessRequest edit = edit_of(EDIT(ENABLE), NULL);
 
     submit_edit(call, &edit, (struct texts){.compare_failed = why_no_administrator(root)});
 }
 
 static void handle_enable(struct etcd_call *call) {
-    etcd_read_access(call, enable);
+    etcd_read_user(call, ROOT, enable);
 }
 
 static void handle_disable(struct etcd_call *call) {

@@ -198,7 +198,7 @@ static void run_alarm_action(struct etcd_call *call) {
     if (request->action == ETCD__ALARM_REQUEST__ALARM_ACTION__GET)
         collect_alarms(call, NULL);
     else if (request->action == ETCD__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE)
-        etcd_read_access(call, collect_alarms);
+        etcd_read_user(call, "", collect_alarms);
     else
         etcd_fail(
             call, RPC_UNIMPLEMENTED,
@@ -264,7 +264,7 @@ static void reply_defragmented(struct etcd_call *call, const Raftkv__V1__Respons
 
 /* Space returns by itself, so this only checks that the caller is an administrator. */
 static void handle_defragment(struct etcd_call *call) {
-    etcd_read_access(call, reply_defragmented);
+    etcd_read_user(call, "", reply_defragmented);
 }
 
 const struct rpc_method etcd_maintenance_methods[] = {
