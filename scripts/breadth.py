@@ -1,8 +1,9 @@
 """Chooses the breadth of a whole run: which tests run again under sanitizers, and what clang-tidy checks.
 
-Every test runs without sanitizers in any case. RAFTKV_ROTATION is "all", or a number that selects an eighth
-of the repetitions; eight successive commits cover all of them."""
+Every test runs without sanitizers in any case. RAFTKV_ROTATION is "all", or a number that selects a
+sixteenth of the repetitions; 16 successive commits cover all of them."""
 
+import math
 import os
 import shutil
 import subprocess
@@ -12,7 +13,8 @@ from functools import cache
 import unrun
 from builds import REPOSITORY
 
-SHARES = 8
+SHARES = 16
+CONCERNED_MAX = 6  # tests of the changed files, so that no commit makes the run much longer
 CHANGES = ["diff --name-only HEAD~", "diff --name-only @{upstream}...", "ls-files -o --exclude-standard"]
 
 # Folders of sources, and how the paths of their tests begin. All unit tests run under sanitizers anyway.
@@ -96,13 +98,12 @@ def tests_of(changed: Iterable[str]) -> tuple[str, ...]:
 
 
 def choose(paths: dict[str, str], rotation: int, changed: Iterable[str]) -> list[str]:
-    """Of the tests with these paths: those whose turn it is, and those of the changed files."""
-    concerned = tests_of(changed)
-    return [
-        test
-        for number, (test, path) in enumerate(paths.items())
-        if number % SHARES == rotation % SHARES or path.startswith(concerned)
-    ]
+    """Of the tests with these paths: those whose turn it is, and some or all of the changed files'."""
+    prefixes = tests_of(changed)
+    concerned = [test for test, path in paths.items() if path.startswith(prefixes)]
+    step = math.ceil(len(concerned) / CONCERNED_MAX) or 1
+    chosen = {*list(paths)[rotation % SHARES :: SHARES], *concerned[rotation % step :: step]}
+    return [test for test in paths if test in chosen]
 
 
 def report(what: str, chosen: list[str], total: int) -> None:

@@ -33,6 +33,7 @@ def main():
     expected |= {"tests/cluster/recovery/test_disaster.py", "tests/cluster/recovery/test_salvage.py"}
     for rotation, turn in enumerate(turns, 100):
         assert set(breadth.choose(tests, rotation, changed)) == expected | set(turn)
+        assert 0 < len(breadth.choose(tests, rotation, sources)) - len(turn) <= breadth.CONCERNED_MAX
 
 
 if __name__ == "__main__":
