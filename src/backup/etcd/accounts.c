@@ -15,7 +15,7 @@
 #define ROOT "root"
 #define NAME_RULE "raftkv's names have 1 to 64 letters, digits and the characters . _ - @ +"
 
-/* No real user has such an ID, because a restored cluster starts at a far higher revision. */
+/* Later users get their revision as their ID. That is far higher, unless the revisions continue. */
 enum { FIRST_USER_ID = 1, PASSWORD_REVISION = 1 };
 
 struct accounts {

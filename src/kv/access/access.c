@@ -69,10 +69,6 @@ static int compare_user(const void *name, const void *user) {
     return strcmp(name, name_of_user(user));
 }
 
-static int compare_id(const void *id, const void *user) {
-    return order_of(*(const uint64_t *)id, id_of(user));
-}
-
 static int compare_account(const void *account, const void *user) {
     return order_of(*(const uint32_t *)account, account_of(user));
 }
@@ -388,8 +384,23 @@ const struct kv_user *kv_find_account(const struct kv_access *access, uint32_t a
     return persistent_tree_find(tree_of(access, USERS_WITH_ACCOUNT), &account, compare_account);
 }
 
+/* A user from etcd can share its ID with a later one. All members must then find the same user,
+ * whatever shape their trees have, so this bisects by position, as earlier releases do. */
 const struct kv_user *kv_find_user_id(const struct kv_access *access, uint64_t id) {
-    return persistent_tree_find(tree_of(access, USERS_BY_ID), &id, compare_id);
+    size_t low = 0, high = count_of(access, USERS_BY_ID);
+
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+        const struct kv_user *user = persistent_tree_at(tree_of(access, USERS_BY_ID), middle);
+
+        if (id == id_of(user))
+            return user;
+        if (id < id_of(user))
+            high = middle;
+        else
+            low = middle + 1;
+    }
+    return NULL;
 }
 
 bool kv_certificate_is_revoked(const struct kv_access *access, const struct certificate_id *id) {

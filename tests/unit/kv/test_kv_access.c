@@ -12,6 +12,7 @@
 #include "kv/access/access_write.h"
 #include "kv/kv.h"
 #include "proto/bytes.h"
+#include "proto/copy.h"
 
 static enum error_code apply_data(struct kv_fixture *fixture, uint8_t *data, size_t size) {
     struct kv_result result = kv_fixture_apply(fixture, (struct command){data, size});
@@ -508,6 +509,40 @@ static void a_change_touches_few_of_many_users(void **data) {
     kv_access_unref(before);
 }
 
+/* Two users have each ID. They are added in steps of this size. */
+static struct kv_access *with_duplicate_ids(unsigned count, unsigned step) {
+    Raftkv__V1__StoredUser stored = RAFTKV__V1__STORED_USER__INIT;
+    struct kv_access *access = access_new(1);
+    Raftkv__V1__User user;
+    char name[16];
+
+    raftkv__v1__user__init(&user);
+    user.name = name;
+    stored.user = &user;
+    for (unsigned i = 0; i < count; i++) {
+        sprintf(name, "u%u", i * step % count);
+        stored.id = i * step % count / 2;
+        access_add_user(access, message_copy(&stored.base));
+    }
+    return access;
+}
+
+static void a_duplicate_id_finds_the_same_user_after_any_order_of_changes(void **data) {
+    enum { COUNT = 31 };
+    struct kv_access *first = with_duplicate_ids(COUNT, 1);
+
+    (void)data;
+    for (unsigned step = 2; step < COUNT; step++) {
+        struct kv_access *other = with_duplicate_ids(COUNT, step);
+
+        for (uint64_t id = 0; id <= COUNT / 2; id++)
+            assert_string_equal(kv_find_user_id(first, id)->stored->user->name,
+                                kv_find_user_id(other, id)->stored->user->name);
+        kv_access_unref(other);
+    }
+    kv_access_unref(first);
+}
+
 static const char *random_name(struct kv_fixture *fixture) {
     static const char *const names[] = {"a", "ab", "b", "c", "s", "t"};
 
@@ -617,6 +652,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_change_does_not_load_the_other_users_and_roles_again,
                                         kv_setup, kv_teardown),
         cmocka_unit_test_setup_teardown(a_change_touches_few_of_many_users, kv_setup, kv_teardown),
+        cmocka_unit_test(a_duplicate_id_finds_the_same_user_after_any_order_of_changes),
         cmocka_unit_test_setup_teardown(changed_users_and_roles_equal_those_that_are_loaded,
                                         kv_setup, kv_teardown),
     };
