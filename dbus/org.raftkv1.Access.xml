@@ -100,7 +100,7 @@
             disabled (b): roles exist, but are not enforced; enforced (b): roles exist, and are enforced;
             revision (t): the revision of the last change
 
-        Returns the users and roles.
+        Returns the users and roles. The options user and role require only_named. Nodes before 0.7.0 refuse all three.
     -->
     <method name="GetAccess">
       <arg name="options" type="a{sv}" direction="in"/>
