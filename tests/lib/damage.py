@@ -1,7 +1,9 @@
 """Damage to a node's files."""
 
 import shutil
+from contextlib import suppress
 
+from lib.protocol import varint
 from lib.waiting import wait_until
 
 PAGE = 8192
@@ -31,8 +33,21 @@ def flip(file, offset):
         opened.write(bytes([byte ^ 0x10]))
 
 
+def files_in_use(node, suffix):
+    """Their sizes, by path. A merge may have left inputs or outputs whose loss would be no damage, so this
+    looks for the number and size of each file in the manifest."""
+    sizes = {}
+    for file in node.data.glob(f"state/*/*{suffix}"):
+        with suppress(FileNotFoundError):
+            size = file.stat().st_size
+            if size and varint(int(file.stem)) + varint(size) in file.with_name("manifest").read_bytes():
+                sizes[file] = size
+    return sizes
+
+
 def largest(node, suffix):
-    return max(node.data.glob(f"state/*/*{suffix}"), key=lambda file: file.stat().st_size)
+    sizes = wait_until(f"{node.name} has a {suffix} file", lambda: files_in_use(node, suffix))
+    return max(sizes, key=sizes.get)
 
 
 def lose_keys(node):

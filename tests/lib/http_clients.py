@@ -11,14 +11,11 @@ import h2.events
 
 from lib.cluster import BUILD, environment, free_port
 from lib.processes import start_child
+from lib.protocol import varint
 from lib.waiting import LIMIT, wait_until
 
 MIB = 1024 * 1024
 GRPC = "application/grpc"
-
-
-def varint(number):
-    return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
 
 
 def field(number, value):

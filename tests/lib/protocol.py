@@ -26,3 +26,7 @@ def _generate():
 
 
 raftkv, peer, snapshot, command = _generate()
+
+
+def varint(number):
+    return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)

@@ -13,7 +13,7 @@ AS_SHOP = ["raftkvctl", f"--config={SHOP}/client.conf", "--timeout=60"]
 FINISHED = "The repair has finished"
 # The log goes while the node runs. A merge might replace a missing file of the state, so there it is stopped.
 LOSSES = [
-    "systemctl stop {unit} && rm $(ls {data}/state/*/*.keys | head -n 1) && systemctl start {unit}",
+    "systemctl stop {unit} && rm {data}/state/*/*.keys && systemctl start {unit}",
     "rm {data}/log/log.*",
     "systemctl kill --signal=STOP {unit} && rm -r {data} && systemctl kill --signal=KILL {unit}",
 ]

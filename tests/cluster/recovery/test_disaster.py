@@ -12,7 +12,7 @@ import pytest
 from lib.backup_file import make_backup
 from lib.client import Refused
 from lib.cluster import RAFTKVCTL, RAFTKVD, WITHOUT_LEAKS, environment, run
-from lib.damage import flip
+from lib.damage import flip, largest
 from lib.documented import Operator, raftkvd
 from lib.waiting import LIMIT, PATIENT, wait_until
 from lib.watching import Ended, Watch, described
@@ -477,7 +477,7 @@ def test_a_node_ends_when_a_write_needs_a_damaged_page(make_cluster):
     cluster.wait_until_all_are_equal()
     damaged = cluster.followers()[0]
     damaged.stop()
-    keys = max(damaged.data.glob("state/state-1/*.keys"), key=lambda path: path.stat().st_size)
+    keys = largest(damaged, ".keys")
     flip(keys, 8192 + 100)
     run(RAFTKVCTL, f"--endpoints={cluster.leader().client_address}", "delete", "--prefix", "kept/")
     damaged.launch()

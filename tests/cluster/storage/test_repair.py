@@ -201,7 +201,8 @@ def test_a_repair_that_lacks_space_deletes_the_damaged_files(make_cluster, lost,
             cluster.put(cluster.nodes[0], b"large/%d" % number, os.urandom(MIB))
         cluster.wait_until_all_are_equal()
         node.stop()
-        next(disk.path.glob(lost)).unlink()
+        for file in disk.path.glob(lost):
+            file.unlink()
         disk.fill(leave=free)
         node.launch()
         says(node, "damaged to free disk space")
