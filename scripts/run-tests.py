@@ -22,8 +22,8 @@ from builds import BUILD_ROOT, LOGS, test_flags, use_compiler_cache
 # A whole run has four queues of suites, each with its niceness, which run side by side. The first three often
 # wait for timers and disks. The last one computes at a lower priority, and so uses the idle time.
 QUEUES = [
-    (0, ["short-build", "system-main", "sanitize-threads"]),
-    (0, ["build", "cluster", "sanitize-daemon"]),
+    (0, ["short-build", "system-main"]),
+    (0, ["build", "cluster", "sanitize-daemon", "sanitize-threads"]),
     (0, ["build-releases", "etcd", "clients", "system-guides"]),
     (7, ["build-sanitize", "sanitize", "sanitize-faults", "fuzz", "unit", "faults", "cost", "sim", "lint"]),
 ]
@@ -59,6 +59,7 @@ class Scheduler:
     def __init__(self, counts: suites.Counts, arguments: list[str]) -> None:
         self.counts = counts
         self.arguments = arguments
+        self.variables = {NESTED: "yes"}  # for the suites, unless they are set already
         self.running: dict[str, Path] = {}
         self.times: list[str] = []
         self.failures: list[str] = []
@@ -67,7 +68,7 @@ class Scheduler:
         log = self.running[name] = LOGS / f"{name}.log"
         command = ["nice", f"-n{niceness}", sys.executable, __file__, name, "--", *self.arguments]
         with log.open("w") as file:
-            status = subprocess.run(command, stdout=file, stderr=file, env={**os.environ, NESTED: "yes"})
+            status = subprocess.run(command, stdout=file, stderr=file, env={**self.variables, **os.environ})
         del self.running[name]
         lines = log.read_text(errors="replace").splitlines() or [""]
         totals = TOTALS.fullmatch(lines[-1])
@@ -115,7 +116,9 @@ class Scheduler:
         print(f"RAFTKV_ROTATION={os.environ['RAFTKV_ROTATION']}", flush=True)
         os.environ["RAFTKV_PACKAGE_CFLAGS"] = test_flags()
         done = ["unit"] if short.has_run() else []
-        self.run_side_by_side([(nice, [n for n in names if n not in done]) for nice, names in QUEUES])
+        with tempfile.TemporaryDirectory(prefix="raftkv-packages-") as packages:
+            self.variables["RAFTKV_PACKAGES"] = packages
+            self.run_side_by_side([(nice, [n for n in names if n not in done]) for nice, names in QUEUES])
         declaring = BUILD_ROOT / "build-sanitize"  # its suite has failed if it is not set up
         if not self.arguments and (declaring / "options").exists():
             for test in unrun.unrun(unrun.ledger_path(), suites.LONG_FOLDERS, declaring):

@@ -10,7 +10,7 @@ import pytest
 import isolation
 from cluster import Cluster, Node
 from hosts import Host, make_network
-from packages import build, in_directory
+from packages import build, build_once
 from roots import pristine_root
 
 HOSTS = 3
@@ -49,7 +49,7 @@ def work():
 def packages(work):
     """The packages as they are built now, or those in $RAFTKV_PACKAGES."""
     if "RAFTKV_PACKAGES" in os.environ:
-        return in_directory(Path(os.environ["RAFTKV_PACKAGES"]))
+        return build_once(Path(os.environ["RAFTKV_PACKAGES"]))
     return build(work / "packages")
 
 

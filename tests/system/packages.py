@@ -1,5 +1,6 @@
 """The packages under test: built from this repository, installed on hosts as an administrator does."""
 
+import fcntl
 import os
 import subprocess
 from pathlib import Path
@@ -42,3 +43,13 @@ def quick_build(script, *words):
 def build(directory):
     quick_build("scripts/package", directory)
     return in_directory(directory)
+
+
+def build_once(directory):
+    """Suites that run side by side share the directory. The first one fills it."""
+    descriptor = os.open(directory, os.O_RDONLY)
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX)
+        return in_directory(directory) if any(directory.glob("*.deb")) else build(directory)
+    finally:
+        os.close(descriptor)
