@@ -4,6 +4,7 @@
 
 #include <stdatomic.h>
 
+#include "base/check.h"
 #include "base/memory.h"
 
 enum { LEFT, RIGHT };
@@ -100,6 +101,7 @@ void persistent_tree_unref(Node *tree, const Type *type) {
 static Node *make_writable(Node **link, const Type *type) {
     Node *shared = *link, *copy;
 
+    check(shared);
     if (atomic_load(&shared->references) == 1)
         return shared;
     copy = *link = new_leaf(type, shared->item);
@@ -139,6 +141,7 @@ static void rebalance(Node **link, const Type *type) {
     recount(node);
     if (weight(node, side) <= IMBALANCE_MAX * weight(node, !side))
         return;
+    check(heavy);
     if (weight(heavy, !side) >= DOUBLE_ROTATION_FROM * weight(heavy, side))
         rotate(&node->children[side], type, !side);
     rotate(link, type, side);
