@@ -35,7 +35,7 @@ class Row(NamedTuple):
     title: str
     work: int  # how many times as much the larger cluster is asked to do: 1 or 10
     run: Callable[[Cluster], object]
-    changes: bool = False  # later rows depend on it; it runs once, and its background work counts
+    changes: bool = False  # later rows depend on it; it runs in every round, and its background work counts
     reason: Reason | None = None
 
 
@@ -147,6 +147,18 @@ def etcd_range(cluster: Cluster, **more: Any) -> None:
     next(cluster.etcds).call("KV/Range", "RangeRequest", key=PREFIX, range_end=END, **more)
 
 
+def count_on_each_member(cluster: Cluster) -> None:
+    for _ in range(cluster.nodes):
+        etcd_range(cluster, count_only=True)
+
+
+def with_lists(delete: Row, title: str) -> list[Row]:
+    """The first lists step over tombstones until a merge drops them, so they count for the delete."""
+    lists = request("list", title=title, prefix=PREFIX)
+    first = f"{delete.title}, with the first lists"
+    return [delete._replace(title=first, run=lambda c: (delete.run(c), lists.run(c))), lists]
+
+
 def catch_up(cluster: Cluster, **more: Any) -> None:
     watch = {"ranges": [{"prefix": PREFIX}], "from_revision": cluster.old_revision + 1, **more}
     with closing(cluster.connect()) as client:
@@ -201,8 +213,9 @@ KEYS = [
     *explained(CACHE, *PAGES),
     Row("pages by revision", 10, partial(pages, sort="SORT_TARGET_MODIFY_REVISION", limit=10 * PAGE),
         reason=NO_INDEX),
-    Row("etcd: all keys", 10, etcd_range),
+    Row("etcd: all keys", 10, etcd_range, reason=CACHE),
     Row("etcd: all keys by revision", 10, partial(etcd_range, sort_target=3, sort_order=1)),
+    Row("etcd: count", 10, count_on_each_member, changes=True),
     repeated("etcd: count again", partial(etcd_range, count_only=True)),
     etcd_call("Maintenance/HashKV", 1, work=10),
     Row("etcd: Maintenance/Snapshot", 10, lambda c: next(c.etcds).backup_bytes()),
@@ -214,15 +227,13 @@ KEYS = [
     command("diff --prefix=app/00000/ --from={old}", work=1),
     *COPIES,
     Row("raftkvctl pull app/ files", 10, pull, changes=True),
-    command("revert --prefix=app/ --to={old} --yes", changes=True),
+    *explained(CACHE, command("revert --prefix=app/ --to={old} --yes", changes=True)),
     command("diff --prefix=app/ --source={directory}/saved"),
     command("push {directory}/files app/ --yes", changes=True),
     *explained(CACHE, command("import {directory}/saved --keep-existing")),
-    command("delete --prefix=app/", changes=True),
-    request("list", title="list the deleted range", prefix=PREFIX),
+    *with_lists(command("delete --prefix=app/", changes=True), "list the deleted range"),
     command("import {directory}/saved", changes=True),
-    for_all("delete each key", "delete", lambda number: {"key": key(number)}),
-    request("list", title="list the deleted keys", prefix=PREFIX),
+    *with_lists(for_all("delete each key", "delete", lambda n: {"key": key(n)}), "list the deleted keys"),
     *explained(CACHE, command("revert --prefix=app/ --source={directory}/saved --yes", changes=True)),
     COMPACT,
 ]  # fmt: skip
