@@ -22,8 +22,8 @@ struct kv_role {
 
 /* A role that a user names, whether it exists or not. */
 struct kv_grant {
-    const char *role;
-    const struct kv_user *user;
+    atomic_uint references;
+    char *role, *user;
 };
 
 /* The first two hold the references to the roles and users. */
@@ -96,7 +96,7 @@ static int order_by_account(const void *a, const void *b) {
 static int order_grants(const void *left, const void *right) {
     const struct kv_grant *a = left, *b = right;
 
-    return compare_grant(a->role, b) ?: order_by_name(a->user, b->user);
+    return compare_grant(a->role, b) ?: strcmp(a->user, b->user);
 }
 
 static void ref_role(void *role) {
@@ -125,10 +125,23 @@ static void unref_user(void *item) {
 
     if (atomic_fetch_sub(&user->references, 1) > 1)
         return;
-    free(user->grants);
     free(user->roles);
     raftkv__v1__stored_user__free_unpacked(user->stored, NULL);
     free(user);
+}
+
+static void ref_grant(void *grant) {
+    atomic_fetch_add(&((struct kv_grant *)grant)->references, 1);
+}
+
+static void unref_grant(void *item) {
+    struct kv_grant *grant = item;
+
+    if (atomic_fetch_sub(&grant->references, 1) > 1)
+        return;
+    free(grant->role);
+    free(grant->user);
+    free(grant);
 }
 
 static const struct persistent_tree_type types[INDEXES] = {
@@ -138,7 +151,7 @@ static const struct persistent_tree_type types[INDEXES] = {
     [USERS_WITH_ACCOUNT] = {.order = order_by_account},
     [USERS_WITH_REVOCATIONS] = {.order = order_by_name},
     [ADMINISTRATORS] = {.order = order_by_name},
-    [GRANTS] = {.order = order_grants},
+    [GRANTS] = {order_grants, ref_grant, unref_grant},
 };
 
 static const struct persistent_tree *tree_of(const struct kv_access *access, enum index index) {
@@ -207,11 +220,9 @@ static struct kv_user *new_user(const struct kv_access *access, Raftkv__V1__Stor
 
     user->stored = stored;
     user->roles = xcalloc(stored->user->n_roles, sizeof *user->roles);
-    user->grants = xcalloc(stored->user->n_roles, sizeof *user->grants);
     for (size_t i = 0; i < stored->user->n_roles; i++) {
         struct kv_role *role = find_role(access, stored->user->roles[i]);
 
-        user->grants[i] = (struct kv_grant){stored->user->roles[i], user};
         if (!role)
             continue;
         user->roles[user->role_count++] = role;
@@ -225,11 +236,9 @@ static bool can_enter(const struct kv_user *user) {
     return user->stored->password || account_of(user) > 0;
 }
 
-/* USERS comes last, because a removal from it may free the user. */
+/* USERS comes last, because it may free the user that is removed or replaced. */
 static void update_indexes(struct kv_access *access, struct kv_user *user,
                            void (*update)(struct kv_access *access, enum index index, void *item)) {
-    for (size_t i = 0; i < user->stored->user->n_roles; i++)
-        update(access, GRANTS, &user->grants[i]);
     if (account_of(user) > 0)
         update(access, USERS_WITH_ACCOUNT, user);
     if (user_has_revocations(user->stored->user))
@@ -240,6 +249,20 @@ static void update_indexes(struct kv_access *access, struct kv_user *user,
     update(access, USERS, user);
 }
 
+static void add_grants(struct kv_access *access, const Raftkv__V1__User *user) {
+    for (size_t i = 0; i < user->n_roles; i++) {
+        struct kv_grant *grant = xmalloc(sizeof *grant);
+
+        *grant = (struct kv_grant){.role = xstrdup(user->roles[i]), .user = xstrdup(user->name)};
+        add_to(access, GRANTS, grant);
+    }
+}
+
+static void remove_grants(struct kv_access *access, const Raftkv__V1__User *user) {
+    for (size_t i = 0; i < user->n_roles; i++)
+        remove_from(access, GRANTS, &(struct kv_grant){.role = user->roles[i], .user = user->name});
+}
+
 void access_replace_user(struct kv_access *access, const char *name,
                          Raftkv__V1__StoredUser *stored) {
     struct kv_user *old = without_const(kv_find_user(access, name));
@@ -248,12 +271,14 @@ void access_replace_user(struct kv_access *access, const char *name,
         uint32_t account = account_of(old);
 
         access->bytes -= raftkv__v1__stored_user__get_packed_size(old->stored);
+        remove_grants(access, old->stored->user);
         update_indexes(access, old, remove_from);
         access->duplicate_accounts -= kv_find_account(access, account) != NULL;
     }
     if (stored) {
         access->bytes += raftkv__v1__stored_user__get_packed_size(stored);
         access->duplicate_accounts += kv_find_account(access, stored->user->account) != NULL;
+        add_grants(access, stored->user);
         update_indexes(access, new_user(access, stored), add_to);
     }
 }
@@ -275,12 +300,17 @@ static struct kv_role *new_role(Raftkv__V1__AccessRole *stored) {
     return role;
 }
 
-/* Users point to their roles, so those of a changed role cannot be shared. */
+/* Users point to their roles, so those of a changed role cannot be shared. Their records stay
+ * the same, so each copy takes the place of its original, unless it no longer administers. */
 static void rebuild_users_of(struct kv_access *access, const char *role) {
     const Raftkv__V1__StoredUser *stored;
 
-    for (size_t i = 0; (stored = kv_user_with_role_at(access, role, i)); i++)
-        access_add_user(access, message_copy(&stored->base));
+    for (size_t i = 0; (stored = kv_user_with_role_at(access, role, i)); i++) {
+        struct kv_user *copy = new_user(access, message_copy(&stored->base));
+
+        remove_from(access, ADMINISTRATORS, copy);
+        update_indexes(access, copy, add_to);
+    }
 }
 
 void access_replace_role(struct kv_access *access, const char *name,
@@ -366,7 +396,9 @@ const Raftkv__V1__StoredUser *kv_user_with_role_at(const struct kv_access *acces
     size_t first = persistent_tree_count_before(grants, role, compare_grant);
     const struct kv_grant *grant = persistent_tree_at(grants, first + index);
 
-    return grant && compare_grant(role, grant) == 0 ? grant->user->stored : NULL;
+    if (!grant || compare_grant(role, grant) != 0)
+        return NULL;
+    return kv_find_user(access, grant->user)->stored;
 }
 
 const Raftkv__V1__StoredUser *kv_user_with_revocations_at(const struct kv_access *access,

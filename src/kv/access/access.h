@@ -42,16 +42,13 @@ const Raftkv__V1__StoredUser *kv_user_with_role_at(const struct kv_access *acces
 const Raftkv__V1__StoredUser *kv_user_with_revocations_at(const struct kv_access *access,
                                                           size_t index);
 
-struct kv_grant;
 struct kv_role;
 struct kv_user {
     Raftkv__V1__StoredUser *stored;
     struct kv_role **roles; /* without roles that no longer exist */
     size_t role_count;
     bool administers;
-    /* Private: */
-    _Atomic unsigned references;
-    struct kv_grant *grants;
+    _Atomic unsigned references; /* private */
 };
 /* These return NULL if there is no match. */
 const struct kv_user *kv_find_user(const struct kv_access *access, const char *name);
