@@ -348,7 +348,7 @@ def role(number: int) -> Fields:
 
 
 def user(number: int) -> Fields:
-    return {"user": {"name": f"u{number}", "roles": [f"r{number}"]}}
+    return {"user": {"name": f"u{number}", "roles": [f"r{number}", "common"]}}
 
 
 def add_first_role(cluster: Cluster) -> None:
@@ -380,6 +380,7 @@ USERS = [
     for_all("create the users", "set_user", user),
     *SMALL,
     request("set_role", 60, **role(0)),
+    request("set_role", 10, work=10, title="set a role that all users have", role={"name": "common"}),
     request("set_user", 60, **user(0)),
     Row("log in and read with access control", 1, read_as_user),
     command("user list"),
