@@ -31,6 +31,8 @@ DEPENDENCIES = [
 SERVERS = ["cockpit-ws", "man-db", "postgresql", "redis-server"]
 # What the tests of singletons install beside PostgreSQL and Redis.
 FOR_SINGLETONS = ["needrestart", "nginx"]
+# Programs that read pulled directories, and those that copy backups to another host.
+FOR_RECIPES = ["age", "cron", "curl", "logrotate", "openssh-server", "sudo"]
 
 
 def codename():
@@ -61,7 +63,8 @@ def _create_root(suite, root):
     """Hosts of a later release only follow the guide, and need nothing for other tests."""
     included, downloaded = INCLUDED, DEPENDENCIES
     if suite == codename():
-        included, downloaded = INCLUDED + FOR_TESTS, DEPENDENCIES + SERVERS + FOR_SINGLETONS
+        included = INCLUDED + FOR_TESTS
+        downloaded = DEPENDENCIES + SERVERS + FOR_SINGLETONS + FOR_RECIPES
     if suite != "bookworm":
         downloaded = [*downloaded, "libraft0"]
     download = "APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get -qq --download-only --no-install-recommends install"
