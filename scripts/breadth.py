@@ -34,7 +34,7 @@ TESTS_OF = {
     "src/client/backup/archive": ["cluster/recovery/test_archive"],
     "src/client/backup/backup": ["cluster/recovery/test_backup"],
     "src/client/certificates": ["cluster/security/test_certificates", "cluster/security/test_renewal"],
-    "src/client/commands/push": ["cluster/configuration/test_push"],
+    "src/client/write/push": ["cluster/configuration/test_push"],
     "src/client/compare": ["cluster/recovery/test_undo", "cluster/configuration/test_push"],
     "src/client/pull": ["cluster/configuration/test_pull"],
     "src/client/setup": ["cluster/setup/"],

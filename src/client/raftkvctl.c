@@ -4,7 +4,7 @@
  *
  *   commands
  *   setup
- *   backup, pull, singleton
+ *   backup, pull, singleton, write
  *   lock
  *   certificates
  *   compare, etcd, settings

@@ -10,6 +10,7 @@
 #include "client/pull/pull.h"
 #include "client/setup/setup.h"
 #include "client/singleton/singleton.h"
+#include "client/write/write.h"
 
 #define OPTIONS_OF_LIST                                                                        \
     OPTION_FROM, OPTION_TO, OPTION_REVERSE, OPTION_LIMIT, OPTION_KEYS_ONLY, OPTION_COUNT_KEYS, \

@@ -27,17 +27,8 @@ int run_list(struct invocation *invocation, const struct arguments *arguments);
 /* transaction.c */
 int run_transaction(struct invocation *invocation, const struct arguments *arguments);
 
-/* import.c */
-int run_import(struct invocation *invocation, const struct arguments *arguments);
-
 /* diff.c */
 int run_diff(struct invocation *invocation, const struct arguments *arguments);
-
-/* revert.c */
-int run_revert(struct invocation *invocation, const struct arguments *arguments);
-
-/* push.c */
-int run_push(struct invocation *invocation, const struct arguments *arguments);
 
 /* watch.c */
 int run_watch(struct invocation *invocation, const struct arguments *arguments);

@@ -7,10 +7,11 @@
 #include "base/file.h"
 #include "base/limits.h"
 #include "base/memory.h"
+#include "client/commands/commands.h"
 #include "client/commands/key_lease.h"
-#include "client/commands/writes.h"
 #include "client/core/hints.h"
 #include "client/output/text.h"
+#include "client/write/writes.h"
 
 /* The condition of a put or delete. Returns `compare` filled in, or NULL when there is none. */
 static Raftkv__V1__Compare *condition_of(const struct arguments *arguments,

@@ -4,9 +4,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "client/commands/writes.h"
+#include "client/commands/commands.h"
 #include "client/core/point.h"
 #include "client/input/transaction_input.h"
+#include "client/write/writes.h"
 
 typedef Raftkv__V1__TransactionRequest Transaction;
 

@@ -9,7 +9,7 @@
  * A large prefix gets conditions on ranges, which cannot notice a deleted key. A push that only
  * deletes therefore rewrites one key there.
  */
-#include "client/commands/push_atomic.h"
+#include "client/write/push_atomic.h"
 
 #include "base/limits.h"
 #include "client/compare/selection.h"
@@ -109,7 +109,7 @@ static void add_own_key(struct push_attempt *attempt, const KeyValue *item, bool
     attempt->keys++;
 }
 
-static int list_again(struct push_attempt *attempt, const struct revert_plan *plan) {
+static int list_again(struct push_attempt *attempt, const struct write_plan *plan) {
     _cleanup_(key_stream_close) struct key_stream stream = {0};
     int status = key_stream_open_names(&stream, plan->invocation);
     bool in_run = false;
@@ -162,7 +162,7 @@ static struct batch_operation *add_write(struct push_attempt *attempt,
     return &attempt->writes[i];
 }
 
-static void build_transaction(struct push_attempt *attempt, const struct revert_plan *plan) {
+static void build_transaction(struct push_attempt *attempt, const struct write_plan *plan) {
     const struct batch *batch = attempt->batch;
     bool is_large = attempt->singles.count < attempt->keys;
     struct spans *spans = is_large ? &attempt->runs : &attempt->singles;
@@ -194,7 +194,7 @@ static void build_transaction(struct push_attempt *attempt, const struct revert_
     }
 }
 
-static int try_push(struct batch *batch, const struct revert_plan *plan, bool *ret_written) {
+static int try_push(struct batch *batch, const struct write_plan *plan, bool *ret_written) {
     _cleanup_(attempt_free) struct push_attempt *attempt = xcalloc(1, sizeof *attempt);
     _cleanup_(response_free) Response *response = NULL;
     struct failure failure = {0};
@@ -217,7 +217,7 @@ static int try_push(struct batch *batch, const struct revert_plan *plan, bool *r
     return 0;
 }
 
-int push_write_atomically(struct batch *batch, const struct revert_plan *plan) {
+int push_write_atomically(struct batch *batch, const struct write_plan *plan) {
     uint64_t deadline = transport_now() + plan->invocation->arguments->timeout_ms;
 
     if (batch->count == 0)

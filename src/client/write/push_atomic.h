@@ -1,8 +1,8 @@
 /* The transaction of a push that fits into one. */
 #pragma once
 
-#include "client/commands/revert_plan.h"
+#include "client/write/write_plan.h"
 
 /* Like batch_write(), but writes all items or none. Fails with CompareFailed if a selected key
  * without a lease has changed since the preview, even one that is not in the batch. */
-int push_write_atomically(struct batch *batch, const struct revert_plan *plan);
+int push_write_atomically(struct batch *batch, const struct write_plan *plan);

@@ -1,4 +1,4 @@
-#include "client/commands/writes.h"
+#include "client/write/writes.h"
 
 #include "library/internal.h"
 

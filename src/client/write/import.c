@@ -11,11 +11,12 @@
 #include <unistd.h>
 
 #include "backup/backup_source.h"
-#include "client/commands/batch.h"
-#include "client/commands/interruption.h"
 #include "client/core/point.h"
 #include "client/input/export.h"
 #include "client/output/output_changes.h"
+#include "client/write/batch.h"
+#include "client/write/interruption.h"
+#include "client/write/write.h"
 
 struct import {
     struct invocation *invocation;

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "client/commands/commands.h"
+#include "client/core/invocation.h"
 
 /* Set the first two members, and zero the rest. */
 struct writes {

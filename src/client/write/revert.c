@@ -1,13 +1,14 @@
 /* revert: brings keys back to a point, with new writes. */
 #include <inttypes.h>
 
-#include "client/commands/plan_run.h"
 #include "client/compare/selection.h"
 #include "client/output/text.h"
+#include "client/write/plan_run.h"
+#include "client/write/write.h"
 
 /* A relative time or the end of an archive would be another revision later, so the command has the
  * number. */
-static char *describe_command(const struct revert_plan *plan, const struct arguments *arguments) {
+static char *describe_command(const struct write_plan *plan, const struct arguments *arguments) {
     const char *path = arguments->source;
     _cleanup_free_ char *selection = selection_words(arguments);
     _cleanup_free_ char *source =
@@ -21,7 +22,7 @@ static char *describe_command(const struct revert_plan *plan, const struct argum
 }
 
 int run_revert(struct invocation *invocation, const struct arguments *arguments) {
-    _cleanup_(revert_plan_deinit) struct revert_plan plan = {0};
+    _cleanup_(write_plan_deinit) struct write_plan plan = {0};
     _cleanup_free_ char *heading = NULL, *finish = NULL;
     const char *wrong = selection_check(arguments);
     int status;
@@ -33,7 +34,7 @@ int run_revert(struct invocation *invocation, const struct arguments *arguments)
     status = plan_check_terminal(invocation);
     if (status != 0)
         return status;
-    status = revert_plan_make(&plan, invocation);
+    status = write_plan_make_revert(&plan, invocation);
     heading = xasprintf("Back to revision %" PRIu64, plan.to_revision);
     finish = describe_command(&plan, arguments);
     return plan_run(

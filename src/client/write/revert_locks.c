@@ -1,4 +1,4 @@
-#include "client/commands/revert_locks.h"
+#include "client/write/revert_locks.h"
 
 #include <inttypes.h>
 

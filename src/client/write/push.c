@@ -1,11 +1,12 @@
 /* push: makes the keys below a prefix equal to a directory. It is a revert to the files. */
 #include <inttypes.h>
 
-#include "client/commands/plan_run.h"
-#include "client/commands/push_atomic.h"
-#include "client/compare/directory_keys.h"
 #include "client/compare/selection.h"
 #include "client/output/text.h"
+#include "client/write/directory_keys.h"
+#include "client/write/plan_run.h"
+#include "client/write/push_atomic.h"
+#include "client/write/write.h"
 
 static char *describe_command(const struct arguments *arguments) {
     const struct arguments excluding = {.exclude = arguments->exclude};
@@ -20,10 +21,10 @@ static char *describe_command(const struct arguments *arguments) {
 
 static int push_keys(struct invocation *invocation, struct directory_keys *keys,
                      const char *finish) {
-    _cleanup_(revert_plan_deinit) struct revert_plan plan = {0};
+    _cleanup_(write_plan_deinit) struct write_plan plan = {0};
     _cleanup_free_ char *heading = xasprintf("Push to %s", keys->selection.prefix);
     struct plan_options options = {.heading = heading, .activity = "pushing", .finish = finish};
-    int status = revert_plan_make_push(&plan, invocation, keys);
+    int status = write_plan_make_push(&plan, invocation, keys);
 
     if (batch_holds(plan.writes, plan.writes_size))
         options.write = push_write_atomically;

@@ -2,7 +2,7 @@
  * Each item with a condition is a nested transaction, so that a conflict leaves out only that item.
  * A branch holds too few operations for a batch, so these are nested once more, in groups.
  */
-#include "client/commands/batch.h"
+#include "client/write/batch.h"
 
 #include <sys/param.h>
 

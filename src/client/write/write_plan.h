@@ -6,10 +6,10 @@
 #pragma once
 
 #include "base/sorter.h"
-#include "client/commands/batch.h"
-#include "client/commands/revert_locks.h"
-#include "client/compare/directory_keys.h"
 #include "client/output/output_changes.h"
+#include "client/write/batch.h"
+#include "client/write/directory_keys.h"
+#include "client/write/revert_locks.h"
 
 enum { PLAN_EXAMPLES_MAX = 20 };
 
@@ -19,7 +19,7 @@ struct plan_step {
 };
 
 /* Zeroed, it is empty. */
-struct revert_plan {
+struct write_plan {
     struct invocation *invocation;
     uint64_t to_revision;
     bool has_points; /* the old keys are from the history or an archive, and not from a backup */
@@ -42,15 +42,15 @@ struct revert_plan {
 };
 
 /* Takes the keys and the point from the arguments. */
-int revert_plan_make(struct revert_plan *plan, struct invocation *invocation);
-int revert_plan_make_push(struct revert_plan *plan, struct invocation *invocation,
-                          struct directory_keys *files);
+int write_plan_make_revert(struct write_plan *plan, struct invocation *invocation);
+int write_plan_make_push(struct write_plan *plan, struct invocation *invocation,
+                         struct directory_keys *files);
 /* Call it once for each step. They are in key order, and valid until the next call. */
-int revert_plan_next(struct revert_plan *plan, struct plan_step *ret);
-int revert_plan_postpone(struct revert_plan *plan, const struct batch_item *item);
-/* After the last step, makes revert_plan_next() go on with the postponed ones. */
-void revert_plan_resume(struct revert_plan *plan);
-void revert_plan_deinit(struct revert_plan *plan);
+int write_plan_next(struct write_plan *plan, struct plan_step *ret);
+int write_plan_postpone(struct write_plan *plan, const struct batch_item *item);
+/* After the last step, makes write_plan_next() go on with the postponed ones. */
+void write_plan_resume(struct write_plan *plan);
+void write_plan_deinit(struct write_plan *plan);
 
 /* The action of an item that is written. */
-enum key_action revert_action_of(const struct revert_plan *plan, const struct batch_item *item);
+enum key_action write_plan_action_of(const struct write_plan *plan, const struct batch_item *item);

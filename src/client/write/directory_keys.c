@@ -1,4 +1,4 @@
-#include "client/compare/directory_keys.h"
+#include "client/write/directory_keys.h"
 
 #include <errno.h>
 #include <fnmatch.h>

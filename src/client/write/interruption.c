@@ -1,4 +1,4 @@
-#include "client/commands/interruption.h"
+#include "client/write/interruption.h"
 
 #include <signal.h>
 #include <stdarg.h>

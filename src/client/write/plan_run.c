@@ -1,17 +1,17 @@
 /* A plan is written in batches. Each write requires that its key is still as the plan has found it.
  */
-#include "client/commands/plan_run.h"
+#include "client/write/plan_run.h"
 
 #include <inttypes.h>
 #include <unistd.h>
 
-#include "client/commands/interruption.h"
 #include "client/compare/selection.h"
 #include "client/input/confirmation.h"
+#include "client/write/interruption.h"
 
 struct plan_writer {
     struct invocation *invocation;
-    struct revert_plan *plan;
+    struct write_plan *plan;
     const struct plan_options *options;
     struct batch *batch;
     struct output_changes changes;
@@ -36,7 +36,7 @@ int plan_check_terminal(struct invocation *invocation) {
 static int show_plan(struct plan_writer *writer) {
     for (uint64_t i = 0; i < writer->plan->steps; i++) {
         struct plan_step step;
-        int status = revert_plan_next(writer->plan, &step);
+        int status = write_plan_next(writer->plan, &step);
 
         if (status != 0)
             return status;
@@ -48,7 +48,7 @@ static int show_plan(struct plan_writer *writer) {
     return 0;
 }
 
-static bool is_confirmed(const struct revert_plan *plan, const char *heading) {
+static bool is_confirmed(const struct write_plan *plan, const char *heading) {
     struct output_changes examples = {.output = &(struct output){.file = stderr},
                                       .foreign = plan->foreign,
                                       .pushes = plan->pushes};
@@ -118,10 +118,10 @@ static int write_batch(struct plan_writer *writer) {
         result->undo_revision = writer->plan->preview_revision;
     for (size_t i = 0; status == 0 && i < batch->count; i++) {
         const struct batch_item *item = &batch->items[i];
-        enum key_action action = revert_action_of(writer->plan, item);
+        enum key_action action = write_plan_action_of(writer->plan, item);
 
         if (item->outcome == BATCH_NO_SPACE) {
-            status = revert_plan_postpone(writer->plan, item);
+            status = write_plan_postpone(writer->plan, item);
             continue;
         }
         if (item->outcome == BATCH_LEASE_GONE)
@@ -145,7 +145,7 @@ static int write_steps(struct plan_writer *writer, uint64_t count) {
     for (uint64_t i = 0; status == 0 && i < count; i++) {
         struct plan_step step;
 
-        status = revert_plan_next(writer->plan, &step);
+        status = write_plan_next(writer->plan, &step);
         if (status == 0 && step.action == ACTION_SKIP_LEASE) {
             finish_step(writer, step.action, step.item.key);
             continue;
@@ -159,8 +159,8 @@ static int write_steps(struct plan_writer *writer, uint64_t count) {
 }
 
 /* A batch for which there is no space waits until the end, since later ones may free some. */
-static int write_plan(struct plan_writer *writer) {
-    struct revert_plan *plan = writer->plan;
+static int write_all(struct plan_writer *writer) {
+    struct write_plan *plan = writer->plan;
     int status;
 
     writer->batch->tolerates_no_space =
@@ -169,7 +169,7 @@ static int write_plan(struct plan_writer *writer) {
     if (status != 0 || plan->postponed_steps == 0)
         return status;
     writer->batch->tolerates_no_space = false;
-    revert_plan_resume(plan);
+    write_plan_resume(plan);
     return write_steps(writer, plan->postponed_steps);
 }
 
@@ -183,7 +183,7 @@ static int carry_out(struct plan_writer *writer) {
     writer->batch->absent_since = writer->plan->preview_revision;
     note_progress(writer, false);
     interruption_catch_signals(writer->invocation->arguments->command->name);
-    status = write_plan(writer);
+    status = write_all(writer);
     result->to_revision = writer->plan->to_revision;
     if (writer->plan->pushes && status == 0)
         result->to_revision = writer->batch->revision ?: writer->plan->preview_revision;
@@ -199,7 +199,7 @@ static int carry_out(struct plan_writer *writer) {
     return status;
 }
 
-int plan_run(struct revert_plan *plan, int status, const struct plan_options *options) {
+int plan_run(struct write_plan *plan, int status, const struct plan_options *options) {
     struct invocation *invocation = plan->invocation;
     const struct arguments *arguments = invocation->arguments;
     struct plan_writer writer = {

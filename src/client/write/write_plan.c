@@ -1,4 +1,4 @@
-#include "client/commands/revert_plan.h"
+#include "client/write/write_plan.h"
 
 #include <sys/param.h>
 
@@ -15,7 +15,7 @@ struct step_header {
 enum { KNOWN_LEASES = 1021 };
 
 struct planner {
-    struct revert_plan *plan;
+    struct write_plan *plan;
     const struct key_stream *before;
     struct {
         uint64_t id;
@@ -23,7 +23,7 @@ struct planner {
     } leases[KNOWN_LEASES];
 };
 
-static int find_out_if_foreign(struct revert_plan *plan, const struct key_stream *before) {
+static int find_out_if_foreign(struct write_plan *plan, const struct key_stream *before) {
     Raftkv__V1__MembersRequest body = RAFTKV__V1__MEMBERS_REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
     int status;
@@ -42,7 +42,7 @@ static int find_out_if_foreign(struct revert_plan *plan, const struct key_stream
 /* Whether a lease of the cluster is the one that the old key had, and not only has its ID. */
 static bool is_same_lease(const struct planner *planner, const Raftkv__V1__KeyValue *old,
                           const struct lease_identity *lease) {
-    const struct revert_plan *plan = planner->plan;
+    const struct write_plan *plan = planner->plan;
     const struct lease_identity *original = key_stream_find_lease(planner->before, lease->id);
 
     if (lease->granted == 0) /* the leader runs an older version */
@@ -74,8 +74,7 @@ static int check_lease(struct planner *planner, const Raftkv__V1__KeyValue *old,
     return status;
 }
 
-static int store_step(struct revert_plan *plan, struct sorter *store,
-                      const struct plan_step *step) {
+static int store_step(struct write_plan *plan, struct sorter *store, const struct plan_step *step) {
     const struct step_header header = {step->action, step->item.lease, step->item.expected};
     struct failure failure = {0};
 
@@ -88,7 +87,7 @@ static int store_step(struct revert_plan *plan, struct sorter *store,
     return 0;
 }
 
-static void count_step(struct revert_plan *plan, const struct plan_step *step) {
+static void count_step(struct write_plan *plan, const struct plan_step *step) {
     if (plan->steps < PLAN_EXAMPLES_MAX) {
         plan->examples[plan->steps].action = step->action;
         buffer_append(&plan->examples[plan->steps].key, step->item.key.data, step->item.key.size);
@@ -101,7 +100,7 @@ static void count_step(struct revert_plan *plan, const struct plan_step *step) {
     }
 }
 
-enum key_action revert_action_of(const struct revert_plan *plan, const struct batch_item *item) {
+enum key_action write_plan_action_of(const struct write_plan *plan, const struct batch_item *item) {
     if (item->deletes)
         return ACTION_DELETE;
     if (item->expected > 0)
@@ -130,14 +129,14 @@ static int add_step(struct planner *planner, const Raftkv__V1__KeyValue *old,
     status = is_left_alone ? 0 : check_lease(planner, old, &usable);
     if (status != 0)
         return status;
-    step.action = usable ? revert_action_of(planner->plan, &step.item) : ACTION_SKIP_LEASE;
+    step.action = usable ? write_plan_action_of(planner->plan, &step.item) : ACTION_SKIP_LEASE;
     if (usable && current && current->lease != step.item.lease)
         broken_locks_add(&planner->plan->locks, current);
     count_step(planner->plan, &step);
     return store_step(planner->plan, planner->plan->store, &step);
 }
 
-static int add_steps(struct revert_plan *plan, struct comparison *comparison) {
+static int add_steps(struct write_plan *plan, struct comparison *comparison) {
     struct planner planner = {.plan = plan, .before = &comparison->before};
     int status = 0;
 
@@ -149,12 +148,12 @@ static int add_steps(struct revert_plan *plan, struct comparison *comparison) {
     return status;
 }
 
-int revert_plan_make(struct revert_plan *plan, struct invocation *invocation) {
+int write_plan_make_revert(struct write_plan *plan, struct invocation *invocation) {
     _cleanup_(comparison_close) struct comparison comparison = {0};
     int status = comparison_open(&comparison, invocation, invocation->arguments->to_point,
                                  (struct point){0});
 
-    *plan = (struct revert_plan){
+    *plan = (struct write_plan){
         .invocation = invocation,
         .to_revision = comparison.before.revision,
         .has_points =
@@ -170,13 +169,13 @@ int revert_plan_make(struct revert_plan *plan, struct invocation *invocation) {
     return status != 0 ? status : add_steps(plan, &comparison);
 }
 
-int revert_plan_make_push(struct revert_plan *plan, struct invocation *invocation,
-                          struct directory_keys *files) {
+int write_plan_make_push(struct write_plan *plan, struct invocation *invocation,
+                         struct directory_keys *files) {
     _cleanup_(comparison_close) struct comparison comparison = {0};
     const uint64_t *counts = plan->counts.of;
     int status = comparison_open_sorted(&comparison, invocation, files->sorted);
 
-    *plan = (struct revert_plan){
+    *plan = (struct write_plan){
         .invocation = invocation,
         .pushes = true,
         .preview_revision = comparison.after.revision,
@@ -190,7 +189,7 @@ int revert_plan_make_push(struct revert_plan *plan, struct invocation *invocatio
     return status;
 }
 
-int revert_plan_next(struct revert_plan *plan, struct plan_step *ret) {
+int write_plan_next(struct write_plan *plan, struct plan_step *ret) {
     struct failure failure = {0};
     struct step_header header;
     struct bytes key, record;
@@ -209,19 +208,19 @@ int revert_plan_next(struct revert_plan *plan, struct plan_step *ret) {
     return 0;
 }
 
-int revert_plan_postpone(struct revert_plan *plan, const struct batch_item *item) {
+int write_plan_postpone(struct write_plan *plan, const struct batch_item *item) {
     if (plan->postponed_steps++ == 0)
         plan->postponed = sorter_new(temporary_directory(), SORTER_MEMORY_DEFAULT);
     return store_step(plan, plan->postponed,
-                      &(struct plan_step){revert_action_of(plan, item), *item});
+                      &(struct plan_step){write_plan_action_of(plan, item), *item});
 }
 
-void revert_plan_resume(struct revert_plan *plan) {
+void write_plan_resume(struct write_plan *plan) {
     sorter_free(plan->store);
     plan->store = TAKE(plan->postponed);
 }
 
-void revert_plan_deinit(struct revert_plan *plan) {
+void write_plan_deinit(struct write_plan *plan) {
     for (size_t i = 0; i < PLAN_EXAMPLES_MAX; i++)
         buffer_deinit(&plan->examples[i].key);
     sorter_free(plan->store);

@@ -4,8 +4,8 @@
  */
 #pragma once
 
-#include "client/commands/writes.h"
 #include "client/compare/key_stream.h"
+#include "client/write/writes.h"
 
 enum { BATCH_ITEMS_MAX = 500 };
 

@@ -1,0 +1,11 @@
+/*
+ * write: the commands that write many keys in batches, and writes that take effect once. It never
+ * changes the user's files. May use compare, core and the folders below it, and backup_source.
+ */
+#pragma once
+
+#include "client/core/invocation.h"
+
+int run_import(struct invocation *invocation, const struct arguments *arguments);
+int run_push(struct invocation *invocation, const struct arguments *arguments);
+int run_revert(struct invocation *invocation, const struct arguments *arguments);
