@@ -100,6 +100,10 @@ static const struct {
     {&raftkv__v1__use_invitation_request__descriptor, 5, 8},
     {&raftkv__v1__user__descriptor, 6, 8},
     {&raftkv__v1__user_certificate__descriptor, 6, 8},
+    /* Since 0.8.0. Earlier nodes ignore these fields. */
+    {&raftkv__v1__grant_lease_request__descriptor, 4, 2},
+    {&raftkv__v1__pending_grant__descriptor, 2, 2},
+    {&raftkv__v1__revoke_lease_request__descriptor, 2, 2},
 };
 
 uint32_t field_protocol(const ProtobufCMessageDescriptor *message, uint32_t number) {
