@@ -112,6 +112,9 @@ refusals, and what *--force* overrides.
 		it needs that cluster's CA or one of its certificates. The defaults of *--etcd-port*=, *--metrics-port*= and *--lifetime*=
 		come from the backup, as do the SHARED SETTINGS of *raftkv.conf*(5); a warning says if it lacks them.
 
+		_PATH_ may be a pipe, or *-* for standard input. Nothing is changed until the whole backup has arrived. Meanwhile it is
+		kept in a file without a name in _$TMPDIR_ or _/var/tmp_.
+
 	*--rehearse*
 		With *--restore*=, only test the backup: replace no cluster, and leave your certificate and _client.conf_ alone. This is implied
 		on a client's machine while the original cluster serves. The default of *--port*= is then 4721.

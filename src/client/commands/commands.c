@@ -40,7 +40,8 @@ const struct command commands[] = {
      "starts the unit. Run it as root. It can be repeated after an interruption. It needs --force "
      "if another cluster still counts this machine as a member.\n\n"
      "The name and address default to this machine's. Others connect to the first --address.\n\n"
-     "With --restore, the cluster starts with the data of a backup or an archive. With the saved CA "
+     "With --restore, the cluster starts with the data of a backup or an archive; - is standard "
+     "input. With the saved CA "
      "in --authority, applications keep their certificates. --force sets existing data aside.",
      OPTIONS(OPTIONS_OF_NEW_NODE, OPTION_NODE_NAME, OPTION_LIFETIME, OPTION_DIRECTORY,
              OPTION_RESTORE, OPTION_RESTORE_UNTIL, OPTION_SAVED_AUTHORITY, OPTION_RESTORE_MINIMUM,

@@ -317,6 +317,8 @@ int run_init(struct invocation *invocation, const struct arguments *arguments) {
                           "--min-revision and --continue-revisions require --restore=PATH.");
     if (!arguments->restore && arguments->rehearse)
         return fail_usage(invocation, "--rehearse requires --restore=PATH.");
+    if (arguments->restore && strcmp(arguments->restore, "-") == 0 && isatty(STDIN_FILENO) == 1)
+        return fail_usage(invocation, "--restore=- reads a backup from a pipe, not a terminal.");
     if (arguments->given[OPTION_RESTORE_MINIMUM] &&
         (arguments->restore_minimum == 0 || arguments->restore_minimum > REVISION_MINIMUM_MAX))
         return fail_usage(invocation, "--min-revision must be a number from 1 to 2^52.");

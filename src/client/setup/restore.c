@@ -82,11 +82,25 @@ static char *format_request(const struct arguments *arguments) {
                      arguments->restore_until.time, path ?: arguments->restore);
 }
 
+static bool is_stream(const char *path) {
+    struct stat status;
+
+    return strcmp(path, "-") == 0 || (stat(path, &status) == 0 && S_ISFIFO(status.st_mode));
+}
+
+static void warn_of_source(void *data, const char *sentence) {
+    (void)data;
+    warning("%s", sentence);
+}
+
 /* *ret_contents (malloc'd) gets the marker's lines that tell this data from other data. */
 static int check_source(struct restore *restore, char **ret_contents) {
     struct task *task = restore->node->task;
     const char *path = task->arguments->restore;
-    const struct backup_source_options options = {.until = task->arguments->restore_until};
+    const struct backup_source_options options = {
+        .context.warn = restore->is_stream ? warn_of_source : NULL, /* otherwise raftkvd warns */
+        .until = task->arguments->restore_until,
+    };
     _cleanup_(backup_source_close) struct backup_source source = {0};
     _cleanup_free_ char *daemon = NULL;
     const struct backup_summary *summary = &restore->summary;
@@ -95,15 +109,20 @@ static int check_source(struct restore *restore, char **ret_contents) {
 
     if (r != 0)
         return r;
-    if (stat(path, &status) < 0)
+    if (!restore->is_stream && stat(path, &status) < 0)
         return task_fail_errno(task, path);
-    if (!S_ISREG(status.st_mode) && !S_ISDIR(status.st_mode))
+    if (!restore->is_stream && !S_ISREG(status.st_mode) && !S_ISDIR(status.st_mode))
         return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
-                           "%.300s must be a regular file, or the directory of an archive.", path);
+                           "%.300s must be a regular file, a pipe, or the directory of an archive.",
+                           path);
     r = backup_source_open(&source, path, &options, &task->failure)
             ?: restored_access_read(&restore->access, &source, &task->failure);
     if (r != 0)
-        return in_file(path, r, &task->failure);
+        return in_file(restore->label, r, &task->failure);
+    /* A pipe can be read only once, so raftkvd inherits the verified copy, which has no name. */
+    if (restore->is_stream &&
+        (dup2(source.keys.fd, STDIN_FILENO) < 0 || lseek(STDIN_FILENO, 0, SEEK_SET) < 0))
+        return task_fail_errno(task, restore->label);
     restore->is_archive = source.kind == BACKUP_SOURCE_ARCHIVE;
     restore->summary = source.keys.summary;
     restore->replaces = backup_clusters(&source, &summary->header);
@@ -152,7 +171,7 @@ static int compare_source(struct restore *restore) {
     int r;
 
     /* The same source may be gone by now, or be an archive that has grown. */
-    if (has_note(node, request) &&
+    if (!restore->is_stream && has_note(node, request) &&
         (stat(task->arguments->restore, &status) < 0 || S_ISDIR(status.st_mode)))
         return 0;
     r = check_source(restore, &contents);
@@ -261,10 +280,13 @@ static void examine_settings(struct new_node *node) {
 int restore_examine_source(struct restore *restore) {
     _cleanup_(authority_deinit) struct authority authority = {0};
     struct new_node *node = restore->node;
+    const char *path = node->task->arguments->restore;
     int r = load_authority(node->task, &authority);
 
     if (r != 0)
         return r;
+    restore->is_stream = is_stream(path);
+    restore->label = strcmp(path, "-") == 0 ? "standard input" : path;
     if (plan_make(SETUP_RESTORE, &node->survey).steps & STEP_WRITE_DATA)
         r = note_source(restore, !authority.certificate || has_note(node, CREATES_AUTHORITY));
     else
@@ -356,9 +378,8 @@ void restore_begin(const struct restore *restore) {
         warning(STAY_OFF);
         restored_access_warn(&restore->access, task->arguments->restore);
     }
-    task_report(task, "Checked %s: %" PRIu64 " keys at revision %" PRIu64 ".",
-                task->arguments->restore, restore->summary.records,
-                restore->summary.header.snapshot.index);
+    task_report(task, "Checked %s: %" PRIu64 " keys at revision %" PRIu64 ".", restore->label,
+                restore->summary.records, restore->summary.header.snapshot.index);
 }
 
 /* Options and drop-ins come first. So does an existing file, which may be newer than the backup. */
@@ -445,7 +466,8 @@ int restore_data(const struct restore *restore) {
     _cleanup_free_ char *replaces = xasprintf("--replaces=%s", cluster_ids_format(&replaced).text);
     struct task *task = node->task;
     const struct point point = task->arguments->restore_until;
-    _cleanup_free_ char *source = xasprintf("--restore=%s", task->arguments->restore);
+    _cleanup_free_ char *source =
+        xasprintf("--restore=%s", restore->is_stream ? "-" : task->arguments->restore);
     _cleanup_free_ char *daemon = NULL, *until = NULL;
     _cleanup_free_ char *minimum =
         xasprintf("--min-revision=%" PRIu64, task->arguments->restore_minimum);

@@ -8,7 +8,8 @@
 /* Needs restore_deinit(). */
 struct restore {
     struct new_node *node;
-    bool is_archive;
+    const char *label; /* of the source, for messages */
+    bool is_archive, is_stream;
     struct cluster_ids replaces;   /* if the plan has STEP_REPLACE_CLUSTER */
     struct backup_summary summary; /* zeroed if an unfinished run has made the backup unnecessary */
     struct restored_access access;
