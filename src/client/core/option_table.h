@@ -150,6 +150,20 @@ OPTION(OPTION_BATCH, uint64_t, batch_ms, parse_ttl, "batch", "SECONDS",
 OPTION(OPTION_PREPARE, const char *, prepare, parse_text, "prepare", "COMMAND",
        "Check and complete each new version with this shell command", .exact = true)
 
+/* ---- rollouts ---- */
+
+OPTION(OPTION_ONE_AT_A_TIME, bool, one_at_a_time, parse_flag, "one-at-a-time", NULL,
+       "Take turns with the other machines, and stop at the first failure", .exact = true)
+OPTION(OPTION_COMMAND_TIMEOUT, uint64_t, command_timeout_ms, parse_ttl, "command-timeout",
+       "SECONDS", "Time limit for COMMAND with --one-at-a-time (default: 90)", .exact = true,
+       .repeat = REPEAT_OVERRIDES)
+OPTION(OPTION_WAIT, bool, wait, parse_flag, "wait", NULL,
+       "Wait until all running machines have this version", .exact = true)
+OPTION(OPTION_RETRY_ROLLOUT, bool, retry_rollout, parse_flag, "retry", NULL,
+       "Let the machines try a stopped version again", .exact = true)
+OPTION(OPTION_FORGET, const char *, forget, parse_text, "forget", "HOST",
+       "Remove this absent machine from the list", .exact = true)
+
 /* ---- leases, locks and elections ---- */
 
 OPTION(OPTION_LEASE, uint64_t, lease, parse_number, "lease", "ID", "Attach the key to this lease")
