@@ -133,7 +133,7 @@ OPTION(OPTION_YES, bool, yes, parse_flag, "yes", NULL, "Do not ask for confirmat
 OPTION(OPTION_SKIP, uint64_t, skip, parse_number, "skip", "NUMBER",
        "Skip this many keys at the start of the input", .repeat = REPEAT_OVERRIDES)
 
-/* ---- usage, watch and pull ---- */
+/* ---- usage, watch, push and pull ---- */
 
 OPTION(OPTION_DEPTH, uint64_t, depth, parse_number, "depth", "NUMBER",
        "Group this many levels deep (default: 1)", .repeat = REPEAT_OVERRIDES)
@@ -149,6 +149,11 @@ OPTION(OPTION_BATCH, uint64_t, batch_ms, parse_ttl, "batch", "SECONDS",
        .repeat = REPEAT_OVERRIDES)
 OPTION(OPTION_PREPARE, const char *, prepare, parse_text, "prepare", "COMMAND",
        "Check and complete each new version with this shell command", .exact = true)
+OPTION(OPTION_SETTINGS, const char *, settings, parse_path, "unit-settings", "FILE",
+       "For raftkv-pull@.service: check its settings, and apply them", .exact = true)
+OPTION(OPTION_DIFF, bool, diff, parse_flag, "diff", NULL, "Show the changed lines", .exact = true)
+OPTION(OPTION_DEREFERENCE, bool, dereference, parse_flag, "dereference", NULL,
+       "Follow symbolic links", .exact = true)
 
 /* ---- rollouts ---- */
 
