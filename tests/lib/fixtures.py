@@ -19,6 +19,8 @@ from lib.secured import Secured
 from lib.small_disks import Disk, own_mounts
 from lib.waiting import PATIENT
 
+pytest_plugins = ["lib.crashes"]
+
 _open_clusters = []
 JOURNAL_LINES = 40
 

@@ -13,6 +13,8 @@ from hosts import Host, make_network
 from packages import build, build_once
 from roots import pristine_root
 
+pytest_plugins = ["lib.crashes"]
+
 HOSTS = 3
 JOURNAL_LINES = 60
 # So that a test of the watchdog waits for seconds; more than a machine under load stands still.
@@ -69,6 +71,7 @@ def bare_hosts(work, root):
     for host in _hosts:
         if host.is_on():
             host.power_off()
+        host.record_crashes()
 
 
 @pytest.fixture(scope="session")

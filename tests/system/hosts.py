@@ -10,6 +10,7 @@ import time
 from pathlib import Path
 
 from isolation import CGROUPS, make_cgroup
+from lib.crashes import record_crash
 
 BRIDGE = "raftkv0"
 NETWORK = "10.77.0"
@@ -27,6 +28,8 @@ ExecStart=ip address add {address}/24 dev host0
 ExecStart=ip link set host0 up
 """
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+# SIGABRT alone is no evidence, because the watchdog sends it too.
+CRASHED = r"status=\d+/(SEGV|BUS|ILL|FPE)|Broken invariant|stack smashing|double free|(free|malloc)\(\): "
 
 
 class Failed(AssertionError):
@@ -128,10 +131,17 @@ class Host:
         os.kill(self.pid, signal.SIGRTMIN + 4)
         self.process.wait(LIMIT)
 
+    def record_crashes(self):
+        """systemd restarts a unit that has crashed, so only the journal shows it."""
+        command = ["journalctl", f"--directory={self.directory}/root/var/log/journal", "--quiet", f"--grep={CRASHED}"]
+        if found := subprocess.run(command, capture_output=True, text=True).stdout:
+            record_crash(found)
+
     def scrap(self):
         """The host with its disk is gone."""
         if self.is_on():
             self.power_off()
+        self.record_crashes()
         subprocess.run(["umount", self.directory / "root"], check=True)
         shutil.rmtree(self.directory)
 
