@@ -78,6 +78,7 @@ subdir('man')
 if portable # raftkv-bench needs glibc 2.35, and the tests need it and libraftkv
   subdir_done()
 endif
+subdir('src/bench')
 subdir('bench')
 if get_option('tests')
   subdir('examples/c')

@@ -8,7 +8,7 @@ from contextlib import closing
 from functools import partial
 from typing import Any, NamedTuple
 
-from growth_cluster import Cluster
+from cost_growth_cluster import Cluster
 from native_api import Fields
 from sides import wait_until
 
