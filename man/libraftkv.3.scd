@@ -95,6 +95,9 @@ For a program that must also start after the original machines are gone, pass NU
 followed by the addresses that *raftkvctl*(1) keeps current in _client.conf_ or _members_, next to the client's _ca.crt_; see
 *raftkv-client.conf*(5).
 
+*raftkv_client_configure*() also reads the other files and variables of that page, for the endpoints, the TLS directory and the user.
+Without endpoints, it adds the address of the machine's only node.
+
 # TLS AND AUTHENTICATION
 
 By default, a client uses TLS if it finds certificates (see *ENVIRONMENT*); *raftkvctl certificate* creates them.
@@ -104,7 +107,8 @@ By default, a client uses TLS if it finds certificates (see *ENVIRONMENT*); *raf
 raftkv_client_set_tls(client, "/etc/shop/ca.crt", "/etc/shop/tls.crt", "/etc/shop/tls.key");
 ```
 
-The files are read for each new connection, so a renewed certificate needs no restart.
+The files are read for each new connection, so a renewed certificate needs no restart. With an expired or revoked one, watches,
+mirrors and locks wait for its replacement, unless *raftkv_client_set_fail_if_refused*() was called.
 
 If the cluster has roles, the certificate identifies the user. With *raftkv_client_set_user*(), the client instead logs in on each
 connection with a password or token. Without TLS, the library first checks that the node accepts passwords on that connection.
@@ -180,6 +184,9 @@ If the renewal fails, the callbacks of the session and its locks run ahead of th
 
 The second connection has to log in, and a busy node can take seconds to verify a password. With a TTL of a few seconds, use a
 token or a certificate instead.
+
+A _registration_, from *raftkv_registration_new*(), is one key with a session of its own. If the session ends or the key is deleted, the
+library puts the key again.
 
 # LOCKS AND ELECTIONS
 

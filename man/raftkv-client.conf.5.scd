@@ -23,7 +23,8 @@ user's, and the home directory is not searched if _/etc/raftkv/client/ca.crt_ ex
 
 *--config*=_FILE_ or _$RAFTKV\_CONFIG_ names one file to read instead of these, and _none_ reads no file. The files
 are not read with *--bus*=, or by *check* and *backup-etcd*. *raftkv-bench*(1) does not read them, and
-*libraftkv*(3) reads only the endpoints that *raftkvctl join* has written.
+*libraftkv*(3) reads only the endpoints that *raftkvctl join* has written, unless the program calls *raftkv_client_configure*(),
+as the Python package does.
 
 The syntax, the drop-ins in _client.conf.d_ and the checks are those of *raftkv.conf*(5). After an error, *raftkvctl* exits
 with status 2. A default file that the user may not read is skipped with a warning.

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <syslog.h>
 #include <unistd.h>
 
@@ -191,4 +192,41 @@ void client_options_deinit(struct client_options *options) {
     free(options->password_user);
     free(options->tls);
     *options = (struct client_options){0};
+}
+
+/* ---- which settings apply ---- */
+
+/* TLS= in a client.conf among the credentials names the originals, which the unit may not be able
+ * to read. `file` is the one that was asked for, or NULL. */
+static bool credentials_override(const char *tls, const char *file) {
+    const char *directory = tls_directory_of_unit();
+
+    return directory && strcmp(tls, TLS_OF_NOBODY) != 0 &&
+           (!file || strncmp(file, directory, strlen(directory)) == 0);
+}
+
+const char *client_options_tls(const struct client_options *options, const char *file) {
+    _cleanup_free_ char *own = NULL;
+
+    if (!options->tls || credentials_override(options->tls, file))
+        return NULL;
+    own = environment_value("HOME") ? tls_directory_in_home() : NULL;
+    return options->tls_is_of_machine && own ? NULL : options->tls;
+}
+
+int client_options_password_file(const struct client_options *options, const char *user,
+                                 const char **ret, struct failure *failure) {
+    bool applies = !options->password_user || strcmp(options->password_user, user) == 0;
+    const char *path = applies ? options->password_file : NULL;
+    struct stat status;
+
+    /* Root may share a password with a group. A missing file is reported when it is read. */
+    if (path && stat(path, &status) == 0 && S_ISREG(status.st_mode) &&
+        (status.st_mode & (status.st_uid == 0 ? S_IWGRP | S_IRWXO : S_IRWXG | S_IRWXO)))
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The password file %s is accessible to other users (mode %04o). Use "
+                           "\"chmod 600\", or 640 if root owns it.",
+                           path, (unsigned)status.st_mode & 07777);
+    *ret = path;
+    return 0;
 }

@@ -1,6 +1,7 @@
 /* The configuration of raftkvctl; see raftkv-client.conf(5). */
 #pragma once
 
+#include "base/error.h"
 #include "config/parser.h"
 
 /* All strings are malloc'd, or NULL if they are not set. */
@@ -22,6 +23,12 @@ struct client_options {
 int client_options_load(struct client_options *ret, const char *file, option_report report,
                         void *data);
 void client_options_deinit(struct client_options *options);
+
+/* TLS=, or NULL if the unit's or the user's own files override it. `file` is as for the loading. */
+const char *client_options_tls(const struct client_options *options, const char *file);
+/* *ret is PasswordFile= if it is for this user, or else NULL. Fails if others have access to it. */
+int client_options_password_file(const struct client_options *options, const char *user,
+                                 const char **ret, struct failure *failure);
 
 /* The path (malloc'd), as in the XDG Base Directory Specification. NULL if the user has no home. */
 char *client_options_file_of_user(void);

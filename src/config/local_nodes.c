@@ -7,7 +7,9 @@
 #include <unistd.h>
 
 #include "base/address.h"
+#include "base/check.h"
 #include "base/cleanup.h"
+#include "base/environment.h"
 #include "base/file.h"
 #include "base/memory.h"
 #include "base/store_text.h"
@@ -130,4 +132,27 @@ char *local_node_without_file(void) {
         if (is_member_without_file(entry->d_name))
             return xstrdup(entry->d_name);
     return NULL;
+}
+
+/* A certificate is valid for the advertised address, but maybe not for any other. */
+char *local_node_endpoint(const struct local_node *node) {
+    const char *list = node->listen_clients;
+    char first[ADDRESS_MAX + 1], host[ADDRESS_MAX + 1];
+    unsigned port;
+
+    if (node->has_tls)
+        return xstrdup(node->advertise_clients);
+    check(address_list_next(&list, first));
+    check(address_split(first, host, &port) == 0);
+    return address_is_wildcard(first) ? xasprintf("localhost:%u", port) : xstrdup(first);
+}
+
+char *local_nodes_sole_endpoint(void) {
+    _cleanup_free_ struct local_node *nodes = NULL;
+    _cleanup_free_ char *directory = user_state_directory(), *other = local_node_without_file();
+    _cleanup_free_ char *note = directory ? xasprintf("%s/" LOCAL_NOTE_FILE, directory) : NULL;
+
+    if (other || (note && access(note, F_OK) == 0) || local_nodes_list(&nodes) != 1)
+        return NULL;
+    return nodes->is_readable && !nodes->is_rehearsal ? local_node_endpoint(nodes) : NULL;
 }

@@ -10,6 +10,8 @@
 
 /* In the directory of a node that was restored only as a test. */
 #define LOCAL_REHEARSAL_DIRECTORY "rehearsal"
+/* In a user's state directory: the default endpoint is not that of the machine's only node. */
+#define LOCAL_NOTE_FILE "default-endpoint"
 
 struct local_node {
     char name[MEMBER_NAME_MAX + 1];
@@ -25,6 +27,11 @@ struct local_node {
 
 /* Returns the number of configured nodes, running or not, and a malloc'd array sorted by name. */
 size_t local_nodes_list(struct local_node **ret);
+/* Where a client on this machine connects to a node that is readable (malloc'd). */
+char *local_node_endpoint(const struct local_node *node);
+/* That of the machine's only node. NULL if there is no such node, if it is a rehearsal, or if the
+ * default endpoint is known to belong to something else. */
+char *local_nodes_sole_endpoint(void);
 /* Reads its data directory. 0: it is in no cluster, or the caller may not know. */
 uint64_t local_node_cluster_id(const struct local_node *node);
 /* Whether its data directory, if the caller may read that, records its removal. */

@@ -105,3 +105,9 @@ const char *raftkv_library_version(void) {
 const char *raftkv_error_name(int code) {
     return error_name((enum error_code)code);
 }
+
+int raftkv_error_is_temporary(int code) {
+    return code == ERROR_NO_LEADER || code == ERROR_NOT_LEADER || code == ERROR_TIMEOUT ||
+           code == ERROR_BUSY || code == ERROR_NO_SPACE || code == ERROR_UNAVAILABLE ||
+           code == ERROR_SESSION_ENDED;
+}

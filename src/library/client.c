@@ -36,6 +36,7 @@ static void on_woken(struct loop *loop) {
     uint64_t now = loop_now();
 
     search_woken(client);
+    registrations_woken(client, now);
     if (calls_woken(client, now))
         sessions_expire(client, now);
 }
@@ -142,6 +143,7 @@ int raftkv_client_new(struct raftkv_client **ret, const char *endpoints) {
     TAILQ_INIT(&client->ended);
     TAILQ_INIT(&client->locks);
     list_init(&client->due_locks);
+    list_init(&client->registrations);
     list_init(&client->unserved_watches);
     client->deadline = LOOP_NEVER;
     client->timeout_ms = TIMEOUT_DEFAULT_MS;
@@ -191,6 +193,7 @@ static void drop(struct raftkv_client *client) {
     trials_stop(client);
     mirrors_drop(client);
     locks_drop(client);
+    registrations_drop(client);
     end_sessions(client);
     spare_trim(client);
     client->current = NULL;
@@ -225,6 +228,7 @@ struct raftkv_client *raftkv_client_free(struct raftkv_client *client) {
     endpoints_deinit(client);
     secure_files_deinit(&client->files);
     raftkv_client_set_user(client, NULL, NULL);
+    free(client->tls_directory);
     free(client->message);
     free(client);
     return NULL;
@@ -253,6 +257,10 @@ const char *client_known_members(const struct raftkv_client *client) {
 
 void raftkv_client_set_wait_for_nodes(struct raftkv_client *client, int wait) {
     client->waits_for_nodes = wait != 0;
+}
+
+void raftkv_client_set_fail_if_refused(struct raftkv_client *client, int fail) {
+    client->fails_if_refused = fail != 0;
 }
 
 void raftkv_client_set_follow_leader(struct raftkv_client *client, int follow) {

@@ -233,6 +233,7 @@ struct raftkv_client {
     bool seeks_leader;          /* the current or last node could not confirm one */
     uint64_t refresh_at;        /* when to read the saved endpoints again */
     struct failure unreachable; /* the most telling error of the endpoints */
+    uint64_t refused_since;     /* see fail_if_refused(); 0: it is not refused */
     uint64_t answered_at;       /* when a node last answered a call */
 
     struct connection *current; /* for new requests; NULL: none yet */
@@ -252,6 +253,7 @@ struct raftkv_client {
     LIST_HEAD(, raftkv_session) sessions;
     LIST_HEAD(, raftkv_mirror) mirrors;
     TAILQ_HEAD(, raftkv_lock) locks;
+    struct list registrations;
 
     /* These keep the cost of a turn independent of the number of sessions and locks. */
     uint64_t sessions_at;  /* no session needs attention earlier */
@@ -267,10 +269,13 @@ struct raftkv_client {
     const void *awaited;         /* by client_wait_until(); NULL once a callback has freed it */
 
     struct secure_files files;
-    char *user, *password;  /* NULL: it does not log in */
-    unsigned failed_logins; /* in a row */
+    struct tls_choice tls_choice; /* from raftkv_client_configure() */
+    char *tls_directory;          /* owns its directory */
+    char *user, *password;        /* NULL: it does not log in */
+    unsigned failed_logins;       /* in a row */
     uint32_t timeout_ms;
     bool waits_for_nodes;
+    bool fails_if_refused;
     bool follow_leader;
     bool looks_for_leader;
     bool freed;                    /* by a callback; destroyed at the end of the turn */
@@ -348,6 +353,10 @@ void candidate_stop_dials(struct candidate *candidate);
 
 /* Parses the list; NULL: the default. Returns 0 or -EINVAL. */
 int endpoints_init(struct raftkv_client *client, const char *text);
+/* For a client that has not started. The list must be valid. */
+void endpoints_replace(struct raftkv_client *client, const char *text);
+/* Adds the valid addresses of a list, which may be NULL. */
+void endpoints_add(struct raftkv_client *client, const char *list, enum endpoint_origin origin);
 /* Adds the endpoints of another client, and prefers its current node. */
 void endpoints_copy(struct raftkv_client *client, const struct raftkv_client *other);
 /* Brings the saved and learned endpoints up to date. It may free any that was not given. */
@@ -593,3 +602,9 @@ void locks_drop(struct raftkv_client *client);
 
 struct raftkv_client *mirror_client(const struct raftkv_mirror *mirror);
 void mirrors_drop(struct raftkv_client *client);
+
+/* ---- registration.c ---- */
+
+/* Call whenever the loop is woken. */
+void registrations_woken(struct raftkv_client *client, uint64_t now);
+void registrations_drop(struct raftkv_client *client);

@@ -7,6 +7,7 @@ enum {
     RETRY_DELAY_MAX_MS = 1000, /* for a candidate that has failed */
     BUSY_DELAY_MAX_MS = 4000,  /* if its node has spent a handshake to turn the client away */
     LAST_CHANCE_MS = 750,
+    REFUSED_MS = 5000, /* longer than it takes to replace a certificate and its key */
 };
 
 /* ---- candidates that fail ---- */
@@ -49,6 +50,38 @@ static void give_up_if_exhausted(struct raftkv_client *client) {
     }
 }
 
+/* One node with a bad certificate must not turn an outage of the others into a refusal. */
+static bool is_refused(const struct raftkv_client *client) {
+    size_t count = 0, refusals = 0;
+
+    CANDIDATES_EACH(candidate, client) {
+        if (candidate->endpoint->origin == ORIGIN_NONE)
+            continue;
+        if (candidate->failures == 0)
+            return false;
+        count++;
+        refusals += candidate->stage == STAGE_TLS;
+    }
+    return 2 * refusals >= count;
+}
+
+static void fail_if_refused(struct raftkv_client *client) {
+    struct failure failure = client->unreachable;
+    struct raftkv_pending *call;
+
+    if (!client->fails_if_refused || !is_refused(client)) {
+        client->refused_since = 0;
+        return;
+    }
+    if (client->refused_since <= client->answered_at)
+        client->refused_since = loop_now();
+    if (loop_now() < client->refused_since + REFUSED_MS)
+        return;
+    failure.code = ERROR_UNAUTHENTICATED;
+    while ((call = TAILQ_FIRST(&client->waiting) ?: TAILQ_FIRST(&client->delayed)))
+        client_call_fail(call, &failure);
+}
+
 /* Gives the waiting calls the reason why they have no node. */
 static void tell_waiting(const struct candidate *candidate) {
     struct raftkv_client *client = candidate->endpoint->client;
@@ -85,6 +118,7 @@ static void note_failure(struct candidate *candidate, enum stage stage,
     if (!had_calls)
         tell_waiting(candidate);
     give_up_if_exhausted(client);
+    fail_if_refused(client);
 }
 
 void client_dial_failed(struct candidate *candidate, enum stage stage,

@@ -119,10 +119,6 @@ uint64_t session_confirmed_at(const struct raftkv_session *session);
 /* Turns a newly created call into a write of the session. */
 void session_take(struct raftkv_session *session, struct raftkv_pending *call);
 
-/* Whether an older key was found in the queue. */
-bool lock_is_contended(const struct raftkv_lock *lock);
-/* NULL until its session has started. */
-const char *lock_key(const struct raftkv_lock *lock);
 /* Whether a key below a lock's folder ("locks/db/") belongs to a lock with a longer name
  * ("locks/db/users/LEASE"). Any other key is a contender: clients may name theirs freely. */
 bool lock_key_is_nested(const struct raftkv_item *item, size_t folder_size);

@@ -322,11 +322,11 @@ int raftkv_lock_get_state(const struct raftkv_lock *lock) {
                                                                            : RAFTKV_LOCK_UNSURE;
 }
 
-bool lock_is_contended(const struct raftkv_lock *lock) {
+int raftkv_lock_is_contended(const struct raftkv_lock *lock) {
     return lock->before > 0;
 }
 
-const char *lock_key(const struct raftkv_lock *lock) {
+const char *raftkv_lock_key(const struct raftkv_lock *lock) {
     return lock->key;
 }
 

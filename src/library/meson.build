@@ -7,6 +7,7 @@ lib_library = static_library(
     'carry_out.c',
     'client.c',
     'conditions.c',
+    'configure.c',
     'connection.c',
     'dial.c',
     'endpoints.c',
@@ -25,6 +26,7 @@ lib_library = static_library(
     'pace.c',
     'position.c',
     'probe.c',
+    'registration.c',
     'replaced.c',
     'replaced_files.c',
     'requests.c',
@@ -49,7 +51,7 @@ endif
 libraftkv = shared_library(
   'raftkv',
   link_whole: lib_library,
-  link_with: [lib_tls, lib_proto, lib_proto_generated, lib_base],
+  link_with: [lib_config, lib_tls, lib_proto, lib_proto_generated, lib_base],
   link_args: [
     '-Wl,--version-script=' + meson.current_source_dir() / 'libraftkv.map',
     '-Wl,-z,nodelete', # a look-up may run when the program unloads it

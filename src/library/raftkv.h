@@ -94,6 +94,9 @@ struct raftkv_failure {
 
 /* Returns the name of an error, such as "NotFound". */
 const char *raftkv_error_name(int code);
+/* Whether the error is caused by the state of the cluster or the network, so that a later attempt
+ * may succeed. Before you repeat a write, check outcome_unknown. */
+int raftkv_error_is_temporary(int code);
 /* Returns the version of the library, such as "0.1.0". */
 const char *raftkv_library_version(void);
 
@@ -116,6 +119,13 @@ int raftkv_client_new(struct raftkv_client **ret, const char *endpoints) RAFTKV_
  * Takes NULL; returns NULL. */
 struct raftkv_client *raftkv_client_free(struct raftkv_client *client);
 
+/*
+ * Takes the endpoints, the TLS directory and the user from raftkvctl's variables and files, unless
+ * the program has set them; see raftkv-client.conf(5). `file` is as for --config=, or NULL. Call it
+ * before the first request. Returns 0, or RAFTKV_ERROR_INVALID_ARGUMENT, which
+ * raftkv_client_failure() explains.
+ */
+int raftkv_client_configure(struct raftkv_client *client, const char *file) RAFTKV_USE_RESULT;
 /* Sets the total time for a request, including retries on other nodes. The default is 20000 ms. */
 void raftkv_client_set_timeout(struct raftkv_client *client, uint32_t milliseconds);
 /*
@@ -138,6 +148,10 @@ void raftkv_client_set_user(struct raftkv_client *client, const char *user, cons
  * with RAFTKV_ERROR_UNAVAILABLE once all endpoints have been tried. A watch, mirror or lock that
  * has started always waits. */
 void raftkv_client_set_wait_for_nodes(struct raftkv_client *client, int wait);
+/* Whether all that waits for a node fails with RAFTKV_ERROR_UNAUTHENTICATED when, for 5 s, no
+ * endpoint has worked and TLS has failed with at least half of them, as with an expired or revoked
+ * certificate. By default (0), it waits for a new certificate. */
+void raftkv_client_set_fail_if_refused(struct raftkv_client *client, int fail);
 /* Whether to find the leader and send requests to it. Every node accepts all requests, but writes
  * are faster on the leader. The default is 0. */
 void raftkv_client_set_follow_leader(struct raftkv_client *client, int follow);
@@ -439,6 +453,34 @@ uint64_t raftkv_session_lease(const struct raftkv_session *session);
  * started. Its answer is limited to 64 KiB. */
 void raftkv_request_set_session(struct raftkv_request *request, struct raftkv_session *session);
 
+/* ---- registrations ---- */
+
+struct raftkv_registration;
+
+/* Called when the registration becomes active or inactive, and when it fails. */
+typedef void (*raftkv_registration_callback)(void *data, struct raftkv_registration *registration);
+
+/*
+ * Puts a key with a lease of its own, and keeps it there as long as the program processes the
+ * client's events. If the lease expires or the key is deleted, the key is put again. Any error in
+ * the first attempt makes the registration fail; later, only one that is not temporary does.
+ * `callback` may be NULL.
+ */
+struct raftkv_registration *raftkv_registration_new(struct raftkv_client *client,
+                                                    struct raftkv_bytes key,
+                                                    struct raftkv_bytes value, uint64_t ttl_ms,
+                                                    raftkv_registration_callback callback,
+                                                    void *data);
+/* Deletes the key, as raftkv_session_free() does. Takes NULL; returns NULL. */
+struct raftkv_registration *raftkv_registration_free(struct raftkv_registration *registration);
+/* Whether the key has been put, and its lease is known to exist. */
+int raftkv_registration_is_active(const struct raftkv_registration *registration);
+/* The ID of its current lease; 0: it has none. */
+uint64_t raftkv_registration_lease(const struct raftkv_registration *registration);
+/* Why the registration has failed; NULL if it has not. */
+const struct raftkv_failure *
+raftkv_registration_failure(const struct raftkv_registration *registration);
+
 /* ---- locks and elections ---- */
 
 struct raftkv_lock;
@@ -474,6 +516,10 @@ struct raftkv_lock *raftkv_lock_free(struct raftkv_lock *lock);
  * does. */
 int raftkv_lock_wait(struct raftkv_lock *lock, int milliseconds);
 int raftkv_lock_get_state(const struct raftkv_lock *lock);
+/* Whether it has found another contender ahead of it. No callback announces this. */
+int raftkv_lock_is_contended(const struct raftkv_lock *lock);
+/* Its key in the queue, whose create revision is the token. NULL until its session has started. */
+const char *raftkv_lock_key(const struct raftkv_lock *lock);
 /* The fencing token, which increases with each holder; 0 until the lock is acquired. */
 uint64_t raftkv_lock_token(const struct raftkv_lock *lock);
 /* Why the lock was lost; NULL if it was not. */

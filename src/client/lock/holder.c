@@ -179,7 +179,7 @@ static int acquire(struct holder *holder) {
         if (status != 0 || contender_has_acquired(&holder->contender))
             return status;
         if (arguments->nonblock && holder->contender.lock &&
-            lock_is_contended(holder->contender.lock))
+            raftkv_lock_is_contended(holder->contender.lock))
             return give_up(holder, "is already held");
         if (loop_now() >= until)
             return give_up(holder, "did not become free in time");
@@ -275,7 +275,7 @@ static int start_command(const struct holder *holder) {
 
     setenv("RAFTKV_LOCK_TOKEN", token, true);
     setenv("RAFTKV_LOCK_NAME", holder->contender.claim.name, true);
-    setenv("RAFTKV_LOCK_KEY", lock_key(holder->contender.lock), true);
+    setenv("RAFTKV_LOCK_KEY", raftkv_lock_key(holder->contender.lock), true);
     route_export(holder->invocation->route);
     route_export_members(holder->contender.client);
     job_set_deadline(holder->job, contender_time(&holder->contender, LEASE_KILL));

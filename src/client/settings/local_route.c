@@ -20,7 +20,6 @@
 #include "tls/certificates/signer.h"
 #include "tls/user.h"
 
-#define NOTE_FILE "default-endpoint"
 #define BUS "system"
 
 enum {
@@ -76,19 +75,6 @@ static const struct local_node *choose_node(const struct local_node *nodes, size
     return chosen;
 }
 
-/* A certificate is valid for the advertised address, but maybe not for any other. */
-static char *endpoint_of(const struct local_node *node) {
-    const char *list = node->listen_clients;
-    char first[ADDRESS_MAX + 1], host[ADDRESS_MAX + 1];
-
-    if (node->has_tls)
-        return xstrdup(node->advertise_clients);
-    check(address_list_next(&list, first));
-    if (address_is_wildcard(first))
-        return xasprintf("localhost:%u", split(first, host));
-    return xstrdup(first);
-}
-
 static bool can_access(const char *directory, const char *name, int mode) {
     _cleanup_free_ char *path = xasprintf("%s/%s", directory, name);
 
@@ -120,7 +106,8 @@ static char *describe_nodes(const struct local_node *nodes, size_t count) {
 
     for (size_t i = 0; i < count; i++) {
         _cleanup_free_ char *start = list;
-        _cleanup_free_ char *endpoint = nodes[i].is_readable ? endpoint_of(&nodes[i]) : NULL;
+        _cleanup_free_ char *endpoint =
+            nodes[i].is_readable ? local_node_endpoint(&nodes[i]) : NULL;
 
         list = xasprintf("%s%s%s (%s)", start, i > 0 ? ", " : "", nodes[i].name,
                          endpoint ? endpoint : "its configuration is invalid or unreadable");
@@ -204,7 +191,7 @@ static void write_note(const char *directory) {
 
     buffer_append_text(&text, ENDPOINT_DEFAULT "\n");
     if (certificate_directory_create(directory, CERTIFICATE_USER, &ignored) == 0)
-        file_replace(directory, NOTE_FILE, 0600, &text, &ignored);
+        file_replace(directory, LOCAL_NOTE_FILE, 0600, &text, &ignored);
 }
 
 /*
@@ -214,7 +201,7 @@ static void write_note(const char *directory) {
  */
 static bool default_is_taken(struct route *route, const struct local_node *node) {
     _cleanup_free_ char *directory = user_state_directory(), *other = local_node_without_file();
-    _cleanup_free_ char *endpoint = endpoint_of(node);
+    _cleanup_free_ char *endpoint = local_node_endpoint(node);
 
     if (other) {
         replace(&route->origin,
@@ -223,10 +210,10 @@ static bool default_is_taken(struct route *route, const struct local_node *node)
                           other, node->name, endpoint));
         return true;
     }
-    if (directory && can_access(directory, NOTE_FILE, F_OK)) {
+    if (directory && can_access(directory, LOCAL_NOTE_FILE, F_OK)) {
         replace(&route->origin,
                 xasprintf("Earlier commands went there. For node %s, which may be in another "
-                          "cluster, use --endpoints=%s or remove %s/" NOTE_FILE ".",
+                          "cluster, use --endpoints=%s or remove %s/" LOCAL_NOTE_FILE ".",
                           node->name, endpoint, directory));
         return true;
     }
@@ -267,7 +254,7 @@ static void add_saved_members(char **list, const char *path, const struct local_
 
 char *local_node_addresses(const struct local_node *node, bool members) {
     _cleanup_free_ char *path = members ? find_members_file(&(struct route){0}) : NULL;
-    char *list = endpoint_of(node);
+    char *list = local_node_endpoint(node);
 
     endpoint_list_merge(&list, node->listen_clients);
     if (members)
@@ -340,7 +327,7 @@ static void route_to(const struct arguments *arguments, struct route *route,
     if (local_node_is_removed(node))
         replace(&route->origin, xstrdup(ORIGIN_REMOVED));
     if (!keeps_default)
-        replace(&route->endpoints, endpoint_of(node));
+        replace(&route->endpoints, local_node_endpoint(node));
     if (lacks_files && local_admin_is_available())
         route->members_file = members_file_of(node);
     else if (node->has_tls && !lacks_files && !node->is_rehearsal)

@@ -1,7 +1,6 @@
 #include "client/settings/settings.h"
 
 #include <string.h>
-#include <sys/stat.h>
 #include <syslog.h>
 #include <unistd.h>
 
@@ -25,28 +24,16 @@ static void report(void *data, int priority, const char *file, unsigned line, co
         notice("%s%s: %s", severity, file, message);
 }
 
-/* TLS= in a client.conf among the credentials names the originals, which the unit may not be able
- * to read. `file` is the one that was asked for, or NULL. */
-static bool credentials_override(const char *tls, const char *file) {
-    const char *directory = tls_directory_of_unit();
-
-    return directory && strcmp(tls, TLS_OF_NOBODY) != 0 &&
-           (!file || strncmp(file, directory, strlen(directory)) == 0);
-}
-
 /* `writes_tls`: the user's new TLS files must not go to the machine's directory. */
 static void choose_tls(struct route *route, bool writes_tls) {
     const struct client_options *settings = &route->settings;
-    _cleanup_free_ char *own = NULL;
 
-    if (!settings->tls || tls_choice_is_made(&route->login.tls) ||
-        credentials_override(settings->tls, route->config))
+    if (!client_options_tls(settings, route->config) || tls_choice_is_made(&route->login.tls))
         return;
     /* join names the default directory, which must not tie root to a useless certificate. */
     if (!route->config && local_admin_find_defect(settings->tls))
         return;
-    own = environment_value("HOME") ? tls_directory_in_home() : NULL;
-    if (!settings->tls_is_of_machine || !(own || writes_tls))
+    if (!settings->tls_is_of_machine || !writes_tls)
         route->login.tls.directory = settings->tls;
 }
 
@@ -65,19 +52,6 @@ static int read_files(struct invocation *invocation, struct arguments *arguments
     return 0;
 }
 
-/* Root may share a password with a group. A file that is missing is reported when it is read. */
-static int check_password_file(struct invocation *invocation, const char *path) {
-    struct stat status;
-
-    if (stat(path, &status) < 0 || !S_ISREG(status.st_mode) ||
-        !(status.st_mode & (status.st_uid == 0 ? S_IWGRP | S_IRWXO : S_IRWXG | S_IRWXO)))
-        return 0;
-    return fail_local(invocation,
-                      "The password file %s is accessible to other users (mode %04o). Use \"chmod "
-                      "600\", or 640 if root owns it.",
-                      path, (unsigned)status.st_mode & 07777);
-}
-
 static int require_user(struct invocation *invocation, const struct arguments *arguments) {
     if (!arguments->user && arguments->given[OPTION_PASSWORD_FILE] && !arguments->bus)
         return fail_usage(invocation, "--password-file requires --user=NAME.");
@@ -89,17 +63,15 @@ static int choose_user(struct invocation *invocation, const struct arguments *ar
     const struct client_options *settings = &route->settings;
     /* An empty $RAFTKV_USER selects no user. */
     const char *user = arguments->user || getenv("RAFTKV_USER") ? arguments->user : settings->user;
+    struct failure failure = {0};
 
     route->login.user = user;
     route->password_file = arguments->password_file;
     if (!user)
         return require_user(invocation, arguments);
-    if (!route->password_file && settings->password_file &&
-        (!settings->password_user || strcmp(settings->password_user, user) == 0)) {
-        route->password_file = settings->password_file;
-        if (check_password_file(invocation, route->password_file) != 0)
-            return EXIT_STATUS_LOCAL;
-    }
+    if (!route->password_file &&
+        client_options_password_file(settings, user, &route->password_file, &failure) != 0)
+        return fail_local(invocation, "%s", failure.message);
     return invocation_read_password(invocation, user, route->password_file, &route->login.password);
 }
 

@@ -113,7 +113,7 @@ void activity_announce(struct activity *activity, const struct contender *conten
     if (activity->put || activity->announced == (int)activity->state ||
         loop_now() < activity->retry_at || !contender_has_acquired(contender))
         return;
-    key = raftkv_text(lock_key(contender->lock));
+    key = raftkv_text(raftkv_lock_key(contender->lock));
     value = xasprintf("%s%s", contender->claim.value, states[activity->state].suffix);
     put = raftkv_put(key, raftkv_text(value));
     raftkv_request_set_lease(put, raftkv_session_lease(contender->lease));

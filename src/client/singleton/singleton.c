@@ -183,7 +183,7 @@ static void show_standby(struct singleton *s) {
                                  *obstacle ? ": " : "", obstacle);
         return;
     }
-    if (!lock_is_contended(contender->lock))
+    if (!raftkv_lock_is_contended(contender->lock))
         return;
     if (!s->queue || (raftkv_mirror_failure(s->queue) && loop_now() >= s->relist_at)) {
         raftkv_mirror_free(s->queue);
@@ -229,7 +229,7 @@ static int stand_by(struct singleton *s) {
 /* The guard gets the deadlines before anything can start the unit. */
 static int start_unit(struct singleton *s) {
     const struct raftkv_lock *lock = s->contender.lock;
-    int r = variables_publish(s->unit, raftkv_lock_token(lock), lock_key(lock));
+    int r = variables_publish(s->unit, raftkv_lock_token(lock), raftkv_lock_key(lock));
 
     if (r == 0)
         r = publish(s);

@@ -1,0 +1,94 @@
+/* Applies raftkvctl's configuration files and variables to a client. */
+#include <fcntl.h>
+#include <string.h>
+#include <syslog.h>
+
+#include "base/environment.h"
+#include "base/file.h"
+#include "config/client_options.h"
+#include "config/local_nodes.h"
+#include "library/client.h"
+#include "tls/contents.h"
+
+enum { PASSWORD_FILE_SIZE_MAX = 64 * 1024 };
+
+static void keep_first_error(void *data, int priority, const char *file, unsigned line,
+                             const char *message) {
+    struct failure *failure = data;
+
+    if (priority == LOG_WARNING || failure->code)
+        return;
+    if (line)
+        failure_set(failure, ERROR_INVALID_ARGUMENT, "%s:%u: %s", file, line, message);
+    else
+        failure_set(failure, ERROR_INVALID_ARGUMENT, "%s: %s", file, message);
+}
+
+static int choose_user(struct raftkv_client *client, const struct client_options *options,
+                       struct failure *failure) {
+    const char *user = getenv("RAFTKV_USER") ?: options->user;
+    const char *path = environment_value("RAFTKV_PASSWORD_FILE");
+    _cleanup_(secret_buffer_deinit) struct buffer text = BUFFER_NULL;
+    int r;
+
+    if (client->user || !user || !*user)
+        return 0;
+    r = path ? 0 : client_options_password_file(options, user, &path, failure);
+    if (r != 0)
+        return r;
+    if (!path)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "A user is configured without a password. Set PasswordFile= in "
+                           "client.conf, or $RAFTKV_PASSWORD_FILE.");
+    r = file_load(path, O_NOCTTY, PASSWORD_FILE_SIZE_MAX, &text);
+    if (r < 0) /* a relative path may be the password itself */
+        return failure_set(failure, ERROR_INVALID_ARGUMENT, "%s: %s.",
+                           path[0] == '/' ? path : "$RAFTKV_PASSWORD_FILE", strerror(-r));
+    text.data[strcspn((const char *)text.data, "\r\n")] = 0;
+    raftkv_client_set_user(client, user, (const char *)text.data);
+    return 0;
+}
+
+static void choose_tls(struct raftkv_client *client, const char *directory) {
+    const struct tls_choice chosen = tls_choice_of_environment();
+
+    if (!directory || client->files.given || tls_choice_is_made(&chosen))
+        return;
+    free(client->tls_directory);
+    client->tls_choice.directory = client->tls_directory = xstrdup(directory);
+    client->files.choice = &client->tls_choice;
+}
+
+static int configure(struct raftkv_client *client, const char *file, struct failure *failure) {
+    _cleanup_(client_options_deinit) struct client_options options = {0};
+    _cleanup_free_ char *local = NULL;
+
+    if ((!file || strcmp(file, "none") != 0) &&
+        client_options_load(&options, file, keep_first_error, failure) != 0)
+        return ERROR_INVALID_ARGUMENT;
+    if (choose_user(client, &options, failure) != 0)
+        return ERROR_INVALID_ARGUMENT;
+    choose_tls(client, client_options_tls(&options, file));
+    if (!client->has_default_endpoint)
+        return 0;
+    if (options.endpoints) {
+        endpoints_replace(client, options.endpoints);
+    } else if (!file) {
+        local = local_nodes_sole_endpoint();
+        endpoints_add(client, local, ORIGIN_GIVEN);
+    }
+    return 0;
+}
+
+int raftkv_client_configure(struct raftkv_client *client, const char *file) {
+    struct failure failure = {0};
+    struct raftkv_failure explained;
+
+    if (client->calls > 0 || client->attempts > 0)
+        failure_set(&failure, ERROR_INVALID_ARGUMENT,
+                    "raftkv_client_configure() must be called before the first request.");
+    else if (configure(client, file ?: environment_value("RAFTKV_CONFIG"), &failure) == 0)
+        return 0;
+    explained = failure_for_program(&failure);
+    return client_note_failure(client, &explained);
+}

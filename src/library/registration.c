@@ -1,0 +1,204 @@
+/* registration: a key that exists while its program runs. It is put with a session's lease, and
+ * watched. When the session ends or the key is deleted, all starts again with a new session. */
+#include "library/client.h"
+#include "proto/bytes.h"
+
+typedef Raftkv__V1__Response Response;
+
+enum { RESTART_MS = 500 };
+
+struct raftkv_registration {
+    struct raftkv_client *client;
+    struct list entry; /* of client->registrations */
+    ProtobufCBinaryData key, value;
+    uint64_t ttl_ms;
+    raftkv_registration_callback callback;
+    void *data;
+
+    struct raftkv_session *session; /* NULL: it has failed, or waits for restart_at */
+    uint64_t restart_at;
+    struct raftkv_pending *call; /* the put, and then the watch */
+    bool is_put;                 /* in this session */
+    bool has_started;            /* in any session */
+    bool told_active;
+    struct raftkv_answer *failed;
+};
+
+/* The callback may free the registration, so this comes last. */
+static void report(struct raftkv_registration *registration) {
+    bool is_active = raftkv_registration_is_active(registration);
+
+    if (is_active == registration->told_active && !registration->failed)
+        return;
+    registration->told_active = is_active;
+    if (registration->callback)
+        registration->callback(registration->data, registration);
+}
+
+static void stop(struct raftkv_registration *registration) {
+    registration->call = raftkv_pending_cancel(registration->call);
+    registration->session = raftkv_session_free(registration->session);
+    registration->is_put = false;
+}
+
+static void restart(struct raftkv_registration *registration) {
+    stop(registration);
+    loop_wake(&registration->client->loop, registration->restart_at);
+    report(registration);
+}
+
+static void take_failure(struct raftkv_registration *registration, const struct failure *failure) {
+    if (registration->has_started &&
+        (raftkv_error_is_temporary((int)failure->code) || failure->code == ERROR_NOT_FOUND)) {
+        restart(registration);
+        return;
+    }
+    registration->failed = answer_new(NULL, failure, 0);
+    stop(registration);
+    report(registration);
+}
+
+/* ---- the key ---- */
+
+static void put_key(struct raftkv_registration *registration);
+
+static void take_deletes(void *data, Response **response, const struct failure *failure) {
+    struct raftkv_registration *registration = data;
+
+    if (!failure) {
+        if ((*response)->watch->n_events > 0)
+            restart(registration);
+        return;
+    }
+    registration->call = NULL;
+    if (failure->code == ERROR_COMPACTED)
+        put_key(registration);
+    else if (failure->code != ERROR_PERMISSION_DENIED) /* a user may only be allowed to write */
+        take_failure(registration, failure);
+}
+
+static void take_put(void *data, Response **response, const struct failure *failure) {
+    struct raftkv_registration *registration = data;
+    Raftkv__V1__WatchRequest body = RAFTKV__V1__WATCH_REQUEST__INIT;
+
+    registration->call = NULL;
+    if (failure) {
+        take_failure(registration, failure);
+        return;
+    }
+    body.keys = &registration->key;
+    body.n_keys = 1;
+    body.keys_only = body.without_puts = true;
+    body.from_revision = (*response)->put->revision + 1;
+    registration->call =
+        client_call_new(registration->client, REQUEST_OF(WATCH, watch, &body), CALL_WITHOUT_TIMEOUT,
+                        (struct receiver){.take = take_deletes, .data = registration});
+    registration->call->give_up = GIVE_UP_AT_DEADLINE;
+    watch_begin(registration->call);
+    registration->is_put = registration->has_started = true;
+    report(registration);
+}
+
+static void put_key(struct raftkv_registration *registration) {
+    Raftkv__V1__PutRequest body = RAFTKV__V1__PUT_REQUEST__INIT;
+    struct raftkv_client *client = registration->client;
+
+    body.key = registration->key;
+    body.value = registration->value;
+    body.lease = raftkv_session_lease(registration->session);
+    registration->call = client_call_new(client, REQUEST_OF(PUT, put, &body), client->timeout_ms,
+                                         (struct receiver){.take = take_put, .data = registration});
+    session_take(registration->session, registration->call);
+}
+
+/* ---- the session ---- */
+
+static void on_session(void *data, struct raftkv_session *session, int state) {
+    struct raftkv_registration *registration = data;
+    const struct raftkv_failure *ended = raftkv_session_failure(session);
+    struct failure failure = {0};
+
+    if (state == RAFTKV_SESSION_ENDED) {
+        failure_set(&failure, ERROR_SESSION_ENDED, "%s", ended->message);
+        failure.code = (enum error_code)ended->code;
+        take_failure(registration, &failure);
+    } else if (!registration->is_put && !registration->call) {
+        put_key(registration);
+    } else {
+        report(registration);
+    }
+}
+
+static void start(struct raftkv_registration *registration) {
+    registration->restart_at = loop_now() + RESTART_MS;
+    registration->session =
+        raftkv_session_new(registration->client, registration->ttl_ms, on_session, registration);
+    if (registration->has_started)
+        session_set_give_up(registration->session, GIVE_UP_AT_DEADLINE);
+}
+
+void registrations_woken(struct raftkv_client *client, uint64_t now) {
+    LIST_EACH (struct raftkv_registration, registration, &client->registrations, entry) {
+        if (registration->session || registration->failed)
+            continue;
+        if (now >= registration->restart_at)
+            start(registration);
+        else
+            loop_wake(&client->loop, registration->restart_at);
+    }
+}
+
+/* ---- the public interface ---- */
+
+static ProtobufCBinaryData copy(struct raftkv_bytes bytes) {
+    return bytes_field(bytes.size > 0 ? xmemdup(bytes.data, bytes.size) : NULL, bytes.size);
+}
+
+struct raftkv_registration *raftkv_registration_new(struct raftkv_client *client,
+                                                    struct raftkv_bytes key,
+                                                    struct raftkv_bytes value, uint64_t ttl_ms,
+                                                    raftkv_registration_callback callback,
+                                                    void *data) {
+    struct raftkv_registration *registration = xcalloc(1, sizeof *registration);
+
+    registration->client = client;
+    registration->key = copy(key);
+    registration->value = copy(value);
+    registration->ttl_ms = ttl_ms;
+    registration->callback = callback;
+    registration->data = data;
+    list_append(&client->registrations, &registration->entry);
+    start(registration);
+    return registration;
+}
+
+struct raftkv_registration *raftkv_registration_free(struct raftkv_registration *registration) {
+    if (!registration)
+        return NULL;
+    stop(registration);
+    list_remove(&registration->entry);
+    raftkv_answer_free(registration->failed);
+    free(registration->key.data);
+    free(registration->value.data);
+    free(registration);
+    return NULL;
+}
+
+void registrations_drop(struct raftkv_client *client) {
+    LIST_EACH (struct raftkv_registration, registration, &client->registrations, entry)
+        raftkv_registration_free(registration);
+}
+
+int raftkv_registration_is_active(const struct raftkv_registration *registration) {
+    return registration->is_put &&
+           raftkv_session_get_state(registration->session) == RAFTKV_SESSION_ALIVE;
+}
+
+uint64_t raftkv_registration_lease(const struct raftkv_registration *registration) {
+    return registration->session ? raftkv_session_lease(registration->session) : 0;
+}
+
+const struct raftkv_failure *
+raftkv_registration_failure(const struct raftkv_registration *registration) {
+    return registration->failed ? raftkv_answer_failure(registration->failed) : NULL;
+}
