@@ -5,7 +5,7 @@
  *   commands
  *   setup
  *   backup, pull, singleton, write
- *   lock
+ *   lock, rollout
  *   certificates
  *   compare, etcd, settings
  *   core

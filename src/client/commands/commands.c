@@ -8,6 +8,7 @@
 #include "client/core/option_rules.h"
 #include "client/lock/lock.h"
 #include "client/pull/pull.h"
+#include "client/rollout/rollout.h"
 #include "client/setup/setup.h"
 #include "client/singleton/singleton.h"
 #include "client/write/write.h"
@@ -202,12 +203,22 @@ const struct command commands[] = {
      "directory's owner, group and permissions. --prepare runs in the new version first, and may "
      "generate or delete files. If it fails or exceeds --timeout, the old version stays.\n\n"
      "COMMAND runs if the files have changed, and is repeated until it succeeds. "
+     "With --one-at-a-time, a failure puts the previous files back and stops the rollout. "
      "raftkv-pull@.service runs pull as a service.",
-     OPTIONS(OPTION_FOLLOW, OPTION_PREPARE), 2, INT_MAX, run_pull, GROUP_KEYS,
+     OPTIONS(OPTION_FOLLOW, OPTION_PREPARE, OPTION_ONE_AT_A_TIME, OPTION_COMMAND_TIMEOUT), 2, INT_MAX, run_pull, GROUP_KEYS,
      .examples = "raftkvctl pull nginx/ ./copy\n"
                  "raftkvctl pull nginx/ /etc/nginx/shared --prepare='nginx -t' -- nginx -s reload",
      .flags = COMMAND_ANY_MEMBER | COMMAND_NEEDS_TCP | COMMAND_DEPLOYS,
      .variant = {OPTION_FOLLOW, COMMAND_ANY_MEMBER | COMMAND_NEEDS_TCP | COMMAND_KEEPS_RUNNING}},
+    {"rollout", "[PREFIX]", "Show which machines have a push",
+     "Shows who pushed last, and the report of each machine that runs pull --follow: its version, "
+     "its state, and why it is stuck. The exit status is 0 if all running machines have the current "
+     "version, 6 if not, and 12 if none is running.",
+     OPTIONS(OPTION_RETRY_ROLLOUT, OPTION_FORGET), 0, 1, run_rollout, GROUP_KEYS,
+     .examples = "raftkvctl rollout nginx/\n"
+                 "raftkvctl rollout nginx/ --retry\n"
+                 "raftkvctl rollout --forget=web-3",
+     .flags = COMMAND_ANY_MEMBER},
     {"diff", "[KEY]", "Show how keys have changed",
      "Compares KEY, or the keys selected by --prefix, --match and --exclude, between two points. A "
      "point is a revision or a time, and --to defaults to now. Text values are shown as a unified "

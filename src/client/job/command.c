@@ -7,8 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/memory.h"
-#include "client/job/job.h"
+#include "base/file.h"
 #include "library/internal.h"
 
 enum { RETRY_MIN_MS = 1000, RETRY_MAX_MS = 60000 };
@@ -18,12 +17,15 @@ struct execution {
     const struct job_command *command;
     struct job_outcome *outcome; /* shared with the front */
     int pipe;                    /* with the command's output, or -1 */
+    int echo;                    /* where that is copied to, or -1 */
 };
 
 /* The supervisor keeps the writing end open, so the pipe is readable only if it has data. */
 static int redirect_output(struct execution *execution) {
     int ends[2];
 
+    if (execution->command->echoes_output)
+        execution->echo = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO);
     if (pipe2(ends, O_CLOEXEC) < 0 || fcntl(ends[0], F_SETFL, O_NONBLOCK) < 0 ||
         dup2(ends[1], STDOUT_FILENO) < 0 || dup2(ends[1], STDERR_FILENO) < 0)
         return -errno;
@@ -42,11 +44,24 @@ static void take_output(const struct execution *execution) {
 
         if (size <= 0)
             return;
+        if (execution->echo >= 0)
+            (void)fd_write(execution->echo, (struct bytes){(uint8_t *)piece, (size_t)size});
         kept = MIN(outcome->output_size, JOB_OUTPUT_MAX - (size_t)size);
         memmove(outcome->output, outcome->output + outcome->output_size - kept, kept);
         memcpy(outcome->output + kept, piece, (size_t)size);
         outcome->output_size = kept + (size_t)size;
     }
+}
+
+/* A daemon that the command has started would get SIGPIPE if the pipe lost its reader. */
+static void keep_echoing(const struct job *job, const struct execution *execution) {
+    if (execution->echo < 0 || !job->has_children || fork() != 0)
+        return;
+    sigprocmask(SIG_SETMASK, &job->mask, NULL);
+    if (fcntl(execution->pipe, F_SETFL, 0) == 0 && dup2(execution->pipe, STDIN_FILENO) >= 0 &&
+        dup2(execution->echo, STDOUT_FILENO) >= 0 && dup2(execution->echo, STDERR_FILENO) >= 0)
+        execl("/bin/cat", "cat", NULL);
+    _exit(EXIT_FAILURE);
 }
 
 static int start_command(struct job *job, struct execution *execution) {
@@ -86,18 +101,20 @@ static int supervise(struct job *job, void *data) {
     execution->outcome->timed_out = job->command > 0;
     if (job->command == 0) {
         execution->outcome->wait_status = job->wait_status;
-        if (job_was_interrupted(job))
+        if (job_was_interrupted(job)) {
             wait_for_descendants(job);
-        else if (!command->kill_descendants)
+        } else if (!command->kill_descendants) {
+            keep_echoing(job, execution);
             return 0;
+        }
     }
     job_kill(job);
     return 0;
 }
 
 int job_command_run(const struct job_command *command, struct job_outcome *ret) {
-    struct execution execution = {.command = command, .pipe = -1};
-    struct job job = {.mask = command->mask};
+    struct execution execution = {.command = command, .pipe = -1, .echo = -1};
+    struct job job = {.background = command->background, .mask = command->mask};
     int r;
 
     execution.outcome =

@@ -6,6 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "client/job/job.h"
+
 enum { JOB_OUTPUT_MAX = 8192 };
 
 struct job_command {
@@ -15,6 +17,8 @@ struct job_command {
     uint64_t timeout_ms;   /* it is then killed; 0: never */
     bool kill_descendants; /* also if it exits normally */
     bool captures_output;  /* both streams, instead of passing them through */
+    bool echoes_output;    /* what is captured also goes to standard error */
+    struct job_background background;
     /* Runs in the supervisor, so what it changes affects only the command. Returns 0 or a negative
      * errno. */
     int (*set_up)(const void *data);

@@ -75,7 +75,8 @@ static void take_signals(struct job *job, pid_t supervisor) {
 
 /* Returns the supervisor's wait status. */
 static int wait_for_supervisor(struct job *job, pid_t supervisor) {
-    struct pollfd entry = {.fd = job->signals, .events = POLLIN};
+    struct pollfd entries[] = {{.fd = job->signals, .events = POLLIN},
+                               {.fd = -1, .events = POLLIN}};
 
     for (;;) {
         uint64_t now = loop_now(), deadline = job->shared->deadline;
@@ -86,7 +87,12 @@ static int wait_for_supervisor(struct job *job, pid_t supervisor) {
             descendants_kill((struct descendants){.root = supervisor});
             deadline = LOOP_NEVER;
         }
-        poll(&entry, 1, loop_timeout(deadline));
+        if (job->background.run) {
+            uint64_t again = job->background.run(job->background.data, &entries[1].fd);
+
+            deadline = again < deadline ? again : deadline;
+        }
+        poll(entries, 2, loop_timeout(deadline));
         take_signals(job, supervisor);
         while ((child = waitpid(-1, &status, WNOHANG)) > 0)
             if (child == supervisor)

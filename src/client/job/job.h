@@ -40,8 +40,17 @@ struct job_shared {
     _Atomic bool suspended; /* the front is stopped by job control, together with the command */
 };
 
+/* Work that the front continues while it waits. Zeroed, there is none. */
+struct job_background {
+    /* Must not block. It is called again when *ret_fd is readable, or at the time that it returns.
+     */
+    uint64_t (*run)(void *data, int *ret_fd);
+    void *data;
+};
+
 struct job {
     /* Set by the caller. */
+    struct job_background background;
     sigset_t mask;        /* of the command */
     bool forwards_reload; /* SIGHUP, SIGUSR1 and SIGUSR2 are relayed with JOB_RELOAD */
 

@@ -102,7 +102,7 @@ static int enter_candidate(const void *data) {
     return run->hooks->has_namespace ? mount_privately(run->hooks->directory) : 0;
 }
 
-static int run_hook(const char *name, const struct job_command *command,
+static int run_hook(const char *name, const char *limit_option, const struct job_command *command,
                     struct job_outcome *outcome, struct failure *failure) {
     _cleanup_free_ char *result = NULL;
     int r = job_command_run(command, outcome);
@@ -112,8 +112,8 @@ static int run_hook(const char *name, const struct job_command *command,
                            command->words[0], strerror(-r));
     if (outcome->timed_out)
         return failure_set(failure, ERROR_TIMEOUT,
-                           "%s did not finish within %g s (--timeout=), and was killed.", name,
-                           (double)command->timeout_ms / 1000);
+                           "%s did not finish within %g s (--%s=), and was killed.", name,
+                           (double)command->timeout_ms / 1000, limit_option);
     if (outcome->wait_status == 0)
         return 0;
     result = job_outcome_describe(outcome);
@@ -131,23 +131,28 @@ int pull_hooks_prepare(const struct pull_hooks *hooks, uint64_t revision,
         .timeout_ms = hooks->invocation->arguments->timeout_ms,
         .kill_descendants = true, /* nothing may write to the candidate once it is accepted */
         .captures_output = true,
+        .background = hooks->background,
         .set_up = enter_candidate,
         .data = &(struct hook_run){hooks, revision, options},
     };
 
-    return run_hook("--prepare", &command, outcome, failure);
+    return run_hook("--prepare", "timeout", &command, outcome, failure);
 }
 
 int pull_hooks_run_command(const struct pull_hooks *hooks, uint64_t revision,
-                           struct failure *failure) {
+                           struct job_outcome *outcome, struct failure *failure) {
     const struct job_command command = {
         .words = hooks->command,
         .input = -1,
         .mask = hooks->mask,
+        .timeout_ms = hooks->command_timeout_ms,
+        .captures_output = hooks->command_timeout_ms > 0,
+        .echoes_output = true,
+        .background = hooks->background,
         .set_up = set_environment,
         .data = &(struct hook_run){.hooks = hooks, .revision = revision},
     };
-    struct job_outcome outcome;
 
-    return hooks->command ? run_hook("The command", &command, &outcome, failure) : 0;
+    return hooks->command ? run_hook("The command", "command-timeout", &command, outcome, failure)
+                          : 0;
 }

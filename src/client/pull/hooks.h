@@ -11,6 +11,8 @@ struct pull_hooks {
     char **command;        /* NULL: none */
     sigset_t mask;         /* of both */
     bool has_namespace;    /* --prepare= sees the candidate in place of the directory */
+    struct job_background background;
+    uint64_t command_timeout_ms; /* 0: none, and its output is not captured */
 };
 
 /* Sets `has_namespace`, and warns if there is none. `work` is any directory to try it with. */
@@ -26,4 +28,4 @@ int pull_hooks_prepare(const struct pull_hooks *hooks, uint64_t revision,
                        struct prepare_options options, struct job_outcome *outcome,
                        struct failure *failure);
 int pull_hooks_run_command(const struct pull_hooks *hooks, uint64_t revision,
-                           struct failure *failure);
+                           struct job_outcome *outcome, struct failure *failure);

@@ -8,123 +8,22 @@
 
 #include "base/cleanup.h"
 #include "client/compare/selection.h"
-#include "client/pull/report.h"
+#include "client/pull/held_version.h"
+#include "client/pull/one_at_a_time.h"
 #include "client/transport/follow.h"
 #include "library/internal.h"
 
-/* An update waits for a pause in the changes, but a steady stream of them cannot prevent it. */
-enum { BURST_PAUSE_MS = 100, BURST_MAX_MS = 2000 };
-enum { READ_RETRY_MS = 2000 };
-
-struct pull {
-    struct invocation *invocation;
-    const char *prefix;
-    struct pull_target target;
-    struct pull_hooks hooks;
-    struct pull_report report;
-    int signals;
-    bool leaves_command; /* that of an earlier pull is due, and this one has none */
-
-    struct raftkv_client *client; /* the transport's, unless `endpoints` is set */
-    char *endpoints;              /* of client.conf, once they have changed */
-    struct raftkv_mirror *mirror;
-    uint64_t revision;  /* of the mirror's last change; 0: a part of it has yet to arrive */
-    uint64_t burst_end; /* the latest time for the update; LOOP_NEVER: no change is waiting */
-
-    uint64_t due[PULL_STEP_COUNT];      /* as loop_now(), or LOOP_NEVER */
-    uint64_t retry_ms[PULL_STEP_COUNT]; /* 0: the last attempt has succeeded */
-};
-
-/* ---- the keys ---- */
-
-static void take_change(void *data, const struct raftkv_item *before,
-                        const struct raftkv_item *after) {
-    struct pull *pull = data;
-    uint64_t now = loop_now();
-
-    if (before && after && keys_compare(before->value, after->value) == 0)
-        return;
-    pull->revision = 0;
-    pull->burst_end = MIN(pull->burst_end, now + BURST_MAX_MS);
-    pull->due[PULL_UPDATE] = MIN(pull->burst_end, now + BURST_PAUSE_MS);
-    pull->retry_ms[PULL_UPDATE] = 0;
-}
-
-static void take_revision(void *data, uint64_t revision) {
-    struct pull *pull = data;
-
-    if (pull->revision == 0)
-        pull->revision = revision;
-}
-
-static void start_mirror(struct pull *pull) {
-    const struct mirror_options options = {.limit_ms = pull->invocation->arguments->timeout_ms,
-                                           .exact = take_revision};
-
-    pull->mirror =
-        mirror_new(pull->client, raftkv_prefix(pull->prefix), options, take_change, pull);
-    pull->due[PULL_READ] = LOOP_NEVER;
-}
-
-/* ---- the steps, which return an exit status ---- */
-
-static void schedule(struct pull *pull, enum pull_step step, bool has_failed) {
-    pull->retry_ms[step] = has_failed ? job_retry_delay(pull->retry_ms[step]) : 0;
-    pull->due[step] = has_failed ? loop_now() + pull->retry_ms[step] : LOOP_NEVER;
-}
-
-static int update_directory(struct pull *pull) {
-    struct pull_update update = {.target = &pull->target,
-                                 .hooks = &pull->hooks,
-                                 .keys = {pull->mirror, pull->prefix},
-                                 .revision = pull->revision};
-    struct failure failure = {0};
-    int status = 0;
-
-    route_export_members(pull->client);
-    if (key_files_check(update.keys, &failure) != 0)
-        status = error_exit_status(failure.code);
-    else if (pull_update_run(&update, &failure) != 0)
-        status = EXIT_STATUS_LOCAL;
-    pull_report_update(&pull->report, &update, status != 0 ? &failure : NULL);
-    pull->burst_end = LOOP_NEVER;
-    schedule(pull, PULL_UPDATE, status == EXIT_STATUS_LOCAL); /* the same keys would fail again */
-    if (update.changed || pull->retry_ms[PULL_COMMAND] == 0)
-        pull->due[PULL_COMMAND] = pull->retry_ms[PULL_COMMAND] = 0;
-    malloc_trim(0);
-    return status;
-}
-
-static int run_command(struct pull *pull) {
-    struct failure failure = {0};
-    int r;
-
-    /* The command may wait for a service that is ordered after this unit, so that must be ready. */
-    pull_report_status(&pull->report, pull->hooks.command ? "The command is running." : NULL);
-    r = pull_hooks_run_command(&pull->hooks, pull->target.revision, &failure);
-    if (r == 0 && !pull->leaves_command)
-        r = pull_target_note_command_done(&pull->target, &failure);
-    pull_report_problem(&pull->report, PULL_COMMAND, r != 0 ? failure.message : NULL);
-    schedule(pull, PULL_COMMAND, r != 0);
-    return r != 0 ? EXIT_STATUS_LOCAL : 0;
-}
+enum { READ_RETRY_MS = 2000, COMMAND_TIMEOUT_DEFAULT_MS = 90000 };
+/* A machine counts as absent after --timeout=, within these bounds. */
+enum { ABSENT_MIN_MS = 2000, ABSENT_MAX_MS = 20000 };
 
 /* ---- once ---- */
 
-static bool has_result(const void *data) {
-    const struct pull *pull = data;
-
-    return pull->revision > 0 || raftkv_mirror_failure(pull->mirror);
-}
-
 static int read_keys(struct pull *pull) {
-    const struct raftkv_failure *cause;
+    const struct raftkv_failure *cause = pull_read_keys(pull);
     struct failure failure = {0};
     int r;
 
-    start_mirror(pull);
-    r = client_wait_until(pull->client, has_result, pull, -1);
-    cause = r != 0 ? raftkv_client_failure(pull->client) : raftkv_mirror_failure(pull->mirror);
     if (!cause)
         return 0;
     r = transport_tcp_result(pull->client, cause, &failure);
@@ -136,8 +35,8 @@ static int pull_once(struct pull *pull) {
     int status = read_keys(pull), command_status;
 
     if (status == 0)
-        status = update_directory(pull);
-    command_status = pull->target.command_due ? run_command(pull) : 0;
+        status = pull_update_directory(pull);
+    command_status = pull->target.command_due ? pull_run_command(pull) : 0;
     return status ?: command_status;
 }
 
@@ -156,6 +55,8 @@ static void reload_endpoints(struct pull *pull) {
         strcmp(settings.endpoints, pull->endpoints ?: route->settings.endpoints) == 0 ||
         login_new_client(&route->login, settings.endpoints, &client, &ignored) != 0)
         return;
+    turn_leave(&pull->turn);
+    reporter_set_client(&pull->reporter, client);
     if (pull->endpoints)
         raftkv_client_free(pull->client);
     free(pull->endpoints);
@@ -171,6 +72,8 @@ static void check_mirror(struct pull *pull) {
         _cleanup_free_ char *problem = xasprintf("Cannot read the keys: %s", failure->message);
 
         pull_report_problem(&pull->report, PULL_READ, problem);
+        if (failure->code == RAFTKV_ERROR_PERMISSION_DENIED)
+            pull_describe(pull, &pull->reporter.report, MACHINE_DENIED, problem, NULL);
         pull->mirror = raftkv_mirror_free(pull->mirror);
         pull->due[PULL_READ] = loop_now() + READ_RETRY_MS;
         reload_endpoints(pull);
@@ -186,7 +89,7 @@ static uint64_t due_time(const struct pull *pull, enum pull_step step) {
     if ((step == PULL_UPDATE && pull->revision == 0) ||
         (step == PULL_COMMAND && !pull->target.command_due))
         return LOOP_NEVER;
-    return pull->due[step];
+    return step == PULL_TURN ? pull_turn_due_time(pull) : pull->due[step];
 }
 
 /* The one that has been due for the longest time, so that none can starve another. */
@@ -205,25 +108,57 @@ static void run_due_step(struct pull *pull) {
     if (due_time(pull, step) > loop_now())
         return;
     if (step == PULL_READ)
-        start_mirror(pull);
-    else if (step == PULL_UPDATE)
-        update_directory(pull);
+        pull_start_mirror(pull);
+    else if (step == PULL_COMMAND)
+        pull_run_command(pull);
+    else if (step == PULL_TURN)
+        pull_advance_turn(pull);
+    else if (pull->invocation->arguments->one_at_a_time)
+        pull_request_turn(pull);
     else
-        run_command(pull);
+        pull_update_directory(pull);
+    malloc_trim(0);
+}
+
+/* Keeps the lease and the report alive while a hook runs. */
+static uint64_t serve_client(void *data, int *ret_fd) {
+    struct pull *pull = data;
+
+    login_refresh(&pull->invocation->route->login, pull->client);
+    *ret_fd = raftkv_client_process(pull->client) < 0 ? -1 : raftkv_client_descriptor(pull->client);
+    return reporter_advance(&pull->reporter);
+}
+
+static void join_rollout(struct pull *pull) {
+    const struct arguments *arguments = pull->invocation->arguments;
+
+    reporter_init(&pull->reporter, pull->prefix, pull->target.path,
+                  MIN(MAX(arguments->timeout_ms, ABSENT_MIN_MS), ABSENT_MAX_MS));
+    reporter_set_client(&pull->reporter, pull->client);
+    pull->hooks.background = (struct job_background){serve_client, pull};
+    if (arguments->one_at_a_time) {
+        pull->hooks.command_timeout_ms =
+            arguments->command_timeout_ms ?: COMMAND_TIMEOUT_DEFAULT_MS;
+        pull_undo_interrupted_turn(pull);
+    }
+    pull->reporter.report.held = held_version_load(&pull->target);
+    pull->reporter.report.revision = pull->target.revision;
 }
 
 static int pull_until_signal(struct pull *pull) {
     pull->signals = follow_catch_signals(NULL);
     if (pull->signals < 0)
         return fail_local(pull->invocation, "%s", strerror(errno));
+    join_rollout(pull);
     for (;;) {
+        uint64_t report_at = reporter_advance(&pull->reporter);
         struct pollfd entries[] = {
             {.fd = pull->signals, .events = POLLIN},
             {.fd = raftkv_client_descriptor(pull->client), .events = POLLIN}};
         int r;
 
-        pull_report_status(&pull->report, NULL);
-        poll(entries, 2, loop_timeout(due_time(pull, next_step(pull))));
+        pull_report_status(&pull->report, pull_turn_activity(pull));
+        poll(entries, 2, loop_timeout(MIN(report_at, due_time(pull, next_step(pull)))));
         if (entries[0].revents)
             return 0;
         login_refresh(&pull->invocation->route->login, pull->client);
@@ -273,6 +208,8 @@ int run_pull(struct invocation *invocation, const struct arguments *arguments) {
         .report = {.output = &invocation->output, .target = &pull.target},
         .signals = -1,
         .burst_end = LOOP_NEVER,
+        .due[PULL_TURN] = LOOP_NEVER,
+        .turn = {.reporter = &pull.reporter},
     };
     int status;
 
@@ -281,7 +218,15 @@ int run_pull(struct invocation *invocation, const struct arguments *arguments) {
                                       "Put \"--\" before the command.");
     if (invocation->route->bus)
         return fail_usage(invocation, "pull works only over TCP; remove --bus=.");
+    if (arguments->one_at_a_time && !arguments->follow)
+        return fail_usage(invocation, "--one-at-a-time requires --follow.");
+    if (arguments->one_at_a_time && rollout_is_own_prefix(prefix))
+        return fail_usage(invocation, "--one-at-a-time cannot be used below " ROLLOUT_ROOT ".");
+    if (arguments->command_timeout_ms > 0 && !arguments->one_at_a_time)
+        return fail_usage(invocation, "--command-timeout requires --one-at-a-time.");
     status = open_and_pull(&pull, arguments);
+    turn_leave(&pull.turn);
+    reporter_deinit(&pull.reporter);
     raftkv_mirror_free(pull.mirror);
     if (pull.endpoints)
         raftkv_client_free(pull.client);

@@ -103,8 +103,12 @@ void pull_report_update(struct pull_report *report, const struct pull_update *up
 /* ---- the status ---- */
 
 void pull_report_status(struct pull_report *report, const char *activity) {
-    const char *parts[] = {activity, report->problems[PULL_COMMAND], report->problems[PULL_READ],
-                           report->problems[PULL_UPDATE], report->excerpt};
+    const char *parts[] = {activity,
+                           report->problems[PULL_TURN],
+                           report->problems[PULL_COMMAND],
+                           report->problems[PULL_READ],
+                           report->problems[PULL_UPDATE],
+                           report->excerpt};
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
     uint64_t revision = report->target->revision;
     char line[STATUS_SIZE] = "Waiting for the first copy.";

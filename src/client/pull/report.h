@@ -4,7 +4,7 @@
 
 #include "client/pull/update.h"
 
-enum pull_step { PULL_READ, PULL_UPDATE, PULL_COMMAND, PULL_STEP_COUNT };
+enum pull_step { PULL_READ, PULL_UPDATE, PULL_COMMAND, PULL_TURN, PULL_STEP_COUNT };
 
 /* Set the first two members, and zero the rest. */
 struct pull_report {

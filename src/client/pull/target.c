@@ -5,6 +5,8 @@
  * 2. One rename exchanges the candidate and the directory.
  * 3. NEXT becomes INSTALLED. After a crash, its digest tells whether step 2 has happened.
  * 4. INSTALLED becomes CURRENT once the command has succeeded.
+ *
+ * PREVIOUS exists while a switch may have to be undone. That is steps 1 to 3 with it as NEXT.
  */
 #include "client/pull/target.h"
 
@@ -22,6 +24,7 @@
 #define NEXT "next"
 #define INSTALLED "installed"
 #define CURRENT "current"
+#define PREVIOUS "previous"
 #define CANDIDATE "candidate"     /* after a switch, the old version, which readers may have open */
 #define PERMISSIONS "permissions" /* an empty directory with those of the target */
 #define LINK "link"
@@ -320,6 +323,7 @@ int pull_target_new_candidate(const struct pull_target *target, int *ret_fd,
 
     if (r != 0)
         return r;
+    pull_target_forget_previous(target);
     fd = open_or_create(target->work, CANDIDATE, 0700);
     if (fd < 0)
         return fail_in_work(target, fd, CANDIDATE, failure);
@@ -350,10 +354,9 @@ static int exchange_directories(const struct pull_target *target) {
     return renameat(target->work, CANDIDATE, target->parent, target->name) < 0 ? -EXDEV : 0;
 }
 
-int pull_target_switch(struct pull_target *target, uint64_t revision,
-                       const struct tree_listing *files, struct failure *failure) {
-    int r = pull_manifest_save(target->work, NEXT, revision, files);
-
+/* `r` is the result of creating NEXT. */
+static int switch_to_next(struct pull_target *target, int r, uint64_t revision,
+                          struct failure *failure) {
     if (r == 0 && fsync(target->work) < 0)
         r = -errno;
     if (r < 0)
@@ -372,4 +375,53 @@ int pull_target_switch(struct pull_target *target, uint64_t revision,
         return fail_in_work(target, r, NEXT, failure);
     target->command_due = true;
     return 0;
+}
+
+int pull_target_switch(struct pull_target *target, uint64_t revision,
+                       const struct tree_listing *files, struct failure *failure) {
+    return switch_to_next(target, pull_manifest_save(target->work, NEXT, revision, files), revision,
+                          failure);
+}
+
+/* ---- undoing a switch ---- */
+
+int pull_target_keep_previous(const struct pull_target *target, const struct tree_listing *files,
+                              struct failure *failure) {
+    int r = pull_manifest_save(target->work, PREVIOUS, target->revision, files);
+
+    return r < 0 ? fail_in_work(target, r, PREVIOUS, failure) : 0;
+}
+
+void pull_target_forget_previous(const struct pull_target *target) {
+    if (faccessat(target->work, PREVIOUS, F_OK, 0) == 0)
+        (void)unlinkat(target->work, PREVIOUS, 0);
+}
+
+static bool has_files_of(int at, const char *name, const struct pull_manifest *manifest) {
+    _cleanup_(tree_listing_deinit) struct tree_listing files = {0};
+    _cleanup_close_ int fd = open_directory_at(at, name);
+    struct failure ignored;
+
+    return fd >= 0 && tree_listing_read(&files, fd, name, &ignored) == 0 &&
+           tree_listing_digests_equal(files.digest, manifest->digest);
+}
+
+int pull_target_restore_previous(struct pull_target *target, struct failure *failure) {
+    _cleanup_(pull_manifest_deinit) struct pull_manifest previous = {0};
+    int r;
+
+    if (!target->command_due || pull_manifest_load(&previous, target->work, PREVIOUS) < 0)
+        return ERROR_NOT_FOUND;
+    if (!has_files_of(target->work, CANDIDATE, &previous)) {
+        if (has_files_of(target->parent, target->name, &previous))
+            return ERROR_NOT_FOUND;
+        return failure_set(failure, ERROR_INTERNAL,
+                           "The previous files in %s/" CANDIDATE " have been changed or deleted.",
+                           target->work_path);
+    }
+    r = linkat(target->work, PREVIOUS, target->work, NEXT, 0) < 0 ? -errno : 0;
+    r = switch_to_next(target, r, previous.revision, failure);
+    if (r == 0)
+        pull_target_forget_previous(target);
+    return r;
 }

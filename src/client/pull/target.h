@@ -43,3 +43,10 @@ bool pull_target_reuse_file(const struct pull_target *target, const struct liste
 int pull_target_switch(struct pull_target *target, uint64_t revision,
                        const struct tree_listing *files, struct failure *failure);
 int pull_target_note_command_done(struct pull_target *target, struct failure *failure);
+
+/* Lets the next switch be undone, also after a crash. `files` are those of the directory. */
+int pull_target_keep_previous(const struct pull_target *target, const struct tree_listing *files,
+                              struct failure *failure);
+void pull_target_forget_previous(const struct pull_target *target);
+/* Undoes that switch, which makes the command due. ERROR_NOT_FOUND: there is none to undo. */
+int pull_target_restore_previous(struct pull_target *target, struct failure *failure);

@@ -157,9 +157,13 @@ static int prepare_candidate(struct pull_candidate *candidate, struct pull_updat
 
 static int run_steps(struct pull_candidate *candidate, struct pull_update *update,
                      struct failure *failure) {
+    const struct update_guard *guard = &update->guard;
     struct pull_target *target = update->target;
     int r = write_candidate(candidate, update->keys, failure);
 
+    if (r != 0)
+        return r;
+    r = guard->before_prepare ? guard->before_prepare(guard->data, failure) : 0;
     if (r != 0)
         return r;
     r = update->hooks->prepare ? prepare_candidate(candidate, update, failure) : 0;
@@ -178,6 +182,10 @@ static int run_steps(struct pull_candidate *candidate, struct pull_update *updat
         return 0;
     }
     r = sync_candidate(candidate, failure);
+    if (r != 0)
+        return r;
+    r = guard->before_switch ? guard->before_switch(guard->data, &candidate->old_files, failure)
+                             : 0;
     if (r != 0)
         return r;
     r = pull_target_switch(target, update->revision, &candidate->files, failure);

@@ -5,12 +5,21 @@
 #include "client/pull/key_files.h"
 #include "client/pull/target.h"
 
-/* Set the first four members, and zero the rest. */
+/* Lets the caller refuse the next step, by returning a failure. Zeroed, it allows all. The keys
+ * have been written by then, so the mirror may change. */
+struct update_guard {
+    int (*before_prepare)(void *data, struct failure *failure);
+    int (*before_switch)(void *data, const struct tree_listing *old_files, struct failure *failure);
+    void *data;
+};
+
+/* Set the first five members, and zero the rest. */
 struct pull_update {
     struct pull_target *target;
     const struct pull_hooks *hooks;
     struct key_files keys; /* checked */
     uint64_t revision;
+    struct update_guard guard;
 
     bool changed;
     size_t files;

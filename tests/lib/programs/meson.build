@@ -49,3 +49,14 @@ shared_module('held-signatures', 'held_signatures.c', name_prefix: '', dependenc
 
 # For test_pull_faults.py.
 shared_module('pull-faults', 'pull_faults.c', name_prefix: '', c_args: '-fno-sanitize=all')
+
+# For test_random_rollouts.py. The second file takes the place of the one in the library.
+executable(
+  'raftkvctl-defects',
+  '../../../src/client/raftkvctl.c',
+  '../../../src/client/pull/one_at_a_time.c',
+  c_args: '-DRAFTKV_DEFECTS',
+  link_with: client_libraries,
+  dependencies: [dep_proto, client_dependencies],
+  include_directories: includes,
+)

@@ -1,0 +1,32 @@
+#include "client/pull/held_version.h"
+
+#include <inttypes.h>
+
+#include "base/cleanup.h"
+#include "base/file.h"
+
+/* "REVISION ID", in the work directory. It is not in the manifest, which 0.7.0 must be able to
+ * read.
+ */
+#define HELD_VERSION "version"
+
+void held_version_save(const struct pull_target *target, struct version_id id) {
+    _cleanup_close_ int fd =
+        openat(target->work, HELD_VERSION, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+
+    if (fd >= 0)
+        dprintf(fd, "%" PRIu64 " %s", target->revision, id.text);
+}
+
+struct version_id held_version_load(const struct pull_target *target) {
+    _cleanup_close_ int fd = openat(target->work, HELD_VERSION, O_RDONLY | O_CLOEXEC);
+    struct version_id id = {0};
+    char text[64] = "", *rest;
+
+    if (fd < 0 || read(fd, text, sizeof text - 1) < 0 || target->revision == 0)
+        return id;
+    /* A later revision was installed by a pull that has not written this file. */
+    if (strtoull(text, &rest, 10) >= target->revision && strlen(rest) == sizeof id.text)
+        memcpy(id.text, rest + 1, sizeof id.text);
+    return id;
+}

@@ -1,0 +1,258 @@
+#include "client/rollout/fleet.h"
+
+#include <sys/param.h>
+
+#include "client/rollout/scan.h"
+
+static bool starts_with(const char *text, const char *start) {
+    return strncmp(text, start, strlen(start)) == 0;
+}
+
+/* ---- reading ---- */
+
+static struct rollout *find_or_add(struct fleet *fleet, const char *prefix) {
+    for (size_t i = fleet->count; i-- > 0;)
+        if (strcmp(fleet->rollouts[i].prefix, prefix) == 0)
+            return &fleet->rollouts[i];
+    fleet->rollouts = xrealloc(fleet->rollouts, (fleet->count + 1) * sizeof *fleet->rollouts);
+    fleet->rollouts[fleet->count] = (struct rollout){.prefix = xstrdup(prefix)};
+    return &fleet->rollouts[fleet->count++];
+}
+
+static char *key_text(const struct raftkv_item *item) {
+    return xasprintf("%.*s", (int)item->key.size, (const char *)item->key.data);
+}
+
+static bool decode_entry(const struct raftkv_item *item, struct fleet_entry *entry) {
+    if (entry->key || !report_decode(item->value, &entry->report))
+        return false;
+    entry->key = key_text(item);
+    entry->modify_revision = item->modify_revision;
+    return true;
+}
+
+static void add_machine(struct rollout *rollout, const struct raftkv_item *item) {
+    struct fleet_entry entry = {.state = item->lease != 0 ? MACHINE_WAITING : MACHINE_ABSENT};
+
+    if (!decode_entry(item, &entry))
+        return;
+    rollout->machines = xrealloc(rollout->machines, (rollout->machine_count + 1) * sizeof entry);
+    rollout->machines[rollout->machine_count++] = entry;
+}
+
+static void take_key(void *fleet, const struct raftkv_item *item) {
+    _cleanup_free_ char *key = key_text(item);
+    struct rollout *rollout;
+    char *prefix, *name = NULL;
+
+    if (!starts_with(key, ROLLOUT_ROOT))
+        return;
+    prefix = key + strlen(ROLLOUT_ROOT);
+    for (char *found = prefix; (found = strstr(found, "//")); found++)
+        name = found + 2;
+    if (!name)
+        return;
+    name[-1] = '\0';
+    rollout = find_or_add(fleet, prefix);
+    if (starts_with(name, ROLLOUT_RUNNING) || starts_with(name, ROLLOUT_LAST))
+        add_machine(rollout, item);
+    else if (starts_with(name, ROLLOUT_QUEUE "/"))
+        rollout->token = MIN(rollout->token ?: UINT64_MAX, item->create_revision);
+    else if (strcmp(name, ROLLOUT_PUSH) == 0)
+        push_record_decode(item->value, &rollout->push);
+    for (enum trial_kind kind = 0; kind < TRIAL_KIND_COUNT; kind++)
+        if (strcmp(name, trial_key_name(kind)) == 0)
+            decode_entry(item, &rollout->trials[kind]);
+}
+
+static int read_range(struct fleet *fleet, const char *range, struct failure *failure) {
+    return scan_prefix(fleet->invocation, (struct prefix_scan){range, 0, take_key, fleet}, failure);
+}
+
+/* Machines that pull a shorter prefix get these keys too, but a role may end at this one. */
+static int read_reports(struct fleet *fleet) {
+    _cleanup_free_ char *range = xasprintf(ROLLOUT_ROOT "%s", fleet->prefix);
+    struct failure failure = {0};
+    int r;
+
+    for (const char *end = fleet->prefix; (end = strchr(end, '/')) && *++end;) {
+        _cleanup_free_ char *shorter = xasprintf("%.*s", (int)(end - fleet->prefix), fleet->prefix);
+        _cleanup_free_ char *folder = rollout_key(shorter, "");
+
+        if (strlen(shorter) <= fleet->denied_size || starts_with(range, folder))
+            continue;
+        r = read_range(fleet, folder, &failure);
+        if (r == ERROR_PERMISSION_DENIED)
+            fleet->denied_size = strlen(shorter);
+        else if (r != 0)
+            return fail_call(fleet->invocation, r, NULL, &failure);
+    }
+    r = read_range(fleet, range, &failure);
+    if (r == ERROR_PERMISSION_DENIED)
+        return fail_code(fleet->invocation, ERROR_PERMISSION_DENIED,
+                         "Reading the machines' reports needs a role with read:%s.%s", range,
+                         *fleet->prefix ? "" : " If your role covers one PREFIX, name it.");
+    return r != 0 ? fail_call(fleet->invocation, r, NULL, &failure) : 0;
+}
+
+/* It is unknown until a machine has seen the push. */
+static struct version_id newest_reported(const struct fleet *fleet, const struct rollout *rollout) {
+    struct version_id id = rollout->push.version;
+    uint64_t newest = rollout->push.revision;
+
+    for (size_t i = 0; i < rollout->machine_count; i++) {
+        const struct rollout_report *report = &rollout->machines[i].report;
+
+        if (report->seen > newest) {
+            newest = report->seen;
+            id = report->wanted;
+        }
+    }
+    return newest > fleet->changed_after ? id : (struct version_id){0};
+}
+
+static int read_version(const struct fleet *fleet, struct rollout *rollout) {
+    if (rollout->files == FILES_UNREAD) {
+        struct failure failure = {0};
+        int r = scan_version(fleet->invocation, rollout->prefix, fleet->revision, &rollout->version,
+                             &failure);
+
+        if (r != 0 && r != ERROR_PERMISSION_DENIED)
+            return fail_call(fleet->invocation, r, NULL, &failure);
+        rollout->files = r == 0 ? FILES_READ : FILES_DENIED;
+    }
+    if (rollout->files == FILES_DENIED)
+        rollout->version.id = newest_reported(fleet, rollout);
+    return 0;
+}
+
+/* ---- conclusions ---- */
+
+static int compare_machines(const void *left, const void *right) {
+    const struct fleet_entry *a = left, *b = right;
+
+    return strverscmp(a->report.host, b->report.host)
+               ?: strcmp(a->report.directory, b->report.directory)
+               ?: (a->state == MACHINE_ABSENT) - (b->state == MACHINE_ABSENT);
+}
+
+/* Sorts the machines, and drops the second report of those that are running. */
+static void merge_reports(struct rollout *rollout) {
+    struct fleet_entry *machines = rollout->machines;
+    size_t kept = 1;
+
+    if (rollout->machine_count == 0)
+        return;
+    qsort(machines, rollout->machine_count, sizeof *machines, compare_machines);
+    for (size_t i = 1; i < rollout->machine_count; i++) {
+        if (machines[i].state == MACHINE_ABSENT &&
+            report_is_same_machine(&machines[i].report, &machines[kept - 1].report))
+            free(machines[i].key);
+        else
+            memmove(&machines[kept++], &machines[i], sizeof *machines);
+    }
+    rollout->machine_count = kept;
+}
+
+/* Whether the report is about the current version, and not from before the push. */
+static bool is_up_to_date(const struct fleet *fleet, const struct rollout *rollout,
+                          const struct rollout_report *report) {
+    return version_equal(report->wanted, rollout->version.id) &&
+           (report->seen > fleet->changed_after || !starts_with(fleet->prefix, rollout->prefix));
+}
+
+static void find_stops(struct rollout *rollout) {
+    for (enum trial_kind kind = 0; kind < TRIAL_KIND_COUNT; kind++) {
+        struct fleet_entry *entry = &rollout->trials[kind];
+        const struct rollout_report *trial = &entry->report;
+        bool is_running = trial->state == MACHINE_UPDATING && trial->token == rollout->token;
+
+        if (entry->key && !is_running && version_equal(trial->wanted, rollout->version.id))
+            entry->problem = trial;
+    }
+}
+
+const struct rollout_report *rollout_stop(const struct rollout *rollout) {
+    return rollout->trials[TRIAL_VERSION].problem ?: rollout->trials[TRIAL_LEASED].problem;
+}
+
+static void judge_running(const struct fleet *fleet, const struct rollout *rollout,
+                          struct fleet_entry *machine) {
+    const struct rollout_report *report = &machine->report, *stop = rollout_stop(rollout);
+
+    if (is_up_to_date(fleet, rollout, report) || report->state == MACHINE_DENIED) {
+        machine->state = report->state;
+        machine->problem = *report->reason ? report : NULL;
+    }
+    if (stop && report_is_same_machine(report, stop)) {
+        machine->state = stop->state == MACHINE_REJECTED ? MACHINE_REJECTED : MACHINE_FAILED;
+        machine->problem = stop;
+    } else if (stop && machine->state == MACHINE_WAITING) {
+        machine->state = MACHINE_STOPPED;
+    }
+}
+
+static void judge_machine(struct fleet *fleet, const struct rollout *rollout,
+                          struct fleet_entry *machine) {
+    const struct rollout_report *report = &machine->report;
+
+    if (machine->state == MACHINE_ABSENT) {
+        if (fleet->changed_after > 0 && report->seen > fleet->changed_after &&
+            report->state == MACHINE_UPDATING) {
+            machine->problem = report;
+            fleet->vanished++;
+        }
+        return;
+    }
+    judge_running(fleet, rollout, machine);
+    fleet->running++;
+    fleet->current += machine->state == MACHINE_CURRENT;
+    fleet->pending += machine->state == MACHINE_WAITING || machine->state == MACHINE_UPDATING;
+    if (fleet->revision > 0 && rollout->files == FILES_READ && report->seen > fleet->revision &&
+        !version_equal(report->wanted, rollout->version.id))
+        fleet->is_superseded = true;
+}
+
+/* ---- all ---- */
+
+static void drop_reports(struct rollout *rollout) {
+    for (size_t i = 0; i < rollout->machine_count; i++)
+        free(rollout->machines[i].key);
+    for (enum trial_kind kind = 0; kind < TRIAL_KIND_COUNT; kind++)
+        free(rollout->trials[kind].key);
+    free(rollout->machines);
+    *rollout = (struct rollout){
+        .prefix = rollout->prefix, .files = rollout->files, .version = rollout->version};
+}
+
+int fleet_read(struct fleet *fleet) {
+    int status;
+
+    ROLLOUT_EACH(rollout, fleet) {
+        drop_reports(rollout);
+    }
+    fleet->running = fleet->current = fleet->pending = fleet->vanished = 0;
+    fleet->is_stopped = fleet->is_superseded = false;
+    status = read_reports(fleet);
+    if (status != 0)
+        return status;
+    ROLLOUT_EACH(rollout, fleet) {
+        merge_reports(rollout);
+        status = read_version(fleet, rollout);
+        if (status != 0)
+            return status;
+        find_stops(rollout);
+        fleet->is_stopped |= rollout_stop(rollout) != NULL;
+        for (size_t i = 0; i < rollout->machine_count; i++)
+            judge_machine(fleet, rollout, &rollout->machines[i]);
+    }
+    return 0;
+}
+
+void fleet_deinit(struct fleet *fleet) {
+    ROLLOUT_EACH(rollout, fleet) {
+        drop_reports(rollout);
+        free(rollout->prefix);
+    }
+    free(fleet->rollouts);
+}

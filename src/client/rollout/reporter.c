@@ -1,0 +1,162 @@
+/*
+ * 1. It reads its own key. That tests the permission without a write, and finds the lease of a pull
+ *    that was killed here, which would keep its place in the queue.
+ * 2. It starts a session.
+ * 3. It writes the report, one request at a time, so that an older one cannot overtake.
+ *
+ * When the session ends, it starts again.
+ */
+#include "client/rollout/reporter.h"
+
+#include <systemd/sd-id128.h>
+#include <unistd.h>
+
+#include "client/job/command.h"
+#include "client/output/notice.h"
+#include "client/output/text.h"
+#include "library/internal.h"
+
+enum { OUTAGE_RETRY_MS = 1000 };
+
+static char *key_of_machine(const struct reporter *reporter, const char *folder, sd_id128_t id) {
+    const struct rollout_report *report = &reporter->report;
+    _cleanup_free_ char *place = xasprintf("%s:%s", report->host, report->directory), *name = NULL;
+    struct version_builder builder = {0};
+
+    version_add(&builder, &(struct raftkv_item){.key = raftkv_text(place),
+                                                .value = raftkv_bytes(&id, sizeof id)});
+    name = xasprintf("%s%s", folder, version_finish(&builder).id.text);
+    return rollout_key(reporter->prefix, name);
+}
+
+void reporter_init(struct reporter *reporter, const char *prefix, const char *directory,
+                   uint32_t ttl_ms) {
+    struct rollout_report *report = &reporter->report;
+    sd_id128_t machine = SD_ID128_NULL;
+    char host[sizeof report->host] = "";
+
+    reporter->prefix = prefix;
+    reporter->ttl_ms = ttl_ms;
+    gethostname(host, sizeof host - 1);
+    escape_line(report->host, sizeof report->host, host);
+    escape_line(report->directory, sizeof report->directory, directory);
+    /* Two running machines may have one name, but a reinstalled one must not be listed twice. */
+    (void)sd_id128_get_machine(&machine);
+    reporter->running_key = key_of_machine(reporter, ROLLOUT_RUNNING, machine);
+    reporter->last_key = key_of_machine(reporter, ROLLOUT_LAST, SD_ID128_NULL);
+}
+
+static void end_session(struct reporter *reporter) {
+    reporter->call = raftkv_pending_cancel(reporter->call);
+    reporter->session = raftkv_session_free(reporter->session);
+    free(TAKE(reporter->sent));
+}
+
+void reporter_set_client(struct reporter *reporter, struct raftkv_client *client) {
+    end_session(reporter);
+    reporter->client = rollout_is_own_prefix(reporter->prefix) ? NULL : client;
+}
+
+void reporter_deinit(struct reporter *reporter) {
+    end_session(reporter);
+    free(reporter->running_key);
+    free(reporter->last_key);
+    free(reporter->obstacle);
+}
+
+/* ---- failures ---- */
+
+static char *describe_obstacle(const struct reporter *reporter,
+                               const struct raftkv_failure *failure) {
+    if (failure->code != RAFTKV_ERROR_PERMISSION_DENIED)
+        return xasprintf("This machine cannot report to the cluster: %s", failure->message);
+    return xasprintf("This machine may not report to the cluster. To allow that, add "
+                     "read-write:" ROLLOUT_ROOT "%s to its role with \"raftkvctl role set\".",
+                     reporter->prefix);
+}
+
+/* An outage is not logged, because pull already does that for its keys. */
+static void retry_later(struct reporter *reporter, const struct raftkv_failure *failure) {
+    bool is_refusal =
+        failure->code == RAFTKV_ERROR_PERMISSION_DENIED || failure->code == RAFTKV_ERROR_NO_SPACE ||
+        failure->code == RAFTKV_ERROR_TOO_LARGE || failure->code == RAFTKV_ERROR_INVALID_ARGUMENT;
+
+    reporter->retry_ms = is_refusal ? job_retry_delay(reporter->retry_ms) : OUTAGE_RETRY_MS;
+    reporter->retry_at = loop_now() + reporter->retry_ms;
+    free(TAKE(reporter->sent));
+    if (!is_refusal || reporter->obstacle)
+        return;
+    reporter->obstacle = describe_obstacle(reporter, failure);
+    service_log(LOG_NOTICE, NULL, "%s", reporter->obstacle);
+}
+
+/* ---- the steps ---- */
+
+static void ignore_answer(void *data, const struct raftkv_answer *answer) {
+    (void)data, (void)answer;
+}
+
+static void take_own_key(void *data, const struct raftkv_answer *answer) {
+    struct reporter *reporter = data;
+    const struct raftkv_failure *failure = raftkv_answer_failure(answer);
+    const struct raftkv_item *item = failure ? NULL : raftkv_answer_item(answer, 0);
+
+    reporter->call = NULL;
+    if (failure && failure->code != RAFTKV_ERROR_NOT_FOUND) {
+        retry_later(reporter, failure);
+        return;
+    }
+    /* Only once, or two clones of a machine would keep ending each other's sessions. */
+    if (item && item->lease != 0 && !reporter->has_ended_predecessor)
+        raftkv_call_async(reporter->client, raftkv_revoke_lease(item->lease), ignore_answer, NULL);
+    reporter->has_ended_predecessor = true;
+    reporter->session = raftkv_session_new(reporter->client, reporter->ttl_ms, NULL, NULL);
+}
+
+static void take_written(void *data, const struct raftkv_answer *answer) {
+    struct reporter *reporter = data;
+
+    reporter->call = NULL;
+    if (raftkv_answer_failure(answer)) {
+        retry_later(reporter, raftkv_answer_failure(answer));
+        return;
+    }
+    reporter->retry_ms = 0;
+    free(TAKE(reporter->obstacle));
+}
+
+static void write_if_changed(struct reporter *reporter) {
+    _cleanup_free_ char *value = report_encode(&reporter->report);
+    struct raftkv_request *transaction, *running;
+
+    if (reporter->sent && strcmp(value, reporter->sent) == 0)
+        return;
+    running = raftkv_put(raftkv_text(reporter->running_key), raftkv_text(value));
+    raftkv_request_set_lease(running, raftkv_session_lease(reporter->session));
+    transaction = raftkv_transaction();
+    raftkv_request_then(transaction, running);
+    raftkv_request_then(transaction,
+                        raftkv_put(raftkv_text(reporter->last_key), raftkv_text(value)));
+    raftkv_request_set_session(transaction, reporter->session);
+    reporter->call = raftkv_call_async(reporter->client, transaction, take_written, reporter);
+    free(reporter->sent);
+    reporter->sent = TAKE(value);
+}
+
+uint64_t reporter_advance(struct reporter *reporter) {
+    if (reporter->session && raftkv_session_failure(reporter->session)) {
+        retry_later(reporter, raftkv_session_failure(reporter->session));
+        end_session(reporter);
+    }
+    if (!reporter->client || reporter->call)
+        return LOOP_NEVER;
+    if (loop_now() < reporter->retry_at)
+        return reporter->retry_at;
+    if (!reporter->session)
+        reporter->call =
+            raftkv_call_async(reporter->client, raftkv_get(raftkv_text(reporter->running_key)),
+                              take_own_key, reporter);
+    else if (raftkv_session_lease(reporter->session) != 0)
+        write_if_changed(reporter);
+    return LOOP_NEVER;
+}

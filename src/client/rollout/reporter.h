@@ -1,0 +1,31 @@
+/* Keeps the report of one pull in the cluster. It never blocks, and writes only after a change. */
+#pragma once
+
+#include "client/rollout/record.h"
+
+/* Zeroed, it reports nothing. */
+struct reporter {
+    struct rollout_report report; /* the caller changes it; reporter_advance() sends it */
+    const char *prefix;
+    uint32_t ttl_ms;
+    char *running_key, *last_key;
+
+    struct raftkv_client *client;
+    struct raftkv_session *session; /* NULL: none yet */
+    struct raftkv_pending *call;
+    char *sent;        /* the value in the cluster, or on its way; NULL: none */
+    uint64_t retry_at; /* as loop_now(); 0: not waiting */
+    uint64_t retry_ms;
+    bool has_ended_predecessor;
+    char *obstacle; /* why the cluster refuses the report; NULL: it does not */
+};
+
+/* The prefix must outlive the reporter. The machine counts as absent after `ttl_ms` of silence. */
+void reporter_init(struct reporter *reporter, const char *prefix, const char *directory,
+                   uint32_t ttl_ms);
+/* Call it before the previous client is freed. */
+void reporter_set_client(struct reporter *reporter, struct raftkv_client *client);
+/* Call it after the client's events and after changes of the report. Returns the latest time for
+ * the next call, as loop_now(). */
+uint64_t reporter_advance(struct reporter *reporter);
+void reporter_deinit(struct reporter *reporter);

@@ -1,0 +1,225 @@
+#include "client/rollout/rollout.h"
+
+#include <poll.h>
+#include <pwd.h>
+#include <sys/param.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "client/compare/selection.h"
+#include "client/output/json.h"
+#include "client/rollout/scan.h"
+#include "client/rollout/show.h"
+
+enum { POLL_MIN_MS = 50, POLL_MAX_MS = 500 };
+/* Outside a terminal, each report of progress is a line. */
+enum { PROGRESS_LINE_MS = 2000 };
+
+static int judge(const struct fleet *fleet) {
+    struct invocation *invocation = fleet->invocation;
+
+    if (fleet_is_complete(fleet))
+        return 0;
+    if (fleet->is_superseded)
+        return fail_status(invocation, EXIT_STATUS_DIFFERS,
+                           "The keys have changed again before all machines had this version.");
+    if (fleet->running == 0 && fleet->vanished == 0 && !fleet->is_stopped)
+        return fail_code(
+            invocation, ERROR_NOT_FOUND,
+            "No running machine has reported. Each needs \"pull --follow\" of 0.8.0 or "
+            "later, and a role with read-write:" ROLLOUT_ROOT "%s.",
+            *fleet->prefix ? fleet->prefix : "PREFIX");
+    return fail_status(invocation, EXIT_STATUS_DIFFERS,
+                       "The rollout is %s: %zu of %zu machines are current.",
+                       fleet->is_stopped ? "stopped" : "incomplete", fleet->current,
+                       fleet->running + fleet->vanished);
+}
+
+static void show(const struct fleet *fleet) {
+    progress_end();
+    fleet_show(fleet);
+    fflush(fleet->invocation->output.file);
+}
+
+/* ---- rollout ---- */
+
+/* The condition protects a turn or a machine that has started since the entry was read. */
+static int delete_entry(struct invocation *invocation, const struct fleet_entry *entry) {
+    Raftkv__V1__DeleteRequest body = RAFTKV__V1__DELETE_REQUEST__INIT;
+    Raftkv__V1__Compare unchanged = RAFTKV__V1__COMPARE__INIT;
+    _cleanup_(response_free) Response *response = NULL;
+
+    unchanged.target_case = RAFTKV__V1__COMPARE__TARGET_MODIFY_REVISION;
+    unchanged.modify_revision = entry->modify_revision;
+    body.key = bytes_field_of(entry->key);
+    body.only_if = &unchanged;
+    return invocation_call(invocation, REQUEST_OF(DELETE, delete_, &body), &response);
+}
+
+static int retry(const struct fleet *fleet) {
+    struct json_object *result;
+    size_t count = 0;
+
+    ROLLOUT_EACH(rollout, fleet) {
+        for (enum trial_kind kind = 0; kind < TRIAL_KIND_COUNT; kind++) {
+            int status;
+
+            if (!rollout->trials[kind].problem || strcmp(rollout->prefix, fleet->prefix) != 0)
+                continue;
+            status = delete_entry(fleet->invocation, &rollout->trials[kind]);
+            if (status != 0)
+                return status;
+            count++;
+        }
+    }
+    if (count == 0)
+        return fail_code(fleet->invocation, ERROR_NOT_FOUND, "The rollout of %s is not stopped.",
+                         fleet->prefix);
+    result = json_object_new_object();
+    json_add_boolean(result, "retried", true);
+    json_print_or_text(&fleet->invocation->output, result, "the rollout continues\n");
+    return 0;
+}
+
+static int forget(const struct fleet *fleet, const char *host) {
+    struct json_object *result;
+    size_t count = 0, running = 0;
+
+    ROLLOUT_EACH(rollout, fleet) {
+        for (size_t i = 0; i < rollout->machine_count; i++) {
+            const struct fleet_entry *machine = &rollout->machines[i];
+            int status;
+
+            if (strcmp(machine->report.host, host) != 0)
+                continue;
+            if (machine->state != MACHINE_ABSENT) {
+                running++;
+                continue;
+            }
+            status = delete_entry(fleet->invocation, machine);
+            if (status != 0)
+                return status;
+            count++;
+        }
+    }
+    if (count == 0 && running > 0)
+        return fail_local(fleet->invocation, "%s is still running. Stop its pull first.", host);
+    if (count == 0)
+        return fail_code(fleet->invocation, ERROR_NOT_FOUND,
+                         "There is no report of \"%s\". \"raftkvctl rollout\" lists the hosts.",
+                         host);
+    result = json_object_new_object();
+    json_add_number(result, "forgotten", count);
+    json_print_or_text(&fleet->invocation->output, result, "forgot %zu %s\n", count,
+                       count == 1 ? "report" : "reports");
+    return 0;
+}
+
+int run_rollout(struct invocation *invocation, const struct arguments *arguments) {
+    const char *given = selection_key(arguments);
+    _cleanup_free_ char *prefix = given ? selection_folder(given) : xstrdup("");
+    _cleanup_(fleet_deinit) struct fleet fleet = {.invocation = invocation, .prefix = prefix};
+    int status;
+
+    if (!prefix)
+        return fail_usage(invocation, "rollout does not accept the empty PREFIX \"\".");
+    if (arguments->retry_rollout && !given)
+        return fail_usage(invocation, "--retry requires a PREFIX.");
+    status = fleet_read(&fleet);
+    if (status != 0)
+        return status;
+    if (arguments->retry_rollout)
+        return retry(&fleet);
+    if (arguments->forget)
+        return forget(&fleet, arguments->forget);
+    show(&fleet);
+    return judge(&fleet);
+}
+
+/* ---- push ---- */
+
+/* Without access control, the cluster knows no user, so the local account stands in. */
+static void describe_pusher(struct invocation *invocation, struct push_record *record) {
+    Raftkv__V1__WhoAmIRequest body = RAFTKV__V1__WHO_AM_IREQUEST__INIT;
+    _cleanup_(response_free) Response *response = NULL;
+    const struct passwd *account = getpwuid(geteuid());
+    const char *user = account ? account->pw_name : "unknown";
+    struct failure ignored;
+
+    if (transport_call_checked(invocation->transport, REQUEST_OF(WHO_AM_I, who_am_i, &body),
+                               &response, &ignored) == 0 &&
+        *response->who_am_i->user)
+        user = response->who_am_i->user;
+    snprintf(record->user, sizeof record->user, "%s", user);
+    gethostname(record->host, sizeof record->host - 1);
+}
+
+/* The push has succeeded even without its record, and a role need not allow one. */
+static void record_push(struct invocation *invocation, const char *prefix, uint64_t revision) {
+    struct push_record record = {.time = (uint64_t)time(NULL), .revision = revision};
+    _cleanup_free_ char *key = rollout_key(prefix, ROLLOUT_PUSH), *value = NULL;
+    Raftkv__V1__PutRequest put = RAFTKV__V1__PUT_REQUEST__INIT;
+    struct rollout_version version;
+    struct failure ignored;
+
+    if (scan_version(invocation, prefix, revision, &version, &ignored) != 0)
+        return;
+    record.version = version.id;
+    describe_pusher(invocation, &record);
+    value = push_record_encode(&record);
+    put.key = bytes_field_of(key);
+    put.value = bytes_field_of(value);
+    (void)transport_call_checked(invocation->transport, REQUEST_OF(PUT, put, &put), NULL, &ignored);
+}
+
+/* It polls, because one list is cheaper than the events of a large fleet's turns. */
+static int wait_for_machines(struct fleet *fleet) {
+    const struct arguments *arguments = fleet->invocation->arguments;
+    uint64_t start = transport_now(), told_at = start;
+    size_t told = SIZE_MAX;
+
+    for (;;) {
+        int status = fleet_read(fleet);
+        uint64_t now = transport_now();
+
+        if (status != 0)
+            return status;
+        if (fleet->pending == 0 || fleet->is_stopped || fleet->is_superseded)
+            break;
+        if (arguments->given[OPTION_TIMEOUT] && now - start >= arguments->timeout_ms) {
+            show(fleet);
+            return fail_code(fleet->invocation, ERROR_TIMEOUT,
+                             "%zu of %zu machines are current after --timeout=. The rollout "
+                             "continues.",
+                             fleet->current, fleet->running);
+        }
+        progress_count("rolling out", fleet->current, fleet->running, "machines");
+        if (!progress_is_enabled() && told != fleet->current && now - told_at >= PROGRESS_LINE_MS) {
+            notice("waiting: %zu of %zu machines are current.", fleet->current, fleet->running);
+            told = fleet->current;
+            told_at = now;
+        }
+        poll(NULL, 0, (int)MIN(POLL_MIN_MS + (now - start) / 10, POLL_MAX_MS));
+    }
+    show(fleet);
+    return judge(fleet);
+}
+
+int rollout_before_push(struct invocation *invocation, const char *prefix) {
+    _cleanup_(fleet_deinit) struct fleet fleet = {.invocation = invocation, .prefix = prefix};
+
+    return invocation->arguments->wait ? fleet_read(&fleet) : 0;
+}
+
+int rollout_after_push(struct invocation *invocation, const char *prefix, uint64_t changed_after,
+                       uint64_t revision) {
+    _cleanup_(fleet_deinit) struct fleet fleet = {.invocation = invocation,
+                                                  .prefix = prefix,
+                                                  .revision = revision,
+                                                  .changed_after = changed_after};
+
+    fflush(invocation->output.file);
+    if (changed_after > 0 && !rollout_is_own_prefix(prefix))
+        record_push(invocation, prefix, revision);
+    return invocation->arguments->wait ? wait_for_machines(&fleet) : 0;
+}

@@ -1,0 +1,42 @@
+/* Identifies a set of keys by its names and values, whichever command has written them. */
+#pragma once
+
+#include <openssl/evp.h>
+
+#include "base/memory.h"
+#include "library/raftkv.h"
+
+struct version_id {
+    char text[13]; /* hexadecimal; empty: unknown */
+};
+
+struct rollout_version {
+    struct version_id id;
+    size_t key_count;
+    uint8_t secret[32]; /* only a reader of all the keys can compute it */
+};
+
+static inline bool version_equal(struct version_id a, struct version_id b) {
+    return strcmp(a.text, b.text) == 0;
+}
+
+/* Zeroed, it has no keys. Add them in ascending order. */
+struct version_builder {
+    EVP_MD_CTX *digest;
+    size_t key_count;
+};
+
+void version_add(struct version_builder *builder, const struct raftkv_item *item);
+/* Also releases the builder. */
+struct rollout_version version_finish(struct version_builder *builder);
+
+/* The version of a prefix is that of its pushed keys, which are those without a lease. */
+enum version_keys { PUSHED_KEYS, LEASED_KEYS };
+struct rollout_version version_of_mirror(const struct raftkv_mirror *mirror,
+                                         enum version_keys which);
+
+/* Encrypts text for the readers of a version. Returns malloc'd base64, or NULL if the version has
+ * no keys, and so no secret. */
+char *version_encrypt(const struct rollout_version *version, struct bytes text);
+/* Returns a malloc'd string, or NULL if the text was not encrypted for this version. */
+char *version_decrypt(const struct rollout_version *version, const char *encrypted);
