@@ -284,6 +284,6 @@ void pull_advance_turn(struct pull *pull) {
 
 const char *pull_turn_activity(const struct pull *pull) {
     if (pull->turn.lock)
-        return lock_is_contended(pull->turn.lock) ? "Waiting for its turn." : NULL;
+        return raftkv_lock_is_contended(pull->turn.lock) ? "Waiting for its turn." : NULL;
     return pull->due[PULL_TURN] != LOOP_NEVER ? pull->reporter.obstacle : NULL;
 }
