@@ -1,7 +1,6 @@
 #include "client/rollout/turn.h"
 
 #include "base/check.h"
-#include "library/internal.h"
 
 /* ---- the queue ---- */
 
@@ -94,8 +93,8 @@ int turn_set_trial(struct rollout_turn *turn, enum trial_kind kind,
         return fail_lost(turn, failure);
     check(turn->token > 0 && turn->reporter->session); /* the lock ends with the session */
     transaction = raftkv_transaction();
-    raftkv_request_if_number(transaction, raftkv_text(lock_key(turn->lock)), RAFTKV_CREATE_REVISION,
-                             RAFTKV_EQUAL, turn->token);
+    raftkv_request_if_number(transaction, raftkv_text(raftkv_lock_key(turn->lock)),
+                             RAFTKV_CREATE_REVISION, RAFTKV_EQUAL, turn->token);
     raftkv_request_then(transaction, value ? raftkv_put(raftkv_text(key), raftkv_text(value))
                                            : raftkv_delete(raftkv_text(key)));
     raftkv_request_set_session(transaction, turn->reporter->session);
