@@ -15,6 +15,8 @@ static void select_key(struct comparison *comparison) {
 
     comparison->old_item = order <= 0 ? before : NULL;
     comparison->new_item = order >= 0 ? after : NULL;
+    if (comparison->new_item && comparison->new_item->lease == 0)
+        comparison->new_without_lease++;
 }
 
 static bool is_unchanged(const KeyValue *before, const KeyValue *after) {

@@ -13,7 +13,8 @@ struct comparison {
     struct key_stream before, after;
     /* The current difference. NULL: that side lacks the key. Both are NULL at the end. */
     const Raftkv__V1__KeyValue *old_item, *new_item;
-    uint64_t keys; /* that have been compared */
+    uint64_t keys;              /* that have been compared */
+    uint64_t new_without_lease; /* how many of them have no lease in the new state */
 };
 
 /* Moves to the first difference. `from` is read from --source, or else from the cluster. `to` is

@@ -2,6 +2,7 @@
 
 #include <fnmatch.h>
 
+#include "client/compare/unfinished.h"
 #include "client/output/text.h"
 
 const char *selection_key(const struct arguments *arguments) {
@@ -53,6 +54,7 @@ bool selection_contains(const struct arguments *arguments, struct bytes key) {
         return key.size == strlen(selection_key(arguments));
     if (arguments->match.count + arguments->exclude.count == 0)
         return true;
+    key.size = unfinished_folder_size(key) ?: key.size; /* a marker goes with its folder */
     /* fnmatch() would stop at a NUL, so it gets a byte that is in no text instead. */
     text = xcalloc(key.size + 1, 1);
     for (size_t i = 0; i < key.size; i++)

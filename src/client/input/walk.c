@@ -11,9 +11,32 @@ int failure_at_path(struct failure *failure, int r, const char *top, const char 
     return r;
 }
 
+static bool is_same_inode(const struct statx *a, const struct statx *b) {
+    return a->stx_ino == b->stx_ino && a->stx_dev_major == b->stx_dev_major &&
+           a->stx_dev_minor == b->stx_dev_minor;
+}
+
+int walk_entry_follow(struct walk_entry *entry) {
+    struct statx directory;
+
+    if (!S_ISLNK(entry->status.stx_mode))
+        return 0;
+    if (statx(entry->at, entry->name, 0, STATX_BASIC_STATS, &entry->status) < 0)
+        return -errno;
+    entry->is_followed = true;
+    for (const struct walk_entry *inside = entry; inside; inside = inside->parent) {
+        if (statx(inside->at, "", AT_EMPTY_PATH, STATX_INO, &directory) < 0)
+            return -errno;
+        if (is_same_inode(&directory, &entry->status))
+            return -ELOOP;
+    }
+    return 0;
+}
+
 int walk_entry_open(const struct walk_entry *entry) {
     int type = S_ISDIR(entry->status.stx_mode) ? O_DIRECTORY : O_NONBLOCK | O_NOCTTY;
-    int fd = openat(entry->at, entry->name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC | type);
+    int fd = openat(entry->at, entry->name,
+                    O_RDONLY | O_CLOEXEC | type | (entry->is_followed ? 0 : O_NOFOLLOW));
 
     return fd < 0 ? -errno : fd;
 }
@@ -59,8 +82,11 @@ static int walk_contents(int fd, const struct walk_entry *parent, const struct d
     for (int i = 0; i < count && r == 0; i++) {
         const char *name = names[i]->d_name;
         _cleanup_free_ char *path = parent ? xasprintf("%s/%s", parent->path, name) : xstrdup(name);
-        struct walk_entry entry = {
-            .at = fd, .name = name, .path = path, .depth = parent ? parent->depth + 1 : 0};
+        struct walk_entry entry = {.parent = parent,
+                                   .at = fd,
+                                   .name = name,
+                                   .path = path,
+                                   .depth = parent ? parent->depth + 1 : 0};
 
         r = walk_one(&entry, walk, failure);
         if (r < 0 && failure->code == ERROR_OK)

@@ -1,6 +1,6 @@
 /*
- * Visits everything below a directory, in the same order each time. It follows no symbolic link,
- * even if another user changes the tree meanwhile.
+ * Visits everything below a directory, in the same order each time. It follows no symbolic link
+ * by itself, even if another user changes the tree meanwhile.
  */
 #pragma once
 
@@ -16,12 +16,14 @@ enum { FILE_DEPTH_MAX = 64 };
 #define PULL_WORK_SUFFIX ".raftkv"
 
 struct walk_entry {
-    int at; /* the directory that holds it */
+    const struct walk_entry *parent; /* NULL at the top */
+    int at;                          /* the directory that holds it */
     const char *name;
     const char *path; /* from the top */
     unsigned depth;   /* the slashes in the path */
     struct statx status;
-    bool skip; /* set by `visit`, to leave out a directory's contents */
+    bool is_followed; /* it is a symbolic link, and `status` is that of its target */
+    bool skip;        /* set by `visit`, to leave out a directory's contents */
 };
 
 /* The functions return 0 to continue, a negative errno, or an error code with the failure. */
@@ -36,8 +38,11 @@ struct directory_walk {
 /* Returns the first result that is not 0. The failure explains a negative errno too. */
 int directory_walk(int fd, const struct directory_walk *walk, struct failure *failure);
 
-/* Opens a file or directory for reading, without following a link or waiting for a FIFO. Returns
- * the descriptor or a negative errno. */
+/* For `visit`: treats a symbolic link as its target, and leaves other entries alone. Returns 0 or a
+ * negative errno; -ELOOP if the link leads to a directory that contains it. */
+int walk_entry_follow(struct walk_entry *entry);
+/* Opens a file or directory for reading, without following another link or waiting for a FIFO.
+ * Returns the descriptor or a negative errno. */
 int walk_entry_open(const struct walk_entry *entry);
 
 /* Explains the negative errno `r` for a path below `top`, and returns `r`. `path` may be NULL. */

@@ -19,10 +19,10 @@ static struct bytes value_of(const KeyValue *item) {
 static void print_header(const struct output *output, const char *sign, const char *key,
                          const KeyValue *item) {
     fprintf(output->file, "%s%s %s\t", output->color ? "\033[1m" : "", sign, key);
-    if (item)
+    if (item && item->modify_revision > 0)
         fprintf(output->file, "revision %" PRIu64, item->modify_revision);
     else
-        fputs("absent", output->file);
+        fputs(item ? "file" : "absent", output->file);
     if (item && item->lease > 0)
         fprintf(output->file, ", lease %" PRIu64, item->lease);
     fputs(output->color ? "\033[0m\n" : "\n", output->file);

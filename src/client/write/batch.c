@@ -23,7 +23,7 @@ enum {
     PLAIN_BYTES_MAX = 1024 * 1024,
 };
 
-_Static_assert(GROUPS_MAX + BATCH_ITEMS_MAX * (1 + COMPARES_MAX) <= TRANSACTION_PARTS_MAX,
+_Static_assert(GROUPS_MAX + BATCH_ITEMS_MAX * (1 + COMPARES_MAX) + 2 <= TRANSACTION_PARTS_MAX,
                "a batch fits into a transaction");
 
 /* ---- items ---- */
@@ -113,8 +113,8 @@ struct message {
     Request request;
     Transaction transaction;
     struct nested groups[GROUPS_MAX];
-    Operation *group_list[GROUPS_MAX], *part_list[BATCH_ITEMS_MAX];
-    struct part parts[BATCH_ITEMS_MAX];
+    Operation *group_list[GROUPS_MAX + 1], *part_list[BATCH_ITEMS_MAX];
+    struct part parts[BATCH_ITEMS_MAX], guard;
     size_t count;
 };
 
@@ -270,6 +270,21 @@ static bool add_writes(struct batch *batch, struct message *message) {
     return needs_history;
 }
 
+/* Call it after finish(). */
+static void add_guard(struct batch *batch, struct message *message) {
+    Transaction *transaction = &message->transaction;
+    struct part *guard = &message->guard;
+
+    guard->item = &batch->guard;
+    add_compare(guard, RAFTKV__V1__COMPARE__TARGET_VALUE)->value = field_of(batch->guard.value);
+    transaction->compares = guard->compare_list;
+    transaction->n_compares = 1;
+    transaction->long_lists = true;
+    if (!batch_has_key(batch, batch->guard.key))
+        transaction->operations[transaction->n_operations++] =
+            batch_operation_set(&guard->write, &batch->guard);
+}
+
 /* Why a transaction could not look at the history, or NULL. */
 static const char *history_obstacle(enum error_code code) {
     switch (code) {
@@ -311,8 +326,15 @@ static int try_write(struct batch *batch, bool *ret_again) {
 
     if (message->count == 0)
         return 0;
-    r = batch_send(batch, finish(message, batch->conditional), &response, &failure);
+    finish(message, batch->conditional);
+    if (batch->guard.key.size > 0)
+        add_guard(batch, message);
+    r = batch_send(batch, &message->request, &response, &failure);
     refusal = batch->outcome_unknown ? ERROR_OK : refusal_of(r, response);
+    if (refusal == ERROR_COMPARE_FAILED)
+        return fail_code(invocation, refusal,
+                         "Another push, revert or delete has taken over the keys below %s.",
+                         invocation->arguments->prefix);
     if (needs_history && history_obstacle(refusal)) {
         warning("%s, so keys that were created and deleted again after the "
                 "preview are not noticed.",

@@ -40,6 +40,9 @@ struct batch {
      * the cluster cannot tell. */
     uint64_t absent_since;
     bool tolerates_no_space; /* that refusal is an outcome, and no error */
+    /* Unless its key is empty, batch_write() fails if that has another value, and otherwise
+     * rewrites it. Borrowed. */
+    struct batch_item guard;
 
     struct batch_item items[BATCH_ITEMS_MAX];
     size_t count, bytes;

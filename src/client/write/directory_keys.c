@@ -7,79 +7,100 @@
 #include "base/file.h"
 #include "base/limits.h"
 #include "base/temporary.h"
-#include "base/without_const.h"
-#include "client/compare/selection.h"
 #include "client/input/walk.h"
+#include "client/output/text.h"
+
+enum { NAMED_FILES_MAX = 20 }; /* in one warning */
+
+struct named_files {
+    struct buffer names;
+    size_t count;
+};
 
 struct directory_reader {
     struct directory_keys *keys;
     const char *top;
+    mode_t top_mode;
     struct buffer value;
+
+    struct named_files missed, executable, private;
+    const char *missing_pattern; /* of the first missed file */
 };
 
-/* ---- exclusions ---- */
+/* ---- warnings ---- */
 
-/* Excludes the keys that start with `literal`, and whose rest matches `pattern`. */
-static void exclude_keys(struct directory_keys *keys, const char *literal, const char *pattern) {
-    struct word_list *list = &keys->selection.exclude;
-    struct buffer text = BUFFER_NULL;
+static void name_file(struct named_files *files, const char *path) {
+    _cleanup_free_ char *name = text_shell_word((const uint8_t *)path, strlen(path));
 
-    for (; *literal; literal++) {
-        if (strchr("*?[\\", *literal))
-            buffer_append_text(&text, "\\");
-        buffer_append(&text, literal, 1);
-    }
-    buffer_append(&text, pattern, strlen(pattern) + 1);
-    list->words = xrealloc(list->words, (list->count + 1) * sizeof *list->words);
-    list->words[list->count++] = (char *)text.data;
-}
-
-/* The pattern may name a directory. */
-static void exclude_tree(struct directory_keys *keys, const char *literal, const char *pattern) {
-    _cleanup_free_ char *folder = selection_folder(pattern), *below = NULL;
-
-    if (!folder)
+    if (++files->count > NAMED_FILES_MAX)
         return;
-    if (strcmp(folder, pattern) != 0)
-        exclude_keys(keys, literal, pattern);
-    below = xasprintf("%s*", folder);
-    /* For the prefix "conf.d/", the tree of "*.d" is not the whole prefix. */
-    if (!*literal && fnmatch(below, keys->selection.prefix, 0) == 0)
-        literal = keys->selection.prefix;
-    if (pattern[strlen(pattern) - 1] != '*')
-        exclude_keys(keys, literal, below);
+    if (files->count > 1)
+        buffer_append_text(&files->names, ", ");
+    buffer_append_text(&files->names, name);
 }
 
-static const char *without_dot(const char *path) {
-    return strncmp(path, "./", 2) == 0 ? path + 2 : path;
+static bool is_private(const struct walk_entry *file) {
+    for (const struct walk_entry *above = file->parent; above; above = above->parent)
+        if (!(above->status.stx_mode & S_IXOTH))
+            return true;
+    return !(file->status.stx_mode & S_IROTH);
 }
 
-/* A pattern may be meant for the key, for the path from the directory `top`, or for the path as a
- * shell completes it. If it were read in only one way, a file that was to be left out could be
- * published. */
-static void add_pattern(struct directory_keys *keys, int top, const char *pattern) {
-    const char *prefix = keys->selection.prefix;
-    _cleanup_free_ char *folder = selection_folder(without_dot(keys->selection.positional[0]));
-    const char *path = without_dot(pattern);
-    size_t fixed = strcspn(pattern, "*?[\\");
-    bool has_prefix = strncmp(pattern, prefix, strlen(prefix)) == 0;
+static void note_surprises(struct directory_reader *reader, const struct walk_entry *file) {
+    const char *pattern = exclusions_find_missed(&reader->keys->exclusions, file->path);
 
-    if (has_prefix || (pattern[fixed] && strncmp(pattern, prefix, fixed) == 0))
-        exclude_tree(keys, "", pattern);
-    if (*pattern != '*' && (!has_prefix || faccessat(top, prefix, F_OK, 0) == 0))
-        exclude_tree(keys, prefix, path);
-    if (folder && strncmp(path, folder, strlen(folder)) == 0)
-        exclude_tree(keys, prefix, path + strlen(folder));
+    reader->missing_pattern = reader->missing_pattern ?: pattern;
+    if (pattern)
+        name_file(&reader->missed, file->path);
+    if (file->status.stx_mode & (S_IXUSR | S_IXGRP | S_IXOTH))
+        name_file(&reader->executable, file->path);
+    if ((reader->top_mode & S_IXOTH) && is_private(file))
+        name_file(&reader->private, file->path);
+}
+
+static void warn_of(const struct named_files *files, const char *fact, const char *advice) {
+    char more[48] = "";
+
+    if (files->count > NAMED_FILES_MAX)
+        snprintf(more, sizeof more, " and %zu more", files->count - NAMED_FILES_MAX);
+    if (files->count > 0)
+        warning("%s: %.*s%s. %s", fact, (int)files->names.size, (const char *)files->names.data,
+                more, advice);
+}
+
+static void warn_of_surprises(const struct directory_reader *reader) {
+    _cleanup_free_ char *advice =
+        xasprintf("To match at any depth, use --exclude='*/%s'.", reader->missing_pattern ?: "");
+
+    warn_of(&reader->missed, "--exclude= matches from the top, so these files are not left out",
+            advice);
+    warn_of(&reader->executable, "These files lose their permission to execute",
+            "To restore it, run chmod +x in pull's --prepare=.");
+    warn_of(&reader->private, "These files are private, but their mode is not stored",
+            "Pull them into a private directory.");
+}
+
+static void reader_deinit(struct directory_reader *reader) {
+    buffer_deinit(&reader->value);
+    buffer_deinit(&reader->missed.names);
+    buffer_deinit(&reader->executable.names);
+    buffer_deinit(&reader->private.names);
 }
 
 /* ---- files ---- */
 
 static int check_file(const char *top, const struct walk_entry *entry, const char *key,
                       struct failure *failure) {
+    if (S_ISLNK(entry->status.stx_mode))
+        return failure_set(
+            failure, ERROR_INVALID_ARGUMENT,
+            "%s/%s is a symbolic link, not a regular file. To push what it leads to, "
+            "use --dereference. To leave it out, use --exclude=.",
+            top, entry->path);
     if (!S_ISREG(entry->status.stx_mode))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
-                           "%s/%s is %snot a regular file. To leave it out, use --exclude=.", top,
-                           entry->path, S_ISLNK(entry->status.stx_mode) ? "a symbolic link, " : "");
+                           "%s/%s is not a regular file. To leave it out, use --exclude=.", top,
+                           entry->path);
     if (strlen(key) > KEY_SIZE_MAX || entry->depth > FILE_DEPTH_MAX)
         return failure_set(failure, ERROR_TOO_LARGE,
                            "A key may have %d bytes and be %d directories deep. This path is too "
@@ -91,15 +112,20 @@ static int check_file(const char *top, const struct walk_entry *entry, const cha
 static int read_entry(void *data, struct walk_entry *entry, struct failure *failure) {
     struct directory_reader *reader = data;
     struct directory_keys *keys = reader->keys;
+    int followed = keys->selection.dereference ? walk_entry_follow(entry) : 0;
     bool is_directory = S_ISDIR(entry->status.stx_mode);
     _cleanup_free_ char *key =
         xasprintf("%s%s%s", keys->selection.prefix, entry->path, is_directory ? "/" : "");
     _cleanup_close_ int fd = -1;
     int r;
 
-    entry->skip = strcmp(entry->name, ".git") == 0 ||
-                  (is_directory && fnmatch(".?*" PULL_WORK_SUFFIX, entry->name, 0) == 0) ||
-                  !selection_contains(&keys->selection, text_bytes(key));
+    entry->skip = exclusions_match(&keys->exclusions, key) || strcmp(entry->name, ".git") == 0 ||
+                  (is_directory && fnmatch(".?*" PULL_WORK_SUFFIX, entry->name, 0) == 0);
+    if (!entry->skip && followed < 0)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "The symbolic link %s/%s cannot be followed: %s. To leave it out, use "
+                           "--exclude=.",
+                           reader->top, entry->path, strerror(-followed));
     if (entry->skip || is_directory)
         return 0;
     r = check_file(reader->top, entry, key, failure);
@@ -116,6 +142,7 @@ static int read_entry(void *data, struct walk_entry *entry, struct failure *fail
         return failure_set(failure, ERROR_TOO_LARGE,
                            "%s/%s is larger than %d MiB, the limit for a value.", reader->top,
                            entry->path, VALUE_SIZE_MAX >> 20);
+    note_surprises(reader, entry);
     keys->count++;
     return sorter_add(keys->sorted, text_bytes(key), buffer_bytes(&reader->value), failure);
 }
@@ -123,22 +150,24 @@ static int read_entry(void *data, struct walk_entry *entry, struct failure *fail
 int directory_keys_read(struct directory_keys *keys, const struct arguments *arguments,
                         const char *prefix, struct failure *failure) {
     const char *path = arguments->positional[0];
-    struct directory_reader reader = {.keys = keys, .top = path};
+    _cleanup_(reader_deinit) struct directory_reader reader = {.keys = keys, .top = path};
     const struct directory_walk walk = {.visit = read_entry, .data = &reader, .top = path};
     _cleanup_close_ int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    struct stat status;
     int r;
 
-    if (fd < 0)
+    if (fd < 0 || fstat(fd, &status) < 0)
         return failure_at_path(failure, -errno, path, NULL);
+    reader.top_mode = status.st_mode;
     keys->sorted = sorter_new(temporary_directory(), SORTER_MEMORY_DEFAULT);
     keys->selection = *arguments;
     keys->selection.positional_count = 0;
     keys->selection.prefix = prefix;
-    keys->selection.exclude = (struct word_list){0};
-    for (size_t i = 0; i < arguments->exclude.count; i++)
-        add_pattern(keys, fd, arguments->exclude.words[i]);
+    exclusions_init(&keys->exclusions, arguments, prefix, fd);
+    keys->selection.exclude = keys->exclusions.patterns;
     r = directory_walk(fd, &walk, failure);
-    buffer_deinit(&reader.value);
+    if (r == 0)
+        warn_of_surprises(&reader);
     if (r != 0 || keys->count > 0)
         return r;
     return failure_set(failure, ERROR_INVALID_ARGUMENT,
@@ -148,8 +177,6 @@ int directory_keys_read(struct directory_keys *keys, const struct arguments *arg
 }
 
 void directory_keys_deinit(struct directory_keys *keys) {
-    for (size_t i = 0; i < keys->selection.exclude.count; i++)
-        free(without_const(keys->selection.exclude.words[i]));
-    free(keys->selection.exclude.words);
+    exclusions_deinit(&keys->exclusions);
     sorter_free(keys->sorted);
 }

@@ -2,19 +2,20 @@
 #pragma once
 
 #include "base/sorter.h"
-#include "client/core/options.h"
+#include "client/write/exclusions.h"
 
 /* Zeroed, it is empty. */
 struct directory_keys {
     struct sorter *sorted;
     uint64_t count;
+    struct exclusions exclusions;
     /* The command line, with the keys selected as for revert: by --prefix, and by --exclude
      * patterns that match whole keys. */
     struct arguments selection;
 };
 
-/* Reads the directory that the first argument names. `prefix` is borrowed. Returns 0, or another
- * value with a failure that names the file. */
+/* Reads the directory that the first argument names, and warns of files that may surprise. `prefix`
+ * is borrowed. Returns 0, or another value with a failure that names the file. */
 int directory_keys_read(struct directory_keys *keys, const struct arguments *arguments,
                         const char *prefix, struct failure *failure);
 void directory_keys_deinit(struct directory_keys *keys);

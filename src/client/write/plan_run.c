@@ -6,14 +6,17 @@
 #include <unistd.h>
 
 #include "client/compare/selection.h"
+#include "client/compare/unfinished.h"
 #include "client/input/confirmation.h"
 #include "client/write/interruption.h"
+#include "client/write/markers.h"
 
 struct plan_writer {
     struct invocation *invocation;
     struct write_plan *plan;
     const struct plan_options *options;
     struct batch *batch;
+    struct markers markers;
     struct output_changes changes;
     struct revert_result result;
     uint64_t steps_done;
@@ -77,11 +80,13 @@ static void note_progress(const struct plan_writer *writer, bool may_have_writte
         interruption_set("raftkvctl: No key was written.\n");
         return;
     }
-    undo =
-        revert_undo_describe(writer->result.selection, revision ?: writer->plan->preview_revision);
-    interruption_set("raftkvctl: At least %" PRIu64 " of %" PRIu64
-                     " keys are done.\nTo finish: %s\n%s",
-                     writer->steps_done, writer->plan->steps, writer->options->finish, undo);
+    revision = writer->plan->whole_revision ?: revision ?: writer->plan->preview_revision;
+    undo = revert_undo_describe(writer->result.selection, revision);
+    interruption_set(
+        "raftkvctl: At least %" PRIu64 " of %" PRIu64 " keys are done.%s\nTo finish: %s\n%s",
+        writer->steps_done, writer->plan->steps,
+        writer->markers.top ? " Pulls keep their files until it is finished or undone." : "",
+        writer->options->finish, undo);
 }
 
 static void finish_step(struct plan_writer *writer, enum key_action action, struct bytes key) {
@@ -132,11 +137,28 @@ static int write_batch(struct plan_writer *writer) {
             result->undo_revision = writer->plan->preview_revision;
         finish_step(writer, action, item->key);
     }
+    if (status == 0 && writer->plan->pushes && result->done.of[ACTION_SKIP_CHANGED] > 0)
+        status = fail_code(writer->invocation, ERROR_COMPARE_FAILED,
+                           "Another client has written a key of this push.");
     batch_reset(batch);
     note_progress(writer, false);
     fflush(writer->invocation->output.file); /* a signal would lose the skipped keys */
     progress_count(writer->options->activity, writer->steps_done, writer->plan->steps, "keys");
     return status;
+}
+
+static int make_room(struct plan_writer *writer, const struct batch_item *next) {
+    const struct batch *batch = writer->batch;
+    int status;
+
+    if (batch_can_take(batch, next))
+        return 0;
+    status = markers_split(&writer->markers, batch->items[batch->count - 1].key, next->key);
+    return status != 0 ? status : write_batch(writer);
+}
+
+static bool is_left_to_markers(const struct plan_writer *writer, const struct batch_item *item) {
+    return writer->markers.batch && item->deletes && unfinished_folder_size(item->key) > 0;
 }
 
 static int write_steps(struct plan_writer *writer, uint64_t count) {
@@ -146,12 +168,13 @@ static int write_steps(struct plan_writer *writer, uint64_t count) {
         struct plan_step step;
 
         status = write_plan_next(writer->plan, &step);
-        if (status == 0 && step.action == ACTION_SKIP_LEASE) {
+        if (status == 0 &&
+            (step.action == ACTION_SKIP_LEASE || is_left_to_markers(writer, &step.item))) {
             finish_step(writer, step.action, step.item.key);
             continue;
         }
-        if (status == 0 && !batch_can_take(writer->batch, &step.item))
-            status = write_batch(writer);
+        if (status == 0)
+            status = make_room(writer, &step.item);
         if (status == 0)
             batch_append(writer->batch, &step.item);
     }
@@ -173,6 +196,30 @@ static int write_all(struct plan_writer *writer) {
     return write_steps(writer, plan->postponed_steps);
 }
 
+static int write_between_markers(struct plan_writer *writer) {
+    struct revert_result *result = &writer->result;
+    const struct batch *marking;
+    int status;
+
+    note_progress(writer, true);
+    status = markers_begin(&writer->markers, writer->plan, writer->batch);
+    marking = writer->markers.batch;
+    if (marking && (status == 0 || marking->outcome_unknown))
+        result->undo_revision = status == 0 && writer->markers.top ? marking->revision - 1
+                                                                   : writer->plan->preview_revision;
+    note_progress(writer, false);
+    if (status == 0)
+        status = write_all(writer);
+    if (status == 0)
+        status = markers_end(&writer->markers);
+    if (status == 0 && writer->plan->pushes)
+        result->to_revision =
+            (marking ?: writer->batch)->revision ?: writer->plan->preview_revision;
+    if (result->undo_revision > 0 && writer->plan->whole_revision > 0)
+        result->undo_revision = writer->plan->whole_revision;
+    return status;
+}
+
 static int carry_out(struct plan_writer *writer) {
     struct revert_result *result = &writer->result;
     _cleanup_free_ char *selection = selection_words(writer->invocation->arguments);
@@ -183,10 +230,9 @@ static int carry_out(struct plan_writer *writer) {
     writer->batch->absent_since = writer->plan->preview_revision;
     note_progress(writer, false);
     interruption_catch_signals(writer->invocation->arguments->command->name);
-    status = write_all(writer);
     result->to_revision = writer->plan->to_revision;
-    if (writer->plan->pushes && status == 0)
-        result->to_revision = writer->batch->revision ?: writer->plan->preview_revision;
+    status = write_between_markers(writer);
+    markers_deinit(&writer->markers);
     writer->batch = batch_free(writer->batch);
 
     result->preview_revision = writer->plan->preview_revision;

@@ -15,8 +15,9 @@ static char *describe_command(const struct arguments *arguments) {
     _cleanup_free_ char *from = text_shell_word((const uint8_t *)path, strlen(path));
     _cleanup_free_ char *to = text_shell_word((const uint8_t *)prefix, strlen(prefix));
 
-    return xasprintf("raftkvctl push %s%s%s%s %s", options, *options ? " " : "",
-                     *path == '-' || *prefix == '-' ? "-- " : "", from, to);
+    return xasprintf("raftkvctl push %s%s%s%s%s %s", arguments->dereference ? "--dereference " : "",
+                     options, *options ? " " : "", *path == '-' || *prefix == '-' ? "-- " : "",
+                     from, to);
 }
 
 static int push_keys(struct invocation *invocation, struct directory_keys *keys,
@@ -26,11 +27,13 @@ static int push_keys(struct invocation *invocation, struct directory_keys *keys,
     struct plan_options options = {.heading = heading, .activity = "pushing", .finish = finish};
     int status = write_plan_make_push(&plan, invocation, keys);
 
+    if (status == 0)
+        status = exclusions_warn_unused(&keys->exclusions, invocation);
     if (batch_holds(plan.writes, plan.writes_size))
         options.write = push_write_atomically;
     else if (status == 0)
         warning("These %" PRIu64 " changes need several transactions, because one holds %d keys "
-                "and about 4 MiB. A pull may see the revisions in between.",
+                "and about 4 MiB. Pulls wait for the last one, but other clients see each.",
                 plan.writes, BATCH_ITEMS_MAX);
     return plan_run(&plan, status, &options);
 }

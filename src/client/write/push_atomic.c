@@ -11,6 +11,7 @@
  */
 #include "client/write/push_atomic.h"
 
+#include "base/check.h"
 #include "base/limits.h"
 #include "client/compare/selection.h"
 
@@ -102,6 +103,7 @@ static void add_own_key(struct push_attempt *attempt, const KeyValue *item, bool
     add_span(&attempt->singles, batch, item, 1);
     if (starts_run)
         add_span(&attempt->runs, batch, item, 2);
+    check(attempt->runs.count > 0); /* the first key starts a run, which always has room */
     end = &attempt->runs.list[attempt->runs.count - 1].end;
     set_successor(end, bytes_in(item->key));
     if (attempt->kept.size == 0 && !batch_has_key(batch, bytes_in(item->key)))
@@ -164,7 +166,7 @@ static struct batch_operation *add_write(struct push_attempt *attempt,
 
 static void build_transaction(struct push_attempt *attempt, const struct write_plan *plan) {
     const struct batch *batch = attempt->batch;
-    bool is_large = attempt->singles.count < attempt->keys;
+    bool is_large = attempt->singles.count < attempt->keys, only_deletes = true;
     struct spans *spans = is_large ? &attempt->runs : &attempt->singles;
 
     raftkv__v1__transaction_request__init(&attempt->transaction);
@@ -174,6 +176,7 @@ static void build_transaction(struct push_attempt *attempt, const struct write_p
     for (size_t i = 0; i < batch->count; i++) {
         add_condition(attempt, batch->items[i].key, batch->items[i].expected);
         add_write(attempt, &batch->items[i]);
+        only_deletes &= batch->items[i].deletes;
     }
     add_range_condition(attempt, &attempt->whole)->target_case =
         RAFTKV__V1__COMPARE__TARGET_CREATE_REVISION;
@@ -187,7 +190,7 @@ static void build_transaction(struct push_attempt *attempt, const struct write_p
         span->range.from = bytes_field(span->first.data, span->first.size);
         span->range.to = bytes_field(span->end.data, span->end.size);
     }
-    if (is_large && plan->counts.of[ACTION_DELETE] == plan->writes && attempt->kept.size > 0) {
+    if (is_large && only_deletes && attempt->kept.size > 0) {
         const struct batch_item same = {.key = buffer_bytes(&attempt->kept)};
 
         add_write(attempt, &same)->put.ignore_value = true;

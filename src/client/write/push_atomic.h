@@ -1,4 +1,4 @@
-/* The transaction of a push that fits into one. */
+/* The transaction of a push that fits into one, and the first of a plan with markers. */
 #pragma once
 
 #include "client/write/write_plan.h"

@@ -1,10 +1,12 @@
 #include "client/write/write_plan.h"
 
+#include <inttypes.h>
 #include <sys/param.h>
 
 #include "base/limits.h"
 #include "base/temporary.h"
 #include "client/compare/comparison.h"
+#include "client/compare/unfinished.h"
 #include "client/core/point.h"
 
 /* Stored before the value of each step. */
@@ -108,6 +110,47 @@ enum key_action write_plan_action_of(const struct write_plan *plan, const struct
     return plan->pushes ? ACTION_CREATE : ACTION_RESTORE;
 }
 
+bool write_plan_add_marker(struct write_plan *plan, struct bytes key, uint64_t revision) {
+    for (size_t i = 0; i < plan->marker_count; i++)
+        if (bytes_compare(buffer_bytes(&plan->markers[i].key), key) == 0)
+            return false;
+    plan->markers = xrealloc(plan->markers, (plan->marker_count + 1) * sizeof *plan->markers);
+    plan->markers[plan->marker_count].key = BUFFER_NULL;
+    plan->markers[plan->marker_count].revision = revision;
+    buffer_set(&plan->markers[plan->marker_count++].key, key);
+    return true;
+}
+
+static void note_marker(struct write_plan *plan, const Raftkv__V1__KeyValue *old,
+                        const Raftkv__V1__KeyValue *current) {
+    if (old) {
+        warning(
+            "At that point, a push or revert was not finished, so pulls will reject the result. "
+            "It started after revision %" PRIu64 ".",
+            old->create_revision - 1);
+        return;
+    }
+    write_plan_add_marker(plan, bytes_in(current->key), current->modify_revision);
+    plan->whole_revision = MIN(plan->whole_revision ?: UINT64_MAX, current->create_revision - 1);
+}
+
+/* Standard output has room for only one JSON document. */
+static void show_lines(const struct write_plan *plan, const Raftkv__V1__KeyValue *current,
+                       const Raftkv__V1__KeyValue *file) {
+    const struct output *output = &plan->invocation->output, errors = {.file = stderr};
+    struct output_changes changes = {.output = output->json ? &errors : output};
+
+    output_difference(&changes, current, file, false);
+    fflush(changes.output->file);
+}
+
+/* Even --only-deleted removes the marker of a revert, or it could not finish its own run. */
+static bool is_marker_of_revert(struct bytes key) {
+    size_t size = unfinished_folder_size(key);
+
+    return size > 0 && key.size - size != strlen(UNFINISHED_PUSH);
+}
+
 static int add_step(struct planner *planner, const Raftkv__V1__KeyValue *old,
                     const Raftkv__V1__KeyValue *current) {
     const ProtobufCBinaryData *key = old ? &old->key : &current->key;
@@ -116,7 +159,8 @@ static int add_step(struct planner *planner, const Raftkv__V1__KeyValue *old,
     bool usable = false;
     int status;
 
-    if (current && planner->plan->invocation->arguments->only_deleted)
+    if (current && planner->plan->invocation->arguments->only_deleted &&
+        !is_marker_of_revert(step.item.key))
         return 0;
     if (is_left_alone && !old)
         return 0;
@@ -132,6 +176,10 @@ static int add_step(struct planner *planner, const Raftkv__V1__KeyValue *old,
     step.action = usable ? write_plan_action_of(planner->plan, &step.item) : ACTION_SKIP_LEASE;
     if (usable && current && current->lease != step.item.lease)
         broken_locks_add(&planner->plan->locks, current);
+    if (unfinished_folder_size(step.item.key) > 0)
+        note_marker(planner->plan, old, current);
+    else if (usable && planner->plan->invocation->arguments->diff)
+        show_lines(planner->plan, current, old);
     count_step(planner->plan, &step);
     return store_step(planner->plan, planner->plan->store, &step);
 }
@@ -145,6 +193,7 @@ static int add_steps(struct write_plan *plan, struct comparison *comparison) {
         if (status == 0)
             status = comparison_next(comparison);
     }
+    plan->keys_without_lease = comparison->new_without_lease;
     return status;
 }
 
@@ -172,7 +221,6 @@ int write_plan_make_revert(struct write_plan *plan, struct invocation *invocatio
 int write_plan_make_push(struct write_plan *plan, struct invocation *invocation,
                          struct directory_keys *files) {
     _cleanup_(comparison_close) struct comparison comparison = {0};
-    const uint64_t *counts = plan->counts.of;
     int status = comparison_open_sorted(&comparison, invocation, files->sorted);
 
     *plan = (struct write_plan){
@@ -181,12 +229,7 @@ int write_plan_make_push(struct write_plan *plan, struct invocation *invocation,
         .preview_revision = comparison.after.revision,
         .store = sorter_new(temporary_directory(), SORTER_MEMORY_DEFAULT),
     };
-    if (status != 0)
-        return status;
-    status = add_steps(plan, &comparison);
-    plan->keys_without_lease =
-        files->count - counts[ACTION_CREATE] - counts[ACTION_SKIP_LEASE] + counts[ACTION_DELETE];
-    return status;
+    return status != 0 ? status : add_steps(plan, &comparison);
 }
 
 int write_plan_next(struct write_plan *plan, struct plan_step *ret) {
@@ -225,6 +268,9 @@ void write_plan_deinit(struct write_plan *plan) {
         buffer_deinit(&plan->examples[i].key);
     sorter_free(plan->store);
     sorter_free(plan->postponed);
+    for (size_t i = 0; i < plan->marker_count; i++)
+        buffer_deinit(&plan->markers[i].key);
+    free(plan->markers);
     broken_locks_deinit(&plan->locks);
     buffer_deinit(&plan->record);
 }

@@ -26,7 +26,7 @@ struct write_plan {
     bool foreign;    /* they are another cluster's */
     bool pushes;     /* they are files, and current keys with a lease are left alone */
     uint64_t preview_revision;   /* at which the current keys were read */
-    uint64_t keys_without_lease; /* how many were selected then; only for push */
+    uint64_t keys_without_lease; /* how many were selected then */
     struct action_counts counts;
     uint64_t steps;
     uint64_t writes, writes_size; /* as for batch_holds() */
@@ -35,6 +35,14 @@ struct write_plan {
         struct buffer key;
     } examples[PLAN_EXAMPLES_MAX]; /* the first steps */
     struct broken_locks locks;
+
+    /* The keys of compare/unfinished.h that are to be deleted. */
+    struct {
+        struct buffer key;
+        uint64_t revision; /* of its last write before the preview, or 0 */
+    } * markers;
+    size_t marker_count;
+    uint64_t whole_revision; /* the last one before an unfinished run; 0: there is no such run */
 
     struct sorter *store, *postponed;
     uint64_t postponed_steps;
@@ -50,6 +58,8 @@ int write_plan_next(struct write_plan *plan, struct plan_step *ret);
 int write_plan_postpone(struct write_plan *plan, const struct batch_item *item);
 /* After the last step, makes write_plan_next() go on with the postponed ones. */
 void write_plan_resume(struct write_plan *plan);
+/* Returns false if the plan already has that marker. */
+bool write_plan_add_marker(struct write_plan *plan, struct bytes key, uint64_t revision);
 void write_plan_deinit(struct write_plan *plan);
 
 /* The action of an item that is written. */

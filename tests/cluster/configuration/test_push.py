@@ -80,6 +80,70 @@ def test_what_is_excluded_is_neither_written_nor_deleted(site, pattern):
     assert site.keys() == {"a": "1", "own/old": "3"}
 
 
+@pytest.mark.parametrize("pattern", ["{}/source/shop/.env", "{}/link/*/.env", "../source/shop", "*/.env"])
+def test_a_file_is_excluded_by_any_path_that_leads_to_it(site, pattern):
+    (site.directory / "link").symlink_to(write_tree(site.source, {"a": "1", "shop/.env": "secret"}))
+    exclude = f"--exclude={pattern.format(site.directory)}"
+    assert site.ctl("push", ".", site.prefix, exclude, "--yes", cwd=site.source).stderr == ""
+    assert site.keys() == {"a": "1"}
+
+
+@pytest.mark.parametrize(
+    ("pattern", "name"), [(".env", ".env"), (".env*", ".env.old"), ("keys/", "keys/a"), ("d/keys", "d/keys/a")]
+)
+def test_a_file_that_a_pattern_misses_in_a_subdirectory_is_named(site, pattern, name):
+    files = {"a": "", name: "", f"shop/api/{name}": ""}
+    warning = site.push(files, f"--exclude={pattern}", "--dry-run").stderr
+    assert f"not left out: shop/api/{name}." in warning
+    assert site.push(files, f"--exclude=./{pattern}", "--dry-run").stderr == ""
+    assert site.push(files, "--exclude=" + re.search("use --exclude='(.*)'", warning)[1]).stderr == ""
+    assert site.keys() == {"a": ""}
+
+
+def test_a_pattern_that_matches_neither_file_nor_key_is_named(site):
+    site.ctl("put", f"{site.prefix}backends/a", "up", "--ttl=1h")
+    patterns = [f"--exclude={pattern}" for pattern in ("backends/*", ".git", ".evn", "b", "/a")]
+    said = site.push({"a": "", "b": "", ".git/HEAD": ""}, *patterns).stderr
+    assert re.findall(r"--exclude=(\S+) matches no file", said) == [".evn", "/a"]
+
+
+@pytest.mark.parametrize(("mode", "warning"), [(0o755, "to execute: d/odd."), (0o600, "not stored: d/odd.")])
+def test_a_mode_that_is_lost_is_named_before_the_question(site, mode, warning):
+    (write_tree(site.source, {"a": "", "d/odd": ""}) / "d/odd").chmod(mode)
+    with site.ctl.asking(site.source, site.prefix, command="push") as question:
+        assert warning in question.summary
+
+
+def test_symbolic_links_are_followed_on_request(site):
+    outside = write_tree(site.directory / "archive", {"cert": "2"})
+    write_tree(site.source, {"available/a": "1"})
+    for name, target in {"enabled": "available", "cert": "../archive/cert", "all": outside}.items():
+        (site.source / name).symlink_to(target)
+    assert "use --dereference" in site.ctl("push", site.source, site.prefix, "--yes", status=INVALID).stderr
+    site.ctl("push", site.source, site.prefix, "--yes", "--dereference")
+    assert site.keys() == {"available/a": "1", "enabled/a": "1", "cert": "2", "all/cert": "2"}
+
+
+@pytest.mark.parametrize("target", ["missing", "link", ".", "..", "/dev/null"])
+def test_a_link_that_leads_to_no_file_is_refused_unless_it_is_excluded(site, target):
+    (write_tree(site.source, {"d/a": "1"}) / "d/link").symlink_to(target)
+    words = ["push", site.source, site.prefix, "--yes", "--dereference"]
+    assert "source/d/link " in site.ctl(*words, status=INVALID).stderr
+    site.ctl(*words, "--exclude=d/link")
+    assert site.keys() == {"d/a": "1"}
+
+
+def test_the_changed_lines_are_shown_before_the_question(site):
+    site.push({"a": "same\nold\n", "gone": "deleted\n", "kept": "kept\n"})
+    files = {"a": "same\nnew\n", "kept": "kept\n", "made": "created\n"}
+    with site.ctl.asking(write_tree(site.source, files), site.prefix, "--diff", command="push") as question:
+        question.process.kill()
+        shown = question.process.stdout.read().decode()
+    assert re.findall(r"^[-+ ]\w+$", shown, re.M) == [" same", "-old", "+new", "-deleted", "+created"]
+    result = site.push(files, "--diff", "--output=json")
+    assert json.loads(result.stdout)["finished"] and "\n-old\n+new\n" in result.stderr
+
+
 def test_keys_with_a_lease_are_left_alone(site):
     for name in ("backend", "clash"):
         site.ctl("put", site.prefix + name, "leased", "--ttl=1h")

@@ -1,0 +1,152 @@
+#include "client/write/exclusions.h"
+
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/without_const.h"
+#include "client/compare/key_stream.h"
+#include "client/compare/selection.h"
+
+/* Excludes the keys that start with `literal`, and whose rest matches `pattern`. */
+static void exclude_keys(struct exclusions *exclusions, const char *literal, const char *pattern) {
+    struct word_list *list = &exclusions->patterns;
+    struct buffer text = BUFFER_NULL;
+
+    for (; *literal; literal++) {
+        if (strchr("*?[\\", *literal))
+            buffer_append_text(&text, "\\");
+        buffer_append(&text, literal, 1);
+    }
+    buffer_append(&text, pattern, strlen(pattern) + 1);
+    list->words = xrealloc(list->words, (list->count + 1) * sizeof *list->words);
+    list->words[list->count++] = (char *)text.data;
+}
+
+/* The pattern may name a directory. */
+static void exclude_tree(struct exclusions *exclusions, const char *literal, const char *pattern) {
+    _cleanup_free_ char *folder = selection_folder(pattern), *below = NULL;
+
+    if (!folder)
+        return;
+    if (strcmp(folder, pattern) != 0)
+        exclude_keys(exclusions, literal, pattern);
+    below = xasprintf("%s*", folder);
+    /* For the prefix "conf.d/", the tree of "*.d" is not the whole prefix. */
+    if (!*literal && fnmatch(below, exclusions->prefix, 0) == 0)
+        literal = exclusions->prefix;
+    if (pattern[strlen(pattern) - 1] != '*')
+        exclude_keys(exclusions, literal, below);
+}
+
+static const char *without_dot(const char *path) {
+    return strncmp(path, "./", 2) == 0 ? path + 2 : path;
+}
+
+/* The rest of a path that leads through the directory `top` by any name, or NULL. */
+static const char *path_below(int top, const char *path) {
+    const char *rest = NULL;
+    struct stat wanted, found;
+
+    if (fstat(top, &wanted) < 0)
+        return NULL;
+    for (const char *slash = strchr(path, '/'); slash; slash = strchr(slash + 1, '/')) {
+        _cleanup_free_ char *start = xasprintf("%.*s/", (int)(slash - path), path);
+
+        if (stat(start, &found) == 0 && found.st_dev == wanted.st_dev &&
+            found.st_ino == wanted.st_ino)
+            rest = slash + 1;
+    }
+    return rest;
+}
+
+/* A pattern may be meant for the key, for the path from the directory `top`, or for the path as a
+ * shell completes it. If it were read in only one way, a file that was to be left out could be
+ * published. */
+static void add_pattern(struct exclusions *exclusions, int top, const char *pattern) {
+    const char *prefix = exclusions->prefix;
+    const char *path = without_dot(pattern), *rest = path_below(top, path);
+    size_t fixed = strcspn(pattern, "*?[\\");
+    bool has_prefix = strncmp(pattern, prefix, strlen(prefix)) == 0;
+
+    if (has_prefix || (pattern[fixed] && strncmp(pattern, prefix, fixed) == 0))
+        exclude_tree(exclusions, "", pattern);
+    if (*pattern != '*' && !(rest && *pattern == '/') &&
+        (!has_prefix || faccessat(top, prefix, F_OK, 0) == 0))
+        exclude_tree(exclusions, prefix, path);
+    if (rest)
+        exclude_tree(exclusions, prefix, rest);
+}
+
+void exclusions_init(struct exclusions *exclusions, const struct arguments *arguments,
+                     const char *prefix, int top) {
+    exclusions->prefix = prefix;
+    exclusions->count = arguments->exclude.count;
+    exclusions->list = xcalloc(exclusions->count + 1, sizeof *exclusions->list);
+    for (size_t i = 0; i < exclusions->count; i++) {
+        struct exclusion *exclusion = &exclusions->list[i];
+
+        exclusion->given = arguments->exclude.words[i];
+        exclusion->first = exclusions->patterns.count;
+        add_pattern(exclusions, top, exclusion->given);
+        exclusion->count = exclusions->patterns.count - exclusion->first;
+    }
+}
+
+bool exclusions_match(struct exclusions *exclusions, const char *key) {
+    bool any = false;
+
+    for (size_t i = 0; i < exclusions->count; i++) {
+        struct exclusion *exclusion = &exclusions->list[i];
+
+        for (size_t j = 0; j < exclusion->count; j++)
+            if (fnmatch(exclusions->patterns.words[exclusion->first + j], key, 0) == 0)
+                any = exclusion->has_matched = true;
+    }
+    return any;
+}
+
+const char *exclusions_find_missed(const struct exclusions *exclusions, const char *path) {
+    for (size_t i = 0; i < exclusions->count; i++) {
+        const char *given = exclusions->list[i].given;
+        _cleanup_free_ char *folder = selection_folder(given);
+        _cleanup_free_ char *below = xasprintf("%s*", folder ?: "/");
+
+        for (const char *slash = strchr(path, '/'); slash; slash = strchr(slash + 1, '/'))
+            if (fnmatch(given, slash + 1, 0) == 0 || fnmatch(below, slash + 1, 0) == 0)
+                return given;
+    }
+    return NULL;
+}
+
+static bool all_have_matched(const struct exclusions *exclusions) {
+    for (size_t i = 0; i < exclusions->count; i++)
+        if (!exclusions->list[i].has_matched)
+            return false;
+    return true;
+}
+
+int exclusions_warn_unused(struct exclusions *exclusions, struct invocation *invocation) {
+    _cleanup_(key_stream_close) struct key_stream stream = {0};
+    int status = all_have_matched(exclusions) ? 0 : key_stream_open_names(&stream, invocation);
+
+    while (status == 0 && stream.item && !all_have_matched(exclusions)) {
+        _cleanup_free_ char *key =
+            xasprintf("%.*s", (int)stream.item->key.len, (const char *)stream.item->key.data);
+
+        exclusions_match(exclusions, key);
+        status = key_stream_advance(&stream);
+    }
+    for (size_t i = 0; status == 0 && i < exclusions->count; i++)
+        if (!exclusions->list[i].has_matched)
+            warning("--exclude=%s matches no file and no key.", exclusions->list[i].given);
+    return status;
+}
+
+void exclusions_deinit(struct exclusions *exclusions) {
+    for (size_t i = 0; i < exclusions->patterns.count; i++)
+        free(without_const(exclusions->patterns.words[i]));
+    free(exclusions->patterns.words);
+    free(exclusions->list);
+}

@@ -1,0 +1,30 @@
+/* The --exclude= patterns of push, as patterns for whole keys. */
+#pragma once
+
+#include "client/core/invocation.h"
+
+struct exclusion {
+    const char *given;
+    size_t first, count; /* its part of `patterns` */
+    bool has_matched;
+};
+
+/* Zeroed, it is empty. */
+struct exclusions {
+    struct word_list patterns; /* owned */
+    struct exclusion *list;
+    size_t count;
+    const char *prefix;
+};
+
+/* `top` is the directory that the first argument names. `prefix` is borrowed. */
+void exclusions_init(struct exclusions *exclusions, const struct arguments *arguments,
+                     const char *prefix, int top);
+/* Whether the key is left out. Records the patterns that match it. */
+bool exclusions_match(struct exclusions *exclusions, const char *key);
+/* A pattern that would match this path if it were not in a subdirectory, or NULL. */
+const char *exclusions_find_missed(const struct exclusions *exclusions, const char *path);
+/* Warns of each pattern that has matched no file, and matches no key of the selected prefix.
+ * Returns an exit status. */
+int exclusions_warn_unused(struct exclusions *exclusions, struct invocation *invocation);
+void exclusions_deinit(struct exclusions *exclusions);

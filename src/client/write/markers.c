@@ -1,0 +1,179 @@
+/*
+ * 1. One transaction checks that the keys are as in the preview, and writes the top marker. It also
+ *    overwrites the markers of other runs, which stops those.
+ * 2. Each batch requires that the top marker still has this run's value. It also rewrites it, so
+ *    that step 1 of another run notices even a batch that only deletes.
+ * 3. A pull of a subdirectory does not see the top marker. So the deepest folder that has keys in
+ *    two successive batches gets a marker too, before the first of them.
+ * 4. The markers are deleted, the top one last.
+ *
+ * A marker has no lease, because it must outlive a run that is killed.
+ */
+#include "client/write/markers.h"
+
+#include <inttypes.h>
+#include <systemd/sd-id128.h>
+
+#include "base/check.h"
+#include "base/limits.h"
+#include "client/compare/selection.h"
+#include "client/compare/unfinished.h"
+#include "client/write/push_atomic.h"
+
+/* Programs may be unable to read a foreign key among their own, so revert marks only a folder that
+ * is known to hold files. */
+static int was_pushed(struct invocation *invocation, const char *folder, bool *ret) {
+    _cleanup_free_ char *key = xasprintf("%s" UNFINISHED_PUSH, folder);
+    Raftkv__V1__HistoryRequest body = RAFTKV__V1__HISTORY_REQUEST__INIT;
+    _cleanup_(response_free) Response *response = NULL;
+    struct failure failure = {0};
+    int r, code;
+
+    body.key = bytes_field_of(key);
+    body.limit = 1;
+    r = invocation_try(invocation, REQUEST_OF(HISTORY, history, &body), &response, &failure);
+    code = r ?: (int)response_code(response);
+    if (code != 0 && code != ERROR_NOT_FOUND && code != ERROR_UNSUPPORTED)
+        return fail_call(invocation, r, response, &failure);
+    *ret = code == 0 && response->history->n_events > 0;
+    return 0;
+}
+
+/* `folder` may be NULL. */
+static int needs_markers(const struct write_plan *plan, const char *folder, bool *ret) {
+    bool is_large = !batch_holds(plan->writes, plan->writes_size);
+
+    if (!plan->pushes && plan->marker_count == 0 && is_large && folder)
+        return was_pushed(plan->invocation, folder, ret);
+    *ret = plan->pushes ? is_large : plan->marker_count > 0;
+    return 0;
+}
+
+static void add_put(struct markers *markers, struct bytes key, uint64_t expected) {
+    const struct batch_item item = {
+        .key = key, .value = text_bytes(markers->token), .expected = expected};
+
+    if (batch_can_take(markers->batch, &item))
+        batch_append(markers->batch, &item);
+}
+
+/* A revert must also work in a full cluster, where it may be the way to free space. */
+static bool tolerate_no_space(const struct markers *markers, int status) {
+    struct command_failure *failure = &markers->plan->invocation->failure;
+
+    if (markers->plan->pushes || status != error_exit_status(ERROR_NO_SPACE))
+        return false;
+    free(TAKE(failure->message));
+    failure->code = ERROR_OK;
+    warning("There is no space for the key that makes pulls wait. They may see a part of this "
+            "revert.");
+    return true;
+}
+
+static int write_top(struct markers *markers, struct batch *writes) {
+    const struct write_plan *plan = markers->plan;
+    const struct bytes top = text_bytes(markers->top);
+    uint64_t expected = 0;
+    sd_id128_t token;
+    int status;
+
+    check(sd_id128_randomize(&token) >= 0);
+    sd_id128_to_string(token, markers->token);
+    for (size_t i = 0; i < plan->marker_count; i++)
+        if (bytes_compare(buffer_bytes(&plan->markers[i].key), top) == 0)
+            expected = plan->markers[i].revision;
+    add_put(markers, top, expected);
+    for (size_t i = 0; i < plan->marker_count; i++)
+        add_put(markers, buffer_bytes(&plan->markers[i].key), plan->markers[i].revision);
+    status = push_write_atomically(markers->batch, plan);
+    batch_reset(markers->batch);
+    if (tolerate_no_space(markers, status)) {
+        free(TAKE(markers->top));
+        return 0;
+    }
+    writes->guard = (struct batch_item){.key = top, .value = text_bytes(markers->token)};
+    markers->batch->guard = writes->guard;
+    return status;
+}
+
+int markers_begin(struct markers *markers, struct write_plan *plan, struct batch *writes) {
+    const struct arguments *arguments = plan->invocation->arguments;
+    /* With --match=, the command that finishes an interrupted run would not select the marker. */
+    _cleanup_free_ char *folder = arguments->prefix && arguments->match.count == 0
+                                      ? selection_folder(arguments->prefix)
+                                      : NULL;
+    bool needed = false;
+    int status = needs_markers(plan, folder, &needed);
+
+    if (status != 0 || !needed)
+        return status;
+    markers->plan = plan;
+    markers->batch = batch_new(plan->invocation, false);
+    if (!folder)
+        return 0;
+    /* A revert may have to restore another run's marker, so its own has a new name. */
+    markers->name = plan->pushes ? xstrdup(UNFINISHED_PUSH)
+                                 : xasprintf(UNFINISHED_REVERT "%" PRIu64, plan->preview_revision);
+    markers->top = xasprintf("%s%s", folder, markers->name);
+    return write_top(markers, writes);
+}
+
+static int flush_markers(struct markers *markers) {
+    int status = batch_write(markers->batch);
+
+    batch_reset(markers->batch);
+    return status;
+}
+
+int markers_split(struct markers *markers, struct bytes last, struct bytes next) {
+    _cleanup_(buffer_deinit) struct buffer key = BUFFER_NULL;
+    size_t folder = 0;
+    int status;
+
+    if (!markers->top)
+        return 0;
+    for (size_t i = 0; i < last.size && i < next.size && last.data[i] == next.data[i]; i++)
+        if (last.data[i] == '/' && i + strlen(markers->name) < KEY_SIZE_MAX)
+            folder = i + 1;
+    buffer_append(&key, last.data, folder);
+    buffer_append_text(&key, markers->name);
+    if (key.size <= strlen(markers->top) ||
+        memcmp(key.data, markers->top, strlen(markers->top) - strlen(markers->name)) != 0 ||
+        !write_plan_add_marker(markers->plan, buffer_bytes(&key), 0))
+        return 0;
+    add_put(markers, buffer_bytes(&key), 0);
+    status = flush_markers(markers);
+    return tolerate_no_space(markers, status) ? 0 : status;
+}
+
+static int add_delete(struct markers *markers, struct bytes key) {
+    const struct batch_item item = {.key = key, .deletes = true};
+    int status = batch_can_take(markers->batch, &item) ? 0 : flush_markers(markers);
+
+    if (status == 0)
+        batch_append(markers->batch, &item);
+    return status;
+}
+
+int markers_end(struct markers *markers) {
+    const struct bytes top = text_bytes(markers->top ?: "");
+    int status = 0;
+
+    if (!markers->batch)
+        return 0;
+    for (size_t i = 0; status == 0 && i < markers->plan->marker_count; i++) {
+        const struct bytes key = buffer_bytes(&markers->plan->markers[i].key);
+
+        if (bytes_compare(key, top) != 0)
+            status = add_delete(markers, key);
+    }
+    if (status == 0 && markers->top)
+        status = add_delete(markers, top);
+    return status != 0 ? status : flush_markers(markers);
+}
+
+void markers_deinit(struct markers *markers) {
+    batch_free(markers->batch);
+    free(markers->name);
+    free(markers->top);
+}

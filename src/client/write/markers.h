@@ -1,0 +1,23 @@
+/* Keeps pulls away from a plan that takes several transactions. Functions that return an int return
+ * an exit status. */
+#pragma once
+
+#include "client/write/write_plan.h"
+
+/* Zeroed, it is not in use, and markers_split() and markers_end() do nothing. */
+struct markers {
+    struct write_plan *plan;
+    struct batch *batch; /* NULL: not in use */
+    char *name;          /* that follows a folder */
+    char *top;           /* the marker of the whole prefix; NULL: there is none */
+    char token[33];      /* its value, which is unique to this run */
+};
+
+/* Decides whether the plan needs markers. If so, writes the first one, and makes it the guard of
+ * `writes`. Fails with CompareFailed if the keys have changed since the preview. */
+int markers_begin(struct markers *markers, struct write_plan *plan, struct batch *writes);
+/* Call it before a batch that ends with the key `last`, if another one starts with `next`. */
+int markers_split(struct markers *markers, struct bytes last, struct bytes next);
+/* Deletes all markers, including those of earlier runs. */
+int markers_end(struct markers *markers);
+void markers_deinit(struct markers *markers);
