@@ -31,6 +31,7 @@
 #include "client/core/point.h"
 #include "client/output/safe_stream.h"
 #include "client/output/secrets.h"
+#include "client/pull/unit_settings.h"
 #include "client/settings/settings.h"
 #include "tls/user.h"
 
@@ -138,6 +139,9 @@ static int dispatch(struct invocation *invocation, struct arguments *arguments,
     }
     if (option_rules_check(arguments, stderr) < 0)
         return EXIT_STATUS_USAGE;
+    status = arguments->settings ? pull_settings_apply(invocation, arguments) : 0;
+    if (status != 0)
+        return status;
     invocation->output = output_standard(arguments->json);
     if (!(arguments->flags & COMMAND_LOCAL))
         take_local_authority(arguments);

@@ -6,9 +6,10 @@ import socket
 import uuid
 from contextlib import contextmanager, suppress
 
-from lib.cluster import RAFTKVCTL, assert_no_complaint, environment
+from lib.cluster import RAFTKVCTL, assert_no_complaint, environment, run
 from lib.ctl import over_tcp
 from lib.processes import start_child
+from lib.small_disks import own_mounts
 from lib.waiting import LIMIT, wait_until
 
 
@@ -47,6 +48,29 @@ class Site:
 
     def pull(self, *words, **options):
         return self.ctl("pull", self.prefix, self.target, *words, **options)
+
+    def move_to_user(self):
+        """Returns the wrapper with which an ordinary user pulls into the new target."""
+        self.target = self.directory / "home/target"
+        os.chown(write_tree(self.target.parent, {}), 4000, 4000)
+        return ["setpriv", "--reuid=4000", "--regid=4000", "--clear-groups"]
+
+    def pull_through(self, wrapper, *words):
+        with RAFTKVCTL.open("rb") as file:  # which another user may be unable to reach by its path
+            result = run(*wrapper, f"/proc/self/fd/{file.fileno()}", *self.ctl.where, "pull", self.prefix,
+                         self.target, *words, pass_fds=[file.fileno()])  # fmt: skip
+        assert result.returncode == 0, result.stderr
+        return result
+
+    def in_memory(self, script, **variables):
+        """Runs a script in a new, small tmpfs at the target. It can use `pull DIRECTORY` and `put NAME VALUE`."""
+        start = f"""
+            pull() {{ "$0" {self.ctl.where[0]} pull {self.prefix} "$1" > /dev/null; }}
+            put() {{ "$0" {self.ctl.where[0]} put "{self.prefix}$1" "$2" > /dev/null; }}
+            umask 022; cd {self.target} || exit
+        """
+        mounts = own_mounts(write_tree(self.target, {}), 1 << 20)
+        return run(*mounts, "sh", "-c", start + script, RAFTKVCTL, variables=variables)
 
     def items(self):
         listed = self.ctl.json("list", self.prefix)["items"]

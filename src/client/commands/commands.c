@@ -205,7 +205,7 @@ const struct command commands[] = {
      "COMMAND runs if the files have changed, and is repeated until it succeeds. "
      "With --one-at-a-time, a failure puts the previous files back and stops the rollout. "
      "raftkv-pull@.service runs pull as a service.",
-     OPTIONS(OPTION_FOLLOW, OPTION_PREPARE, OPTION_ONE_AT_A_TIME, OPTION_COMMAND_TIMEOUT), 2, INT_MAX, run_pull, GROUP_KEYS,
+     OPTIONS(OPTION_FOLLOW, OPTION_PREPARE, OPTION_SETTINGS, OPTION_ONE_AT_A_TIME, OPTION_COMMAND_TIMEOUT), 2, INT_MAX, run_pull, GROUP_KEYS,
      .examples = "raftkvctl pull nginx/ ./copy\n"
                  "raftkvctl pull nginx/ /etc/nginx/shared --prepare='nginx -t' -- nginx -s reload",
      .flags = COMMAND_ANY_MEMBER | COMMAND_NEEDS_TCP | COMMAND_DEPLOYS,

@@ -11,6 +11,18 @@ int failure_at_path(struct failure *failure, int r, const char *top, const char 
     return r;
 }
 
+int directory_create_parents(int at, const char *path, mode_t mode) {
+    _cleanup_free_ char *parent = xstrdup(path);
+
+    for (char *slash = strchr(parent + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
+        *slash = '\0';
+        if (mkdirat(at, parent, mode) < 0 && errno != EEXIST)
+            return -errno;
+        *slash = '/';
+    }
+    return 0;
+}
+
 static bool is_same_inode(const struct statx *a, const struct statx *b) {
     return a->stx_ino == b->stx_ino && a->stx_dev_major == b->stx_dev_major &&
            a->stx_dev_minor == b->stx_dev_minor;

@@ -45,5 +45,8 @@ int walk_entry_follow(struct walk_entry *entry);
  * Returns the descriptor or a negative errno. */
 int walk_entry_open(const struct walk_entry *entry);
 
+/* Creates the missing directories above a path. Returns 0 or a negative errno. */
+int directory_create_parents(int at, const char *path, mode_t mode);
+
 /* Explains the negative errno `r` for a path below `top`, and returns `r`. `path` may be NULL. */
 int failure_at_path(struct failure *failure, int r, const char *top, const char *path);

@@ -6,10 +6,15 @@
 #include "base/cleanup.h"
 #include "base/escape.h"
 #include "base/file.h"
+#include "base/limits.h"
+#include "client/compare/unfinished.h"
 #include "client/input/walk.h"
 
 /* Further keys are only counted, so that the message fits into a failure. */
 enum { NAMED_SIZE_MAX = 440 };
+
+/* A file of the work directory. It has the prefix, once that has had a key without a lease. */
+#define PUSHED "pushed"
 
 #define KEY_EACH(item, mirror)                                                                    \
     for (const struct raftkv_item *(item) = raftkv_mirror_next(mirror, (struct raftkv_bytes){0}); \
@@ -51,6 +56,29 @@ static char *fault_of_key(struct key_files keys, struct bytes key) {
     return xasprintf("is more than %d directories deep", FILE_DEPTH_MAX);
 }
 
+bool key_files_are_pushed(struct key_files keys) {
+    KEY_EACH(item, keys.mirror)
+    if (item->lease == 0)
+        return true;
+    return false;
+}
+
+static bool were_pushed(struct key_files keys) {
+    _cleanup_free_ char *path = xasprintf("%s/" PUSHED, keys.work_path);
+    _cleanup_(buffer_deinit) struct buffer prefix = BUFFER_NULL;
+
+    return file_load(path, 0, KEY_SIZE_MAX, &prefix) == 0 &&
+           bytes_compare(buffer_bytes(&prefix), text_bytes(keys.prefix)) == 0;
+}
+
+int key_files_note_pushed(struct key_files keys, struct failure *failure) {
+    _cleanup_free_ char *path = xasprintf("%s/" PUSHED, keys.work_path);
+    const struct file_options options = {.mode = 0600};
+    int r = were_pushed(keys) ? 0 : file_save(path, text_bytes(keys.prefix), &options);
+
+    return r < 0 ? failure_at_path(failure, r, path, NULL) : 0;
+}
+
 int key_files_check(struct key_files keys, struct failure *failure) {
     _cleanup_(buffer_deinit) struct buffer named = BUFFER_NULL;
     size_t count = 0, unnamed = 0;
@@ -64,6 +92,11 @@ int key_files_check(struct key_files keys, struct failure *failure) {
         if (!fault)
             continue;
         name = escape_excerpt(key);
+        if (unfinished_folder_size(key) > 0)
+            return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                               "A push or revert is not finished, as the key %s shows. If it was "
+                               "interrupted, run it again or undo it.",
+                               name);
         phrase = xasprintf("%s%s %s", named.size > 0 ? "; " : "", name, fault);
         if (named.size > 0 && named.size + strlen(phrase) > NAMED_SIZE_MAX)
             unnamed++;
@@ -72,6 +105,12 @@ int key_files_check(struct key_files keys, struct failure *failure) {
     }
     if (count == 0)
         return failure_set(failure, ERROR_NOT_FOUND, "There is no key below %s.", keys.prefix);
+    if (!key_files_are_pushed(keys) && were_pushed(keys))
+        return failure_set(
+            failure, ERROR_NOT_FOUND,
+            "All pushed keys below %s are gone, and only keys with a lease are left. "
+            "If that is intended, delete %s/" PUSHED ", and start pull again.",
+            keys.prefix, keys.work_path);
     if (named.size == 0)
         return 0;
     if (unnamed > 0)
@@ -80,23 +119,13 @@ int key_files_check(struct key_files keys, struct failure *failure) {
                        (int)named.size, (const char *)named.data, rest);
 }
 
-static int create_parents(int directory, char *path) {
-    for (char *slash = strchr(path, '/'); slash; slash = strchr(slash + 1, '/')) {
-        *slash = '\0';
-        if (mkdirat(directory, path, 0777) < 0 && errno != EEXIST)
-            return -errno;
-        *slash = '/';
-    }
-    return 0;
-}
-
-static int write_key_file(int directory, char *path, struct bytes value) {
+static int write_key_file(int directory, const char *path, struct bytes value) {
     _cleanup_close_ int fd = -1;
-    int r = create_parents(directory, path);
+    int r = directory_create_parents(directory, path, 0700);
 
     if (r < 0)
         return r;
-    fd = openat(directory, path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
+    fd = openat(directory, path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     return fd < 0 ? -errno : fd_write(fd, value);
 }
 

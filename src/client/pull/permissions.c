@@ -1,6 +1,9 @@
 #include "client/pull/permissions.h"
 
+#include <endian.h>
 #include <errno.h>
+#include <linux/posix_acl.h>
+#include <linux/posix_acl_xattr.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -85,16 +88,38 @@ int file_permissions_copy(const struct file_permissions *permissions, int fd) {
     return change_permissions(fd, &own, permissions, permissions->mode & ALLPERMS);
 }
 
-int file_permissions_inherit(const struct file_permissions *permissions, int fd) {
-    _cleanup_(file_permissions_deinit) struct file_permissions own = {0};
-    int r = file_permissions_read(&own, fd);
-    mode_t mode = own.mode & permissions->mode & ACCESSPERMS;
+struct file_permissions file_permissions_inherit(const struct file_permissions *parent,
+                                                 const struct file_permissions *top, mode_t type) {
+    const mode_t may_enter = parent->mode & (S_IXUSR | S_IXGRP | S_IXOTH);
+    struct file_permissions result = *parent;
 
-    if (r < 0)
-        return r;
-    if (S_ISDIR(own.mode))
-        mode |= permissions->mode & (S_ISGID | S_ISVTX);
-    return change_permissions(fd, &own, permissions, mode);
+    result.default_acl = BUFFER_NULL;
+    /* A subdirectory such as /etc/ssl/private lets its group read files, but not list them. */
+    if (type == S_IFREG)
+        result.mode = S_IFREG | (top->mode & (may_enter << 2 | may_enter << 1));
+    return result;
+}
+
+bool file_acls_equal(const struct buffer *a, const struct buffer *b) {
+    struct posix_acl_xattr_entry first, second;
+
+    if (a->size != b->size)
+        return false;
+    for (size_t at = sizeof(struct posix_acl_xattr_header); at + sizeof first <= a->size;
+         at += sizeof first) {
+        memcpy(&first, a->data + at, sizeof first);
+        memcpy(&second, b->data + at, sizeof second);
+        if (le16toh(first.e_tag) & (ACL_USER_OBJ | ACL_MASK | ACL_OTHER))
+            first.e_perm = second.e_perm;
+        if (memcmp(&first, &second, sizeof first) != 0)
+            return false;
+    }
+    return true;
+}
+
+bool file_permissions_equal(const struct file_permissions *a, const struct file_permissions *b) {
+    return a->owner == b->owner && a->group == b->group && a->mode == b->mode &&
+           file_acls_equal(&a->acl, &b->acl);
 }
 
 void file_permissions_deinit(struct file_permissions *permissions) {

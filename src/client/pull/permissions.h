@@ -1,4 +1,4 @@
-/* The owner, group, mode, ACLs and SELinux label of a directory, which pull gives to its files.
+/* The owner, group, mode, ACLs and SELinux label of a file or directory.
  * Functions return 0 or a negative errno. */
 #pragma once
 
@@ -15,14 +15,14 @@ struct file_permissions {
 
 /* Replaces the contents of `permissions`, which starts zeroed. */
 int file_permissions_read(struct file_permissions *permissions, int fd);
-/* Gives another directory exactly these permissions. */
+/* Gives a file or directory exactly these permissions. */
 int file_permissions_copy(const struct file_permissions *permissions, int fd);
-/* For a file or directory inside. It keeps those bits of its own mode that the directory has too.
- */
-int file_permissions_inherit(const struct file_permissions *permissions, int fd);
+/* Those of a new entry of `parent`, which is at or below `top`. The type is S_IFREG or S_IFDIR. The
+ * result borrows from `parent`. */
+struct file_permissions file_permissions_inherit(const struct file_permissions *parent,
+                                                 const struct file_permissions *top, mode_t type);
+/* Compares the owner, group, mode and ACL. */
+bool file_permissions_equal(const struct file_permissions *a, const struct file_permissions *b);
+/* Ignores the rights that are also bits of the mode. */
+bool file_acls_equal(const struct buffer *a, const struct buffer *b);
 void file_permissions_deinit(struct file_permissions *permissions);
-
-/* The umask with which new files get that mode. */
-static inline mode_t file_permissions_umask(const struct file_permissions *permissions) {
-    return ~permissions->mode & 0077;
-}

@@ -90,7 +90,7 @@ int pull_begin_update(struct pull *pull, struct pull_update *ret, struct failure
     check(pull->mirror && pull->revision > 0); /* the copy is one whole revision */
     *ret = (struct pull_update){.target = &pull->target,
                                 .hooks = &pull->hooks,
-                                .keys = {pull->mirror, pull->prefix},
+                                .keys = {pull->mirror, pull->prefix, pull->target.work_path},
                                 .revision = pull->revision};
     pull->burst_end = pull->due[PULL_UPDATE] = LOOP_NEVER;
     pull->version = version_of_mirror(pull->mirror, PUSHED_KEYS);

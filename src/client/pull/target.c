@@ -27,7 +27,6 @@
 #define PREVIOUS "previous"
 #define CANDIDATE "candidate"     /* after a switch, the old version, which readers may have open */
 #define PERMISSIONS "permissions" /* an empty directory with those of the target */
-#define LINK "link"
 
 /* After a kill, the lock is held until the commands of that pull have been killed too. */
 enum { LOCK_WAIT_MS = 5000, LOCK_POLL_MS = 20 };
@@ -51,31 +50,51 @@ static int fail_in_work(const struct pull_target *target, int r, const char *nam
 
 /* ---- the directory ---- */
 
+static int save_permissions(const struct pull_target *target,
+                            const struct file_permissions *permissions) {
+    _cleanup_close_ int fd = open_or_create(target->work, PERMISSIONS, 0700);
+
+    return fd < 0 ? fd : file_permissions_copy(permissions, fd);
+}
+
 static int open_target(const struct pull_target *target) {
-    int fd = open_directory_at(target->parent, target->name);
+    const struct file_permissions *last = private_paths_find(&target->private, ".", S_IFDIR);
+    int fd = open_directory_at(target->parent, target->name), r;
 
     if (fd != -ENOENT)
         return fd;
+    r = last ? save_permissions(target, last) : 0;
+    if (r < 0)
+        return r;
     if (renameat(target->work, PERMISSIONS, target->parent, target->name) < 0 && errno != ENOENT)
         return -errno;
     return open_or_create(target->parent, target->name, 0755);
 }
 
-int pull_target_read_permissions(const struct pull_target *target,
-                                 struct file_permissions *permissions, struct failure *failure) {
-    _cleanup_close_ int fd = open_target(target), saved = -1;
+int pull_target_read_permissions(struct pull_target *target, struct file_permissions *permissions,
+                                 struct failure *failure) {
+    _cleanup_close_ int fd = open_target(target);
     int r = fd < 0 ? fd : file_permissions_read(permissions, fd);
 
     if (r < 0)
         return failure_at_path(failure, r, target->path, NULL);
-    saved = open_or_create(target->work, PERMISSIONS, 0700);
-    r = saved < 0 ? saved : file_permissions_copy(permissions, saved);
+    r = save_permissions(target, permissions);
     if (r == -EPERM)
         return failure_set(failure, ERROR_PERMISSION_DENIED,
                            "This user cannot give files the owner and group of %s. Run pull as "
                            "root, or as that owner with that group.",
                            target->path);
-    return r < 0 ? fail_in_work(target, r, PERMISSIONS, failure) : 0;
+    if (r < 0)
+        return fail_in_work(target, r, PERMISSIONS, failure);
+    return private_paths_scan(&target->private, fd, failure);
+}
+
+void pull_target_remember_permissions(struct pull_target *target) {
+    _cleanup_close_ int fd = open_directory_at(target->parent, target->name);
+    struct failure ignored;
+
+    if (fd >= 0)
+        private_paths_scan(&target->private, fd, &ignored);
 }
 
 static int refuse_file(const struct pull_target *target, const char *path,
@@ -262,6 +281,10 @@ int pull_target_open(struct pull_target *target, const char *path, struct failur
     r = open_work(target, failure);
     if (r != 0)
         return r;
+    r = private_paths_load(&target->private, target->path, target->work_path, failure);
+    if (r != 0)
+        return r;
+    pull_target_remember_permissions(target);
     return read_state(target, &files, &manifest, failure);
 }
 
@@ -273,6 +296,9 @@ bool pull_target_is_lost(const struct pull_target *target) {
 }
 
 void pull_target_close(struct pull_target *target) {
+    if (target->private.directory && !pull_target_is_lost(target))
+        pull_target_remember_permissions(target);
+    private_paths_deinit(&target->private);
     close_descriptor(&target->work);
     close_descriptor(&target->parent);
     free(target->path);
@@ -329,20 +355,6 @@ int pull_target_new_candidate(const struct pull_target *target, int *ret_fd,
         return fail_in_work(target, fd, CANDIDATE, failure);
     *ret_fd = fd;
     return 0;
-}
-
-/* The directory's owner may have replaced the file, so the link is checked before it is used. */
-bool pull_target_reuse_file(const struct pull_target *target, const struct listed_file *file,
-                            int at, const char *name) {
-    _cleanup_free_ char *path = xasprintf("%s/%s", target->name, file->path);
-    struct stat status;
-
-    if (linkat(target->parent, path, target->work, LINK, 0) == 0 &&
-        fstatat(target->work, LINK, &status, AT_SYMLINK_NOFOLLOW) == 0 &&
-        status.st_ino == file->inode && renameat(target->work, LINK, at, name) == 0)
-        return true;
-    (void)unlinkat(target->work, LINK, 0);
-    return false;
 }
 
 static int exchange_directories(const struct pull_target *target) {

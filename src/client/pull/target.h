@@ -5,12 +5,13 @@
 #pragma once
 
 #include "client/pull/tree_listing.h"
-#include "client/pull/permissions.h"
+#include "client/pull/private_paths.h"
 
 struct pull_target {
     char *path, *work_path; /* absolute */
     const char *name;       /* the last part of `path` */
     int parent, work;       /* `work` is locked */
+    struct private_paths private;
 
     uint64_t revision; /* that the directory holds; 0: none */
     bool command_due;  /* the files have changed, and no command has succeeded since */
@@ -24,9 +25,12 @@ int pull_target_open(struct pull_target *target, const char *path, struct failur
 bool pull_target_is_lost(const struct pull_target *target);
 void pull_target_close(struct pull_target *target);
 
-/* Reads the directory's permissions. If it has been deleted, it is created with the last ones. */
-int pull_target_read_permissions(const struct pull_target *target,
-                                 struct file_permissions *permissions, struct failure *failure);
+/* Reads the directory's permissions, and updates `private`. If it has been deleted, it is created
+ * with the last ones. */
+int pull_target_read_permissions(struct pull_target *target, struct file_permissions *permissions,
+                                 struct failure *failure);
+/* Updates `private` if it can. The next update reports an error. */
+void pull_target_remember_permissions(struct pull_target *target);
 /* Lists the directory, and refuses a file that pull has not written. */
 int pull_target_examine(struct pull_target *target, struct tree_listing *files,
                         struct failure *failure);
@@ -35,10 +39,6 @@ int pull_target_examine(struct pull_target *target, struct tree_listing *files,
 int pull_target_new_candidate(const struct pull_target *target, int *ret_fd,
                               struct failure *failure);
 void pull_target_drop_candidate(const struct pull_target *target);
-/* Makes `name` in the candidate's directory `at` a hard link to a file of the directory. Returns
- * false, and changes nothing, if that is not possible. */
-bool pull_target_reuse_file(const struct pull_target *target, const struct listed_file *file,
-                            int at, const char *name);
 /* Replaces the directory with the candidate, which must be on disk. */
 int pull_target_switch(struct pull_target *target, uint64_t revision,
                        const struct tree_listing *files, struct failure *failure);

@@ -59,7 +59,8 @@ static int hash_entry(EVP_MD_CTX *context, const struct walk_entry *entry) {
 
 static int add_entry(void *data, struct walk_entry *entry, struct failure *failure) {
     struct scan *scan = data;
-    struct listed_file file = {.inode = entry->status.stx_ino};
+    struct listed_file file = {
+        .modified = {entry->status.stx_mtime.tv_sec, entry->status.stx_mtime.tv_nsec}};
     int r;
 
     if (entry->status.stx_attributes & STATX_ATTR_MOUNT_ROOT)

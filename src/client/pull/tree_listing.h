@@ -1,6 +1,8 @@
 /* What a directory holds: the names, with a digest of each file's contents and permissions. */
 #pragma once
 
+#include <time.h>
+
 #include "base/error.h"
 #include "base/memory.h"
 
@@ -8,7 +10,7 @@ enum { FILE_DIGEST_SIZE = 32 }; /* SHA-256 */
 
 struct listed_file {
     char *path;
-    uint64_t inode;
+    struct timespec modified;
     uint8_t digest[FILE_DIGEST_SIZE];
 };
 

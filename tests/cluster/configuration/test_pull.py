@@ -4,21 +4,19 @@ import json
 import os
 import re
 import shutil
-import struct
 from pathlib import Path
 
 import pytest
 
-from lib.cluster import RAFTKVCTL, RAFTKVD, run
+from lib.cluster import RAFTKVD, run
 from lib.ctl import Ctl
 from lib.protocol import raftkv
 from lib.pulling import Site, write_tree
 from lib.rights import needs_namespaces, refusal_of
-from lib.small_disks import needs_mounts, own_mounts
+from lib.small_disks import needs_mounts
 from lib.waiting import LIMIT, wait_until
 
 NOT_FOUND, INVALID = 10 + raftkv.ERROR_CODE_NOT_FOUND, 10 + raftkv.ERROR_CODE_INVALID_ARGUMENT
-ACL, DEFAULT_ACL = "system.posix_acl_access", "system.posix_acl_default"
 
 
 @pytest.fixture
@@ -40,7 +38,8 @@ def test_the_command_runs_only_if_the_resulting_files_differ(site):
     result = json.loads(site.pull("--output=json", *words).stdout)
     assert result == {"revision": int(site.runs()[1]), "files": 2, "changed": True}
     after = (site.target / "list/a").stat()
-    assert (after.st_ino, after.st_mtime_ns) == (before.st_ino, before.st_mtime_ns)
+    assert after.st_mtime_ns == before.st_mtime_ns
+    assert after.st_nlink == 1, "cron ignores a file that has another name"
 
     (site.target / "all").write_text("edited here")
     site.pull(*words)
@@ -73,26 +72,38 @@ def test_a_check_that_hangs_is_killed_with_its_children(site):
     assert site.files() == {}
 
 
+def what_the_check_sees(site, *wrapper):
+    """Updates a file from "old" to "new"."""
+    prepare = f"--prepare=echo relative: $(cat a), absolute: $(cat {site.target}/a)"
+    for value in ("old", "new"):
+        site.push({"a": value})
+        result = site.pull_through(wrapper, prepare)
+    return result.stderr
+
+
 @needs_namespaces
 def test_the_check_sees_the_candidate_at_the_path_of_the_directory(site):
-    def pull_as(*wrapper):
-        with RAFTKVCTL.open("rb") as file:  # which another user may be unable to reach by its path
-            return run(
-                *wrapper, f"/proc/self/fd/{file.fileno()}", *site.ctl.where, "pull", site.prefix, site.target,
-                f"--prepare=cat a {site.target}/a", pass_fds=[file.fileno()],
-            )  # fmt: skip
+    assert what_the_check_sees(site) == "relative: new, absolute: new\n"
 
+
+@needs_namespaces
+def test_a_check_that_sees_the_old_files_is_warned_of(site):
+    warning, seen = what_the_check_sees(site, "setpriv", "--bounding-set=-sys_admin").splitlines()
+    assert "No private mount namespace" in warning and seen == "relative: new, absolute: old"
+
+
+@needs_namespaces
+def test_the_check_of_an_ordinary_user_runs_in_a_user_namespace(site):
+    user = site.move_to_user()
+    expected = "No private" if refusal_of(*user, "unshare", "-Urm") else "relative: new, absolute: new"
+    assert expected in what_the_check_sees(site, *user)
+
+
+@needs_namespaces
+def test_the_directory_of_another_users_pull_is_refused(site):
     site.push({"a": "1"})
-    assert pull_as().stderr == "11\n"
-    site.push({"a": "2"})
-    warning, seen = pull_as("setpriv", "--bounding-set=-sys_admin").stderr.splitlines()
-    assert "No private mount namespace" in warning and seen == "21"
-
-    user = ["setpriv", "--reuid=4000", "--regid=4000", "--clear-groups"]
-    site.target = site.directory / "home/target"
-    os.chown(write_tree(site.target.parent, {}), 4000, 4000)
-    assert ("No private" if refusal_of(*user, "unshare", "-Urm") else "22\n") in pull_as(*user).stderr
-    assert "belongs to another user" in pull_as().stderr
+    site.pull_through(site.move_to_user())
+    assert "belongs to another user" in site.pull(status=1).stderr
 
 
 def test_keys_that_cannot_be_files_are_named(site):
@@ -132,53 +143,51 @@ def test_files_of_others_are_never_deleted_or_written(site):
     assert site.files() == {"a": "2", "d/b": "2"} and (outside / "b").read_text() == "mine"
 
 
-def acl(user, mask):
-    """The owner, one more user and the mask have access; the group has none."""
-    entries = [(1, mask | 2, -1), (2, 5, user), (4, 0, -1), (16, mask, -1), (32, 0, -1)]
-    return struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *entry) for entry in entries)
-
-
-@needs_namespaces
-def test_files_get_the_permissions_of_the_directory(site):
-    def modes():
-        found = {path.name: path.stat() for path in [site.target, *site.target.rglob("*")]}
-        assert {(status.st_uid, status.st_gid) for status in found.values()} == {(4000, 4001)}
-        return {name: f"{status.st_mode & 0o7777:o}" for name, status in found.items()}
-
-    prepare = "--prepare=touch new wide narrow; chmod 4777 wide; chmod 600 narrow; chmod 777 ."
-    expected = {"target": "2750", "d": "2750", "key": "640", "new": "640", "wide": "750", "narrow": "600"}
-    site.push({"d/key": "secret"})
-    os.chown(write_tree(site.target, {}), 4000, 4001)
-    site.target.chmod(0o2750)
-    os.setxattr(site.directory, DEFAULT_ACL, acl(4003, 5))
-    site.pull(prepare, umask=0o077)
-    assert modes() == expected and ACL not in os.listxattr(site.target / "d/key")
-    assert (site.directory / ".target.raftkv").stat().st_mode & 0o777 == 0o700
-    shutil.rmtree(site.target)
-    site.pull(prepare, umask=0)
-    assert modes() == expected
-
-    os.setxattr(site.target, ACL, acl(4002, 5))
-    site.pull(prepare)
-    assert [os.getxattr(site.target / name, ACL) for name in (".", "d/key")] == [acl(4002, 5), acl(4002, 4)]
-    assert "unchanged" in site.pull(prepare).stdout
+@needs_mounts
+def test_a_mount_point_is_refused_with_a_directory_to_use_instead(site):
+    site.push({"a": "old"})
+    assert re.search("is a mount point.*target/current", site.in_memory("pull $PWD").stderr)
 
 
 @needs_mounts
-def test_on_a_small_mounted_disk(site):
-    script = """
-        pull() { "$0" $ROUTE pull $PREFIX "$1" 2>&1; }
-        cd target && pull $PWD && exit
-        pull current && mount --bind . ../source
-        "$0" $ROUTE put ${PREFIX}a two
-        cat /dev/zero > filler; pull current; cat current/a
-        rm filler; pull current; cat ../source/current/a
-    """
-    site.push({"a": "one"})
-    variables = {"ROUTE": site.ctl.where[0], "PREFIX": site.prefix}
-    mounts = own_mounts(write_tree(site.target, {}), 1 << 20)
-    output = run(*mounts, "sh", "-c", script, RAFTKVCTL, variables=variables, cwd=site.directory).stdout
-    assert re.search(r"mount point.*target/current.*No space left on device.\nonepulled.*two$", output, re.S)
+def test_a_full_disk_keeps_the_old_version_until_there_is_space(site):
+    site.push({"a": "old"})
+    result = site.in_memory("""
+        pull current; put a new
+        cat /dev/zero > filler; pull current; echo full: $(cat current/a)
+        rm filler; pull current; echo freed: $(cat current/a)
+    """)
+    assert result.stdout.splitlines() == ["full: old", "freed: new"]
+    assert re.search("was rejected: .*No space left on device", result.stderr)
+
+
+@needs_mounts
+def test_a_bind_mount_of_the_parent_shows_later_versions(site):
+    site.push({"a": "old"})
+    script = "pull current; mount --bind . ../source; put a new; pull current; cat ../source/current/a"
+    assert site.in_memory(script).stdout == "new"
+
+
+def test_a_prefix_that_has_lost_its_pushed_keys_counts_as_empty(site):
+    site.push({"shop": "1"})
+    site.pull()
+    site.ctl("delete", f"--prefix={site.prefix}")
+    site.ctl("put", f"{site.prefix}backend", "up", "--ttl=1h")
+    refusal = site.pull(status=NOT_FOUND).stderr
+    assert site.files() == {"shop": "1"}
+    os.unlink(re.search(r"If that is intended, delete (\S+),", refusal)[1])
+    site.pull()
+    assert site.files() == {"backend": "up"}
+
+
+def test_a_prefix_that_only_ever_had_backends_is_pulled(site):
+    site.push({"of another prefix": "1"})
+    site.pull()
+    site.prefix += "backends/"
+    for name in "ab":
+        site.ctl("put", site.prefix + name, "up", "--ttl=1h")
+        site.pull()
+    assert site.files() == {"a": "up", "b": "up"}
 
 
 def test_the_status_shows_the_revision_and_why_a_later_one_was_rejected(site):

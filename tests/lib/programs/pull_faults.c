@@ -79,10 +79,6 @@ int mkdirat(int at, const char *path, mode_t mode) {
     return (int)syscall(SYS_mkdirat, at, path, mode);
 }
 
-int linkat(int from_at, const char *from, int at, const char *to, int flags) {
-    return enter("change", at) ? (int)syscall(SYS_linkat, from_at, from, at, to, flags) : -1;
-}
-
 int unlinkat(int at, const char *path, int flags) {
     enter("change", at);
     return (int)syscall(SYS_unlinkat, at, path, flags);
@@ -102,7 +98,7 @@ int renameat2(int from_at, const char *from, int at, const char *to, unsigned fl
     if (!has_defect("two-renames"))
         return (int)syscall(SYS_renameat2, from_at, from, at, to, flags);
     return renameat(at, to, from_at, "old")
-               ?: renameat(from_at, from, at, to) ?: renameat(from_at, "old", from_at, from);
+               ?: renameat(from_at, from, at, to) ?: (int)syscall(SYS_renameat2, from_at, "old", from_at, from, 0);
 }
 
 pid_t waitpid(pid_t pid, int *status, int options) {

@@ -1,0 +1,31 @@
+/*
+ * The record of what is private in a pulled directory. It outlasts a version that lacks the path,
+ * the deletion of the directory and, for a directory in memory, a reboot. Functions that return an
+ * int return 0, or another value with the failure.
+ */
+#pragma once
+
+#include "base/error.h"
+#include "client/pull/permission_table.h"
+
+/* Zeroed, it is not loaded. */
+struct private_paths {
+    struct permission_table table;
+    const char *directory;
+    char *file;
+    char *lasting_file; /* a copy on disk; NULL: none is kept */
+    struct buffer saved;
+};
+
+/* `directory` is borrowed. */
+int private_paths_load(struct private_paths *paths, const char *directory, const char *work_path,
+                       struct failure *failure);
+/* Records the present state of the directory `fd`. */
+int private_paths_scan(struct private_paths *paths, int fd, struct failure *failure);
+/* Call it when the directory has a version that has inherited from `top`, and then scan it. */
+void private_paths_set_inherited(struct private_paths *paths, const struct file_permissions *top);
+/* The permissions that a path of this type (S_IFREG or S_IFDIR) keeps, or NULL if it inherits them.
+ * The directory itself is ".". */
+const struct file_permissions *private_paths_find(const struct private_paths *paths,
+                                                  const char *path, mode_t type);
+void private_paths_deinit(struct private_paths *paths);
