@@ -193,7 +193,7 @@ const struct command commands[] = {
      "Makes the keys below PREFIX equal to the files in DIRECTORY, and writes only the differences. "
      "It leaves out .git, and leaves keys with a lease alone. Shows a summary and asks before it "
      "writes, and prints how to undo the result. A pull never takes a part of a push.",
-     OPTIONS(OPTION_EXCLUDE, OPTION_DEREFERENCE, OPTION_DIFF, OPTION_DRY_RUN, OPTION_YES),
+     OPTIONS(OPTION_EXCLUDE, OPTION_DEREFERENCE, OPTION_DIFF, OPTION_DRY_RUN, OPTION_YES, OPTION_WAIT),
      2, 2, run_push, GROUP_KEYS,
      .examples = "raftkvctl push ./sites nginx/\n"
                  "raftkvctl push ./sites nginx/ --exclude='*.md' --yes",

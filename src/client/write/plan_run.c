@@ -237,6 +237,7 @@ static int carry_out(struct plan_writer *writer) {
 
     result->preview_revision = writer->plan->preview_revision;
     result->finished = status == 0;
+    writer->plan->to_revision = result->to_revision;
     output_revert_end(&writer->changes, result);
     if (status != 0)
         writer->invocation->failure.advice = xstrdup(interruption_text());

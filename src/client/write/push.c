@@ -3,7 +3,9 @@
 
 #include "client/compare/selection.h"
 #include "client/output/text.h"
+#include "client/rollout/rollout.h"
 #include "client/write/directory_keys.h"
+#include "client/write/interruption.h"
 #include "client/write/plan_run.h"
 #include "client/write/push_atomic.h"
 #include "client/write/write.h"
@@ -18,6 +20,16 @@ static char *describe_command(const struct arguments *arguments) {
     return xasprintf("raftkvctl push %s%s%s%s%s %s", arguments->dereference ? "--dereference " : "",
                      options, *options ? " " : "", *path == '-' || *prefix == '-' ? "-- " : "",
                      from, to);
+}
+
+static int finish_push(const struct write_plan *plan, int status, const char *prefix) {
+    uint64_t changed_after =
+        plan->to_revision > plan->preview_revision ? plan->preview_revision : 0;
+
+    if (plan->invocation->arguments->dry_run || (status != 0 && status != EXIT_STATUS_INCOMPLETE))
+        return status;
+    interruption_set("raftkvctl: All keys are written, and the rollout continues.\n");
+    return rollout_after_push(plan->invocation, prefix, changed_after, plan->to_revision) ?: status;
 }
 
 static int push_keys(struct invocation *invocation, struct directory_keys *keys,
@@ -35,7 +47,7 @@ static int push_keys(struct invocation *invocation, struct directory_keys *keys,
         warning("These %" PRIu64 " changes need several transactions, because one holds %d keys "
                 "and about 4 MiB. Pulls wait for the last one, but other clients see each.",
                 plan.writes, BATCH_ITEMS_MAX);
-    return plan_run(&plan, status, &options);
+    return finish_push(&plan, plan_run(&plan, status, &options), keys->selection.prefix);
 }
 
 int run_push(struct invocation *invocation, const struct arguments *arguments) {
@@ -54,6 +66,9 @@ int run_push(struct invocation *invocation, const struct arguments *arguments) {
         return status;
     status =
         fail_result(invocation, directory_keys_read(&keys, arguments, prefix, &failure), &failure);
+    if (status != 0)
+        return status;
+    status = rollout_before_push(invocation, prefix);
     if (status != 0)
         return status;
     invocation->arguments = &keys.selection;

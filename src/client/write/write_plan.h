@@ -21,7 +21,7 @@ struct plan_step {
 /* Zeroed, it is empty. */
 struct write_plan {
     struct invocation *invocation;
-    uint64_t to_revision;
+    uint64_t to_revision; /* for a push, once it is written */
     bool has_points; /* the old keys are from the history or an archive, and not from a backup */
     bool foreign;    /* they are another cluster's */
     bool pushes;     /* they are files, and current keys with a lease are left alone */
