@@ -22,10 +22,12 @@ import * as keys from "./views/keys.js";
 import * as lease from "./views/lease.js";
 import * as locks from "./views/locks.js";
 import * as overview from "./views/overview.js";
+import * as rollouts from "./views/rollouts.js";
 
-const VIEWS = new Map(Object.entries({ overview, keys, key, locks, lease, clients, invitations }));
+const VIEWS = new Map(Object.entries({ overview, keys, key, locks, lease, rollouts, clients, invitations }));
 const TABS = {
-    overview: "Overview", keys: "Keys", locks: "Locks and leases", clients: "Clients", invitations: "Invitations",
+    overview: "Overview", keys: "Keys", locks: "Locks and leases", rollouts: "Rollouts", clients: "Clients",
+    invitations: "Invitations",
 };
 
 let view, options, context, contextPoller, viewPoller;

@@ -9,7 +9,7 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 from documents import REPOSITORY
-from lib.cluster import free_port, make_directory
+from lib.cluster import RAFTKVCTL, free_port, make_directory
 from lib.processes import start_process
 from lib.waiting import LIMIT, wait_until
 
@@ -45,10 +45,12 @@ def serve(bus):
     root_socket = home / "root-bridge"
     admit_all_users(bus)
     install_packages(home / "cockpit", root_socket)
+    shutil.copy(RAFTKVCTL, home)
     home.chmod(0o700)
     os.chown(home, USER.pw_uid, USER.pw_gid)
     variables = {
-        "PATH": "/usr/bin:/bin",
+        "PATH": f"{home}:/usr/bin:/bin",
+        "RAFTKV_CONFIG": "none",
         "SSH_AUTH_SOCK": str(home / "no-agent"),
         **dict.fromkeys(["HOME", "XDG_DATA_DIRS", "XDG_CONFIG_DIRS", "XDG_RUNTIME_DIR"], str(home)),
         **dict.fromkeys(["DBUS_SYSTEM_BUS_ADDRESS", "DBUS_SESSION_BUS_ADDRESS"], bus.address),

@@ -15,6 +15,7 @@ from lib.certificates import client_context
 from lib.cluster import make_directory
 from lib.damage import lose_keys
 from lib.faults import FAILING_DISK, damaged_member_behind_proxy
+from lib.rollouts import INCOMPLETE, Fleet
 from lib.small_disks import MIB
 from lib.waiting import SANITIZED
 
@@ -269,6 +270,28 @@ def test_singletons_show_where_they_run_and_who_stands_by(page, client):
     page.shows("c, a")
     for lease in leases:
         client.call("revoke_lease", lease=lease)
+
+
+def test_rollouts_show_each_machine_and_why_it_is_stuck(page, cluster):
+    page.click("Rollouts")
+    page.shows("No rollouts")
+    with Fleet(cluster, make_directory()) as fleet:
+        running, absent = fleet.start("ab", "--one-at-a-time")
+        page.lists(fleet.prefix, "State", ["current", "current"])
+        absent.stop()
+        fleet.deploy(f"typo {MARKUP}", "--wait", status=INCOMPLETE)
+        page.lists(fleet.prefix, "State", ["rejected", "absent"])
+        for text in ("The rollout has stopped at", "Last push: root on", f"typo {MARKUP}"):
+            page.shows(text)
+        page.screenshot("rollouts")
+        running.stop()
+    page.set_administrative_access(False)
+    try:
+        page.shows("Permission denied")
+    finally:
+        page.set_administrative_access(True)
+    for prefix in (fleet.prefix, fleet.folder):
+        fleet.ctl("delete", f"--prefix={prefix}")
 
 
 def test_permissions_follow_administrative_access(page, client):
