@@ -37,6 +37,8 @@ TESTS_OF = {
     "src/client/write/push": ["cluster/configuration/test_push"],
     "src/client/compare": ["cluster/recovery/test_undo", "cluster/configuration/test_push"],
     "src/client/pull": ["cluster/configuration/test_pull"],
+    "src/client/pull/one_at_a_time": ["cluster/configuration/test_r"],
+    "src/client/rollout": ["cluster/configuration/test_r"],
     "src/client/setup": ["cluster/setup/"],
     "src/client/etcd": ["etcd/test_move"],
     "src/client/grpc": ["etcd/test_move"],

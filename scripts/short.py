@@ -18,6 +18,7 @@ FILES = {
         "tests/cluster/cli/test_locks.py",
         "tests/cluster/configuration/test_pull.py",
         "tests/cluster/configuration/test_push.py",
+        "tests/cluster/configuration/test_rollout.py",
         "tests/cluster/interfaces/test_bus.py",
         "tests/cluster/interfaces/test_etcd_port.py",
         "tests/cluster/keys/test_consistency.py",

@@ -1,6 +1,7 @@
 """Debian's own servers on hosts, and an observer that sees where they run without asking systemd."""
 
 import contextlib
+import http.client
 import itertools
 import os
 import re
@@ -35,6 +36,18 @@ def root_with_servers(work, root):
             os.rename(f"{copy}/upper", layer)
         host.scrap()
     return f"{layer}:{root}"
+
+
+def fetch(web, port=8080):
+    connection = http.client.HTTPConnection(web.address, port, timeout=60)
+    try:
+        connection.request("GET", "/")
+        response = connection.getresponse()
+        return response.read().decode().strip() if response.status == 200 else response.status
+    except ConnectionRefusedError:
+        return None
+    finally:
+        connection.close()
 
 
 class Observer:

@@ -12,7 +12,7 @@ from documents import blocks, document, section
 
 from hosts import NETWORK, wait_until
 
-GUIDES = ["docs/guide/singleton.md", "docs/guide/singleton-examples.md", "docs/guide/configuration.md"]
+GUIDES = [f"docs/guide/{name}.md" for name in ("singleton", "singleton-examples", "configuration", "rollouts")]
 ADDRESS, ADDRESS_OF_NGINX = f"{NETWORK}.200", f"{NETWORK}.201"
 TTL = 6  # seconds
 UNITS = "/etc/systemd/system"

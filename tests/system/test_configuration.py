@@ -1,6 +1,5 @@
 """The guide to configuration, on three members and a web server that has only the client."""
 
-import http.client
 import re
 import subprocess
 import threading
@@ -11,7 +10,7 @@ from documents import blocks, document
 
 from hosts import BRIDGE, NETWORK, Host, wait_until
 from packages import Packages
-from servers import root_with_servers
+from servers import fetch, root_with_servers
 from singletons import UNITS, each, follow, form_cluster, on_disk
 
 UNIT = "raftkv-pull@nginx"
@@ -48,18 +47,6 @@ def machines(work, root, bare_hosts, packages):
         host.scrap()
 
 
-def fetch(web, port=8080):
-    connection = http.client.HTTPConnection(web.address, port, timeout=60)
-    try:
-        connection.request("GET", "/")
-        response = connection.getresponse()
-        return response.read().decode().strip() if response.status == 200 else response.status
-    except ConnectionRefusedError:
-        return None
-    finally:
-        connection.close()
-
-
 def push_site(member, answer, directive="return"):
     """The two files are valid only together, so nginx would refuse a mixture."""
     files = {
@@ -81,10 +68,9 @@ def test_a_push_is_served_and_can_be_undone(machines):
     wait_until("the change is undone", lambda: fetch(web) == "open")
 
 
-def test_the_two_commands_of_the_front_page(machines):
+def test_the_first_two_commands_of_the_guide(machines):
     first, *_, web = machines
     block = blocks(document("docs/guide/configuration.md"), "sh")[0]
-    assert block in blocks(document("README.md"), "sh")
     push, pull = block.splitlines()
     web.run("systemctl", "stop", UNIT)
     web.run("systemd-run", "--unit=by-hand", "sh", "-c", f"exec {pull}")

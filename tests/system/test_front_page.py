@@ -60,7 +60,7 @@ def check_access_over_dbus(reader):
 def test_the_front_page_works_from_top_to_bottom(reader):
     page = (REPOSITORY / "README.md").read_text().partition("\n## Set up a cluster\n")[2]
     (set_up, singleton, use), [program] = blocks(page, "console"), blocks(page, "python")
-    assert blocks(page, "sh") == blocks(document("docs/guide/configuration.md"), "sh")[:1]
+    assert blocks(page, "sh") == blocks(document("docs/guide/rollouts.md"), "sh")[:1]
     reader.type(set_up)
     reader.type("\n".join(set_up.splitlines()[-2:]).replace("nodeB", "nodeC"))
     reader.type(use)

@@ -52,8 +52,9 @@ static bool is_stopped_by(const struct attempt *attempt, enum trial_kind kind) {
     bool has_same_leased = version_equal(other->leased, own->leased);
 
     if (!version_equal(other->wanted, own->wanted))
-        return TURN_DEFECT("stop-outlasts-push") && other->token > 0;
+        return false;
     if ((TURN_DEFECT("vanishing-ignored") && other->state == MACHINE_UPDATING) ||
+        (TURN_DEFECT("failure-ignored") && other->state == MACHINE_FAILED) ||
         (TURN_DEFECT("backend-ends-stop") && !has_same_leased))
         return false;
     /* A machine that already runs the version keeps following the leased keys. */

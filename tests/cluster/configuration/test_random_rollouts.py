@@ -1,0 +1,215 @@
+"""Whatever happens during rollouts, no two machines take a version that has failed."""
+
+import itertools
+import random
+from collections import Counter
+
+import pytest
+
+from lib.cluster import BUILD, RAFTKVCTL
+from lib.protocol import raftkv
+from lib.rollouts import Fleet
+from lib.waiting import wait_until
+
+WITH_DEFECTS = BUILD / "tests/lib/programs/raftkvctl-defects"
+STEPS = ["good", "bad", "typo", "backend", "retry", "vanish", "lose_turn", "turmoil", "turmoil"]
+
+
+class Model:
+    """It judges by what the services were started with. Each version has a name of its own."""
+
+    def __init__(self, fleet, seed, program=RAFTKVCTL):
+        self.fleet, self.random, self.numbers = fleet, random.Random(seed), itertools.count()
+        self.failed = {}  # for each such version, the symptom if a further machine takes it
+        self.retries = Counter()
+        self.machines = fleet.start("abcd", "--one-at-a-time", program=program)
+        self.settle("first")
+
+    def check(self):
+        for version, symptom in self.failed.items():
+            assert len(self.fleet.takers(version)) <= 1 + self.retries[version], symptom
+        assert not any("typo" in version for _, version in self.fleet.starts()), "a rejected version has run"
+        assert not (self.fleet.directory / "overlaps").exists(), "two machines have restarted at once"
+        assert all(each.process.poll() in (None, 0, -9) for each in self.machines), "a pull has ended"
+
+    def wait(self, what, condition):
+        result = wait_until(what, lambda: self.check() or condition())
+        self.check()
+        return result
+
+    def running(self):
+        return [machine for machine in self.machines if machine.is_running()]
+
+    def push(self, kind):
+        version = f"{kind}-{next(self.numbers)}"
+        print("push", version)
+        if kind == "bad":
+            self.failed[version] = "a second machine has taken a failed version"
+        self.fleet.deploy(version)
+        return version
+
+    def revert(self):
+        selection = [f"--prefix={self.fleet.prefix}", "--exclude=*/backends/*"]
+        self.fleet.ctl("revert", f"--to={self.good_revision}", *selection, "--yes")
+
+    def settle(self, version):
+        """All running machines get the version and the backends."""
+
+        def has_arrived():
+            files = set(self.fleet.keys())
+            return not self.fleet.records("queue/") and all(
+                machine.starts()[-1] == version and all((machine.directory / f).exists() for f in files)
+                for machine in self.running()
+            )
+
+        self.wait("all machines report", lambda: all(machine.lease() for machine in self.running()))
+        self.fleet.deploy(version, "--wait")
+        for machine in self.running():
+            assert machine.version() == machine.starts()[-1] == version, "push --wait has returned early"
+        self.wait("the backends have arrived", has_arrived)
+        self.wait("the last turn is over", lambda: not self.fleet.records("queue/"))
+        self.good_version, self.good_revision = version, self.fleet.call("list", limit=1).revision
+
+    def wait_for_stop(self):
+        (rollout,) = self.fleet.rollouts()
+        text = f"version {rollout['version']} has stopped"
+        self.wait("all have stopped", lambda: all(text in machine.said() for machine in self.running()))
+
+    def expect_good_files(self, symptom):
+        for machine in self.running():
+            assert machine.version() == self.good_version, symptom
+            self.wait("the service has them", lambda: machine.starts()[-1] == self.good_version)
+
+    def recover(self):
+        if self.random.random() < 0.5:
+            self.revert()
+            self.settle(self.good_version)
+        else:
+            self.settle(self.push("good"))
+
+    def hold_turn(self):
+        """Returns a machine that is in its command, while all others wait."""
+        version = self.push("slow")
+        self.wait("all want their turn", lambda: len(self.fleet.records("queue/")) == len(self.running()))
+        return version, self.wait("one has it", lambda: self.fleet.takers(version))[0]
+
+    def has_had_turn(self, machine, revision):
+        key = f"{self.fleet.folder}queue/{machine.lease()}"
+        last = self.fleet.call("history", key=key.encode()).events[0]
+        return last.kind == raftkv.EVENT_KIND_DELETE and last.item.modify_revision > revision
+
+    # ---- the steps ----
+
+    def good(self):
+        off = self.random.choice(self.machines)
+        off.stop()
+        version, _ = self.hold_turn()
+        self.fleet.release(version)
+        self.settle(version)
+        off.start()
+
+    def bad(self, kind="bad"):
+        version = self.push(kind)
+        self.wait_for_stop()
+        self.expect_good_files("a machine keeps the files that have failed")
+        return version
+
+    def typo(self):
+        self.bad("typo")
+
+    def backend(self):
+        self.failed[self.bad()] = "a backend has ended the stop"
+        revision = self.fleet.register(next(self.numbers))
+        self.wait("all have seen it", lambda: all(self.has_had_turn(m, revision) for m in self.machines))
+
+    def retry(self):
+        version = self.bad()
+        self.retries[version] += 1
+        self.fleet.ctl("rollout", self.fleet.prefix, "--retry")
+        self.wait("it is tried again", lambda: len(self.fleet.takers(version)) == 2)
+
+    def vanish(self):
+        version, machine = self.hold_turn()
+        self.failed[version] = "a version was taken although a machine has vanished with it"
+        machine.kill()
+        self.fleet.release(version)
+        if self.random.random() < 0.5:
+            machine.expire()
+            self.wait_for_stop()
+        count = len(machine.starts())
+        machine.start()
+        wait_until("its service is started", lambda: len(machine.starts()) > count)
+        assert machine.starts()[count] == self.good_version, "an interrupted turn survives a restart"
+        self.wait_for_stop()
+
+    def lose_turn(self):
+        version, machine = self.hold_turn()
+        self.failed[version] = "a version was taken although it may have cut a machine off"
+        machine.expire()
+        self.fleet.release(version)
+
+        def has_returned():
+            reports = [item for item in self.fleet.records("running/") if b"updating" not in item.value]
+            return len(reports) == len(self.machines)
+
+        self.wait("the machine reports again", has_returned)
+        self.expect_good_files("a machine keeps files that the cluster has not confirmed")
+        self.wait_for_stop()
+
+    def turmoil(self):
+        """Events that do not wait for each other. They may also stop a good version."""
+        cluster = self.fleet.cluster
+        events = ["good", "bad", "bad", "typo", "revert", "backend", "kill", "kill", "node", "outage"]
+        for event in self.random.sample(events, 7):
+            print(event)
+            if event == "revert":
+                self.revert()
+            elif event == "backend":
+                self.fleet.register(next(self.numbers))
+            elif event == "kill":
+                machine = self.random.choice(self.machines)
+                lease = self.wait("it has a lease", machine.lease)
+                machine.kill()
+                machine.start()
+                self.wait("it is back", lambda: machine.lease() not in (None, lease))
+            elif event in ("node", "outage"):
+                nodes = cluster.nodes if event == "outage" else [self.random.choice(cluster.nodes)]
+                for node in nodes:
+                    node.kill()
+                for node in nodes:
+                    node.start()
+                cluster.wait_until_all_have_met()
+            else:
+                version = self.push(event)
+                if self.random.random() < 0.7 and event != "typo":
+                    self.wait("a turn has begun", lambda: self.fleet.takers(version))
+        self.settle(self.push("good"))
+
+    def run(self, steps):
+        for step in self.random.sample(steps, len(steps)):
+            print("----", step)
+            getattr(self, step)()
+            self.recover()
+
+
+@pytest.mark.parametrize("seed", [1, *(pytest.param(n, marks=pytest.mark.long) for n in range(2, 21))])
+def test_a_failed_version_never_reaches_a_second_machine(make_cluster, directory, seed):
+    with Fleet(make_cluster(3), directory) as fleet:
+        Model(fleet, seed).run(STEPS)
+
+
+@pytest.mark.parametrize(
+    ("defect", "step", "symptom"),
+    [
+        ("no-turn", "good", "two machines have restarted at once"),
+        ("failure-ignored", "bad", "a second machine has taken a failed version"),
+        ("no-rollback", "bad", "keeps the files that have failed"),
+        ("backend-ends-stop", "backend", "a backend has ended the stop"),
+        ("vanishing-ignored", "vanish", "although a machine has vanished"),
+        ("restart-keeps-files", "vanish", "survives a restart"),
+        ("lost-turn-ignored", "lose_turn", "the cluster has not confirmed"),
+    ],
+)
+def test_a_deliberate_defect_is_found(cluster, directory, defect, step, symptom):
+    with Fleet(cluster, directory, TURN_DEFECT=defect) as fleet, pytest.raises(AssertionError, match=symptom):
+        Model(fleet, 1, WITH_DEFECTS).run([step] * 5)

@@ -1,0 +1,301 @@
+"""raftkvctl rollout, push --wait and pull --one-at-a-time. See also test_random_rollouts.py."""
+
+import base64
+import json
+import re
+import socket
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+
+import pytest
+
+from lib.ctl import Ctl
+from lib.protocol import raftkv
+from lib.proxy import Proxy
+from lib.pulling import write_tree
+from lib.rollouts import INCOMPLETE, NOT_FOUND, Fleet
+from lib.waiting import wait_until
+
+DENIED, TIMEOUT = 10 + raftkv.ERROR_CODE_PERMISSION_DENIED, 10 + raftkv.ERROR_CODE_TIMEOUT
+HOST, IN_TURN = socket.gethostname(), "--one-at-a-time"
+
+
+@pytest.fixture
+def fleet(cluster, directory):
+    with Fleet(cluster, directory) as fleet:
+        yield fleet
+
+
+@pytest.fixture
+def own_fleet(make_cluster, directory):
+    with Fleet(make_cluster(1), directory) as fleet:
+        yield fleet
+
+
+def first_taker(fleet, version):
+    return wait_until(f"a machine takes {version}", lambda: fleet.takers(version))[0]
+
+
+# ---- reports ----
+
+
+def test_a_push_waits_for_the_commands_and_fails_with_each_reason(fleet):
+    assert "No running machine has reported" in fleet.deploy("first", "--wait", status=NOT_FOUND).stderr
+    a, b = fleet.start("ab")
+    fleet.deploy("second", "--wait")
+    assert a.starts() == b.starts() == ["first", "second"]
+    for _ in range(2):  # the second push changes nothing
+        shown = fleet.deploy("typo", "--wait", status=INCOMPLETE).stdout
+        for machine in (a, b):
+            assert f"{HOST}:{machine.directory}: --prepare ended with status 1.\n    typo\n" in shown
+    (fleet.directory / "b.broken").touch()
+    assert "The command ended with status 1" in fleet.deploy("third", "--wait", status=INCOMPLETE).stdout
+    assert fleet.states() == {"a": "current", "b": "failed"}
+    (fleet.directory / "b.broken").unlink()
+    fleet.wait_for_states(b="current")
+    fleet.deploy("third", "--wait")
+
+
+def test_a_wait_shows_progress_and_ends_at_its_time_limit(fleet):
+    (machine,) = fleet.start("a")
+    machine.stop()
+    machine.start("--timeout=3")  # its lease must outlast a longer command
+    fleet.deploy("slow")
+    first_taker(fleet, "slow")
+    fleet.wait_for_states(a="updating")
+    assert "waiting: 0 of 1 machines" in fleet.deploy("slow", "--wait", "--timeout=5", status=TIMEOUT).stderr
+
+
+@pytest.mark.parametrize("event", ["vanished", "changed again"])
+def test_a_wait_fails_if_its_version_cannot_arrive_any_more(fleet, event):
+    a, b = fleet.start("ab", *[IN_TURN] * (event == "changed again"))
+    with ThreadPoolExecutor() as pool:
+        push = pool.submit(fleet.deploy, "slow", "--wait", status=INCOMPLETE)
+        first_taker(fleet, "slow")
+        if event == "vanished":
+            fleet.wait_for_states(a="updating")
+            a.kill()
+            a.expire()
+        else:
+            fleet.ctl("put", f"{fleet.prefix}version", "other")
+        fleet.release("slow")
+        assert event in push.result().stdout + push.result().stderr
+
+
+def test_an_absent_machine_blocks_nobody_and_is_listed_until_it_is_forgotten(fleet):
+    a, _ = fleet.start("ab", IN_TURN)
+    assert "still running" in fleet.ctl("rollout", fleet.prefix, f"--forget={HOST}", status=1).stderr
+    a.stop()
+    fleet.deploy("second", "--wait")
+    assert fleet.states() == {"a": "absent", "b": "current"}
+    fleet.ctl("rollout", fleet.prefix, "--forget=other", status=NOT_FOUND)
+    assert fleet.ctl("rollout", fleet.prefix, f"--forget={HOST}").stdout == "forgot 1 report\n"
+    assert fleet.states() == {"b": "current"}
+
+
+def test_the_last_push_is_not_credited_with_later_changes(fleet):
+    fleet.start("a")
+    fleet.register("web")
+    shown = fleet.ctl("rollout", fleet.prefix).stdout
+    assert re.search(rf"^Last push: \S+ on {HOST}, \d+-.*, revision \d+\.$", shown, re.M)
+    node = fleet.cluster.nodes[0]
+    over_bus = Ctl(f"--bus={node.bus.address}", f"--node={node.name}")("rollout", fleet.prefix).stdout
+    assert over_bus.splitlines()[:2] == shown.splitlines()[:2]
+    fleet.ctl("put", f"{fleet.prefix}version", "typo")
+    assert "The keys have changed since." in fleet.ctl("rollout", fleet.prefix, status=INCOMPLETE).stdout
+
+
+def test_a_push_waits_for_machines_with_a_longer_or_shorter_prefix(fleet):
+    fleet.push({"version": "outer", "running/version": "inner", "other/version": "typo"})
+    outer = fleet.add("outer", "--prepare=! grep -r typo running")
+    inner = fleet.add("inner", prefix=f"{fleet.prefix}running")
+    fleet.add("other", "--prepare=false", prefix=f"{fleet.prefix}other")
+    fleet.wait_for_states(outer="current", inner="current", other="rejected")
+    fleet.ctl("push", fleet.source, fleet.prefix, "--yes", "--wait", status=INCOMPLETE)
+    for version, status in [("new", 0), ("typo", INCOMPLETE)]:
+        source = write_tree(fleet.source, {"version": version})
+        fleet.ctl("push", source, f"{fleet.prefix}running", "--yes", "--wait", status=status)
+        assert (inner.version(), (outer.directory / "running/version").read_text()) == (version, "new")
+
+
+def test_an_idle_fleet_writes_no_key_even_while_a_check_keeps_failing(fleet):
+    checks = fleet.directory / "checks"
+    fleet.start("a", IN_TURN)
+    fleet.add("b", f"--prepare=date +%N | tee -a {checks}; false")
+    fleet.wait_for_states(b="rejected")
+    wait_until("the queue is empty", lambda: not fleet.records("queue/"))
+    before, count = fleet.records(), len(checks.read_text().split())
+    wait_until("the check is repeated", lambda: len(checks.read_text().split()) >= count + 2)
+    assert fleet.records() == before
+
+
+def test_reports_from_other_programs_cannot_steer_the_terminal(fleet):
+    odd = {"host": "\x1b[2J", "directory": "/" * 5000, "state": 7, "revision": "x", "output": "=", "held": []}
+    for number, value in enumerate(["", "[1]", "null", "{", json.dumps(odd)]):
+        for name in (f"last/{number}", "push", "trial/version"):
+            fleet.call("put", key=(fleet.folder + name).encode(), value=value.encode())
+    shown = fleet.ctl("rollout", fleet.prefix, status=NOT_FOUND).stdout
+    assert r"\x1b[2J" in shown and "\x1b" not in shown and shown.count("absent") == 1
+
+
+def test_what_each_role_allows(own_fleet):
+    fleet, route = own_fleet, own_fleet.ctl.where
+    files, reports = fleet.prefix, f".rollouts/{fleet.prefix}"
+
+    def user(name, *permissions):
+        fleet.ctl("user", "set", name, name)
+        token = fleet.directory / f"{name}.token"
+        token.touch(0o600)
+        token.write_text(fleet.ctl("user", "token", name).stdout)
+        fleet.ctl("role", "set", name, *permissions)
+        return Ctl(*route, f"--user={name}", f"--password-file={token}")
+
+    fleet.ctl = user("admin", "administer")
+    web, author = user("web", f"read:{files}"), user("author", f"read-write:{files}")
+    monitor = user("monitor", "read:.rollouts/")
+    push = ["push", write_tree(fleet.source, {"version": "first"}), files, "--yes"]
+    assert f"read:{reports}" in author(*push, "--wait", status=DENIED).stderr and not fleet.keys()
+    assert "rollouts" not in author(*push).stderr
+
+    plain = fleet.add("plain", "--prepare=! grep typo version", where=web.where)
+    careful = fleet.add("careful", IN_TURN, where=web.where)
+    advice = f"add read-write:{reports} to its role"
+    wait_until("both ask for the permission", lambda: advice in plain.said() and advice in careful.said())
+    fleet.deploy("second")
+    wait_until("the plain pull works without it", lambda: plain.version() == "second")
+    assert careful.version() is None
+    fleet.ctl("role", "set", "web", f"read:{files}", f"read-write:{reports}")
+    fleet.wait_for_states(plain="current", careful="current")
+    assert plain.said().count(advice) == 1
+    assert "Last push: admin on" in monitor("rollout").stdout
+
+    assert "hunter2" in fleet.deploy("typo-hunter2", "--wait", status=INCOMPLETE).stdout
+    shown = monitor("rollout", status=INCOMPLETE).stdout
+    assert "--prepare ended with status 1" in shown and "hunter2" not in shown
+    for item in monitor.json("list", f"{fleet.folder}last/")["items"]:
+        output = base64.b64decode(json.loads(item["value"]).get("output", ""))
+        assert b"hunter2" not in item["value"].encode() + output
+    fleet.ctl("role", "set", "web", f"read-write:{reports}")
+    fleet.wait_for_states(plain="denied", careful="denied")
+
+
+@pytest.mark.parametrize(
+    ("line", "message"),
+    [
+        ("pull a b --one-at-a-time", "requires --follow"),
+        ("pull a b --follow --command-timeout=5", "requires --one-at-a-time"),
+        ("pull .rollouts b --follow --one-at-a-time", "cannot be used below"),
+        ("rollout --retry", "requires a PREFIX"),
+        ("rollout a --retry --forget=b", "cannot be used with"),
+    ],
+)
+def test_options_that_do_not_fit_are_refused(fleet, line, message):
+    assert message in fleet.ctl(*line.split(), status=2, cwd=fleet.directory).stderr
+
+
+# ---- one at a time ----
+
+
+def test_a_failure_is_undone_and_stops_the_others_until_a_revert(fleet):
+    fleet.start("abc", IN_TURN)
+    push = fleet.deploy("bad", "--wait", status=INCOMPLETE)
+    assert "status 1. The previous files are back.\n    cannot start with bad\n" in push.stdout
+    (taker,) = fleet.takers("bad")
+    assert taker.starts() == ["first", "bad", "first"] and "cannot start with bad" in taker.said()
+    fleet.ctl("put", f"{fleet.prefix}version", "bad\n")  # the same value is no new version
+    new = fleet.add("new", IN_TURN)
+    wait_until("the new machine has had its turn", lambda: "has stopped at" in new.said())
+    assert sorted(fleet.states().values()) == ["failed", "stopped", "stopped", "stopped"]
+    fleet.undo(push)
+    fleet.deploy("first", "--wait")
+    assert fleet.starts()[5:] == [("new", "first")]
+
+
+def test_a_version_that_is_undone_during_a_turn_reaches_no_other_machine(fleet):
+    fleet.start("abc", IN_TURN)
+    push = fleet.deploy("slow")
+    taker = first_taker(fleet, "slow")
+    wait_until("the others wait", lambda: len(fleet.records("queue/")) == 3)
+    fleet.ctl("rollout", fleet.prefix, "--retry", status=NOT_FOUND)  # a running turn is no stop
+    fleet.undo(push)
+    fleet.release("slow")
+    wait_until("it is undone", lambda: taker.starts()[-1] == "first")
+    fleet.deploy("first", "--wait")
+    assert fleet.starts()[3:] == [(taker.name, "slow"), (taker.name, "first")]
+
+
+def test_a_command_that_hangs_is_killed_and_can_be_retried(fleet):
+    (machine,) = fleet.start("a", IN_TURN)
+    machine.stop()
+    machine.start("--command-timeout=1")
+    fleet.wait_for_states(a="current")
+    assert "within 1 s (--command-timeout=)" in fleet.deploy("slow", "--wait", status=INCOMPLETE).stdout
+    machine.stop()
+    machine.start()
+    fleet.wait_for_states(a="failed")
+    assert machine.version() == "first"
+    fleet.release("slow")
+    fleet.ctl("rollout", fleet.prefix, "--retry")
+    fleet.deploy("slow", "--wait")
+
+
+def test_a_pull_that_is_stopped_in_its_turn_leaves_the_previous_files(fleet):
+    (machine,) = fleet.start("a", IN_TURN)
+    fleet.deploy("slow")
+    first_taker(fleet, "slow").stop()
+    assert machine.version() == "first"
+    assert "Pull was stopped" in fleet.ctl("rollout", fleet.prefix, status=INCOMPLETE).stdout
+    machine.start()
+    wait_until("the command runs again", lambda: machine.starts() == ["first", "slow", "first"])
+
+
+def test_a_machine_that_its_new_files_cut_off_puts_the_old_ones_back(make_cluster, directory):
+    with ExitStack() as stack:
+        proxy = stack.enter_context(Proxy())
+        cluster = make_cluster(1, settings=["[Node]", f"AdvertiseClients={proxy.address}"])
+        proxy.target = cluster.nodes[0].client_port
+        fleet = stack.enter_context(Fleet(cluster, directory))
+        (machine,) = fleet.start("a", IN_TURN, "--timeout=5", where=[f"--endpoints={proxy.address}"])
+        fleet.deploy("slow")
+        first_taker(fleet, "slow")
+        other = fleet.add("b", IN_TURN)
+        proxy.passes.clear()
+        fleet.release("slow")
+        wait_until("it has gone back", lambda: machine.starts() == ["first", "slow", "first"])
+        wait_until("the other has had its turn", lambda: "It vanished" in other.said())
+        proxy.allow()
+        fleet.wait_for_states(a="failed", b="stopped")
+        assert not other.starts()
+
+
+def test_a_new_machine_that_fails_does_not_freeze_the_backends_of_the_others(fleet):
+    (old,) = fleet.start("a", IN_TURN)
+    (fleet.directory / "new.broken").touch()
+    new = fleet.add("new", IN_TURN)
+    fleet.wait_for_states(a="current", new="failed")
+    assert not list(new.directory.iterdir())
+    old.stop()
+    old.start()
+    fleet.register("web")
+    wait_until("it has the backend", (old.directory / "backends/web").exists)
+    assert new.starts() == ["first", "none"]
+
+
+def test_a_bad_backend_reaches_one_machine_and_its_stop_ends_when_it_leaves(fleet):
+    machines = fleet.start("ab", IN_TURN)
+    fleet.register("bad")
+    wait_until("both have stopped", lambda: all("has stopped at" in each.said() for each in machines))
+    fleet.register("good")
+    wait_until("there is a second attempt", lambda: len(fleet.starts()) >= 6)
+    assert sorted(len(machine.starts()) for machine in machines) == [1, 5]
+    fleet.ctl("delete", f"{fleet.prefix}backends/bad")
+    fleet.wait_for_states(a="current", b="current")
+    assert all((machine.directory / "backends/good").exists() for machine in machines)
+
+
+def test_a_daemon_that_the_command_starts_can_still_print(fleet):
+    daemon = f"until [ -e {fleet.directory}/released-daemon ]; do sleep 0.05; done; echo still here"
+    (fleet.directory / "restart").write_text(f"timeout 300 sh -c '{daemon}' &")
+    (machine,) = fleet.start("a", IN_TURN)
+    fleet.release("daemon")
+    wait_until("its output arrives", lambda: "still here" in machine.said())
