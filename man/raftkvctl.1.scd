@@ -622,6 +622,10 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 	*--yes*
 		Do not ask for confirmation.
 
+	*--wait*
+		Then wait until each running machine has this version or is stuck, and end as *rollout* does; its JSON output is a second line.
+		Also fails if a machine vanishes during its update, or if the keys change again. Only an explicit *--timeout*= limits the wait.
+
 *pull* _PREFIX_ _DIRECTORY_ [*--* _COMMAND_...]
 	Replaces _DIRECTORY_, in one step, with a file for each key below _PREFIX_, and prints the revision. The JSON output has
 	_revision_, _files_ and _changed_. All values are held in memory. Unchanged files keep their modification time.
@@ -650,9 +654,36 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 		Keep running until SIGINT or SIGTERM, also through outages and a restore of the cluster. Changes are combined until
 		there is a pause of 0.1 s, for at most 2 s. A failed step is repeated after 1 s, and then less often, down to once a minute.
 
+	*--one-at-a-time*
+		With *--follow*: take turns with the other such pulls of _PREFIX_. If a turn fails or is interrupted, the previous files are put
+		back, _COMMAND_ runs again, and no further machine takes that version. A failed first copy leaves _DIRECTORY_ empty. All output of
+		_COMMAND_ goes to standard error.
+
+	*--command-timeout*=_SECONDS_
+		With *--one-at-a-time*: kill _COMMAND_ after this time, which is a failure. The default is 90.
+
 	_raftkv-pull@NAME.service_ runs *pull --follow* as root. It reads _PREFIX=_, _DIRECTORY=_, and optionally _PREPARE=_, the shell
 	command _COMMAND=_, _TIMEOUT=_ and the variables of *ENVIRONMENT* from _/etc/raftkv/pull/NAME.conf_. The unit has started
 	once the directory holds a revision. Its status quotes the output of a failed check only if all users can read the directory.
+
+*rollout* [_PREFIX_]
+	Shows the last push, and the report of each *pull --follow* whose prefix overlaps _PREFIX_. Both are stored below
+	_.rollouts/PREFIX_, if their roles may read and write there. Reports for a shorter prefix are left out if they may not be read. The exit status is 0 if all running machines are current, 6 if one is not
+	or the rollout is stopped, and 12 if none is running.
+
+	A machine is *current*, *waiting* for its turn, *updating*, or *stopped* by another's failure. It has *rejected* a version before the
+	exchange, has *failed* after it, or is *denied* access to the keys. It is *absent* once its pull has ended, or has been silent for its
+	*--timeout*= (2 to 20 s).
+
+	A user who may read the files also sees the last 1,000 bytes of a failed check's output. For other users, the current version is the
+	newest one that was reported. The JSON output has _complete_, and _rollouts_ with _prefix_, _version_, _last\_push_, _stopped\_by_
+	and _machines_.
+
+	*--retry*
+		End the stop of _PREFIX_, so that the machines try the same version again.
+
+	*--forget*=_HOST_
+		Delete the absent reports of this host. That does not end a stop.
 
 ## Leases
 
@@ -1402,7 +1433,7 @@ _RAFTKV_TLS_
 |  5
 :  *lock*, *elect*: the lock was not acquired in time
 |  6
-:  *verify*: the data of a member differs; *diff*: there are differences
+:  *verify*: the data of a member differs; *diff*: there are differences; *rollout*, *push --wait*: a machine is not current
 |  7
 :  *verify*: a member could not be checked; *revert*, *push*: keys were skipped
 |  11
