@@ -18,25 +18,39 @@
 #include "base/limits.h"
 #include "client/compare/selection.h"
 #include "client/compare/unfinished.h"
+#include "client/rollout/record.h"
 #include "client/write/push_atomic.h"
 
-/* Programs may be unable to read a foreign key among their own, so revert marks only a folder that
- * is known to hold files. */
-static int was_pushed(struct invocation *invocation, const char *folder, bool *ret) {
-    _cleanup_free_ char *key = xasprintf("%s" UNFINISHED_PUSH, folder);
+/* Whether the key exists or is in the history, as far as the user may know. */
+static int has_existed(struct invocation *invocation, const char *key, bool *ret) {
     Raftkv__V1__HistoryRequest body = RAFTKV__V1__HISTORY_REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
     struct failure failure = {0};
     int r, code;
 
+    if (strlen(key) > KEY_SIZE_MAX) {
+        *ret = false;
+        return 0;
+    }
     body.key = bytes_field_of(key);
     body.limit = 1;
     r = invocation_try(invocation, REQUEST_OF(HISTORY, history, &body), &response, &failure);
     code = r ?: (int)response_code(response);
-    if (code != 0 && code != ERROR_NOT_FOUND && code != ERROR_UNSUPPORTED)
+    if (code != 0 && code != ERROR_NOT_FOUND && code != ERROR_UNSUPPORTED &&
+        code != ERROR_PERMISSION_DENIED)
         return fail_call(invocation, r, response, &failure);
     *ret = code == 0 && response->history->n_events > 0;
     return 0;
+}
+
+/* Programs may be unable to read a foreign key among their own, so revert marks only a folder that
+ * is known to hold files. */
+static int was_pushed(struct invocation *invocation, const char *folder, bool *ret) {
+    _cleanup_free_ char *marker = xasprintf("%s" UNFINISHED_PUSH, folder);
+    _cleanup_free_ char *record = rollout_key(folder, ROLLOUT_PUSH);
+    int status = has_existed(invocation, marker, ret);
+
+    return status != 0 || *ret ? status : has_existed(invocation, record, ret);
 }
 
 /* `folder` may be NULL. */

@@ -105,8 +105,13 @@ def test_an_interrupted_push_can_be_undone(site):
     site.pull(status=INVALID)
 
 
-@pytest.mark.parametrize("options", [[], ["--only-deleted"]])
-def test_an_interrupted_revert_is_rejected_until_it_is_finished(site, options):
+@pytest.mark.parametrize(("evidence", "options"), [("record", []), ("marker", ["--only-deleted"])])
+def test_an_interrupted_revert_is_rejected_until_it_is_finished(site, evidence, options):
+    if evidence == "record":  # two small pushes need no marker
+        site.push(LARGE, "--exclude=d")
+    else:  # the parent's push has marked this folder, but is recorded for the parent
+        site.push({f"sub/{name}": value for name, value in LARGE.items()})
+        site.prefix += "sub/"
     site.push(LARGE)
     revert = ["revert", f"--to={revision_of(site)}", f"--prefix={site.prefix}", "--yes", *options]
     site.ctl("delete", f"--prefix={site.prefix}")
