@@ -102,6 +102,7 @@ lib_client = static_library(
     'pull/private_paths.c',
     'pull/pull.c',
     'pull/report.c',
+    'pull/starting_services.c',
     'pull/steps.c',
     'pull/target.c',
     'pull/tree_listing.c',

@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/without_const.h"
+#include "client/pull/starting_services.h"
 
 struct hook_run {
     const struct pull_hooks *hooks;
@@ -139,8 +140,8 @@ int pull_hooks_prepare(const struct pull_hooks *hooks, uint64_t revision,
     return run_hook("--prepare", "timeout", &command, outcome, failure);
 }
 
-int pull_hooks_run_command(const struct pull_hooks *hooks, uint64_t revision,
-                           struct job_outcome *outcome, struct failure *failure) {
+static int run_command_once(const struct pull_hooks *hooks, uint64_t revision,
+                            struct job_outcome *outcome, struct failure *failure) {
     const struct job_command command = {
         .words = hooks->command,
         .input = -1,
@@ -153,6 +154,30 @@ int pull_hooks_run_command(const struct pull_hooks *hooks, uint64_t revision,
         .data = &(struct hook_run){.hooks = hooks, .revision = revision},
     };
 
-    return hooks->command ? run_hook("The command", "command-timeout", &command, outcome, failure)
-                          : 0;
+    return run_hook("The command", "command-timeout", &command, outcome, failure);
+}
+
+/* The wait is limited, because the command may be what a hanging start needs. */
+int pull_hooks_run_command(const struct pull_hooks *hooks, uint64_t revision,
+                           struct job_outcome *outcome, struct failure *failure) {
+    struct starting_services services;
+    bool was_early = false;
+    int r;
+
+    if (!hooks->command)
+        return 0;
+    starting_services_find(&services, hooks->command);
+    starting_services_wait(&services, hooks->invocation->arguments->timeout_ms, hooks->background);
+    r = run_command_once(hooks, revision, outcome, failure);
+    for (size_t i = 0; r == 0 && i < services.count; i++) {
+        enum start_state state = starting_service_state(&services.list[i]);
+
+        if (state == START_RUNNING)
+            return failure_set(failure, ERROR_TIMEOUT,
+                               "The command may have had no effect, because %s is still starting "
+                               "after --timeout=.",
+                               services.list[i].name);
+        was_early |= state == START_FINISHED;
+    }
+    return was_early ? run_command_once(hooks, revision, outcome, failure) : r;
 }
