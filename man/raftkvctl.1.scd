@@ -430,6 +430,9 @@ Put "--" before an argument that starts with "-", unless it is a number.
 	*$TMPDIR* or /var/tmp, so a compaction or a new leader does not disturb the revert. If it stops early, it prints how to finish or
 	undo it. The timeout applies to each response.
 
+	With *--prefix*= and without *--match*=, a larger revert of a prefix that has been the target of *push* keeps pulls waiting as *push* does. It
+	then fails with CompareFailed if the keys have changed since the summary. In a full cluster, it warns and goes on without that protection.
+
 	The JSON output has _skipped_ (with _key_, and the _reason_ lease or changed), the numbers _restored_, _overwritten_ and
 	_deleted_, _to\_revision_, _preview\_revision_, _undo\_revision_ (0 if nothing was written) and _finished_.
 
@@ -606,15 +609,26 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 
 	Anything named _.git_ is left out, and so are the private directories of *pull*, empty subdirectories and file modes. Keys with a lease are left alone. If a
 	file has the name of such a key, it is skipped, and the exit status is 7. Nothing is written if there is no file, or if one
-	is unreadable, larger than 4 MiB, or not a regular file.
+	is unreadable, larger than 4 MiB, or not a regular file. Warnings name the files that are executable, or private in a public _DIRECTORY_.
 
 	Up to 500 changes and about 4 MiB are written in one revision. If the keys have changed since the summary, as by another push,
 	nothing is written, and the command fails with CompareFailed. To ensure that in a prefix of over 1,000 keys, a push that only
-	deletes also rewrites one unchanged key. A larger push prints a warning first, and is written as *revert* writes.
+	deletes also rewrites one unchanged key.
+
+	A larger push prints a warning, and takes several revisions. Until the last one, the prefix and some subdirectories have a key that
+	ends with _//unfinished-push_, so every *pull* keeps its files. After an interruption, push again or run the *revert* that was printed.
+	The push stops with CompareFailed if another push takes over, or if another client writes a key that it has yet to change.
 
 	*--exclude*=_PATTERN_
 		Neither write nor delete what matches this pattern, as a whole key, or as a path with or without _DIRECTORY_. If a subdirectory
-		matches, all that is below it is left out. May be repeated.
+		matches, all that is below it is left out. May be repeated. _.env_ matches only at the top, and _\*/.env_ at any depth. Warnings
+		name a pattern that matches nothing and, unless it starts with "./", the deeper files that it misses.
+
+	*--dereference*
+		Push what symbolic links lead to, also outside _DIRECTORY_. A broken link or a loop is an error.
+
+	*--diff*
+		First show the changed lines, as *diff* does. With *--output=json*, they go to standard error.
 
 	*--dry-run*
 		List what would be done to each key, and write nothing.
@@ -632,9 +646,14 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 
 	The old version stays if there is no key (NotFound), or if a key cannot be a file (InvalidArgument): it is below another key,
 	has a NUL byte, is more than 64 directories deep, or has a part that is empty, ".", "..", or longer than 255 bytes. It also
-	stays, with exit status 1, if *--prepare*= or a write fails, or if _DIRECTORY_ has a file that *pull* has not written.
+	stays, with exit status 1, if *--prepare*= or a write fails, or if _DIRECTORY_ has a file that *pull* has not written. A prefix that has
+	only keys with a lease counts as empty, if this directory has ever received another key from it.
 
-	Files get the owner, group, mode, ACL and SELinux label of _DIRECTORY_, without the permission to execute. A missing
+	Files get the owner, group, mode, ACL and SELinux label of their directory, without the permission to execute. A file or subdirectory that
+	has been made private stays so until you change that, even if some versions lack it. For a directory in memory, such as in /run, *pull*
+	saves these permissions in _~/.local/state/raftkv/pull_ when it starts, updates and ends, and restores them after a reboot.
+
+	A new
 	_DIRECTORY_ is created with mode 755, less the umask. It must not be a mount point or a symbolic link, and its file system must
 	support RENAME\_EXCHANGE, which NFS does not. Its parent must be writable: there, the private directory _.NAME.raftkv_ holds the state and the previous
 	version. Delete that when you no longer pull.
@@ -642,13 +661,16 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 	_COMMAND_ runs after the files have changed, without a time limit. If it fails, the exit status is 1. Until it has succeeded,
 	each later *pull* with a command runs that. Both commands find the revision in *$RAFTKV\_REVISION*.
 
+	systemd ignores the reload of a service that is starting. So _COMMAND_ waits for the start of each service that it names, or that is
+	ordered after the unit of *pull*. After *--timeout*=, it runs anyway, and runs again later unless it has restarted the service.
+
 	*--prepare*=_COMMAND_
 		Run this shell command in each new version, which is rejected if the command fails or exceeds *--timeout*=. The last 8 KiB
 		of its output are shown. In a private mount namespace, it also sees the new version at the path of _DIRECTORY_. Root needs
 		CAP\_SYS\_ADMIN for that, and other users need user namespaces; otherwise *pull* prints a warning at the start.
 
-		It may create, change and delete files, and create relative symbolic links that stay inside. It may also change modes, but
-		not beyond that of _DIRECTORY_.
+		It may create, change and delete files, and create relative symbolic links that stay inside. It may also change owners, groups,
+		ACLs and modes. A mode beyond that of _DIRECTORY_ is reduced, with a warning. Where it leaves the defaults of a new file, the rules above apply.
 
 	*--follow*
 		Keep running until SIGINT or SIGTERM, also through outages and a restore of the cluster. Changes are combined until
@@ -662,8 +684,13 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 	*--command-timeout*=_SECONDS_
 		With *--one-at-a-time*: kill _COMMAND_ after this time, which is a failure. The default is 90.
 
+	*--unit-settings*=_FILE_
+		For the unit below: check _FILE_, which systemd has read as an *EnvironmentFile*=, and take the remaining settings from the environment. A
+		misspelled key, a wrong value or a comment that would become part of a value is an error. Other keys set variables for the commands, with a warning
+		unless _FILE_ uses them.
+
 	_raftkv-pull@NAME.service_ runs *pull --follow* as root. It reads _PREFIX=_, _DIRECTORY=_, and optionally _PREPARE=_, the shell
-	command _COMMAND=_, _TIMEOUT=_ and the variables of *ENVIRONMENT* from _/etc/raftkv/pull/NAME.conf_. The unit has started
+	command _COMMAND=_, _TIMEOUT=_, _ONE\_AT\_A\_TIME=yes_, _COMMAND\_TIMEOUT=_ and the variables of *ENVIRONMENT* from _/etc/raftkv/pull/NAME.conf_. The unit has started
 	once the directory holds a revision. Its status quotes the output of a failed check only if all users can read the directory.
 
 *rollout* [_PREFIX_]
