@@ -260,6 +260,7 @@ void pull_request_turn(struct pull *pull) {
 
     if (TURN_DEFECT("no-turn")) {
         pull_update_directory(pull);
+        pull_set_state(pull, pull->target.command_due ? MACHINE_UPDATING : MACHINE_CURRENT);
     } else if (pull_begin_update(pull, &update, &failure) != 0) {
         pull_end_update(pull, &update, &failure);
     } else {

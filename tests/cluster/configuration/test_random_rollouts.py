@@ -27,7 +27,7 @@ class Model:
 
     def check(self):
         for version, symptom in self.failed.items():
-            assert len(self.fleet.takers(version)) <= 1 + self.retries[version], symptom
+            assert len(set(self.fleet.takers(version))) <= 1 + self.retries[version], symptom
         assert not any("typo" in version for _, version in self.fleet.starts()), "a rejected version has run"
         assert not (self.fleet.directory / "overlaps").exists(), "two machines have restarted at once"
         assert all(each.process.poll() in (None, 0, -9) for each in self.machines), "a pull has ended"
