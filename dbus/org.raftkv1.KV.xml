@@ -102,7 +102,7 @@
         Get:
         @key: the key, as text
         @value: its value, as text
-        @revision: the revision of the data that was read
+        @revision: the revision of the whole store; for a condition, use GetWithRevision
 
         Reads a key. The read is linearizable: it sees every write that was acknowledged before the call.
 
@@ -113,6 +113,23 @@
       <arg name="key" type="s" direction="in"/>
       <arg name="value" type="s" direction="out"/>
       <arg name="revision" type="t" direction="out"/>
+    </method>
+
+    <!--
+        GetWithRevision:
+        @key: the key, as text
+        @value: its value, as text
+        @modify_revision: the revision of the last write to this key
+
+        Like Get, but returns the key's own revision. For a compare-and-swap, pass it to PutWithOptions in the
+        condition only_if.
+
+        Errors: org.raftkv1.Error.NotFound and InvalidArgument, as for Get.
+    -->
+    <method name="GetWithRevision">
+      <arg name="key" type="s" direction="in"/>
+      <arg name="value" type="s" direction="out"/>
+      <arg name="modify_revision" type="t" direction="out"/>
     </method>
 
     <!--
@@ -476,6 +493,19 @@
         Errors: org.raftkv1.Error.Busy if the user has too many watches.
     -->
     <method name="Watch">
+      <arg name="options" type="a{sv}" direction="in"/>
+      <arg name="watch" type="o" direction="out"/>
+    </method>
+
+    <!--
+        WatchText:
+        @options: as for Watch
+        @watch: the path of an object with the interface org.raftkv1.Watch
+
+        Like Watch, but the items in its events have the type (ssttt), with the key and the value as strings. An item
+        whose key or value is not text keeps the type (ayayttt), so that no change is lost.
+    -->
+    <method name="WatchText">
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="watch" type="o" direction="out"/>
     </method>

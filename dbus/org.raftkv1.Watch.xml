@@ -5,7 +5,7 @@
       org.raftkv1.Watch:
       @short_description: Notification of changes to keys
 
-      Implemented by /org/raftkv1/watch/N, which is created by the Watch method of org.raftkv1.KV. Only the connection
+      Implemented by /org/raftkv1/watch/N, which is created by Watch or WatchText of org.raftkv1.KV. Only the connection
       that created a watch can start and stop it. Signals are sent only to that connection, so no match rule is needed.
       The watch ends when the connection closes.
 

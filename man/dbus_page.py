@@ -26,6 +26,8 @@ The node _NAME_ exports the object _/org/raftkv1_ under the bus name _org.raftkv
 *raftkvd*(8) is started with another *--bus*. Types are given as D-Bus signatures, as shown by
 *busctl introspect org.raftkv1.NAME /org/raftkv1*. Each method replies once, when it has completed.
 
+On a machine with one node, the name _org.raftkv1_ reaches it too. With several, that name belongs to any one of them.
+
 D-Bus does not allow a digit after a dot, so the bus name has a dash there: the node _db.1a_ is _org.raftkv1.db.-1a_.
 *systemctl service-log-level* does not find such a node.
 

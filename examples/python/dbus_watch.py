@@ -21,14 +21,14 @@ def main(name: str, prefix: str) -> None:
     def on_signal(_proxy: Gio.DBusProxy, _sender: str, signal: str, arguments: GLib.Variant) -> None:
         if signal == "Changed":
             for event in arguments[0]:
-                key, value = (bytes(part).decode(errors="replace") for part in event["item"][:2])
+                key, value = event["item"][:2]  # lists of bytes if one of them is not text
                 print(f"put {key} {value}" if event["kind"] == "put" else f"delete {key}", flush=True)
         elif signal == "Ended":
             print(arguments[1], file=sys.stderr)
             loop.quit()
 
     ranges = GLib.Variant("aa{sv}", [{"prefix": GLib.Variant("s", prefix)}])
-    path = proxy("/org/raftkv1", "org.raftkv1.KV").Watch("(a{sv})", {"ranges": ranges})
+    path = proxy("/org/raftkv1", "org.raftkv1.KV").WatchText("(a{sv})", {"ranges": ranges})
     watch = proxy(path, "org.raftkv1.Watch")
     watch.connect("g-signal", on_signal)
     watch.connect("notify::g-name-owner", lambda *_: loop.quit())

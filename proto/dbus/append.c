@@ -14,6 +14,7 @@ enum style {
     STYLE_REQUEST,  /* dictionaries omit fields that are 0, false or empty */
     STYLE_RESPONSE, /* they omit only absent messages, and the unset fields of a oneof */
     STYLE_CLEANED,  /* likewise, and strings go through text_clean() */
+    STYLE_TEXT,     /* like STYLE_RESPONSE, and a single item has strings if it is text */
 };
 
 static int append_field(sd_bus_message *message, const ProtobufCFieldDescriptor *field,
@@ -145,11 +146,39 @@ static bool is_omitted(const ProtobufCFieldDescriptor *field, const ProtobufCMes
                                             : *(const uint64_t *)value == 0;
 }
 
+static bool is_text_item(const Raftkv__V1__KeyValue *item) {
+    return text_valid(item->key.data, item->key.len) &&
+           text_valid(item->value.data, item->value.len);
+}
+
+static int append_text_item_variant(sd_bus_message *message, const Raftkv__V1__KeyValue *item) {
+    int r = sd_bus_message_open_container(message, SD_BUS_TYPE_VARIANT, "(ssttt)");
+
+    if (r >= 0)
+        r = sd_bus_message_open_container(message, SD_BUS_TYPE_STRUCT, "ssttt");
+    if (r >= 0)
+        r = text_append(message, &item->key);
+    if (r >= 0)
+        r = text_append(message, &item->value);
+    if (r >= 0)
+        r = sd_bus_message_append(message, "ttt", item->create_revision, item->modify_revision,
+                                  item->version);
+    if (r >= 0)
+        r = sd_bus_message_close_container(message);
+    return r < 0 ? r : sd_bus_message_close_container(message);
+}
+
 static int append_variant(sd_bus_message *message, const ProtobufCFieldDescriptor *field,
                           const ProtobufCMessage *from, enum style style) {
     char type[SIGNATURE_SIZE];
     int r;
 
+    if (style == STYLE_TEXT && field_is_item(field) && !field_is_array(field)) {
+        const Raftkv__V1__KeyValue *item = *(Raftkv__V1__KeyValue **)field_value(field, from);
+
+        if (is_text_item(item))
+            return append_text_item_variant(message, item);
+    }
     snprintf(type, sizeof type, "%s%s", field_is_array(field) ? "a" : "", field_type(field));
     r = sd_bus_message_open_container(message, SD_BUS_TYPE_VARIANT, type);
     if (r >= 0)
@@ -297,6 +326,8 @@ int mapping_append_awaited(sd_bus_message *message, const Raftkv__V1__Response *
     return -EBADMSG;
 }
 
-int mapping_append_changes(sd_bus_message *signal, const Raftkv__V1__WatchResponse *changes) {
-    return append_fields(signal, &changes->base, changes_arguments, STYLE_RESPONSE);
+int mapping_append_changes(sd_bus_message *signal, const Raftkv__V1__WatchResponse *changes,
+                           bool as_text) {
+    return append_fields(signal, &changes->base, changes_arguments,
+                         as_text ? STYLE_TEXT : STYLE_RESPONSE);
 }

@@ -24,9 +24,9 @@ int append_text_value(sd_bus_message *reply, const struct mapped_method *method,
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "The value is not text (UTF-8 without NUL and without noncharacters): "
                            "use %sBytes.",
-                           method->name);
+                           method->flag ? "GetStale" : "Get");
     r = text_append(reply, &item->value);
-    return r < 0 ? r : mapping_append_field(reply, &response->get->base, "revision");
+    return r < 0 ? r : mapping_append_field(reply, &response->get->base, method->results[1]);
 }
 
 /* The first key of the next page, to pass as `from`. Older nodes send it as the continuation. */

@@ -39,9 +39,9 @@ struct mapped_method {
     const char *const *options;
     /* Callers cannot pass their timeout, so a slow method needs more than the default (0). */
     uint32_t timeout_ms;
+    bool text; /* bytes are strings: in a fixed signature, or in the events of a watch */
 
     /* For methods without options, whose signatures are fixed: */
-    bool text;        /* bytes are strings */
     const char *flag; /* a boolean field of the request that the method sets */
     /* The fields of the response's body that are results. "item.value" is the field "value" of
      * "item", and gives the result "value". */
@@ -95,6 +95,8 @@ int mapping_read_response(sd_bus_message *message, const struct mapped_method *m
 int mapping_append_awaited(sd_bus_message *message, const Raftkv__V1__Response *result);
 int mapping_read_awaited(sd_bus_message *message, Raftkv__V1__Response *result);
 
-/* The arguments of a watch's signal Changed: aa{sv}, t, b. */
-int mapping_append_changes(sd_bus_message *signal, const Raftkv__V1__WatchResponse *changes);
+/* The arguments of a watch's signal Changed: aa{sv}, t, b. With `as_text`, an item whose key and
+ * value are text is (ssttt). */
+int mapping_append_changes(sd_bus_message *signal, const Raftkv__V1__WatchResponse *changes,
+                           bool as_text);
 int mapping_read_changes(sd_bus_message *signal, Raftkv__V1__WatchResponse *ret);

@@ -29,8 +29,8 @@
 /* What several methods have in common. */
 #define PUT_KEY ARGUMENTS("key", "value"), RESULTS("revision", "created")
 #define DELETE_KEY ARGUMENTS("key"), RESULTS("revision", "existed")
-#define GET_TEXT \
-    ARGUMENTS("key"), RESULTS("item.value", "revision"), .text = true, .append = append_text_value
+#define GET_TEXT(revision) \
+    ARGUMENTS("key"), RESULTS("item.value", revision), .text = true, .append = append_text_value
 #define GET_BYTES                                                                           \
     ARGUMENTS("key"), RESULTS("item.value", "item.create_revision", "item.modify_revision", \
                               "item.version", "revision")
@@ -41,6 +41,10 @@
     ARGUMENTS("prefix", "from", "limit", "max_bytes", "continuation"), \
         RESULTS("items", "continuation", "revision"),                  \
         .result_names = NAMES("items", "next_continuation", "revision")
+#define WATCH_KEYS                                                                      \
+    OPTIONS("keys", "ranges", "from_revision", "keys_only", "previous", "without_puts", \
+            "without_deletes"),                                                         \
+        RETURNS("o", "watch")
 #define ADD_MEMBER                                                     \
     ARGUMENTS("name", "peer_address", "expected_configuration_index"), \
         RESULTS("configuration_index")
@@ -52,9 +56,10 @@
 const struct mapped_method mapped_methods[] = {
     {KV, "Put", BODY(PUT), WRITE, PUT_KEY, .text = true},
     {KV, "PutBytes", BODY(PUT), WRITE, PUT_KEY},
-    {KV, "Get", BODY(GET), READ, GET_TEXT},
+    {KV, "Get", BODY(GET), READ, GET_TEXT("revision")},
+    {KV, "GetWithRevision", BODY(GET), READ, GET_TEXT("item.modify_revision")},
     {KV, "GetBytes", BODY(GET), READ, GET_BYTES},
-    {KV, "GetStale", BODY(GET), READ, GET_TEXT, .flag = "stale"},
+    {KV, "GetStale", BODY(GET), READ, GET_TEXT("revision"), .flag = "stale"},
     {KV, "GetStaleBytes", BODY(GET), READ, GET_BYTES, .flag = "stale"},
     {KV, "Delete", BODY(DELETE), WRITE, DELETE_KEY, .text = true},
     {KV, "DeleteBytes", BODY(DELETE), WRITE, DELETE_KEY},
@@ -62,10 +67,8 @@ const struct mapped_method mapped_methods[] = {
     {KV, "ListBytes", BODY(LIST), READ, LIST_BYTES},
     {KV, "ListStale", BODY(LIST), READ, LIST_TEXT, .flag = "stale"},
     {KV, "ListStaleBytes", BODY(LIST), READ, LIST_BYTES, .flag = "stale"},
-    {KV, "Watch", BODY(WATCH), READ,
-     OPTIONS("keys", "ranges", "from_revision", "keys_only", "previous", "without_puts",
-             "without_deletes"),
-     RETURNS("o", "watch")},
+    {KV, "Watch", BODY(WATCH), READ, WATCH_KEYS},
+    {KV, "WatchText", BODY(WATCH), READ, WATCH_KEYS, .text = true},
     {KV, "PutWithOptions", BODY(PUT), WRITE, ARGUMENTS("key", "value"),
      OPTIONS("only_if", "previous", "lease", "ignore_value", "ignore_lease")},
     {KV, "GetWithOptions", BODY(GET), READ, ARGUMENTS("key"),

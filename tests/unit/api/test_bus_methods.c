@@ -186,6 +186,21 @@ static void a_value_that_is_not_text_is_refused_and_names_the_method_for_bytes(v
     }
 }
 
+static void get_with_revision_answers_the_revision_of_the_key(void **state) {
+    _cleanup_message_ sd_bus_message *reply = NULL, *binary = NULL;
+
+    fake.response = get_response(BYTES("v"));
+    reply = call(*state, KV, "GetWithRevision", "s", "k");
+    assert_success(reply);
+    assert_read_text(reply, "v");
+    assert_read_number(reply, 12);
+    assert_at_end(reply);
+
+    fake.response = get_response(BYTES("\xff"));
+    binary = call(*state, KV, "GetWithRevision", "s", "k");
+    assert_error(binary, "org.raftkv1.Error.InvalidArgument", "use GetBytes.");
+}
+
 static void get_bytes_answers_the_value_and_its_history(void **state) {
     _cleanup_message_ sd_bus_message *fresh = NULL, *stale = NULL;
 
@@ -603,6 +618,7 @@ int main(void) {
         TEST(an_empty_value_is_an_empty_string),
         TEST(get_stale_answers_with_the_revision_of_the_state),
         TEST(a_value_that_is_not_text_is_refused_and_names_the_method_for_bytes),
+        TEST(get_with_revision_answers_the_revision_of_the_key),
         TEST(get_bytes_answers_the_value_and_its_history),
         TEST(delete_answers_whether_the_key_existed),
         TEST(list_answers_items_and_the_key_to_continue_from),

@@ -25,6 +25,7 @@ struct bus_watch {
     uint64_t revision;            /* up to which all changes were sent */
     size_t bytes;                 /* of the request */
     bool no_leader;               /* as last signalled */
+    bool as_text;                 /* see mapping_append_changes() */
     LIST_ENTRY(bus_watch) entry;
 };
 
@@ -70,7 +71,7 @@ static void send_changes(struct bus_watches *watches, struct bus_watch *watch,
     size_t packed = raftkv__v1__watch_response__get_packed_size(changes);
     size_t size = MESSAGE_SIZE + packed + changes->n_events * EVENT_SIZE;
 
-    if (signal && mapping_append_changes(signal, changes) >= 0)
+    if (signal && mapping_append_changes(signal, changes, watch->as_text) >= 0)
         send(watches, signal, size);
     watches->sent += packed;
     watch->revision = changes->revision;
@@ -174,13 +175,14 @@ void bus_watches_init(struct bus_watches *watches, struct service *service, stru
 }
 
 int bus_watches_add(struct bus_watches *watches, uint64_t number, Raftkv__V1__Request *request,
-                    struct failure *failure) {
+                    bool as_text, struct failure *failure) {
     struct bus_watch *watch = xcalloc(1, sizeof *watch);
     struct amounts places;
     int r;
 
     request->id = watch->number = number;
     watch->request = request;
+    watch->as_text = as_text;
     watch->bytes = raftkv__v1__request__get_packed_size(request);
     places = places_of(watch);
     r = share_take(watches->unread->shares, watches->unread->share, &places, failure);

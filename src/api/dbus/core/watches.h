@@ -41,7 +41,7 @@ void bus_watches_init(struct bus_watches *watches, struct service *service, stru
 /* Takes over a watch request. The number is unique, and part of the object's path. Returns
  * ERROR_BUSY if the user has too many watches. */
 int bus_watches_add(struct bus_watches *watches, uint64_t number, Raftkv__V1__Request *request,
-                    struct failure *failure);
+                    bool as_text, struct failure *failure);
 /* Returns NULL if there is no such watch. */
 struct bus_watch *bus_watches_find(const struct bus_watches *watches, uint64_t number);
 /* Starts the watch. The call is answered after the service's first response. Returns

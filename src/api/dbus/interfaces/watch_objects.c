@@ -23,7 +23,8 @@ int watch_objects_add(struct method_call *call, sd_bus_message **ret) {
     struct failure failure;
     int r;
 
-    if (bus_watches_add(&call->sender->watches, number, TAKE(call->request), &failure) != 0)
+    if (bus_watches_add(&call->sender->watches, number, TAKE(call->request),
+                        call->method->mapped->text, &failure) != 0)
         return failure_answer(call->message, &failure, ret);
     r = sd_bus_message_new_method_return(call->message, ret);
     return r < 0 ? r : sd_bus_message_append(*ret, "o", path);
