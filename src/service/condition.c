@@ -111,7 +111,8 @@ int condition_check(struct node_condition condition, enum use use, const struct 
         return failure_set(
             failure, ERROR_UNAVAILABLE,
             "%s is not in a cluster. If it was in one, check that its data is mounted. "
-            "If there is none yet, create one with raftkvctl init. "
+            "If its configuration has changed, restart it. "
+            "If there is no cluster yet, create one with raftkvctl init. "
             "Otherwise use raftkvctl join, or run this on a member: raftkvctl member add %s %s",
             node->name, node->name, node->peer_address);
     if (!row->after)

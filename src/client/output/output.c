@@ -229,6 +229,7 @@ static void output_ways_in(const struct output *output, const Raftkv__V1__Member
                        "To add it, run \"raftkvctl invite %s\" there and \"raftkvctl join\" here, or "
                        "without invitations: raftkvctl member add %s %s",
                        name, name, address);
+    fputs("If its configuration has changed, restart it.\n", output->file);
     fputs("Only if there is no cluster yet, create one with \"raftkvctl init\".\n", output->file);
 }
 

@@ -337,6 +337,7 @@ def test_a_node_in_no_cluster_says_so_at_once_and_names_the_ways_into_one(make_n
         assert "raftkvctl init" in said and "raftkvctl join" in said
         assert "Bootstrap=yes" not in said, "a member that has lost its disk would create a second cluster"
         assert f"member add nodeA {node.peer_address}" in said
+        assert "configuration has changed, restart it" in said
     node.stop()
 
 
