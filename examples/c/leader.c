@@ -12,12 +12,14 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/signalfd.h>
+#include <time.h>
 
 enum { TTL_MS = 10000 };
 
 struct service {
     int leads;
     int failed;
+    time_t probed_at;
 };
 
 static void on_lock(void *data, struct raftkv_lock *lock, int state) {
@@ -33,6 +35,25 @@ static void on_lock(void *data, struct raftkv_lock *lock, int state) {
         fprintf(stderr, "leader: %s\n", raftkv_lock_failure(lock)->message);
         service->failed = 1;
     }
+}
+
+static void on_probe(void *data, const struct raftkv_answer *answer) {
+    const struct raftkv_failure *failure = raftkv_answer_failure(answer);
+
+    (void)data;
+    if (failure && failure->code != RAFTKV_ERROR_NOT_FOUND)
+        fprintf(stderr, "leader: %s\n", failure->message);
+}
+
+/* A session retries forever, also with an expired certificate. A read shows why it fails. */
+static void probe(struct service *service, struct raftkv_client *client, const char *election) {
+    char key[256];
+
+    if (time(NULL) - service->probed_at < TTL_MS / 1000)
+        return;
+    service->probed_at = time(NULL);
+    snprintf(key, sizeof key, "elections/%s/", election);
+    raftkv_call_async(client, raftkv_get(raftkv_text(key)), on_probe, NULL);
 }
 
 int main(int argc, char **argv) {
@@ -64,6 +85,8 @@ int main(int argc, char **argv) {
             fprintf(stderr, "leader: %s\n", strerror(-r));
             service.failed = 1;
         }
+        if (raftkv_session_get_state(session) == RAFTKV_SESSION_UNSURE)
+            probe(&service, client, argv[1]);
     }
 
     raftkv_client_free(client); /* ends the session, so that the next one leads at once */

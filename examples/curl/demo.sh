@@ -1,11 +1,18 @@
 #!/bin/bash
 # Uses raftkv through the JSON gateway of its etcd port, with curl and jq.
 #
-# $RAFTKV_TLS is the directory from "raftkvctl join", and $ETCD_ENDPOINTS lists the URLs of the etcd ports.
+# $ETCD_ENDPOINTS lists the URLs of the etcd ports. For https, $RAFTKV_TLS is the directory from "raftkvctl join".
 # The lock is held until you press Enter.
 set -euo pipefail
-IFS=, read -ra endpoints <<< "$ETCD_ENDPOINTS"
-readonly UNAVAILABLE=14
+readonly ATTEMPT_SECONDS=5 CALL_SECONDS=20 TTL=30
+
+IFS=, read -ra endpoints <<< "${ETCD_ENDPOINTS:?set it to the URLs of the etcd ports}"
+curl=(curl --silent --no-buffer --header 'hasleader: true' --data @-)
+if [[ $ETCD_ENDPOINTS == *https:* ]]; then
+    curl+=(--cacert "${RAFTKV_TLS:?https needs it}/ca.crt" --cert "$RAFTKV_TLS/tls.crt" --key "$RAFTKV_TLS/tls.key")
+fi
+node=0          # the index of the endpoint in use
+tls_failures=() # has an element for each node with one since the last response
 
 fail() {
     echo "$1" >&2
@@ -13,93 +20,158 @@ fail() {
 }
 
 encode() { printf %s "$1" | base64 --wrap=0; }
+range_of() { echo "\"key\": \"$(encode "$1")\", \"range_end\": \"$(encode "$1"$'\xff')\""; }
+leave_node() { node=$(((node + 1) % ${#endpoints[@]})); }
 
-# post URL BODY SECONDS
-post() {
-    curl --silent --no-buffer --connect-timeout 2 --max-time "$3" --header 'hasleader: true' --data @- "$1" \
-        --cacert "$RAFTKV_TLS/ca.crt" --cert "$RAFTKV_TLS/tls.crt" --key "$RAFTKV_TLS/tls.key" <<< "$2"
-}
-
-# Fails if another node may serve the call, and exits after any other error.
-is_served() {
-    case $(jq '.code // .error.code' <<< "$1") in
-    null) ;;
-    "$UNAVAILABLE") return 1 ;;
-    *) fail "$(jq -r '.message // .error.message' <<< "$1")" ;;
-    esac
-}
-
-# call PATH BODY: tries each node once. A write that a node has not answered may take effect twice.
-call() {
-    local endpoint response
-    for endpoint in "${endpoints[@]}"; do
-        if response=$(post "$endpoint/v3/$1" "$2" 5) && is_served "$response"; then
-            echo "$response"
-            return
-        fi
-    done
-    fail "No node has answered. Check the endpoints and the certificate."
-}
-
-# find_item KEY-IN-BASE64
-find_item() { call kv/range "{\"key\": \"$1\"}" | jq '.kvs[0] // error("There is no such key.")'; }
-
-# It changes nodes every minute, because one that hangs looks like one without changes.
-watch() {
-    local range revision endpoint line
-    range="\"key\": \"$(encode "$1")\", \"range_end\": \"$(encode "$1"$'\xff')\""
-    revision=$(call kv/range "{$range, \"count_only\": true}" | jq -r .header.revision)
-    while :; do
-        for endpoint in "${endpoints[@]}"; do
-            while read -r line; do
-                [ "$(jq .result.canceled <<< "$line")" = null ] || fail "The watch has ended: $line"
-                jq -r '.result.events[]? | (.kv.key | @base64d) as $key | if .type == "DELETE"
-                    then "delete \($key)" else "put \($key) \(.kv.value // "" | @base64d)" end' <<< "$line"
-                revision=$(jq -r --arg last "$revision" '.result.events[-1].kv.mod_revision // $last' <<< "$line")
-            done < <(post "$endpoint/v3/watch" "{\"create_request\": {$range, \"start_revision\": $((revision + 1))}}" 60)
-        done
-        sleep 1
-    done
-}
-
-# Exits if the lease has ended, or if it could expire before the next renewal is answered.
-renew() {
-    local sent_at=$SECONDS ttl
-    if ttl=$(call lease/keepalive "{\"ID\": \"$lease\"}" | jq -r '.result.TTL // 0'); then
-        ((ttl > 0)) || fail "The lock is lost."
-        renewed_at=$sent_at
+# attempt PATH BODY SECONDS: sets $response and $sent_at. Fails if another node may serve the call, with the reason in
+# $response. Exits if no retry helps.
+attempt() {
+    sent_at=$SECONDS
+    if response=$("${curl[@]}" --show-error --max-time "$3" "${endpoints[node]}/v3/$1" <<< "$2" 2>&1); then
+        tls_failures=()
+        [[ $response == '{'* ]] || fail "Unexpected response: $response"
+        [[ $response == *'"error":'* ]] || return 0
+        # Code 14 is Unavailable.
+        response=$(jq -r '(.error | objects) // . | "\(.message) (code \(.code))"' <<< "$response")
+        [[ $response =~ '(code 14)'|'request timed out' ]] || fail "$response"
+    elif [[ $response =~ certificate|alert|'key file'|'wrong version' ]]; then
+        # One node may have a bad certificate of its own.
+        tls_failures[node]=1
+        ((${#tls_failures[@]} * 2 <= ${#endpoints[@]})) || fail "$response"
     fi
-    ((SECONDS - renewed_at < 25)) || fail "The lock is lost."
+    return 1
 }
 
-revoke() { (call lease/revoke "{\"ID\": \"$lease\"}") > /dev/null || true; }
-
-# With the prefix locks/, it is the lock of "raftkvctl lock NAME". Each attempt has a lease of its own, because a node
-# deletes the key of an abandoned attempt, and may do so late.
-lock() {
-    local attempt request response token
-    for ((attempt = 0; ; attempt++)); do
-        renewed_at=$SECONDS
-        lease=$(call lease/grant '{"TTL": 60}' | jq -r .ID)
-        trap revoke EXIT
-        request="{\"name\": \"$(encode "locks/$1")\", \"lease\": \"$lease\"}"
-        if response=$(post "${endpoints[attempt % ${#endpoints[@]}]}/v3/lock/lock" "$request" 20) && is_served "$response"; then
-            break
-        fi
-        revoke
+# call PATH BODY [DEADLINE]: tries one node after another, so the call may take effect twice.
+call() {
+    local deadline=${3-$((SECONDS + CALL_SECONDS))} left
+    response="The time is up."
+    while (((left = deadline - SECONDS) > 0)); do
+        attempt "$1" "$2" $((left < ATTEMPT_SECONDS ? left : ATTEMPT_SECONDS)) && return
+        leave_node
+        sleep 0.5
     done
-    renew
-    token=$(find_item "$(jq -r .key <<< "$response")" | jq -r .create_revision)
+    return 1
+}
+
+get() {
+    call kv/range "{\"key\": \"$(encode "$1")\"}" || fail "$response"
+    jq -r '.kvs[0] // error("There is no such key.") | .value // "" | @base64d' <<< "$response"
+}
+
+# Sends the write to a node that serves, and repeats it only if it has had no effect.
+put() {
+    local deadline=$((SECONDS + CALL_SECONDS))
+    while call cluster/member/list '{"linearizable": true}' $deadline; do
+        attempt kv/put "{\"key\": \"$(encode "$1")\", \"value\": \"$(encode "$2")\"}" $CALL_SECONDS && return
+        [[ $response == *'(code 14)' ]] || fail "The write may still take effect: $response"
+        leave_node
+    done
+    fail "$response"
+}
+
+# open_watch FIELDS: the responses arrive on descriptor 3.
+open_watch() {
+    exec 3< <(exec "${curl[@]}" "${endpoints[node]}/v3/watch" <<< "{\"create_request\": {$1}}")
+    watcher=$!
+}
+
+close_watch() {
+    [ -z "${watcher-}" ] || kill "$watcher" 2> /dev/null || true
+    watcher=
+}
+
+# Sets $line. A node that hangs looks like one without changes, so it checks the node while the watch is silent.
+read_watch() {
+    local part
+    line=
+    until IFS= read -rt $ATTEMPT_SECONDS -u 3 part; do
+        (($? > 128)) && attempt cluster/member/list '{"linearizable": true}' $ATTEMPT_SECONDS || return 1
+        line+=$part
+    done
+    line+=$part
+}
+
+watch() {
+    local range revision
+    range=$(range_of "$1")
+    call kv/range "{$range, \"count_only\": true}" || fail "$response"
+    revision=$(jq -r .header.revision <<< "$response")
+    trap close_watch EXIT
+    while :; do
+        open_watch "$range, \"start_revision\": $((revision + 1)), \"progress_notify\": true"
+        while read_watch; do
+            [[ $line != *'"canceled":'* ]] ||
+                fail "$(jq -r '.result.cancel_reason // "The changes are no longer in the history."' <<< "$line")"
+            jq -r '.result.events[]? | (.kv.key | @base64d) as $key | if .type == "DELETE"
+                then "delete \($key)" else "put \($key) \(.kv.value // "" | @base64d)" end' <<< "$line"
+            if [[ ! $line =~ \"(created|fragment)\": && $line =~ \"revision\":\"([0-9]+) ]]; then
+                revision=$((BASH_REMATCH[1] > revision ? BASH_REMATCH[1] : revision))
+            fi
+        done
+        close_watch
+        leave_node
+        sleep 0.5
+        until call kv/range "{$range, \"count_only\": true}"; do echo "$response" >&2; done
+    done
+}
+
+grant() { call lease/grant "{\"TTL\": $TTL}" && lease=$(jq -r .ID <<< "$response"); }
+
+# renew [DEADLINE]: sets $safe_until to the time until which it is safe to rely on the lease, or to 0 if it has ended.
+renew() {
+    call lease/keepalive "{\"ID\": \"$lease\"}" "$@" || return
+    safe_until=0
+    [[ $response != *'"TTL":"'[1-9]* ]] || safe_until=$((sent_at + TTL * 5 / 6))
+}
+
+# If this fails, the lease expires by itself.
+revoke() { (call lease/revoke "{\"ID\": \"$lease\"}") 2> /dev/null || true; }
+
+# advance PREFIX: renews the lease, and then joins the queue, waits a few seconds in it, or sets $token.
+# The call lock/lock would be shorter, but a waiter loses its place whenever that call is interrupted.
+advance() {
+    local key revision created ahead
+    key=$(encode "$1$lease")
+    call kv/range "{$(range_of "$1"), \"sort_target\": \"CREATE\", \"sort_order\": \"ASCEND\"}" || return
+    read -r revision created ahead < <(jq -r --arg key "$key" '([.kvs[]?.key] | index($key)) as $place |
+        [.header.revision, (.kvs | select($place) | .[$place].create_revision, .[:$place][-1].key)] | @tsv' <<< "$response")
+    renew || return
+    if ((safe_until == 0)); then
+        grant
+    elif [ -z "$created" ]; then
+        call kv/put "{\"key\": \"$key\", \"value\": \"$(encode "$HOSTNAME")\", \"lease\": \"$lease\"}"
+    elif [ -z "$ahead" ]; then
+        token=$created
+    else
+        open_watch "\"key\": \"$ahead\", \"start_revision\": $((revision + 1))"
+        # The first response only confirms the watch.
+        read -rt $ATTEMPT_SECONDS -u 3 && read -rt $((TTL / 6)) -u 3
+        close_watch
+    fi
+}
+
+# With the prefix locks/, it is the lock of "raftkvctl lock NAME".
+lock() {
+    local token=
+    grant || fail "$response"
+    trap 'close_watch; revoke' EXIT
+    until [ "$token" ]; do
+        advance "locks/$1/" || echo "$response" >&2
+    done
     echo "locked with token $token"
-    # Do the work in short steps, and renew between them.
-    until read -rt 5 || (($? < 128)); do
-        renew
+    # Do the work in steps of a few seconds, and renew between them.
+    until read -rt $((TTL / 6)) || (($? < 128)); do
+        if ! renew "$safe_until" || ((safe_until == 0)); then
+            trap - EXIT # exit without waiting for the cluster
+            fail "The lock is lost."
+        fi
     done
 }
 
 case ${1-}:$# in
-get:2) find_item "$(encode "$2")" | jq -r '.value // "" | @base64d' ;;
-put:3) call kv/put "{\"key\": \"$(encode "$2")\", \"value\": \"$(encode "$3")\"}" > /dev/null ;;
+get:2) get "$2" ;;
+put:3) put "$2" "$3" ;;
 watch:2) watch "$2" ;;
 lock:2) lock "$2" ;;
 *) fail "Usage: demo.sh get KEY | put KEY VALUE | watch PREFIX | lock NAME" ;;

@@ -1,10 +1,11 @@
-"""A small client for raftkv, to copy into your project.
+"""A small protobuf client for raftkv, to copy into your project. Threads can share a Client.
 
 It needs the package python3-protobuf, and raftkv_pb2.py from "protoc --python_out=. raftkv.proto".
-Keys and values are text here; the protocol allows any bytes. Use one Client for each thread.
+Keys and values are text here; the protocol allows any bytes.
 """
 
 import configparser
+import os
 import socket
 import ssl
 import threading
@@ -18,7 +19,7 @@ import raftkv_pb2 as raftkv
 # In seconds.
 ATTEMPT_TIMEOUT = 5
 PAUSE = 0.2
-WATCH_SILENCE = 30  # a node that hangs looks like one without changes
+WATCH_SILENCE = 5  # a watch then checks that its node still responds
 
 TEMPORARY_ERRORS = {
     raftkv.ERROR_CODE_BUSY,
@@ -40,55 +41,69 @@ class Error(Exception):
 
 
 class Connection:
-    """A TLS connection to one node. Each message is preceded by its length."""
+    """A connection to one node, with TLS if there is a directory. Each message is preceded by its length."""
 
-    def __init__(self, endpoint: str, directory: Path) -> None:
+    def __init__(self, endpoint: str, directory: Optional[Path], timeout: float = ATTEMPT_TIMEOUT) -> None:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.load_verify_locations(directory / "ca.crt")
-        context.load_cert_chain(directory / "tls.crt", directory / "tls.key")
+        if directory:
+            context.load_verify_locations(directory / "ca.crt")
+            context.load_cert_chain(directory / "tls.crt", directory / "tls.key")
         host, _, port = endpoint.rpartition(":")
-        host = host.strip("[]")
+        self.endpoint, host = endpoint, host.strip("[]")
         try:
-            plain = socket.create_connection((host, int(port)), ATTEMPT_TIMEOUT)
-            self.socket = context.wrap_socket(plain, server_hostname=host)
+            plain = socket.create_connection((host, int(port)), timeout)
+            self.socket = context.wrap_socket(plain, server_hostname=host) if directory else plain
         except OSError as error:
             raise Error(f"{endpoint}: {error}") from error
-        self.endpoint, self.reader = endpoint, self.socket.makefile("rb")
 
     def close(self) -> None:
-        self.reader.close()
         self.socket.close()
 
-    def _read(self, size: int) -> bytes:
-        data = self.reader.read(size)
-        if len(data) < size:
-            raise ConnectionError("the node has closed the connection")
-        return data
+    def _send(self, **fields: Any) -> None:
+        message = raftkv.Request(**fields).SerializeToString()
+        self.socket.sendall(len(message).to_bytes(4, "big") + message)
+
+    def _read(self, size: int, is_watch: bool = False) -> bytes:
+        data = bytearray()
+        while len(data) < size:
+            try:
+                part = self.socket.recv(size - len(data))
+            except socket.timeout:
+                if not is_watch:
+                    raise
+                self._send(id=2, watch_progress={"watch": 1})
+                part = self.socket.recv(size - len(data))
+            if not part:
+                raise ConnectionError("the node has closed the connection")
+            data += part
+        return bytes(data)
 
     def request(self, kind: str, fields: dict, timeout: float = ATTEMPT_TIMEOUT) -> Iterator[Any]:
         """Sends a request, and yields its responses. Only a watch has more than one."""
-        # The node gives up first, so that its reason arrives.
-        request = raftkv.Request(id=1, timeout_ms=(ATTEMPT_TIMEOUT - 1) * 1000, **{kind: fields})
         try:
             self.socket.settimeout(timeout)
-            self.socket.sendall(request.ByteSize().to_bytes(4, "big") + request.SerializeToString())
+            self._send(id=1, timeout_ms=int(timeout * 800), **{kind: fields})  # the node gives up first
             while True:
-                size = int.from_bytes(self._read(4), "big")
+                size = int.from_bytes(self._read(4, kind == "watch"), "big")
                 response = raftkv.Response.FromString(self._read(size))
                 if response.HasField("error"):
                     raise Error(response.error.message, response.error.code, response.error.outcome_unknown)
-                yield getattr(response, kind)
+                if response.id == 1:
+                    yield getattr(response, kind)
         except OSError as error:
             raise Error(f"{self.endpoint}: {error}", outcome_unknown=True) from error
 
 
 class Client:
-    """`directory` has the files from "raftkvctl join". Calls try one node after another for `timeout` s."""
+    """`directory` has the files from "raftkvctl join". Without TLS, pass only endpoints="HOST:PORT,...".
+    Calls try one node after another for `timeout` seconds."""
 
-    def __init__(self, directory: Union[str, Path], timeout: float = 20) -> None:
-        self.directory, self.timeout = Path(directory), timeout
-        self._connection: Optional[Connection] = None
-        self._failures = 0
+    def __init__(self, directory: Union[str, Path, None] = None, timeout: float = 20, endpoints: str = ""):
+        self.directory = None if directory is None else Path(directory)
+        self.timeout, self.endpoints = timeout, endpoints
+        self._idle: dict[int, Connection] = {}  # by process ID, so that a fork shares no connection
+        self._node = 0
+        self._tls_failures: set[int] = set()  # the nodes with one since the last response
 
     def __enter__(self) -> "Client":
         return self
@@ -97,38 +112,65 @@ class Client:
         self.close()
 
     def close(self) -> None:
-        if self._connection:
-            self._connection.close()
-        self._connection = None
+        if connection := self._idle.pop(os.getpid(), None):
+            connection.close()
 
-    def _connect(self) -> Connection:
-        """Reads the files each time, because certificates are renewed and members are replaced."""
+    def _read_settings(self) -> tuple[list[str], Optional[Path]]:
+        """For each connection, because members are replaced. Returns the endpoints and the TLS directory."""
         settings = configparser.ConfigParser(strict=False, interpolation=None)
-        settings.read_string((self.directory / "client.conf").read_text())
-        endpoints = settings["Client"]["Endpoints"].replace(",", " ").split()
-        return Connection(endpoints[self._failures % len(endpoints)], self.directory)
+        if self.directory and not self.endpoints:
+            settings.read_string((self.directory / "client.conf").read_text())
+        endpoints = self.endpoints or settings.get("Client", "Endpoints", fallback="127.0.0.1:4711")
+        has_tls = settings.get("Client", "TLS", fallback="") != "no"
+        return endpoints.replace(",", " ").split(), self.directory if has_tls else None
 
-    def _leave_node(self) -> None:
-        self.close()
-        self._failures += 1
+    def _connect(self, timeout: float) -> Connection:
+        endpoints, directory = self._read_settings()
+        return Connection(endpoints[self._node % len(endpoints)], directory, timeout)
+
+    def _leave_node(self, node: int, error: Error) -> None:
+        """Raises the error if no retry can cure it. One node may have a bad certificate of its own."""
+        if error.code not in TEMPORARY_ERRORS:
+            raise error
+        self._node = node + 1
+        if type(error.__cause__) in (ssl.SSLError, ssl.SSLCertVerificationError):
+            count = len(self._read_settings()[0])
+            self._tls_failures.add(node % count)
+            if len(self._tls_failures) > count / 2:
+                raise Error(str(error), raftkv.ERROR_CODE_UNAUTHENTICATED, error.outcome_unknown) from None
         time.sleep(PAUSE)
+
+    def _attempt(self, kind: str, fields: dict, timeout: float) -> Any:
+        connection = self._idle.pop(os.getpid(), None) or self._connect(timeout)
+        is_reusable = False  # or the next call could receive this call's response
+        try:
+            response = next(connection.request(kind, fields, timeout))
+            is_reusable, self._tls_failures = True, set()
+            return response
+        except Error as error:
+            is_reusable = error.code not in TEMPORARY_ERRORS | {raftkv.ERROR_CODE_UNAUTHENTICATED}
+            raise
+        finally:
+            if not is_reusable or self._idle.setdefault(os.getpid(), connection) is not connection:
+                connection.close()
 
     def call(self, kind: str, *, repeatable: bool = False, **fields: Any) -> Any:
         """Sends any request of raftkv.proto. `repeatable`: it does no harm if it takes effect twice."""
-        deadline = time.monotonic() + self.timeout
+        deadline, outcome_unknown = time.monotonic() + self.timeout, False
         while True:
+            node, is_sent = self._node, False
             try:
-                self._connection = self._connection or self._connect()
-                return next(self._connection.request(kind, fields))
+                if kind in ("put", "delete", "transaction") and not repeatable:
+                    self._attempt("members", {}, ATTEMPT_TIMEOUT)  # send it only to a node that serves
+                is_sent = True
+                return self._attempt(kind, fields, ATTEMPT_TIMEOUT)
             except Error as error:
-                if error.code not in TEMPORARY_ERRORS:
+                # A condition may fail just because an earlier attempt took effect.
+                outcome_unknown |= is_sent and error.outcome_unknown
+                error.outcome_unknown = outcome_unknown
+                self._leave_node(node, error)
+                if (outcome_unknown and not repeatable) or time.monotonic() > deadline:
                     raise
-                self._leave_node()
-                if (error.outcome_unknown and not repeatable) or time.monotonic() > deadline:
-                    raise
-            except BaseException:
-                self.close()  # or the next call would receive this call's response
-                raise
 
     def get(self, key: str) -> Optional[str]:
         """Returns None if the key does not exist."""
@@ -147,10 +189,11 @@ class Client:
         """Yields each changed key with its value, or with None if it was deleted. Outlasts any outage."""
         while True:
             fields = {"ranges": [{"prefix": prefix.encode()}], "from_revision": from_revision}
-            events = []
+            node, events = self._node, []
             try:
-                with closing(self._connect()) as connection:
+                with closing(self._connect(ATTEMPT_TIMEOUT)) as connection:
                     for response in connection.request("watch", fields, WATCH_SILENCE):
+                        self._tls_failures.clear()
                         events.extend(response.events)
                         if response.more:
                             continue  # a watch can resume only between two revisions
@@ -159,59 +202,89 @@ class Client:
                             yield event.item.key.decode(), event.item.value.decode() if exists else None
                         events, from_revision = [], max(from_revision, response.revision + 1)
                         if response.no_leader:
-                            break
+                            raise Error("The node has no leader.")
             except Error as error:
-                if error.code not in TEMPORARY_ERRORS:
-                    raise
-            self._leave_node()
+                self._leave_node(node, error)
 
     @contextmanager
     def lease(self, on_lost: Callable[[], None], ttl: float = 30) -> Iterator[int]:
         """Keeps a lease alive. If that fails, another thread calls `on_lost`, which must stop the work."""
-        released = threading.Event()
-
-        def start_timer(sent_at: float) -> threading.Timer:
-            timer = threading.Timer(sent_at + ttl * 5 / 6 - time.monotonic(), on_lost)
-            timer.start()
-            return timer
-
-        def renew(timer: threading.Timer) -> None:
-            with Client(self.directory) as client:
-                while not released.wait(ttl / 6) and timer.is_alive():
-                    sent_at = time.monotonic()
-                    with suppress(Error):  # the timer decides when it is too late
-                        ended = client.call("renew_leases", leases=[lease], repeatable=True).ended
-                        timer.cancel()
-                        if ended:
-                            return on_lost()
-                        timer = start_timer(sent_at)
-            timer.cancel()
-
-        requested_at = time.monotonic()
-        lease = self.call("grant_lease", ttl_ms=int(ttl * 1000), repeatable=True).lease
-        renewer = threading.Thread(target=renew, args=[start_timer(requested_at)])
-        renewer.start()
-        try:
-            yield lease
-        finally:
-            released.set()
-            renewer.join()
-            with suppress(Error):  # it then expires by itself
-                self.call("revoke_lease", lease=lease, repeatable=True)
+        with closing(_Lease(self, ttl)) as lease:
+            if not lease.guard(on_lost):
+                raise Error("The lease has expired.")
+            yield lease.id
 
     @contextmanager
     def lock(self, name: str, on_lost: Callable[[], None], ttl: float = 30) -> Iterator[int]:
-        """Waits for the lock of "raftkvctl lock NAME", and yields the fencing token."""
-        prefix = f"locks/{name}/"
-        with self.lease(on_lost, ttl) as lease:
-            key = f"{prefix}{lease}".encode()
-            self.call("put", key=key, value=socket.gethostname().encode(), lease=lease, repeatable=True)
-            while True:
-                queue = self.call("list", prefix=prefix.encode(), repeatable=True)
-                if queue.continuation or key not in (item.key for item in queue.items):
-                    raise Error(f"The queue of lock {name} is too long, or this program was removed from it.")
+        """Waits for the lock of "raftkvctl lock NAME", also through outages. Yields the fencing token."""
+        while True:  # a waiter whose lease has expired joins the queue again
+            with closing(_Lease(self, ttl)) as lease:
+                token = self._wait_in_queue(f"locks/{name}/".encode(), lease)
+                if token and lease.guard(on_lost):
+                    yield token
+                    return
+
+    def _wait_in_queue(self, prefix: bytes, lease: "_Lease") -> Optional[int]:
+        key = b"%s%d" % (prefix, lease.id)
+        self.call("put", key=key, value=socket.gethostname().encode(), lease=lease.id, repeatable=True)
+        while lease.is_alive():
+            try:
+                queue = self.call("list", prefix=prefix, repeatable=True)
+                if queue.continuation:
+                    raise Error(f"The queue {prefix!r} is too long.", raftkv.ERROR_CODE_TOO_LARGE)
+                if key not in (item.key for item in queue.items):
+                    break
                 holder = min(queue.items, key=lambda item: item.create_revision)
                 if holder.key == key:
-                    break
-                next(self.watch(prefix, queue.revision + 1))
-            yield holder.create_revision
+                    return holder.create_revision
+                next(self.watch(prefix.decode(), queue.revision + 1))
+            except Error as error:
+                if error.code not in TEMPORARY_ERRORS | {raftkv.ERROR_CODE_COMPACTED}:
+                    raise
+        return None
+
+
+class _Lease(threading.Thread):
+    """Renews a new lease until it is closed or lost."""
+
+    def __init__(self, client: Client, ttl: float) -> None:
+        super().__init__(daemon=True)
+        self.client, self.ttl, self.done = client, ttl, threading.Event()
+        self.renewed_at = time.monotonic()  # when the last successful request was sent
+        self.id = client.call("grant_lease", ttl_ms=int(ttl * 1000), repeatable=True).lease
+        self.start()
+
+    def run(self) -> None:
+        """Python prints an error that ends this thread."""
+        timeout = min(self.ttl / 6, ATTEMPT_TIMEOUT)
+        with Client(self.client.directory, endpoints=self.client.endpoints) as client:
+            while not self.done.wait(self.renewed_at + self.ttl / 6 - time.monotonic()):
+                node, sent_at = client._node, time.monotonic()
+                try:
+                    if client._attempt("renew_leases", {"leases": [self.id]}, timeout).ended:
+                        return
+                    self.renewed_at = sent_at
+                except Error as error:
+                    client._leave_node(node, error)
+
+    def guard(self, on_lost: Callable[[], None]) -> bool:
+        """Waits for a recent renewal, or returns False. Later, calls `on_lost` before the lease expires."""
+
+        def wait_for_loss() -> None:
+            while self.is_alive() and (left := self.renewed_at + self.ttl * 5 / 6 - time.monotonic()) > 0:
+                self.join(left)
+            if not self.done.is_set():
+                self.done.set()
+                on_lost()
+
+        while self.is_alive():
+            if time.monotonic() < self.renewed_at + self.ttl / 3:
+                threading.Thread(target=wait_for_loss, daemon=True).start()
+                return True
+            self.join(self.ttl / 30)
+        return False
+
+    def close(self) -> None:
+        self.done.set()
+        with suppress(Error):  # it then expires by itself
+            self.client.call("revoke_lease", lease=self.id, repeatable=True)

@@ -51,10 +51,12 @@ class Authority:
         (directory / "ca.crt").write_bytes(self.certificate.read_bytes())
         return directory
 
-    def sign_renewable(self, directory, name, usage, start, end):
+    def sign_renewable(self, directory, name, usage, start, end, key=None):
         """Like sign(), with a serial number that marks it as renewable (src/tls/certificates/serial.c). It is
-        valid between these seconds from now."""
+        valid between these seconds from now. `key` is the file of a key to keep."""
         self.sign(directory, name, usage)
+        if key:
+            (directory / "tls.key").write_bytes(key.read_bytes())
         now, work = int(time.time()), directory / "signing"
         work.mkdir(exist_ok=True)
         (work / "index").write_text("")
