@@ -1,5 +1,6 @@
 """The guides "From your program" and "D-Bus", and their programs in examples/, on a cluster from init."""
 
+import itertools
 import os
 import re
 import shutil
@@ -8,12 +9,13 @@ from contextlib import ExitStack
 import pytest
 
 from documents import REPOSITORY, blocks, document, form, section
-from lib.cluster import RAFTKVCTL, make_directory
+from example_programs import wait_for
+from lib.cluster import EXIT_STATUS_REMOVED, RAFTKVCTL, make_directory
 from lib.guide_reader import GuideReader, steps
 from lib.locks import Program
-from lib.machines import Network, form_cluster
+from lib.machines import Network, form_cluster, write
 from lib.small_disks import needs_mounts
-from lib.waiting import wait_until
+from lib.waiting import LIMIT, wait_until
 from programs import Programs, build_go
 
 pytestmark = needs_mounts
@@ -31,7 +33,8 @@ class Developer(GuideReader):
     """Has followed the guide on the machine web."""
 
     def __init__(self, network):
-        self.members, self.web = form_cluster(network, 3), network.add(with_bus=False)
+        self.members = form_cluster(network, 3)
+        self.spare, self.web = network.add(), network.add(with_bus=False)
         super().__init__(self.members, web=self.web)
         self.first = self.members[0]
         self.follow_on_each_member(section("docs/guide/patroni.md", "## Open the etcd port"))
@@ -79,16 +82,6 @@ def start(machine, name, command):
     return Program(machine.directory, name, *machine.enter, "sh", "-c", command, **variables)
 
 
-def wait_for(program, pattern, provoke=lambda: None):
-    def found():
-        provoke()
-        has_exited, match = program.process.poll() is not None, re.search(pattern, program.said())
-        assert match or not has_exited, program.said()
-        return match
-
-    return wait_until(f"{program.output.name} prints {pattern}", found)
-
-
 @pytest.fixture(scope="module")
 def developer():
     network = Network(make_directory())
@@ -105,6 +98,24 @@ def test_a_demo_reports_errors(developer, demo):
     for arguments, error in {"get app/none": "no such key", **refused}.items():
         result = developer.shell("web", developer.command(demo, arguments))
         assert result.returncode != 0 and re.search(error, result.stderr), arguments
+
+
+def test_the_demos_report_a_wrong_ca_and_missing_tls(developer, authority, directory):
+    web, files = developer.web, directory / "shop"
+    shutil.copytree(web.directory / "etc/shop/raftkv", files)
+    shutil.copy(authority.certificate, files / "ca.crt")
+    mistakes = {
+        f"RAFTKV_TLS='{files}'": "certificate (verify|problem|signed|chain)|verify the",
+        "RAFTKV_TLS=no RAFTKV_ENDPOINTS=192.0.2.11:4711 ETCD_ENDPOINTS=http://192.0.2.11:2379": "TLS|HTTPS",
+    }
+    with ExitStack() as stack:
+        started = []
+        for demo, mistake in itertools.product(DEMOS, mistakes):
+            command = f"export {mistake}; {developer.command(demo, 'watch app/')}"
+            started.append((stack.enter_context(start(web, f"{demo}-{len(started)}", command)), mistake))
+        for program, mistake in started:
+            assert program.wait() != 0
+            assert re.search(mistakes[mistake], program.said()), program.said()
 
 
 @pytest.mark.parametrize("demo", DEMOS)
@@ -125,47 +136,55 @@ def test_the_locks_of_a_demo_and_of_raftkvctl_exclude_each_other(developer, demo
     assert developer.first.ctl(*attempt).returncode == 0
 
 
-def test_the_guide_on_dbus_gives_what_it_shows(developer):
-    """tests/system/test_front_page.py has the section that needs polkit."""
-    page, first = "docs/guide/dbus.md", developer.first
-    first.ok("delete", "--prefix=app/")
-    for name, command, shown in steps(section(page, "## Keys") + section(page, "## Members")):
-        assert list(map(form, developer.type(name, command).splitlines())) == list(map(form, shown))
-    watch, monitor = blocks(section(page, "## Watch keys"), "sh")[0].splitlines()
-    example = f"'{REPOSITORY}/examples/python/dbus_watch.py' org.raftkv1.db-1 app/"
-    expected = {watch: "put\tapp/bus\t1", monitor: '"member":"Changed"', example: "put app/bus 1"}
-    with ExitStack() as stack:
-        for number, (command, text) in enumerate(expected.items()):
-            program = stack.enter_context(start(first, f"bus-{number}", f"exec {command}"))
-            wait_for(program, text, lambda: first.ok("put", "app/bus", "1"))
-
-
-def test_the_demos_outlast_each_member_and_notice_a_lost_lease(developer):
-    first, expected = developer.first, []
+def test_the_demos_print_a_delete_and_notice_a_revoked_lease(developer):
+    first = developer.first
     first.ok("role", "set", "app", "read-write:app/", "read-write:locks/")
     with ExitStack() as stack:
         commands = {demo: developer.command(demo, "watch app/") for demo in DEMOS}
         watches = [stack.enter_context(start(developer.web, *entry)) for entry in commands.items()]
         locks = [stack.enter_context(developer.start_lock(demo, demo)) for demo in DEMOS]
-        for watch, lock in zip(watches, locks):
+        for demo, watch, lock in zip(DEMOS, watches, locks):
             wait_for(watch, "app/ready", lambda: first.ok("put", "app/ready", "1"))
             wait_for(lock, "locked")
-        for member, survivor in zip(developer.members, [*developer.members[1:], first]):
-            survivor.ok("transfer-leadership", survivor.name)
-            member.stop(member.name)
-            for demo in DEMOS:
-                expected.append(f"put app/key-{demo} {member.name}")
-                developer.type("web", developer.command(demo, expected[-1]))
-            for watch in watches:
-                wait_for(watch, expected[-1])
-            member.launch(member.name)
-            wait_until("it has caught up", lambda: member.ctl("health", "--strict").returncode == 0)
-        first.ok("delete", "app/key-go")
-        for watch in watches:
-            wait_for(watch, "delete app/key-go")
-            assert re.findall("put app/key-.*", watch.said()) == expected
-        for demo, lock in zip(DEMOS, locks):
-            assert lock.process.poll() is None, lock.said()
             first.ok("lease", "revoke", developer.queue(demo)[0]["lease"])
-        for lock in locks:
+        first.ok("delete", "app/ready")
+        for watch, lock in zip(watches, locks):
+            wait_for(watch, "delete app/ready")
             assert lock.wait() != 0 and "lock is lost" in lock.said()
+
+
+def follow_on_dbus(developer, heading):
+    """Returns the last command. tests/system/test_front_page.py has the section that needs polkit."""
+    said = ""
+    for name, command, shown in steps(section("docs/guide/dbus.md", heading)):
+        command = re.sub(r"(?<=modify_revision t )\d+", said.rpartition(" ")[2], command)
+        said = developer.type(name, command)
+        assert list(map(form, said.splitlines())) == list(map(form, shown))
+        developer.first.ok("put", "other", "1")  # the store's revision is then that of no key of the guide
+    return command
+
+
+def test_keys_are_read_and_swapped_on_dbus_as_shown(developer):
+    developer.first.ok("delete", "--prefix=app/")
+    follow_on_dbus(developer, "## Keys")
+    swap = follow_on_dbus(developer, "## Compare-and-swap")
+    assert "revision" in developer.shell("db-1", swap).stderr
+
+
+def test_members_are_changed_on_dbus_as_shown(developer):
+    new, first = developer.spare, developer.first
+    first.ok("certificate", "node", new.name, "--address=192.0.2.14", f"--directory={new.etc / new.name}")
+    write(new.etc / "db-4.conf", "[Node]", "ListenPeers=192.0.2.14:4712", "ListenClients=192.0.2.14:4711")
+    new.launch(new.name)
+    follow_on_dbus(developer, "## Members")
+    assert new.nodes[new.name].wait(LIMIT) == EXIT_STATUS_REMOVED
+
+
+def test_a_watch_on_dbus_gives_text_and_keeps_other_values(developer):
+    first, [block] = developer.first, blocks(section("docs/guide/dbus.md", "## Watch keys"), "sh")
+    commands = block.replace("/usr/share/doc/raftkv-client", f"'{REPOSITORY}'").splitlines()
+    with start(first, "watch", f"exec {commands[0]}") as watch:
+        with start(first, "monitor", f"exec {commands[1]}") as monitor:
+            wait_for(monitor, r'\["app/bus","1",', lambda: first.ok("put", "app/bus", "1"))
+        developer.type("db-1", r"raftkvctl put app/bus $'\xff' && raftkvctl delete app/bus")
+        wait_for(watch, r"put app/bus 1\nput .* \[255\]\ndelete app/bus\n")

@@ -81,6 +81,7 @@ def test_presets_leave_an_enabled_node_enabled(host, waiting_node):
 
 
 def test_the_tour_goes_as_shown(host):
+    host.run("systemctl", "start", "raftkv@nodeA")  # as a reader may have tried before
     for _, command, shown in [command for block in REST for command in block]:
         if command.startswith("apt-get"):
             command = command.replace("apt-get", "apt-get -y")

@@ -100,11 +100,14 @@ def test_the_first_command_keeps_nothing_from_a_mistake(directory):
 def test_three_nodes_without_packages_do_what_is_shown(directory):
     build, start = blocks(section("docs/guide/one-machine.md", "## From source"), "console")
     tour = blocks(section("docs/guide/one-machine.md", "## The tour"), "console")
+    tour += blocks(section("docs/guide/one-machine.md", "## A protobuf client: forward to leader"), "console")
     end = blocks(section("docs/guide/one-machine.md", "## Stop the nodes built from source"), "console")
     *building, (_, path, _) = commands(build)
     # scripts/test has done the same, in a directory of its own.
     assert [command for _, command, _ in building] == ["scripts/deps demo", "meson setup build", "ninja -C build"]
     (directory / "build").symlink_to(BUILD)
+    for name in "examples", "proto":
+        (directory / name).symlink_to(REPOSITORY / name)
     reader = Reader(directory)
     with Shell(directory, CLEAN_UP, RAFTKV_ENDPOINTS=reader.address("4711")) as shell:
         reader.follow(shell, path, [])
