@@ -16,7 +16,7 @@ static char *copy_text(const uint8_t *data, int size) {
 }
 
 static char *text_of(const ASN1_STRING *string) {
-    return copy_text(string->data, string->length);
+    return copy_text(ASN1_STRING_get0_data(string), ASN1_STRING_length(string));
 }
 
 char *etcd_common_name(const X509 *certificate) {
@@ -39,9 +39,12 @@ char *etcd_common_name(const X509 *certificate) {
 
 /* An IPv4 address equals its IPv6 form. */
 static bool is_address(const ASN1_OCTET_STRING *name, const struct in6_addr *address) {
-    if (name->length == 4)
-        return IN6_IS_ADDR_V4MAPPED(address) && memcmp(name->data, &address->s6_addr[12], 4) == 0;
-    return name->length == sizeof *address && memcmp(name->data, address, sizeof *address) == 0;
+    const uint8_t *bytes = ASN1_STRING_get0_data(name);
+    int size = ASN1_STRING_length(name);
+
+    if (size == 4)
+        return IN6_IS_ADDR_V4MAPPED(address) && memcmp(bytes, &address->s6_addr[12], 4) == 0;
+    return size == sizeof *address && memcmp(bytes, address, sizeof *address) == 0;
 }
 
 static bool parse_address(const char *host, struct in6_addr *ret) {
@@ -89,10 +92,13 @@ bool etcd_knows_name(const GENERAL_NAME *name) {
 
 /* `network` is an address followed by a mask. */
 static bool is_in_network(const ASN1_OCTET_STRING *address, const ASN1_OCTET_STRING *network) {
-    if (network->length != 2 * address->length)
+    const uint8_t *host = ASN1_STRING_get0_data(address), *net = ASN1_STRING_get0_data(network);
+    int size = ASN1_STRING_length(address);
+
+    if (ASN1_STRING_length(network) != 2 * size)
         return false;
-    for (int i = 0; i < address->length; i++)
-        if ((address->data[i] ^ network->data[i]) & network->data[address->length + i])
+    for (int i = 0; i < size; i++)
+        if ((host[i] ^ net[i]) & net[size + i])
             return false;
     return true;
 }

@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "base/check.h"
+#include "base/without_const.h"
 #include "tls/etcd_names.h"
 
 enum {
@@ -33,8 +34,8 @@ static bool is_same_name(const X509_NAME *a, const X509_NAME *b) {
 
 /* Letters, digits and this punctuation; NULL allows all of ASCII. */
 static bool has_only(const ASN1_STRING *text, const char *punctuation) {
-    for (int i = 0; i < text->length; i++) {
-        int c = text->data[i];
+    for (int i = 0; i < ASN1_STRING_length(text); i++) {
+        int c = ASN1_STRING_get0_data(text)[i];
 
         if (!isascii(c) || (punctuation && !isalnum(c) && (c == 0 || !strchr(punctuation, c))))
             return false;
@@ -46,9 +47,10 @@ static bool is_readable(const X509_NAME *name) {
     for (int i = 0; i < X509_NAME_entry_count(name); i++) {
         const ASN1_STRING *value = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, i));
 
-        if (value->type == V_ASN1_UNIVERSALSTRING ||
-            (value->type == V_ASN1_PRINTABLESTRING && !has_only(value, " '()+,-./:=?*&")) ||
-            (value->type == V_ASN1_IA5STRING && !has_only(value, NULL)))
+        if (ASN1_STRING_type(value) == V_ASN1_UNIVERSALSTRING ||
+            (ASN1_STRING_type(value) == V_ASN1_PRINTABLESTRING &&
+             !has_only(value, " '()+,-./:=?*&")) ||
+            (ASN1_STRING_type(value) == V_ASN1_IA5STRING && !has_only(value, NULL)))
             return false;
     }
     return true;
@@ -62,8 +64,9 @@ static int check_alternative_names(const GENERAL_NAMES *names, bool is_critical)
 
         if (!etcd_knows_name(name))
             continue;
-        if (name->type == GEN_IPADD ? name->d.ip->length != 4 && name->d.ip->length != 16
-                                    : !has_only(name->d.ia5, NULL))
+        if (name->type == GEN_IPADD
+                ? ASN1_STRING_length(name->d.ip) != 4 && ASN1_STRING_length(name->d.ip) != 16
+                : !has_only(name->d.ia5, NULL))
             return PATH_MALFORMED;
         knows_any = true;
     }
@@ -97,6 +100,7 @@ static int check_extension_value(int nid, const void *value, bool is_critical) {
     }
 }
 
+/* OpenSSL 3 cannot read a const extension. */
 static int check_extension(X509_EXTENSION *extension) {
     static const int known[] = {
         NID_basic_constraints,
@@ -136,7 +140,7 @@ static int compare_objects(const void *a, const void *b) {
 
 static bool repeats_extension(const X509 *certificate) {
     size_t count = (size_t)X509_get_ext_count(certificate);
-    _cleanup_free_ ASN1_OBJECT **objects = xcalloc(count + 1, sizeof(ASN1_OBJECT *));
+    _cleanup_free_ const ASN1_OBJECT **objects = xcalloc(count + 1, sizeof(ASN1_OBJECT *));
 
     for (size_t i = 0; i < count; i++)
         objects[i] = X509_EXTENSION_get_object(X509_get_ext(certificate, (int)i));
@@ -159,7 +163,7 @@ static int check_form(const X509 *certificate) {
         !is_readable(X509_get_issuer_name(certificate)))
         return PATH_MALFORMED;
     for (int i = 0; i < count && error != PATH_MALFORMED; i++)
-        error = check_extension(X509_get_ext(certificate, i)) ?: error;
+        error = check_extension(without_const(X509_get_ext(certificate, i))) ?: error;
     return error;
 }
 
@@ -184,7 +188,8 @@ static bool has_supported_key(const X509 *certificate) {
     for (size_t i = 0; EVP_PKEY_is_a(key, "EC") && i < sizeof curves / sizeof *curves; i++)
         if (has_parameter(key, OSSL_PKEY_PARAM_GROUP_NAME, curves[i]))
             return has_parameter(key, OSSL_PKEY_PARAM_EC_ENCODING, "named_curve") &&
-                   point->length > 0 && point->data[0] == POINT_CONVERSION_UNCOMPRESSED;
+                   ASN1_STRING_length(point) > 0 &&
+                   ASN1_STRING_get0_data(point)[0] == POINT_CONVERSION_UNCOMPRESSED;
     return EVP_PKEY_is_a(key, "ED25519");
 }
 

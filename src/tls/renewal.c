@@ -73,7 +73,7 @@ bool tls_adopt_renewed(struct tls_credentials *credentials, struct bytes pem) {
         return false;
     issuer = certificates_find_issuer(credentials->trust.authorities, renewed);
     adopted = issuer && issuer == certificates_find_issuer(credentials->trust.authorities, own) &&
-              X509_cmp_current_time(X509_get0_notBefore(renewed)) < 0 &&
+              certificate_seconds(X509_get0_notBefore(renewed)) <= time(NULL) &&
               certificate_is_renewal_of(renewed, own);
     ERR_clear_error();
     if (adopted)

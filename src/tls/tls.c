@@ -92,7 +92,7 @@ static BIO *new_bio(struct tls *tls) {
 /* ---- the other side's certificate ---- */
 
 void tls_common_name(X509 *certificate, char ret[static TLS_NAME_MAX + 1]) {
-    X509_NAME *subject = X509_get_subject_name(certificate);
+    const X509_NAME *subject = X509_get_subject_name(certificate);
     int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1), size;
     unsigned char *text = NULL;
 
@@ -244,7 +244,7 @@ static void expect_host(SSL *ssl, const char *host) {
     if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host) == 1)
         return;
     ERR_clear_error();
-    check(SSL_set1_host(ssl, host) == 1);
+    check(X509_VERIFY_PARAM_set1_host(SSL_get0_param(ssl), host, 0) == 1);
     SSL_set_tlsext_host_name(ssl, without_const(host)); /* optional; fails above 255 bytes */
 }
 

@@ -8,7 +8,7 @@ import subprocess
 from pathlib import Path
 
 REPOSITORY = Path(__file__).resolve().parents[2]
-OLDEST_LIBRARIES = ("sysroot_linux-64=2.34", "libsystemd0=249")
+LIBRARIES = {"oldest": ["sysroot_linux-64=2.34", "libsystemd0=249"], "newest": ["openssl>=4"]}
 
 
 def why_not():
@@ -43,9 +43,11 @@ def build_archives(directory):
 def fetch_libraries(directory):
     options = ["--variant=extract", "--architectures=arm64"]
     bootstrap("bookworm", directory / "arm64", ["libssl3", "libsystemd0"], *options)
-    if shutil.which("micromamba"):
-        command = ["micromamba", "create", "--quiet", "--yes", "--prefix", directory / "oldest"]
-        subprocess.run([*command, "--override-channels", "-c", "conda-forge", *OLDEST_LIBRARIES], check=True)
+    if not shutil.which("micromamba"):
+        return
+    for name, packages in LIBRARIES.items():
+        command = ["micromamba", "create", "--quiet", "--yes", "--prefix", directory / name]
+        subprocess.run([*command, "--override-channels", "-c", "conda-forge", *packages], check=True)
 
 
 def prepare(build):

@@ -31,6 +31,7 @@ static void add_extension(X509 *certificate, X509 *issuer, int kind, const char 
 static X509 *new_certificate(const struct wanted *wanted, EVP_PKEY *key) {
     static long number;
     X509 *certificate = X509_new();
+    X509_NAME *subject = X509_NAME_new();
     bool any_time = wanted->begin == 0 && wanted->end == 0;
 
     assert_non_null(certificate);
@@ -39,10 +40,11 @@ static X509 *new_certificate(const struct wanted *wanted, EVP_PKEY *key) {
     X509_gmtime_adj(X509_getm_notBefore(certificate), any_time ? -3600 : wanted->begin);
     X509_gmtime_adj(X509_getm_notAfter(certificate), any_time ? 3600 : wanted->end);
     assert_int_equal(X509_set_pubkey(certificate, key), 1);
-    assert_int_equal(X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate), "CN",
-                                                MBSTRING_UTF8, (const uint8_t *)wanted->name, -1,
-                                                -1, 0),
+    assert_int_equal(X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_UTF8,
+                                                (const uint8_t *)wanted->name, -1, -1, 0),
                      1);
+    assert_int_equal(X509_set_subject_name(certificate, subject), 1);
+    X509_NAME_free(subject);
     return certificate;
 }
 

@@ -69,7 +69,7 @@ static int ask_cluster(const struct route *route, uint64_t deadline, X509 *certi
     if (route->bus)
         return ask(transport_bus_new(route->bus, route->node, deadline), certificate, ret, failure);
     /* An expired certificate cannot connect, but root on a node's machine needs none. */
-    if (X509_cmp_current_time(X509_get0_notAfter(certificate)) <= 0 && geteuid() == 0 &&
+    if (certificate_seconds(X509_get0_notAfter(certificate)) <= time(NULL) && geteuid() == 0 &&
         local_nodes_list(&nodes) == 1)
         return ask(transport_bus_new("system", nodes->name, deadline), certificate, ret, failure);
     /* Not every node may have the CA's key. */
@@ -103,7 +103,7 @@ static int renew(const struct route *route, const char *directory, uint32_t time
         return r;
     if (X509_PUBKEY_eq(X509_get_X509_PUBKEY(renewed), X509_get_X509_PUBKEY(*certificate)) != 1)
         return failure_set(failure, ERROR_INTERNAL, "The node sent a certificate for another key.");
-    if (X509_cmp_current_time(X509_get0_notBefore(renewed)) > 0)
+    if (certificate_seconds(X509_get0_notBefore(renewed)) > time(NULL))
         return failure_set(failure, ERROR_UNAVAILABLE,
                            "The new certificate is not valid yet, so the old one is kept. Check "
                            "the clocks of this machine and of the nodes.");

@@ -116,7 +116,7 @@ const char *local_admin_find_defect(const char *directory) {
     is_replaced = certificates_find_issuer(replaced.authorities, own);
     if (crls_list(crls, own) || (is_replaced && crls_list(replaced.crls, own)))
         defect = "has been revoked";
-    else if (X509_cmp_current_time(X509_get0_notBefore(own)) > 0)
+    else if (certificate_seconds(X509_get0_notBefore(own)) > time(NULL))
         defect = "is not valid yet, so this machine's clock is or was wrong";
     return defect && (is_replaced || is_of_current_authority(own)) ? defect : NULL;
 }

@@ -87,7 +87,7 @@ static bool is_expired_and_of_root(const char *directory) {
     struct failure ignored;
 
     return geteuid() == 0 && certificate_load(directory, &certificate, &ignored) == 0 &&
-           X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0;
+           certificate_seconds(X509_get0_notAfter(certificate)) <= time(NULL);
 }
 
 static bool user_has_tls_files_for(const struct route *route, const struct local_node *node) {

@@ -31,7 +31,7 @@ void old_certificate_open(struct old_certificate *old, const char *directory, co
     *old = (struct old_certificate){0};
     if (certificate_load(directory, &certificate, &old->failure) != 0 ||
         !certificate_terms(certificate, 0).renewable ||
-        X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0)
+        certificate_seconds(X509_get0_notAfter(certificate)) <= time(NULL))
         return;
     old->id = certificate_identify(certificate);
     endpoints = find_endpoints(directory, members);

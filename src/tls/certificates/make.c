@@ -79,6 +79,10 @@ static bool add_purpose(STACK_OF(X509_EXTENSION) * *extensions, const struct ide
            add_extension(extensions, NULL, NID_subject_alt_name, names);
 }
 
+static void name_free(X509_NAME **name) {
+    X509_NAME_free(*name);
+}
+
 static bool set_name(X509_NAME *name, const char *text) {
     return X509_NAME_add_entry_by_NID(name, NID_commonName, MBSTRING_UTF8,
                                       (const unsigned char *)text, -1, -1, 0);
@@ -100,10 +104,11 @@ static void extensions_free(STACK_OF(X509_EXTENSION) * *extensions) {
 int certificate_request_new(const struct identity *identity, EVP_PKEY *key, X509_REQ **ret,
                             struct failure *failure) {
     _cleanup_(certificate_request_free) X509_REQ *request = X509_REQ_new();
+    _cleanup_(name_free) X509_NAME *subject = X509_NAME_new();
     _cleanup_(extensions_free) STACK_OF(X509_EXTENSION) *extensions = NULL;
 
-    if (!request || !X509_REQ_set_version(request, X509_REQ_VERSION_1) ||
-        !set_name(X509_REQ_get_subject_name(request), identity->name) ||
+    if (!request || !subject || !X509_REQ_set_version(request, X509_REQ_VERSION_1) ||
+        !set_name(subject, identity->name) || !X509_REQ_set_subject_name(request, subject) ||
         !add_purpose(&extensions, identity) || !X509_REQ_add_extensions(request, extensions) ||
         !X509_REQ_set_pubkey(request, key) || !X509_REQ_sign(request, key, hash_for(key)))
         return could_not("request", failure);
@@ -142,7 +147,7 @@ int authority_check(const struct authority *authority, struct failure *failure) 
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "The CA certificate does not match the CA key.");
     }
-    if (X509_cmp_current_time(X509_get0_notAfter(authority->certificate)) <= 0)
+    if (certificate_seconds(X509_get0_notAfter(authority->certificate)) <= time(NULL))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "The CA has expired and can no longer sign.");
     return 0;
@@ -196,13 +201,14 @@ static bool set_extensions(X509 *certificate, X509 *issuer, const struct identit
 static int create(const struct identity *identity, EVP_PKEY *key, const struct authority *authority,
                   const struct terms *terms, X509 **ret, struct failure *failure) {
     _cleanup_(certificate_free) X509 *certificate = X509_new();
+    _cleanup_(name_free) X509_NAME *subject = X509_NAME_new();
     X509 *issuer = authority ? authority->certificate : certificate;
     EVP_PKEY *signer = authority ? authority->key : key;
 
-    if (!certificate || !X509_set_version(certificate, X509_VERSION_3) ||
-        !set_serial(certificate, terms) ||
-        !set_name(X509_get_subject_name(certificate), identity->name) ||
-        !set_invitation(X509_get_subject_name(certificate), terms->invitation) ||
+    if (!certificate || !subject || !X509_set_version(certificate, X509_VERSION_3) ||
+        !set_serial(certificate, terms) || !set_name(subject, identity->name) ||
+        !set_invitation(subject, terms->invitation) ||
+        !X509_set_subject_name(certificate, subject) ||
         !X509_set_issuer_name(certificate, X509_get_subject_name(issuer)) ||
         !set_times(certificate, issuer, terms->lifetime) || !X509_set_pubkey(certificate, key) ||
         !set_extensions(certificate, issuer, identity) ||

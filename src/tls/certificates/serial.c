@@ -2,6 +2,7 @@
 
 #include <openssl/rand.h>
 #include <openssl/sha.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -40,6 +41,22 @@ ASN1_INTEGER *serial_new(const struct terms *terms) {
     return make(terms->renewable ? KIND_RENEWABLE : KIND_MANUAL, payload);
 }
 
+/* Copies the first attribute of that type, cut to fit. Returns false if it is missing or empty. */
+static bool read_subject(const X509 *certificate, int nid, char *text, size_t size) {
+    const X509_NAME *subject = X509_get_subject_name(certificate);
+    int at = X509_NAME_get_index_by_NID(subject, nid, -1);
+    const ASN1_STRING *value;
+
+    if (at < 0)
+        return false;
+    value = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at));
+    if (ASN1_STRING_length(value) <= 0)
+        return false;
+    snprintf(text, size, "%.*s", ASN1_STRING_length(value),
+             (const char *)ASN1_STRING_get0_data(value));
+    return true;
+}
+
 struct terms certificate_terms(const X509 *certificate, int64_t lifetime) {
     const ASN1_INTEGER *serial = X509_get0_serialNumber(certificate);
     const uint8_t *bytes = ASN1_STRING_get0_data(serial);
@@ -52,8 +69,7 @@ struct terms certificate_terms(const X509 *certificate, int64_t lifetime) {
     for (int i = 0; i < TIME_SIZE; i++)
         terms.first_issued = terms.first_issued << 8 | bytes[PAYLOAD_AT + i];
     if (terms.renewable &&
-        X509_NAME_get_text_by_NID(X509_get_subject_name(certificate), NID_serialNumber, invitation,
-                                  sizeof invitation) > 0)
+        read_subject(certificate, NID_serialNumber, invitation, sizeof invitation))
         terms.invitation = strtoull(invitation, NULL, 10);
     return terms;
 }
@@ -83,8 +99,7 @@ struct certificate_id certificate_identify(X509 *certificate) {
     ASN1_INTEGER *of_key;
 
     if (terms.first_issued == 0 || certificate_is_of_node(certificate) ||
-        X509_NAME_get_text_by_NID(X509_get_subject_name(certificate), NID_commonName, id.holder,
-                                  sizeof id.holder) <= 0)
+        !read_subject(certificate, NID_commonName, id.holder, sizeof id.holder))
         return id;
     id.invitation = terms.invitation;
     id.first_issued = (uint64_t)terms.first_issued;

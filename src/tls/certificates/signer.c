@@ -38,8 +38,8 @@ static int issue(const struct signer *signer, struct identity *identity, EVP_PKE
 
     if (r != 0)
         return r;
-    if (X509_cmp_current_time(X509_get0_notBefore(own)) > 0 ||
-        X509_cmp_current_time(X509_get0_notAfter(own)) <= 0)
+    if (certificate_seconds(X509_get0_notBefore(own)) > time(NULL) ||
+        certificate_seconds(X509_get0_notAfter(own)) <= time(NULL))
         return failure_set(failure, ERROR_UNSUPPORTED,
                            "The CA has expired, or this node's clock is wrong.");
     terms.lifetime = (int64_t)(signer->lifetime_ms / 1000);

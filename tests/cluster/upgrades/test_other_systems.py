@@ -1,5 +1,6 @@
-"""The archives on arm64 and on the oldest libraries that they allow."""
+"""The archives on arm64 and on the oldest libraries that they allow, and the source with the newest OpenSSL."""
 
+import json
 import re
 import shlex
 import shutil
@@ -96,3 +97,17 @@ def test_the_source_of_each_library_is_offered_or_reported_as_missing(architectu
     for library in set(libraries) - set(missing):
         assert re.sub(r"=(\d+:)?", "_", library) + ".dsc" in files
     assert {"db5.3", "libxcrypt", "raft"} <= {name.split("_")[0] for name in files if ".orig.tar" in name}
+
+
+@pytest.mark.skipif(not shutil.which("micromamba"), reason="needs micromamba, for OpenSSL 4")
+def test_the_code_compiles_without_warnings_with_the_newest_openssl():
+    headers = PLACE / "newest/include"
+    assert (headers / "openssl/ssl.h").exists()
+    dependencies = succeed("ninja", "-C", BUILD, "-t", "deps").split("\n\n")
+    objects = {entry.partition(":")[0] for entry in dependencies if "/openssl/" in entry}
+    database = json.loads((BUILD / "compile_commands.json").read_text())
+    commands = {entry["file"]: entry["command"] for entry in database if entry["output"] in objects}
+    assert any(file.endswith("src/tls/tls.c") for file in commands)
+    for file, command in commands.items():
+        compiler = shlex.split(command.partition(" -MD ")[0])
+        succeed("env", f"--chdir={BUILD}", *compiler, "-fsyntax-only", "-Werror", "-isystem", headers, file)
