@@ -8,6 +8,7 @@
 
 static const struct http_field json_fields[] = {{"content-type", "application/json"}, {0}};
 
+/* As in google/rpc/code.proto, which etcd's gateway follows. */
 static const unsigned statuses[] = {
     [RPC_OK] = 200,
     [RPC_CANCELLED] = 499,
@@ -18,7 +19,7 @@ static const unsigned statuses[] = {
     [RPC_ALREADY_EXISTS] = 409,
     [RPC_PERMISSION_DENIED] = 403,
     [RPC_RESOURCE_EXHAUSTED] = 429,
-    [RPC_FAILED_PRECONDITION] = 412,
+    [RPC_FAILED_PRECONDITION] = 400,
     [RPC_ABORTED] = 409,
     [RPC_OUT_OF_RANGE] = 400,
     [RPC_UNIMPLEMENTED] = 501,

@@ -43,6 +43,16 @@ def test_errors_have_a_code_and_a_text(server, client):
     assert server.request("POST", "/v3alpha/echo")[0] == 404
 
 
+def test_each_code_has_the_http_status_that_etcd_gives_it(server):
+    codes = {
+        400: [3, 9, 11], 401: [16], 403: [7], 404: [5], 409: [6, 10], 429: [8], 499: [1],
+        500: [2, 13, 15], 501: [12], 503: [14], 504: [4],
+    }  # fmt: skip
+    for code in range(1, 17):
+        status, body = server.post("fail-with", {"version": code})
+        assert body["code"] == code and code in codes[status]
+
+
 def nested(depth):
     return field(2, field(4, nested(depth - 1))) if depth else b""
 

@@ -73,6 +73,11 @@ static void fail(struct rpc_call *call, const ProtobufCMessage *request) {
     rpc_fail(call, RPC_NOT_FOUND, "100% \"gone\"\n\xc3\xa9");
 }
 
+/* The code is the request's version. */
+static void fail_with(struct rpc_call *call, const ProtobufCMessage *request) {
+    rpc_fail(call, (enum rpc_code)((const Etcd__KeyValue *)request)->version, "failed");
+}
+
 static void tell_metadata(struct rpc_call *call, const ProtobufCMessage *request) {
     const char *token = rpc_metadata(call, "token") ?: "";
     Etcd__KeyValue response = empty;
@@ -152,6 +157,7 @@ static const struct rpc_method methods[] = {
     METHOD("echo", RPC_UNARY, .message = rpc_reply),
     METHOD("fail", RPC_UNARY, .message = fail),
     METHOD("fail-later", RPC_SERVER_STREAM, .message = fail),
+    METHOD("fail-with", RPC_UNARY, .message = fail_with),
     METHOD("metadata", RPC_UNARY, .message = tell_metadata),
     METHOD("hold", RPC_UNARY, .message = hold, .cancelled = forget),
     METHOD("pieces", RPC_UNARY, .message = start_pieces, .writable = send_pieces,
