@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
+#include "base/check.h"
 #include "proto/user_certificates.h"
 #include "service/auth/audit.h"
 #include "service/auth/auth.h"
@@ -93,7 +94,7 @@ static void merge(Certificate *certificate, const Certificate *old) {
     certificate->address = old->address;
 }
 
-static bool put_certificate(Raftkv__V1__User *user, Certificate *certificate) {
+static bool put_certificate(Raftkv__V1__User *user, size_t capacity, Certificate *certificate) {
     size_t at;
 
     for (at = 0; at < user->n_certificates; at++) {
@@ -105,6 +106,7 @@ static bool put_certificate(Raftkv__V1__User *user, Certificate *certificate) {
     }
     if (!make_room(user))
         return false;
+    check(user->n_certificates < MIN(capacity, CERTIFICATES_OF_USER_MAX)); /* the list has room */
     at = user->n_certificates++;
     for (; at > 0 && user_certificate_compare(user->certificates[at - 1], certificate) > 0; at--)
         user->certificates[at] = user->certificates[at - 1];
@@ -156,6 +158,7 @@ static void execute_update(struct call *call) {
     _cleanup_free_ Certificate **list = NULL;
     Certificate certificate;
     Raftkv__V1__User user;
+    size_t capacity;
 
     if (!require_permission(call))
         return;
@@ -164,7 +167,8 @@ static void execute_update(struct call *call) {
         return;
     }
     user = *old->stored->user;
-    list = xcalloc(user.n_certificates + 1, sizeof(Certificate *));
+    capacity = user.n_certificates + 1;
+    list = xcalloc(capacity, sizeof(Certificate *));
     for (size_t i = 0; i < user.n_certificates; i++)
         list[i] = user.certificates[i];
     user.certificates = list;
@@ -174,7 +178,7 @@ static void execute_update(struct call *call) {
         return;
     }
     certificate = requested_certificate(call, now);
-    if (!put_certificate(&user, &certificate)) {
+    if (!put_certificate(&user, capacity, &certificate)) {
         call_fail_with(
             call, ERROR_TOO_LARGE,
             "User %s already has the maximum of %d revoked certificates. Revoke all with "
