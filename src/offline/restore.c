@@ -3,6 +3,8 @@
 
 #include <sys/stat.h>
 
+#include "backup/format/backup_read.h"
+
 /* The backup is read twice: to check it, and to take it. */
 struct reading {
     offline_progress progress;
@@ -29,13 +31,21 @@ static struct reading reading_begin(int backup, offline_progress progress, void 
     };
 }
 
+static int note_users(void *options, const struct snapshot_chunk *chunk, struct failure *failure) {
+    (void)failure;
+    offline_note_user_ids(options, chunk);
+    return 0;
+}
+
 /* Every byte of it, before anything is written. */
-static int check_backup(int backup, struct reading *reading, struct failure *failure) {
+static int check_backup(int backup, struct reading *reading, struct revision_options *options,
+                        struct failure *failure) {
+    const struct backup_visitor visitor = {.decoded = note_users, .data = options};
     struct backup_summary summary;
     int r = offline_rewind_backup(backup, failure);
 
     if (r == 0)
-        r = backup_check(backup, tell, reading, &summary, failure);
+        r = backup_read(backup, &visitor, tell, reading, &summary, failure);
     if (r != 0)
         return r;
     reading->before = reading->size;
@@ -72,18 +82,19 @@ int offline_restore(int backup, const char *path, const struct identity *identit
                     const struct revision_options *options, offline_progress progress, void *data,
                     struct restored *ret, struct failure *failure) {
     struct reading reading = reading_begin(backup, progress, data);
+    struct revision_options start = *options;
     struct directory directory;
     int r = directory_check_restorable(path, failure);
 
     if (r == 0)
-        r = check_backup(backup, &reading, failure);
+        r = check_backup(backup, &reading, &start, failure);
     if (r == 0)
         r = directory_begin_restore(&directory, path, identity->name, identity->member_id,
                                     identity->cluster_id, failure);
     if (r != 0)
         return r;
     directory.replaces = identity->replaces;
-    r = fill(backup, &reading, &directory, identity, options, ret, failure);
+    r = fill(backup, &reading, &directory, identity, &start, ret, failure);
     if (r != 0)
         (void)directory_undo_restore(&directory);
     directory_deinit(&directory);

@@ -9,9 +9,24 @@
 #include "offline/sole_voter.h"
 #include "store/fs/initial_state.h"
 
-static int hash_chunk(void *digest, const uint8_t *chunk, size_t size, struct failure *failure) {
+struct reading {
+    EVP_MD_CTX *digest;
+    struct revision_options *options;
+};
+
+static int note_users(void *data, const struct snapshot_chunk *chunk, struct failure *failure) {
+    const struct reading *reading = data;
+
     (void)failure;
-    check(EVP_DigestUpdate(digest, chunk, size) == 1);
+    offline_note_user_ids(reading->options, chunk);
+    return 0;
+}
+
+static int hash_chunk(void *data, const uint8_t *chunk, size_t size, struct failure *failure) {
+    const struct reading *reading = data;
+
+    (void)failure;
+    check(EVP_DigestUpdate(reading->digest, chunk, size) == 1);
     return 0;
 }
 
@@ -22,9 +37,11 @@ static int describe(int backup, const struct initial_members *cluster, uint64_t 
                     struct failure *failure) {
     _cleanup_(backup_summary_deinit) struct backup_summary summary = {0};
     _cleanup_(digest_freep) EVP_MD_CTX *digest = EVP_MD_CTX_new();
-    const struct backup_visitor visitor = {.chunk = hash_chunk, .data = digest};
     const struct snapshot_header *header = &summary.header.snapshot;
     struct revision_options options = {.now_us = now_us, .continues = cluster->continues};
+    struct reading reading = {digest, &options};
+    const struct backup_visitor visitor = {
+        .chunk = hash_chunk, .decoded = note_users, .data = &reading};
     uint8_t sum[SHA256_DIGEST_LENGTH];
     int r;
 

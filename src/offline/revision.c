@@ -35,7 +35,7 @@ static enum revision_doubt find_doubt(uint64_t last, uint64_t taken_us, uint64_t
 
 struct revision_choice revision_choose(const struct revision_options *options, uint64_t revision,
                                        uint64_t taken) {
-    uint64_t last = MAX(revision, options->later_revision);
+    uint64_t last = MAX(MAX(revision, options->later_revision), options->last_user_id);
     uint64_t taken_us = MAX(taken, options->later_time) * SECOND;
     uint64_t at_present = revision_at(options->now_us), at_backup = revision_at(taken_us);
     struct revision_choice choice = {

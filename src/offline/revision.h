@@ -20,6 +20,8 @@ struct revision_options {
     bool continues;   /* the administrator knows that no higher revision is in use: no clock */
     /* How far the old cluster got after the data, as an archive shows; 0: not known. */
     uint64_t later_revision, later_time; /* in seconds since 1970 */
+    /* A new user's ID is a revision, but users from etcd are numbered from 1. */
+    uint64_t last_user_id;
 };
 
 /* Why the clock could not be relied on. */

@@ -6,8 +6,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "backup/format/shared_name.h"
 #include "base/memory.h"
 #include "kv/backup.h"
+#include "proto/unpack.h"
 #include "raft/configuration.h"
 
 int offline_unwritten(const char *path, int error, struct failure *failure) {
@@ -99,4 +101,22 @@ int offline_make_sole_voter(struct directory *directory, const struct identity *
     if (r != 0)
         return offline_unwritten(directory->state_path, r, failure);
     return begin_log(directory, state, term, failure);
+}
+
+void offline_note_user_ids(struct revision_options *options, const struct snapshot_chunk *chunk) {
+    for (size_t i = 0; i < chunk->shared_count; i++) {
+        const struct snapshot_shared *record = &chunk->shared[i];
+        ProtobufCMessage *user;
+        const char *reason;
+        uint64_t id;
+
+        if (record->name.data[0] != SHARED_USER ||
+            unpack(&raftkv__v1__stored_user__descriptor, record->data.data, record->data.size,
+                   &unpack_peer_limits, &user, &reason) < 0)
+            continue;
+        id = ((const Raftkv__V1__StoredUser *)user)->id;
+        if (id > options->last_user_id && id < REVISION_MINIMUM_MAX)
+            options->last_user_id = id;
+        protobuf_c_message_free_unpacked(user, NULL);
+    }
 }

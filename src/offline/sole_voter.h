@@ -21,6 +21,9 @@ int offline_unwritten(const char *path, int error, struct failure *failure);
 /* Moves to the start of a backup that is read more than once. */
 int offline_rewind_backup(int backup, struct failure *failure);
 
+/* Raises options->last_user_id to the IDs of the users in a chunk of a backup. */
+void offline_note_user_ids(struct revision_options *options, const struct snapshot_chunk *chunk);
+
 /*
  * Makes the node the only member of its cluster, as if by an entry with this index and term. The
  * index is above the applied one. The log and the history of watches start after it, so the whole

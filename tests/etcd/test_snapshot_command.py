@@ -200,3 +200,20 @@ def test_mistakes_are_refused(old, members, directory):
     first.settings["initial-advertise-peer-urls"] = "http://127.0.0.1:1"
     assert "was restored for the members etcd-1=" in run(*first.command()).stderr
     assert not (first.data / "raftkv/identity").exists()
+
+
+def test_a_new_user_never_gets_the_id_of_an_imported_one(directory, members, connect, make_node):
+    """Imported users are numbered from 1, and a new one has the revision of its creation."""
+    users, file = 40, directory / "users.db"
+    with RealEtcd(directory, "--heartbeat-interval=10", "--election-timeout=100") as server:
+        client = connect(server)
+        for number in range(users):
+            client.call("UserAdd", name=f"user{number}", options={"no_password": True})
+        assert client.call("Put", key=b"old").header.revision < users / 2
+        etcdctl(server, "snapshot", "save", file)
+    member, node = members[0], make_node()
+    restore(member, file, [member], "--continue-revisions")
+    raftkvd(node, f"--restore={file}", "--continue-revisions")
+    for restored in member, node:
+        restored.start()
+        assert users < connect(restored).call("Put", key=b"new").header.revision < users + 100

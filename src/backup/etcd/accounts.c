@@ -15,7 +15,7 @@
 #define ROOT "root"
 #define NAME_RULE "raftkv's names have 1 to 64 letters, digits and the characters . _ - @ +"
 
-/* Later users get their revision as their ID. That is far higher, unless the revisions continue. */
+/* Later users get their revision as their ID. A restore starts above these IDs. */
 enum { FIRST_USER_ID = 1, PASSWORD_REVISION = 1 };
 
 struct accounts {
