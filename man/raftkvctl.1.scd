@@ -1115,7 +1115,7 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	This does not create a backup. Prints the index
 	of the snapshot and the time taken. Nodes also take snapshots automatically; see *raftkv.conf*(5).
 
-*backup* _FILE_
+*backup* _FILE_ [*--* _COMMAND_...]
 	Writes a consistent copy of all data to _FILE_, or to standard output for "-", while writes continue. The backup holds every
 	write that was acknowledged before the command started. If the node does not catch up with the leader within *--timeout*=,
 	the command fails with _Timeout_.
@@ -1125,6 +1125,10 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 
 	_FILE_, or its target if it is a symbolic link, is replaced only by a complete, synced backup. Only its owner can read it.
 	The timeout applies to each step, not to the whole backup. To restore it, see *raftkvd*(8).
+
+	_COMMAND_ runs once _FILE_ is saved and verified, and gets it on standard input. It has no time limit, and implies
+	*--require-leader* unless *--stale* is given. If it fails, the exit status is 1, and _FILE_ stays. *status* and the metrics
+	count neither such a backup, nor one that was written to a pipe or a device.
 
 	*--keep*=_NUMBER_
 		Treat _FILE_ as a directory, and create it if necessary. The backup is read back, verified, and named

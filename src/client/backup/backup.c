@@ -15,6 +15,7 @@
 #include "client/backup/backup.h"
 #include "client/backup/backup_rotation.h"
 #include "client/backup/backup_target.h"
+#include "client/job/command.h"
 #include "proto/health.h"
 
 typedef Raftkv__V1__BackupRequest BackupRequest;
@@ -74,6 +75,7 @@ struct transfer {
     uint64_t confirmed; /* revision that the backup must include; 0: no leader confirmed one */
     struct target target;
     struct rotation *rotation; /* NULL without --keep */
+    char **command;            /* takes the saved backup elsewhere; may be NULL */
     bool replaces_others;      /* so it must be current and verified */
     struct backup_header header;
     struct backup_writer writer;
@@ -261,10 +263,40 @@ static int rotate(struct transfer *transfer, uint64_t keep) {
     return target_finish(&transfer->target) ?: rotation_prune(transfer->rotation, keep);
 }
 
+static int restore_signals(const void *data) {
+    (void)data;
+    signal(SIGXFSZ, SIG_DFL);
+    return 0;
+}
+
+/* The command reads the finished file, so it never sees a part of a backup, and the node does not
+ * wait for it. Returns an exit status. */
+static int deliver(const struct transfer *transfer) {
+    const char *path = transfer->target.final;
+    struct job_command command = {
+        .words = transfer->command, .input = transfer->target.file.fd, .set_up = restore_signals};
+    _cleanup_free_ char *result = NULL;
+    struct job_outcome outcome;
+    int r;
+
+    if (lseek(command.input, 0, SEEK_SET) < 0)
+        return say_local(transfer->invocation, path, -errno);
+    progress_end();
+    sigprocmask(SIG_BLOCK, NULL, &command.mask);
+    r = job_command_run(&command, &outcome);
+    if (r == 0 && outcome.wait_status == 0)
+        return 0;
+    result = r < 0 ? xasprintf("could not be started (%s)", strerror(-r))
+                   : job_outcome_describe(&outcome);
+    return fail_local(transfer->invocation,
+                      "%s %s. The backup is in %s, but does not count as the last backup.",
+                      command.words[0], result, path);
+}
+
 /* Returns an exit status. */
 static int finish(struct transfer *transfer, uint64_t keep) {
     struct failure failure = {0};
-    int r = transfer->replaces_others ? verify(transfer, &failure) : 0;
+    int status, r = transfer->replaces_others ? verify(transfer, &failure) : 0;
 
     if (r == 0 && !transfer->rotation)
         r = target_keep_foreign(&transfer->target, transfer->header.cluster_id);
@@ -272,9 +304,12 @@ static int finish(struct transfer *transfer, uint64_t keep) {
         r = transfer->rotation ? rotate(transfer, keep) : target_finish(&transfer->target);
     if (r < 0)
         return say_local(transfer->invocation, transfer->target.path, r);
-    if (r == 0 && !transfer->header.stale)
+    if (r > 0)
+        return fail_result(transfer->invocation, r, &failure);
+    status = transfer->command ? deliver(transfer) : 0;
+    if (status == 0 && !transfer->header.stale && target_is_file(&transfer->target))
         record(transfer);
-    return fail_result(transfer->invocation, r, &failure);
+    return status;
 }
 
 /* Returns an exit status. */
@@ -325,8 +360,13 @@ int backup_save_verified(struct invocation *invocation, const char *path, uint64
 
 static int back_up(struct invocation *invocation, const struct arguments *arguments,
                    struct rotation *rotation) {
+    char **command = arguments->positional[1] ? arguments->positional + 1 : NULL;
     _cleanup_(transfer_deinit) struct transfer transfer = {
-        .invocation = invocation, .rotation = rotation, .replaces_others = rotation != NULL};
+        .invocation = invocation,
+        .rotation = rotation,
+        .command = command,
+        .replaces_others = rotation || command,
+    };
     int status = save(&transfer, rotation ? rotation->incomplete : arguments->positional[0]);
 
     if (status == 0 && transfer.header.stale && !arguments->stale)
@@ -334,6 +374,10 @@ static int back_up(struct invocation *invocation, const struct arguments *argume
                 "writes. Use --require-leader to make this an error.");
     if (status == 0)
         show(invocation, &transfer);
+    /* Scripts read the summary from standard error. */
+    if (status == 0 && !target_is_file(&transfer.target) && isatty(STDERR_FILENO))
+        warning("this does not count as the last backup, because raftkvctl cannot see whether it "
+                "arrives. Use \"raftkvctl backup FILE -- COMMAND\" instead of a pipe.");
     return status;
 }
 
@@ -342,6 +386,11 @@ int run_backup(struct invocation *invocation, const struct arguments *arguments)
     const char *path = arguments->positional[0];
     int r;
 
+    if (arguments->positional_count > 1 && arguments->command_at != 1)
+        return fail_usage(invocation,
+                          "backup takes one FILE. Put \"--\" between it and a command.");
+    if (arguments->positional_count > 1 && strcmp(path, "-") == 0)
+        return fail_usage(invocation, "A command needs a FILE to read, not standard output.");
     if (arguments->keep == 0)
         return back_up(invocation, arguments, NULL);
     if (strcmp(path, "-") == 0)

@@ -140,8 +140,16 @@ int target_keep_foreign(const struct target *target, uint64_t cluster_id) {
     return 0;
 }
 
+bool target_is_file(const struct target *target) {
+    struct stat found;
+
+    return fstat(target->file.fd, &found) == 0 && S_ISREG(found.st_mode);
+}
+
 int target_finish(struct target *target) {
-    return target->file.is_open ? new_file_commit(&target->file, AT_FDCWD, target->final) : 0;
+    if (target->file.is_open)
+        return new_file_commit(&target->file, AT_FDCWD, target->final);
+    return target_is_file(target) && fsync(target->file.fd) < 0 ? -errno : 0;
 }
 
 void target_close(struct target *target) {

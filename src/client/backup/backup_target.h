@@ -20,6 +20,8 @@ int target_read_back(struct target *target, const struct backup_visitor *visitor
                      struct failure *failure);
 /* If the file to be replaced is a backup of another cluster, keeps it as FILE.CLUSTER. */
 int target_keep_foreign(const struct target *target, uint64_t cluster_id);
+/* Whether the backup goes to a file. What becomes of one in a pipe or a device is unknown. */
+bool target_is_file(const struct target *target);
 /* Syncs the file, and renames it to `final`. */
 int target_finish(struct target *target);
 /* Removes the file unless it was finished. */

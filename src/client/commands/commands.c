@@ -572,14 +572,17 @@ const struct command commands[] = {
      "and term.",
      NULL, 0, 0, run_exchange, GROUP_MONITORING, .examples = "raftkvctl verify-leader",
      .flags = COMMAND_RARE},
-    {"backup", "FILE", "Save a backup to a file",
+    {"backup", "FILE [-- COMMAND...]", "Save a backup to a file",
      "Writes a consistent copy of all data to FILE, or to standard output for \"-\", while writes "
      "continue. The backup holds every write that was acknowledged before the command started. "
      "Without a leader it holds what the node has, and a warning is printed. FILE is replaced only "
      "by a complete backup, and only its owner can read it. --timeout= applies to each step, not "
      "to the whole backup. To restore it, use \"init --restore\". With --keep, a leader is "
-     "required, and the oldest backups are removed after the new one has been verified.",
-     OPTIONS(OPTION_KEEP, OPTION_REQUIRE_LEADER, OPTION_STALE), 1, 1, run_backup, GROUP_BACKUP,
+     "required, and the oldest backups are removed after the new one has been verified.\n\n"
+     "COMMAND gets the verified backup on standard input, to send it elsewhere. \"status\" counts "
+     "the backup only if COMMAND succeeds, and never counts one in a pipe.",
+     OPTIONS(OPTION_KEEP, OPTION_REQUIRE_LEADER, OPTION_STALE), 1, INT_MAX, run_backup,
+     GROUP_BACKUP,
      .examples = "raftkvctl backup saved.raftkv\n"
                  "raftkvctl backup --keep=7 /var/backups/shop"},
     {"archive", "DIRECTORY", "Keep every change in a directory",

@@ -1,0 +1,69 @@
+"""A backup counts only if it is known to have arrived."""
+
+from lib.cluster import RAFTKVCTL, run
+from lib.processes import start_child
+from lib.scraping import metrics_of
+from lib.terminal import Terminal
+from lib.waiting import LIMIT, wait_until
+
+NO_LEADER = 15
+# The arguments of backup, the exit status, and whether the file "copy" arrives and counts.
+WAYS = [
+    ("- > copy", 0, True),
+    ("-- copy", 0, True),
+    ("file -- sh -c 'cat > copy'", 0, True),
+    ("file -- cp file copy", 0, True),
+    ("--keep=1 kept -- dd of=copy", 0, True),
+    ("- > /dev/null", 0, False),
+    ("- > /dev/full", 1, False),
+    ("- | sh -c 'cat > /dev/null; exit 255'", 255, False),
+    ("file -- sh -c 'cat > /dev/null; exit 255'", 1, False),
+    ("file -- sh -c 'kill -KILL $$'", 1, False),
+    ("file -- no-such-command", 1, False),
+    ("--keep=1 kept -- false", 1, False),
+    ("--stale file -- true", 0, False),
+    ("missing/file -- touch copy", 1, False),
+    ("- -- touch copy", 2, False),
+    ("file touch copy", 2, False),
+    ("-- touch copy", 2, False),
+]
+
+
+def backup(node, directory, words):
+    return ["bash", "-c", f"cd '{directory}' && '{RAFTKVCTL}' --endpoints={node.client_address} backup {words}"]
+
+
+def counted(node):
+    return metrics_of(node)["last_backup_revision"]
+
+
+def test_a_backup_counts_if_it_has_arrived(make_cluster, directory):
+    cluster = make_cluster(1)
+    node, copy = cluster.nodes[0], directory / "copy"
+    for words, status, arrives in WAYS:
+        before = counted(node)
+        copy.unlink(missing_ok=True)
+        cluster.put(node, b"key", b"value")
+        result = run(*backup(node, directory, words))
+        assert (result.returncode, copy.exists(), counted(node) > before) == (status, arrives, arrives), words
+        assert not arrives or run(RAFTKVCTL, "check", copy).returncode == 0
+    with Terminal(*backup(node, directory, "- | cat > copy")) as terminal:
+        assert "does not count" in terminal.wait()
+
+
+def test_a_backup_counts_although_the_node_restarts_while_it_is_sent(make_cluster, directory):
+    node = make_cluster(1).nodes[0]
+    sender = start_child(backup(node, directory, "file -- sh -c 'touch busy; while [ -e busy ]; do sleep 0.1; done'"))
+    wait_until("the command runs", (directory / "busy").exists)
+    assert counted(node) == 0
+    node.kill()
+    node.start()
+    (directory / "busy").unlink()
+    assert sender.wait(LIMIT) == 0 and counted(node) > 0
+
+
+def test_the_command_does_not_run_without_a_leader(make_cluster, directory):
+    node, other = make_cluster(2).nodes
+    other.kill()
+    assert run(*backup(node, directory, "--timeout=1 file -- touch copy")).returncode == NO_LEADER
+    assert not (directory / "copy").exists()
