@@ -37,7 +37,7 @@ to the leader's _AllowJoin=_), or waits. While it waits, requests for data fail 
 
 To run a node as a service, use *systemctl enable --now raftkv@NAME*. The unit runs as the user raftkv and restarts the
 node after a failure, with no limit on the attempts. Its watchdog terminates the node if the event loop or the disk
-hangs for 30 seconds. *systemctl stop raftkv.target* stops all nodes on the machine, and *systemctl reload raftkv.target* reloads them.
+hangs for 30 seconds. *systemctl stop raftkv.target* stops all nodes on the machine, and *systemctl reload raftkv.target* reloads them, but reports no failure.
 
 When started as root, *raftkvd* switches to the owner of the data directory before it writes anything. If the directory
 does not exist yet, it uses the owner of the parent directory. You can therefore alternate between running a node in a

@@ -10,16 +10,16 @@ from cluster import Cluster, Load, Node
 from hosts import Host, wait_until
 from lib.releases import LATEST, build_release
 from packages import Packages, in_directory
-from roots import libraft_package
+from roots import libraft_package, pristine_root, suites
 
 
 @pytest.fixture
-def make_host(work, root, bare_hosts):
+def make_host(work, bare_hosts):
     """Boots hosts of the test's own, with the given packages."""
     hosts = []
 
-    def make(packages):
-        host = Host(work, root, 21 + len(hosts))
+    def make(packages, suite=None):
+        host = Host(work, pristine_root(suite), 21 + len(hosts))
         host.boot()
         hosts.append(host)
         packages.install(host)
@@ -192,7 +192,9 @@ def test_a_removal_frees_the_unit_of_a_singleton_until_the_next_installation(hos
     assert "Assertion failed" in host.fails("systemctl", "start", "report").output
 
 
-def test_raftkv_etcd_runs_as_a_service_with_its_environment_file(host, packages):
+@pytest.mark.parametrize("suite", suites())
+def test_raftkv_etcd_runs_as_a_service_with_its_environment_file(make_host, packages, suite):
+    host = make_host(packages, suite)
     unit, client = "raftkv-etcd.service", ("raftkvctl", "--endpoints=127.0.0.1:2379")
     Packages([packages.etcd]).install(host)
     host.run("systemctl", "preset-all")

@@ -1,17 +1,31 @@
-"""One node as a unit."""
+"""One node as a unit, under the systemd of each supported Debian release."""
 
 import json
 import re
 
+import pytest
 from documents import blocks, section
-from hosts import wait_until
+from hosts import Host, wait_until
+from roots import codename, pristine_root, suites
 
 EXPOSURE_MAX = 15  # tenths
 WITHOUT_BUS = "ExecStart=/usr/sbin/raftkvd --bus=none %i"
 
 
-def test_the_unit_is_closed_in_and_nothing_of_it_is_ignored(hosts, make_node):
-    node = make_node("alone", hosts[0], settings=["Bootstrap=yes"], clients=5711, peers=5712)
+@pytest.fixture(scope="module", params=suites())
+def host(request, work, hosts, packages):
+    if request.param == codename():
+        yield hosts[0]
+        return
+    host = Host(work, pristine_root(request.param), 150)
+    host.boot()
+    packages.install(host)
+    yield host
+    host.scrap()
+
+
+def test_the_unit_is_closed_in_and_nothing_of_it_is_ignored(host, make_node):
+    node = make_node("alone", host, settings=["Bootstrap=yes"], clients=5711, peers=5712)
     node.configure()
     node.systemctl("start")
     node.host.run("systemd-analyze", "security", f"--threshold={EXPOSURE_MAX}", node.unit)
@@ -19,8 +33,8 @@ def test_the_unit_is_closed_in_and_nothing_of_it_is_ignored(hosts, make_node):
     assert node.host.run("stat", "-c", "%U %a", "/var/lib/raftkv/alone").split() == ["raftkv", "700"]
 
 
-def test_a_wrong_configuration_is_said_and_not_tried_again(hosts, make_node):
-    node = make_node("wrong", hosts[0])
+def test_a_wrong_configuration_is_said_and_not_tried_again(host, make_node):
+    node = make_node("wrong", host)
     node.configure("MaxConnections=many")
     node.host.fails("systemctl", "start", node.unit)
     # journald cannot name the unit of a process that exits at once.
@@ -29,16 +43,16 @@ def test_a_wrong_configuration_is_said_and_not_tried_again(hosts, make_node):
     assert node.restarts() == 0 and node.show("ActiveState") == "failed"
 
 
-def test_the_status_says_what_the_node_is(hosts, make_node):
-    node = make_node("alone", hosts[0], settings=["Bootstrap=yes"], clients=5711, peers=5712)
+def test_the_status_says_what_the_node_is(host, make_node):
+    node = make_node("alone", host, settings=["Bootstrap=yes"], clients=5711, peers=5712)
     node.configure()
     node.systemctl("start")
     wait_until("it leads", node.leads)
     wait_until("its status says so", lambda: node.show("StatusText").startswith("leader, term"))
 
 
-def test_a_reload_takes_over_what_it_can_and_refuses_what_is_wrong(hosts, make_node):
-    node = make_node("alone", hosts[0], settings=["Bootstrap=yes"], clients=5711, peers=5712)
+def test_a_reload_takes_over_what_it_can_and_refuses_what_is_wrong(host, make_node):
+    node = make_node("alone", host, settings=["Bootstrap=yes"], clients=5711, peers=5712)
     node.configure()
     node.systemctl("start")
     process = node.show("MainPID")
@@ -56,8 +70,8 @@ def test_a_reload_takes_over_what_it_can_and_refuses_what_is_wrong(hosts, make_n
     assert node.show("MainPID") == process
 
 
-def test_the_log_level_is_changed_while_the_node_runs(hosts, make_node):
-    node = make_node("alone", hosts[0], settings=["Bootstrap=yes"], clients=5711, peers=5712)
+def test_the_log_level_is_changed_while_the_node_runs(host, make_node):
+    node = make_node("alone", host, settings=["Bootstrap=yes"], clients=5711, peers=5712)
     node.configure()
     node.systemctl("start")
     assert node.host.run("systemctl", "service-log-level", node.unit).strip() == "info"
@@ -65,8 +79,8 @@ def test_the_log_level_is_changed_while_the_node_runs(hosts, make_node):
     assert node.host.run("systemctl", "service-log-level", node.unit).strip() == "debug"
 
 
-def test_a_node_starts_and_serves_without_a_bus(hosts, make_node):
-    node = make_node("alone", hosts[0], settings=["Bootstrap=yes"], clients=5711, peers=5712)
+def test_a_node_starts_and_serves_without_a_bus(host, make_node):
+    node = make_node("alone", host, settings=["Bootstrap=yes"], clients=5711, peers=5712)
     node.configure()
     node.host.write(f"/run/systemd/system/{node.unit}.d/bus.conf", f"[Service]\nExecStart=\n{WITHOUT_BUS}\n")
     node.host.run("systemctl", "daemon-reload")
@@ -79,9 +93,9 @@ def test_a_node_starts_and_serves_without_a_bus(hosts, make_node):
         node.host.run("systemctl", "daemon-reload")
 
 
-def test_a_node_is_handed_a_key_that_its_user_can_not_read(hosts, make_node):
+def test_a_node_is_handed_a_key_that_its_user_can_not_read(host, make_node):
     """As long as it has no certificate it has no use for it; then it speaks TLS."""
-    node = make_node("alone", hosts[0], settings=["Bootstrap=yes"], clients=5711, peers=5712)
+    node = make_node("alone", host, settings=["Bootstrap=yes"], clients=5711, peers=5712)
     node.configure()
     for words in ("authority", f"node alone --address={node.host.address}"):
         node.host.run("raftkvctl", "certificate", *words.split())
@@ -102,15 +116,18 @@ def test_a_node_is_handed_a_key_that_its_user_can_not_read(hosts, make_node):
         wait_until("it leads", node.leads)
         node.systemctl("reload")
         assert node.ctl("get", "key") == "value\n"
+        node.configure("MaxConnections=77")
+        host.run("systemctl", "reload", "raftkv.target")
+        wait_until("it has the setting", lambda: "MaxConnections=77 is now in effect" in node.journal())
     finally:
         made = [f"/etc/raftkv/{name}" for name in ("authority", "alone", "later", "alone.key")]
         node.host.run("rm", "-rf", *made, "/root/.config/raftkv", f"/run/systemd/system/{node.unit}.d")
         node.host.run("systemctl", "daemon-reload")
 
 
-def test_two_nodes_run_on_one_host(hosts, make_node):
-    first = make_node("first", hosts[0], settings=["Bootstrap=yes"], clients=5711, peers=5712)
-    second = make_node("second", hosts[0], clients=6711, peers=6712)
+def test_two_nodes_run_on_one_host(host, make_node):
+    first = make_node("first", host, settings=["Bootstrap=yes"], clients=5711, peers=5712)
+    second = make_node("second", host, clients=6711, peers=6712)
     for node in (first, second):
         node.configure()
         node.systemctl("start")
@@ -124,9 +141,9 @@ def test_two_nodes_run_on_one_host(hosts, make_node):
     wait_until("both have stopped", lambda: not first.is_active() and not second.is_active())
 
 
-def test_the_target_starts_the_nodes_that_are_enabled(hosts, make_node):
-    enabled = make_node("enabled", hosts[0], settings=["Bootstrap=yes"], clients=5711, peers=5712)
-    other = make_node("other", hosts[0], clients=6711, peers=6712)
+def test_the_target_starts_the_nodes_that_are_enabled(host, make_node):
+    enabled = make_node("enabled", host, settings=["Bootstrap=yes"], clients=5711, peers=5712)
+    other = make_node("other", host, clients=6711, peers=6712)
     enabled.configure()
     other.configure()
     enabled.systemctl("enable")
@@ -137,8 +154,8 @@ def test_the_target_starts_the_nodes_that_are_enabled(hosts, make_node):
     enabled.host.run("systemctl", "stop", "raftkv.target")
 
 
-def test_one_file_and_one_command_change_all_running_nodes(hosts, make_node):
-    host, file = hosts[0], "/etc/raftkv/conf.d/history.conf"
+def test_one_file_and_one_command_change_all_running_nodes(host, make_node):
+    file = "/etc/raftkv/conf.d/history.conf"
     change, _ = blocks(section("docs/guide/running.md", "## Change a setting"), "sh")
     *running, stopped = [
         make_node(name, host, settings=["Bootstrap=yes"], clients=port, peers=port + 1)
@@ -162,8 +179,8 @@ def test_one_file_and_one_command_change_all_running_nodes(hosts, make_node):
         stopped.systemctl("disable")
 
 
-def test_the_journal_has_fields_and_a_catalog(hosts, make_node):
-    node = make_node("alone", hosts[0], settings=["Bootstrap=yes"], clients=5711, peers=5712)
+def test_the_journal_has_fields_and_a_catalog(host, make_node):
+    node = make_node("alone", host, settings=["Bootstrap=yes"], clients=5711, peers=5712)
     node.configure()
     node.systemctl("start")
     wait_until("it leads", node.leads)

@@ -231,7 +231,7 @@ static int prepare(const struct options *options, const struct certificates *cur
     return r;
 }
 
-/* systemd 252 does not show credentials to the commands of ExecReload=. */
+/* systemd does not show credentials to the commands of ExecReload=. */
 static bool credentials_are_hidden(void) {
     const char *credentials = getenv("CREDENTIALS_DIRECTORY");
 
@@ -241,8 +241,11 @@ static bool credentials_are_hidden(void) {
 int certificates_check(const struct options *options, const char *file, struct failure *failure) {
     _cleanup_(certificates_release) struct certificates loaded = {0};
 
-    if (credentials_are_hidden())
+    if (credentials_are_hidden()) {
+        journal(LOG_NOTICE, "The TLS files were not checked, because only the node can read its "
+                            "credentials. It logs whether it accepts them.");
         return 0;
+    }
     return certificates_read(options, file, &loaded, failure)
                ?: prepare(options, NULL, TLS_REVOKED, &loaded, failure);
 }
