@@ -2,6 +2,7 @@
 
 import shlex
 
+from advice import check_advice
 from documents import blocks, section
 from lib.cluster import RAFTKVCTL, RAFTKVD, run
 
@@ -55,6 +56,7 @@ class Operator:
         where = [f"--endpoints={','.join(running)}"] if running else []
         result = run(RAFTKVCTL, *where, *[self._with_backup(word) for word in words])
         assert result.returncode == 0, result.stderr
+        check_advice(f"raftkvctl {' '.join(words)}", result.stderr)
         return result.stdout
 
     def _node_of(self, name):

@@ -1,8 +1,10 @@
 """Types the commands of a guide on machines of lib.machines, and stands in for their systemd."""
 
+import json
 import re
 
-from documents import blocks
+from advice import check_advice
+from documents import blocks, document
 from lib.cluster import run
 
 
@@ -13,12 +15,17 @@ def steps(text):
     return [(name, command, shown.splitlines()) for name, command, shown in found]
 
 
+def first_steps(page):
+    return document(f"docs/guide/{page}.md").partition("\n## ")[0]
+
+
 class GuideReader:
     """A prompt without a host name is that of the first machine."""
 
     def __init__(self, machines, **others):
         self.machines = {"": machines[0]} | {machine.name: machine for machine in machines} | others
         self.token = ""
+        self.advice = set()  # the names of the warnings and hints so far
 
     def shell(self, name, command):
         machine = self.machines[name]
@@ -36,8 +43,14 @@ class GuideReader:
     def set_up(self, name, words):
         """Without systemd, the command is repeated once the node runs."""
         machine = self.machines[name]
-        machine.launch(machine.ok(*words)["name"])
-        assert machine.ok(*words)["finished"]
+        for finished in False, True:
+            result = machine.ctl(*words)
+            assert result.returncode == 0, result.stderr + machine.describe_journals()
+            self.advice |= check_advice(f"raftkvctl {' '.join(words)}", result.stderr)
+            report = json.loads(result.stdout)
+            assert report["finished"] == finished
+            if not finished:
+                machine.launch(report["name"])
 
     def type(self, name, command):
         """The command must succeed. Returns its output, unless it starts or stops a node."""
@@ -48,8 +61,9 @@ class GuideReader:
         if words[0] == "init" or words == ["join", self.token]:
             self.set_up(name, words)
             return ""
-        result = self.shell(name, command.replace("TOKEN", self.token))
+        result = self.shell(name, command.replace("TOKEN", self.token).replace(" 2> /dev/null", ""))
         assert result.returncode == 0, f"{command}: {result.stderr}"
+        self.advice |= check_advice(command, result.stdout + result.stderr)
         if words[0] == "invite":
             self.token = result.stdout.strip()
         return result.stdout.strip()

@@ -155,8 +155,11 @@ class Host:
         return ["nsenter", f"--target={self.pid}", "--all", "--", "env", "-i", f"PATH={PATH}", "HOME=/root",
                 "LC_ALL=C.UTF-8", "DEBIAN_FRONTEND=noninteractive", *map(str, command)]  # fmt: skip
 
-    def run(self, *command, ok=(0,), user=None, limit=LIMIT, input=None):
-        """Runs a command to its end and returns what it printed."""
+    def run(self, *command, **options):
+        """Runs a command to its end and returns its standard output."""
+        return self.complete(*command, **options).stdout
+
+    def complete(self, *command, ok=(0,), user=None, limit=LIMIT, input=None):
         words = [str(word) for word in command]
         if user:
             words = ["runuser", "-u", user, "--", *words]
@@ -166,7 +169,7 @@ class Host:
         )  # fmt: skip
         if result.returncode not in ok:
             raise Failed(words, result)
-        return result.stdout
+        return result
 
     def fails(self, *command, **options):
         """Runs a command that has to fail, and returns how."""

@@ -8,6 +8,7 @@ from collections import namedtuple
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from advice import check_advice
 from documents import blocks, document, section
 
 from hosts import NETWORK, wait_until
@@ -87,22 +88,34 @@ def follow(heading, hosts, edit=str):
     text = text.replace("192.0.2.100", ADDRESS).replace("192.0.2.101", ADDRESS_OF_NGINX)
     text = re.sub(r"db-(\d)", lambda found: hosts[int(found[1]) - 1].name, text)
     prompts = {"all": hosts[:3], "web": hosts[3:], **{host.name: [host] for host in hosts}}
+    follow_text(text, hosts, prompts)
+
+
+def type_command(host, command):
+    """Returns the output of a command of a guide, which must succeed without unexpected advice."""
+    result = host.complete("bash", "-c", command.replace(" 2> /dev/null", ""))
+    check_advice(command, result.stdout + result.stderr)
+    return result.stdout
+
+
+def follow_text(text, hosts, prompts):
+    """Saves the files on `hosts`. `prompts` maps the name in each prompt to its hosts."""
     for file, path in re.findall(r"^```\w+\n((?:#!\S+\n)?# (/\S+)\n.*?)^```", text, re.M | re.S):
         each(lambda host: host.write(path, file), hosts)
     token = ""
     for prompt, command, shown in re.findall(
-        r"^(\w+)# (.*)\n((?:(?!\w+# ).*\n)*)", "".join(blocks(text, "console")), re.M
+        r"^([\w-]+)# (.*)\n((?:(?![\w-]+# ).*\n)*)", "".join(blocks(text, "console")), re.M
     ):
         for host in prompts[prompt]:
             if shown == "TOKEN\n":
-                token = host.run("bash", "-c", command).strip()
+                token = type_command(host, command).strip()
             elif shown:
                 wait_until(
                     f"{command} shows {shown}",
-                    lambda: words_of(host.run("bash", "-c", command)) == words_of(shown),
+                    lambda: words_of(type_command(host, command)) == words_of(shown),
                 )
             else:
-                assert host.run("bash", "-c", command.replace("TOKEN", token)) == ""
+                assert type_command(host, command.replace("TOKEN", token)) == ""
 
 
 def overlaps(runs):

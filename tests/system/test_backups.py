@@ -8,6 +8,8 @@ from documents import blocks, commands, document, form, section
 
 from cluster import Node
 from hosts import Host, wait_until
+from roots import pristine_root, suites
+from singletons import type_command
 
 GUIDE = section("docs/guide/backups.md", "## Scheduled backups").replace("db-1", "nodeA")
 SERVICE, TIMER = "raftkv-backup@nodeA.service", "raftkv-backup@nodeA.timer"
@@ -18,7 +20,8 @@ ARCHIVER, ARCHIVE = "raftkv-archive@nodeA.service", f"{PLACE}.archive"
 
 @pytest.fixture
 def host(work, root, bare_hosts, packages, secure):
-    host = Host(work, root, 15 if secure else 14)
+    """The secure one runs the latest Debian release."""
+    host = Host(work, pristine_root(suites()[-1]) if secure else root, 15 if secure else 14)
     host.boot()
     packages.install(host)
     host.write("/etc/raftkv/nodeA.conf", "[Node]\nBootstrap=yes\n")
@@ -77,7 +80,7 @@ def restore(host, path):
 def check_the_archive(host):
     """The archiver outlives a restore from its own files, and takes a base of the new cluster."""
     for _, command, _ in commands(blocks(ARCHIVE_GUIDE, "console")[0]):
-        host.run("sh", "-c", command)
+        type_command(host, command)
     wait_until_archived(host)
     host.fails("ls", ARCHIVE, user="nobody")
     restore(host, ARCHIVE)
@@ -91,7 +94,7 @@ def check_the_archive(host):
 @pytest.mark.parametrize("secure", [False, True], ids=["open", "tls-and-roles"])
 def test_a_node_is_restored_from_a_scheduled_backup(host, secure):
     for _, command, shown in commands(blocks(GUIDE, "console")[0]):
-        assert set(map(form, host.run("sh", "-c", command).splitlines())) == set(map(form, shown))
+        assert set(map(form, type_command(host, command).splitlines())) == set(map(form, shown))
     first = backups(host)[0]
     drop_in(host, SERVICE, "[Service]\nEnvironment=KEEP=2\n")
     host.run("systemctl", "start", SERVICE)

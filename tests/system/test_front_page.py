@@ -7,7 +7,7 @@ import pytest
 from documents import REPOSITORY, blocks, document, section
 
 from hosts import Host, wait_until
-from singletons import each
+from singletons import each, type_command
 
 CERTIFICATE = "docs/guide/applications.md"
 
@@ -23,7 +23,7 @@ class Reader:
             name, _, command = line.partition("# ")
             named = [self.hosts.get(name, self.nodes[0])] if command else []
             for host in self.nodes if "on each machine" in command else named:
-                said = host.run("bash", "-c", command.replace("TOKEN", self.token))
+                said = type_command(host, command.replace("TOKEN", self.token))
                 self.token = said.strip() if " invite " in command else self.token
 
     def run_program(self, program, **options):

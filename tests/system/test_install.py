@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 
 import pytest
+from advice import check_advice
 from documents import STATUS_ON_TERMINAL, blocks, document, form, section
 
 from application import AS_SHOP, SHOP, Load
@@ -67,6 +68,7 @@ class Site:
             command += OPTIONS.get(command.removesuffix(" > /dev/null"), "")
             script = f"{{ {command.replace('TOKEN', self.token or '')}; }} 2>&1"
             said = host.run("bash", "-c", script)
+            check_advice(command, said)
             if command.startswith("raftkvctl join TOKEN"):
                 assert COPIED in said
                 said = said.replace(COPIED, "")

@@ -7,6 +7,7 @@ from documents import STATUS_ON_TERMINAL, blocks, commands, form, section
 from cluster import Node
 from hosts import Host, wait_until
 from roots import pristine_root, suites
+from singletons import type_command
 
 
 def of_page(page, heading):
@@ -92,7 +93,7 @@ def test_the_tour_goes_as_shown(host):
             command = command.replace("raftkvctl status", STATUS_ON_TERMINAL)
             wait_until(f"{command} shows {shown}", lambda: as_shown(host.run("bash", "-c", command).splitlines(), shown))
             continue
-        said = host.run("bash", "-c", command).splitlines()
+        said = type_command(host, command).splitlines()
         assert as_shown(said, shown), f"{command}: {said}"
         if "systemctl kill" in command:
             node = Node("nodeC", host)

@@ -2,8 +2,9 @@
 
 import shutil
 
-from documents import blocks, document, section
-from lib.guide_reader import GuideReader, steps
+from advice import check_advice
+from documents import blocks, section
+from lib.guide_reader import GuideReader, first_steps, steps
 from lib.machines import form_cluster, purge, refusal, set_up, stop
 from lib.small_disks import needs_mounts
 from lib.waiting import wait_until
@@ -12,10 +13,6 @@ pytestmark = needs_mounts
 
 DIFFERENT, BUSY = 6, 19
 BACKUPS = "docs/guide/backups.md"
-
-
-def first_steps(page):
-    return document(f"docs/guide/{page}.md").partition("\n## ")[0]
 
 
 def await_health(machine):
@@ -30,7 +27,7 @@ def recover(machine):
     wait_until("it knows that", lambda: "[leader]" not in machine.ctl(*words).stderr)
     assert "Stop it" in refusal(machine.ctl(*words), BUSY)
     stop(machine)
-    machine.ok(*words)
+    check_advice(command, refusal(machine.ctl(*words), 0))
     machine.launch(machine.name)
     return machine.ok(*words)["tokens"]
 
@@ -50,6 +47,7 @@ def test_the_data_outlasts_a_mistake_a_machine_a_majority_and_the_cluster(networ
         return text.replace("/srv/", f"{directory}/")
 
     first, second, third, fourth = machines = [*form_cluster(network, 3), network.add()]
+    shutil.copy(first.etc / "db-1.conf.d/patient.conf", fourth.etc / "db-4.conf.d")
     reader = GuideReader(machines)
     first.ok("put", "greeting", "hello")
     undo_a_mistake(reader, second)

@@ -5,6 +5,7 @@ import subprocess
 
 import pytest
 
+from advice import check_advice
 from documents import REPOSITORY, examples, form
 from lib.cluster import RAFTKV_BENCH, RAFTKVCTL, environment
 from lib.waiting import LIMIT, wait_until
@@ -43,4 +44,6 @@ def test_the_examples_of_a_page_give_what_it_shows(cluster, tmp_path, page):
     for command, shown in examples(page):
         result = shell(command, cluster.nodes[0], tmp_path)
         assert result.returncode == 0, f"{command}: {result.stdout}"
+        if page.startswith("docs/"):
+            check_advice(command, result.stdout)
         assert [form(line) for line in result.stdout.splitlines()] == [form(line) for line in shown], command
