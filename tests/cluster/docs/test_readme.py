@@ -131,10 +131,7 @@ class Administrator:
         return text.replace("/srv/", f"{self.cluster.directory}/")
 
     def shell(self):
-        # The other host is this one.
-        return Shell(
-            self.cluster.directory, 'ssh() { bash -c "$2"; }', RAFTKV_ENDPOINTS=self.cluster.nodes[0].client_address
-        )
+        return Shell(self.cluster.directory, RAFTKV_ENDPOINTS=self.cluster.nodes[0].client_address)
 
 
 def test_a_node_asks_to_join_and_is_accepted_as_shown(make_cluster):
@@ -161,12 +158,10 @@ def test_the_log_is_cut_and_the_state_saved_as_shown(make_cluster):
         [cut] = blocks(section("docs/reference/disk-space.md", "## Compact the log"))[0].splitlines()
         assert re.match(r"index \d+", shell.run(administrator.own(cut))[-1])
         [block] = blocks(section("docs/guide/backups.md", "## Take and check a backup"))
-        save, check, pipe = block.splitlines()
+        save, check = block.splitlines()
         saved = shell.run(administrator.own(save))[-1]
         assert re.match(r"index \d+, \d+ keys", saved)
         assert shell.run(administrator.own(check)) == [saved]
-        shell.run(pipe)
-        assert shell.run("raftkvctl check raftkv.backup")[-1].startswith("index ")
 
 
 def test_the_examples_of_a_configuration_are_valid(directory):

@@ -304,9 +304,8 @@ def test_the_guides_line_waits_until_the_cluster_serves(network):
 
 def test_the_guide_on_backups_works(machines):
     machine, guide = machines["joined"], "docs/guide/backups.md"
-    write(machine.directory / "bin/ssh", "#!/bin/sh", 'eval "$2"', mode=0o755)
     [backups] = blocks(section(guide, "## Take and check a backup"))
-    for command in [*backups.replace("/srv/", "srv-").splitlines(), "raftkvctl check raftkv.backup"]:
+    for command in backups.replace("/srv/", "srv-").splitlines():
         shell(machine, command)
     _, *words, _ = blocks(section("docs/guide/archive.md", "## Archive on another machine"))[0].split()
     archive = machine.directory / "archive"

@@ -1,0 +1,186 @@
+"""The recipes for a service that hangs, for reboots and for encrypted copies. The last test destroys the cluster.
+The second member runs the latest Debian release."""
+
+import re
+
+import pytest
+from documents import blocks, document, section
+
+from hosts import Host, wait_until
+from roots import pristine_root, suites
+from singletons import UNITS, Singleton, each, follow, follow_text, form_cluster, on_disk, type_command
+
+REBOOTS, COPIES = "docs/guide/reboots.md", "docs/guide/encrypted-copies.md"
+VAULT = "/home/copies/raftkv"
+INVALID, NOT_FOUND = 11, 12
+
+
+@pytest.fixture(scope="module")
+def site(work, root, bare_hosts, packages):
+    """Three members, a spare machine and the vault."""
+    roots = [root, pristine_root(suites()[-1]), root, root, root]
+    first, _, _, spare, vault = hosts = [Host(work, path, number) for number, path in enumerate(roots, 151)]
+    extras = {first: ["age", "openssh-client"], spare: ["age", "openssh-client"], vault: ["openssh-server"]}
+
+    def install(host):
+        packages.install(host)
+        host.write("/etc/raftkv/conf.d/patient.conf", "[Raft]\nElectionTimeoutSec=3s\n")
+        if host in extras:
+            host.run("apt-get", "-y", "--no-install-recommends", "install", *extras[host])
+
+    for host in hosts:
+        host.boot()
+    each(install, hosts)
+    form_cluster(hosts[:3])
+    yield hosts
+    for host in hosts:
+        host.scrap()
+
+
+def test_a_service_that_hangs_moves(site):
+    members = site[:3]
+    report = Singleton(members, "report")
+    report.install(f"ExecStart={report.program}", "Restart=always")
+    for host in members:
+        # It blocks while the service is stopped by a signal, as a request would.
+        host.write("/usr/local/bin/check-report", "#!/bin/sh\n! pgrep --runstates=T -x report || exec sleep 999\n")
+        host.run("chmod", "+x", "/usr/local/bin/check-report")
+
+    def faster(text):
+        return text.replace("sleep 5", "sleep 0.2").replace("KILL 5", "KILL 1").replace("Sec=10", "Sec=2")
+
+    follow("## Move a service that hangs", members, faster)
+    for _ in range(2):
+        active = report.settled()
+        active.run("systemctl", "restart", "report")
+        process = active.show("report", "MainPID")
+        active.run("kill", "-KILL", process)
+        wait_until("it has restarted in place", lambda: active.show("report", "MainPID") not in ("0", process))
+        run = report.running()
+        assert run.host is active
+        active.run("systemctl", "kill", "--signal=STOP", "report")
+        assert report.running(after=run).host is not active
+    each(lambda host: host.run("systemctl", "stop", report.supervisor), members)
+    wait_until("no check is left", lambda: all(host.show("report-check", "MainPID") == "0" for host in members))
+    report.check()
+
+
+# Reboots
+
+
+def waits_for(host, unit, reason):
+    wait_until(f"{unit} waits for {reason}", lambda: re.search(f"Waiting: .*{reason}", host.journal("-b", "-u", unit)))
+
+
+def test_members_reboot_in_turn(site):
+    waiting, prompts = site[:3], {"all": site[:3]}
+    follow_text(section(REBOOTS, "## Set it up"), waiting, prompts)
+    site[0].run("raftkvctl", "put", "reboot/turn", "lost-machine 1 1")
+    follow_text(section(REBOOTS, "## Reboot"), [], prompts)
+    each(lambda host: waits_for(host, "pending-reboot", "lost-machine has the turn"), waiting)
+
+    # While the cluster is degraded, the holder stays up, and does not release the turn of this boot.
+    unit = f"raftkv@{site[2].name}"
+    site[2].freeze("pending-reboot.service")
+    site[2].run("systemctl", "stop", unit)
+    site[0].run("sh", "-c", blocks(document(REBOOTS), "sh")[0])
+    turn = wait_until("the turn is taken", lambda: site[0].run("raftkvctl", "get", "reboot/turn"))
+    [holder] = [host for host in waiting if host.name == turn.split()[0]]
+    waits_for(holder, "pending-reboot", "raftkvctl")
+    each(lambda host: host.run("reboot-in-turn", "--release"), site[:2])
+    assert site[0].run("raftkvctl", "get", "reboot/turn") == turn
+    site[2].freeze("pending-reboot.service", False)
+    site[2].run("systemctl", "start", "--no-block", unit)
+
+    while waiting:
+        [down] = wait_until("a member is down", lambda: [host for host in waiting if not host.is_on()])
+        waiting.remove(down)
+        for host in waiting:
+            waits_for(host, "pending-reboot", f"{down.name} has the turn")
+        for host in set(site[:3]) - {down}:
+            host.run("raftkvctl", "--timeout=60", "put", "served", host.name)
+        down.boot()
+    wait_until("the turn is free", lambda: down.run("raftkvctl", "get", "reboot/turn", ok=(NOT_FOUND,)) == "")
+
+
+# Encrypted copies
+
+
+def allow_ssh(host, vault):
+    host.run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", "/root/.ssh/id_ed25519")
+    host.write("/root/.ssh/config", f"Host vault\nHostName {vault.address}\n")
+    host.write("/root/.ssh/known_hosts", f"{vault.address} {vault.run('cat', '/etc/ssh/ssh_host_ed25519_key.pub')}")
+    vault.write("/home/copies/.ssh/authorized_keys", host.run("cat", "/root/.ssh/id_ed25519.pub"))
+
+
+def stored(vault):
+    return vault.run("sh", "-c", f"cd {VAULT} && ls -A && readlink latest && sha256sum */*")
+
+
+def mail_of(vault):
+    *_, user, command = blocks(document(COPIES), "cron")[0].splitlines()[-1].split(maxsplit=6)
+    return vault.run("sh", "-c", f"cd; exec 2>&1; {command}", user=user)
+
+
+def last_backup(member):
+    return re.search(r"^raftkv_last_backup_revision (\S+)", member.run("raftkvctl", "metrics"), re.M)[1]
+
+
+def fail_in_each_way(member, vault):
+    before = stored(vault), last_backup(member)
+    member.run("raftkvctl", "put", "app/large", "-", input="x" * 200000)
+    for host, cause, remedy in [
+        (vault, "systemctl stop ssh", "systemctl start ssh"),
+        (vault, "mount -o remount,size=128k /home/copies", "mount -o remount,size=9m /home/copies"),
+        (member, "echo nonsense >> /etc/send-backup.recipients", "sed -i /nonsense/d /etc/send-backup.recipients"),
+        (member, "ln -s missing /etc/raftkv/authority/unreadable", "rm /etc/raftkv/authority/unreadable"),
+    ]:
+        host.run("sh", "-c", cause)
+        member.fails("systemctl", "restart", "send-backup")
+        assert (stored(vault), last_backup(member)) == before, cause
+        host.run("sh", "-c", remedy)
+    send = "send-backup /etc/send-backup.recipients copies@vault raftkv"
+    for mistake in f"false | {send}", f"{send} < /etc/passwd", f"KEEP=0 {send} < /var/lib/send-backup/last.backup":
+        member.fails("sh", "-c", mistake)
+    assert stored(vault) == before[0]
+    vault.run("touch", "--date=27 hours ago", f"{VAULT}/latest/backup.age")
+    assert "No copy" in mail_of(vault)
+
+
+def let_the_timer_send(member):
+    before = last_backup(member)
+    member.write(f"{UNITS}/send-backup.timer.d/now.conf", "[Timer]\nOnActiveSec=1ms\nAccuracySec=1ms\n")
+    member.run("sh", "-ec", "systemctl stop send-backup.timer; systemctl daemon-reload; systemctl start send-backup.timer")
+    wait_until("the copy counts", lambda: last_backup(member) != before)
+
+
+def test_a_cluster_is_rebuilt_from_nothing_but_its_encrypted_copy(site):
+    member, _, _, new, vault = site
+    vault.run("useradd", "--create-home", "copies")
+    vault.run("sh", "-ec", "mount -t tmpfs -o mode=700 tmpfs /home/copies; chown copies /home/copies; systemctl start ssh")
+    allow_ssh(member, vault)
+    member.run("raftkvctl", "role", "set", "app", "read-write:app/")
+    assert "No copy" in mail_of(vault)
+
+    follow_text(section(COPIES, "## Create a key"), [], {"laptop": [new]})
+    member.write("/etc/send-backup.recipients", new.run("cat", "send-backup.recipients"))
+    daily = section(COPIES, "## Send a copy every day").replace("KEEP=30", "KEEP=2")
+    follow_text(daily, [member], {"db-1": [member]})
+    fail_in_each_way(member, vault)
+    member.run("systemctl", "restart", "send-backup")
+    member.run("raftkvctl", "certificate", "rotate", "--yes")  # the next copy must have the new CA
+    vault.run("raftkvctl", "join", "-", input=member.run("raftkvctl", "invite", "--user=shop", "--role=app"))
+    vault.run("raftkvctl", "put", "app/colour", "secret-blue")
+    let_the_timer_send(member)
+    assert mail_of(vault) == "" and len(vault.run("ls", "-A", VAULT).split()) == 3
+    vault.run("grep", "-r", "-e", "secret-blue", "-e", "PRIVATE KEY", VAULT, ok=(1,))
+
+    each(Host.power_off, site[:3])
+    allow_ssh(new, vault)
+    rebuild = "set -e\n" + blocks(section(COPIES, "## Rebuild the cluster"), "console")[0].replace("new# ", "")
+    vault.run("sh", "-ec", f"cd {VAULT}; cp -aL latest cut; truncate --size=-1000 cut/backup.age")
+    assert new.fails("bash", "-c", rebuild.replace("latest", "cut")).status == INVALID
+    assert not list(on_disk(new, "/var/lib/raftkv").glob("*"))
+    type_command(new, rebuild)
+    assert vault.run("raftkvctl", f"--endpoints={new.address}:4711", "get", "app/colour") == "secret-blue\n"
+    new.run("raftkvctl", "invite", "db-2")
