@@ -8,6 +8,7 @@
 #include "base/address.h"
 #include "base/environment.h"
 #include "base/file.h"
+#include "base/text_join.h"
 
 #define ENDPOINTS_FIRST_LINE "# Created by \"raftkvctl join\".\n"
 #define MEMBERS_FIRST_LINE \
@@ -31,9 +32,7 @@ bool endpoint_list_has(const char *list, const char *address) {
 }
 
 void endpoint_list_add(char **list, const char *address) {
-    _cleanup_free_ char *start = *list;
-
-    *list = start ? xasprintf("%s %s", start, address) : xstrdup(address);
+    text_join(list, " ", address);
 }
 
 void endpoint_list_merge(char **list, const char *other) {

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/text_join.h"
 #include "config/option_values.h"
 #include "config/options.h"
 
@@ -102,10 +103,10 @@ static bool copy_valid_keys(struct heir *heir) {
 }
 
 static void add_to_message(char **list, const struct shared_setting *setting) {
-    _cleanup_free_ char *start = *list;
+    _cleanup_free_ char *text =
+        xasprintf("%s%s=%s", setting->value[0] ? "" : "no ", setting->key, setting->value);
 
-    *list = xasprintf("%s%s%s%s=%s", start ?: "", start ? ", " : "", setting->value[0] ? "" : "no ",
-                      setting->key, setting->value);
+    text_join(list, ", ", text);
 }
 
 static char *format_lines(const struct heir *heir) {

@@ -2,6 +2,7 @@
 
 #include <sys/param.h>
 
+#include "base/text_join.h"
 #include "client/core/invocation.h"
 #include "client/dbus/bus.h"
 #include "client/settings/local_admin.h"
@@ -188,12 +189,9 @@ char *local_cluster_list_old_members(struct local_cluster *cluster) {
         return NULL;
     for (size_t i = 0; i < response->status->n_members; i++) {
         const Raftkv__V1__MemberStatus *member = response->status->members[i];
-        char *before = names;
 
-        if (!member->answers || strverscmp(member->version, FIRST_ENFORCING_RELEASE) >= 0)
-            continue;
-        names = xasprintf("%s%s%s", before ?: "", before ? ", " : "", member->name);
-        free(before);
+        if (member->answers && strverscmp(member->version, FIRST_ENFORCING_RELEASE) < 0)
+            text_join(&names, ", ", member->name);
     }
     return names;
 }

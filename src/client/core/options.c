@@ -12,6 +12,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/saved_endpoints.h"
+#include "base/text_join.h"
 #include "client/output/notice.h"
 #include "client/transport/transport.h"
 
@@ -204,10 +205,8 @@ static int parse_endpoints(const char *option, const char *text, char **list) {
 
 /* Joins the values of a repeated option with commas. */
 static int add_to_list(const char *option, const char *text, char **list) {
-    _cleanup_free_ char *before = TAKE(*list);
-
     (void)option;
-    *list = xasprintf("%s%s%s", before ? before : "", before ? "," : "", text);
+    text_join(list, ",", text);
     return 0;
 }
 

@@ -4,15 +4,10 @@
 #include <strings.h>
 
 #include "base/address.h"
+#include "base/text_join.h"
 #include "client/setup/machine.h"
 
 #define LOOPBACK "127.0.0.1"
-
-void word_list_add(char **list, const char *separator, const char *word) {
-    _cleanup_free_ char *start = *list;
-
-    *list = start ? xasprintf("%s%s%s", start, separator, word) : xstrdup(word);
-}
 
 static char *with_port(const char *host, unsigned port) {
     return xasprintf(strchr(host, ':') ? "[%s]:%u" : "%s:%u", host, port);
@@ -40,7 +35,7 @@ static int take_given_hosts(struct task *task, struct node_addresses *addresses)
         if (!addresses->advertised_host)
             addresses->advertised_host = xstrdup(host);
         if (address_is_loopback(address) || machine_locate(host) == HOST_HERE)
-            word_list_add(&addresses->listened_hosts, " ", host);
+            text_join(&addresses->listened_hosts, " ", host);
     }
     return addresses->advertised_host ? 0
                                       : failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
@@ -91,7 +86,7 @@ static void add_setting(struct node_addresses *addresses, const char *verb, cons
                         const char *value) {
     _cleanup_free_ char *line = xasprintf("%s%s=%s\n", verb, port->name, value);
 
-    word_list_add(&addresses->settings, "", line);
+    text_join(&addresses->settings, "", line);
 }
 
 /* The value of Listen...=, malloc'd. */
@@ -107,13 +102,13 @@ static char *list_listeners(const struct node_addresses *addresses, const struct
     while ((host = endpoint_next(&rest))) {
         _cleanup_free_ char *address = with_port(host, port->number);
 
-        word_list_add(&list, " ", address);
+        text_join(&list, " ", address);
         needs_loopback &= strcmp(host, LOOPBACK) != 0;
     }
     if (needs_loopback) {
         _cleanup_free_ char *address = with_port(LOOPBACK, port->number);
 
-        word_list_add(&list, " ", address);
+        text_join(&list, " ", address);
     }
     return list;
 }
@@ -126,7 +121,7 @@ static void add_port(struct node_addresses *addresses, const struct port *port) 
     add_setting(addresses, "Listen", port, list);
     if (port->is_advertised && (!listened || strcmp(addresses->advertised_host, listened) != 0))
         add_setting(addresses, "Advertise", port, advertised);
-    word_list_add(&addresses->listeners, " ", list);
+    text_join(&addresses->listeners, " ", list);
     addresses->by_port[port->kind] = TAKE(list);
 }
 

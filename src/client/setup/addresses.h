@@ -26,5 +26,3 @@ void node_addresses_deinit(struct node_addresses *addresses);
 
 /* Whether a list has this HOST:PORT in any spelling, or a wildcard with its port. */
 bool address_list_covers(const char *list, const char *wanted);
-/* Appends a word to a malloc'd list, which may start as NULL. */
-void word_list_add(char **list, const char *separator, const char *word);

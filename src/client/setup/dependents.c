@@ -6,6 +6,7 @@
 #include "base/cleanup.h"
 #include "base/environment.h"
 #include "base/saved_endpoints.h"
+#include "base/text_join.h"
 #include "client/dbus/systemd.h"
 #include "client/settings/local_route.h"
 #include "client/setup/program.h"
@@ -22,7 +23,7 @@ static char *join_names(const struct string_list *units) {
     char *text = NULL;
 
     for (size_t i = 0; i < units->count; i++)
-        word_list_add(&text, ", ", units->of[i]);
+        text_join(&text, ", ", units->of[i]);
     return text;
 }
 

@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/store_text.h"
+#include "base/text_join.h"
 #include "client/setup/credentials.h"
 #include "client/setup/new_node.h"
 #include "client/setup/origin.h"
@@ -41,7 +42,7 @@ static char *list_directories(int (*filter)(const struct dirent *entry)) {
     char *names = NULL;
 
     for (int i = 0; i < count; i++) {
-        word_list_add(&names, ", ", entries[i]->d_name);
+        text_join(&names, ", ", entries[i]->d_name);
         free(entries[i]);
     }
     free(entries);
@@ -54,7 +55,7 @@ static char *list_configured(void) {
     char *names = NULL;
 
     for (size_t i = 0; i < count; i++)
-        word_list_add(&names, ", ", nodes[i].name);
+        text_join(&names, ", ", nodes[i].name);
     return names;
 }
 

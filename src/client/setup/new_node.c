@@ -5,6 +5,7 @@
 #include "base/address.h"
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/text_join.h"
 #include "client/certificates/new_authority.h"
 #include "client/dbus/bus.h"
 #include "client/setup/credentials.h"
@@ -202,7 +203,7 @@ static void add_if_host(struct identity *identity, const char *host) {
                                                         xstrdup(host)};
 
     if (identity_check(&trial, NULL) == 0)
-        word_list_add(&identity->addresses, ",", host);
+        text_join(&identity->addresses, ",", host);
 }
 
 /* The certificate names every host that clients may use, including those of an earlier one. */
@@ -220,19 +221,19 @@ static int choose_identity(struct new_node *node) {
                      node->addresses.listeners ? node->addresses.listeners : "");
     for (rest = list; (address = endpoint_next(&rest));)
         if (address_split(address, host, &port) == 0)
-            word_list_add(&node->identity.addresses, ",", host);
+            text_join(&node->identity.addresses, ",", host);
     if (task->arguments->addresses)
-        word_list_add(&node->identity.addresses, ",", task->arguments->addresses);
+        text_join(&node->identity.addresses, ",", task->arguments->addresses);
     if (!node->survey.has_file && !node->addresses.listened_hosts &&
         machine_default_address(&current, &ignored) == 0)
-        word_list_add(&node->identity.addresses, ",", current);
+        text_join(&node->identity.addresses, ",", current);
     add_if_host(&node->identity, host_name);
     add_if_host(&node->identity, task->name);
     if (node->survey.has_file &&
         certificate_load(node->marker.directory, &certificate, &ignored) == 0)
         certificate_summarize(certificate, &earlier);
     if (earlier.identity.addresses)
-        word_list_add(&node->identity.addresses, ",", earlier.identity.addresses);
+        text_join(&node->identity.addresses, ",", earlier.identity.addresses);
     return identity_check(&node->identity, &task->failure);
 }
 

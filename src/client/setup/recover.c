@@ -16,6 +16,7 @@
 #include "base/address.h"
 #include "base/saved_endpoints.h"
 #include "base/store_text.h"
+#include "base/text_join.h"
 #include "client/output/json.h"
 #include "client/setup/credentials.h"
 #include "client/setup/dependents.h"
@@ -47,9 +48,9 @@ static char *format_notes(const struct recovery *recovery) {
                                               member->name, member->address);
         _cleanup_free_ char *seen = xasprintf("seen=%s\n", member->name);
 
-        word_list_add(&notes, "", line);
+        text_join(&notes, "", line);
         if (endpoint_list_has(recovery->survivors.seen, member->name))
-            word_list_add(&notes, "", seen);
+            text_join(&notes, "", seen);
     }
     return notes;
 }

@@ -10,6 +10,7 @@
 #include "base/data_files.h"
 #include "base/store_text.h"
 #include "base/saved_endpoints.h"
+#include "base/text_join.h"
 #include "client/setup/units.h"
 #include "config/parser.h"
 #include "library/internal.h"
@@ -139,7 +140,7 @@ char *list_last_copies(const char *directory) {
         _cleanup_free_ char *path = xasprintf("%s/%s", directory, file->name);
 
         if (is_last_copy(file) && access(path, F_OK) == 0)
-            word_list_add(&paths, " and ", path);
+            text_join(&paths, " and ", path);
     }
     return paths;
 }

@@ -7,6 +7,7 @@
 #include "base/address.h"
 #include "base/saved_endpoints.h"
 #include "base/store_text.h"
+#include "base/text_join.h"
 #include "client/setup/credentials.h"
 #include "client/setup/former.h"
 #include "client/setup/program.h"
@@ -268,11 +269,11 @@ static void examine_settings(struct new_node *node) {
     _cleanup_free_ char *omitted = NULL;
 
     if (arguments->etcd_port == 0)
-        word_list_add(&omitted, ", ", "--etcd-port= (ListenEtcd=)");
+        text_join(&omitted, ", ", "--etcd-port= (ListenEtcd=)");
     if (arguments->metrics_port == 0)
-        word_list_add(&omitted, ", ", "--metrics-port= (ListenMetrics=)");
+        text_join(&omitted, ", ", "--metrics-port= (ListenMetrics=)");
     if (arguments->lifetime_ms == 0)
-        word_list_add(&omitted, ", ", "--lifetime= (CertificateLifetimeSec=)");
+        text_join(&omitted, ", ", "--lifetime= (CertificateLifetimeSec=)");
     node->survey.omits_settings = omitted;
     hazard_set_subject(node->task, HAZARD_DEFAULT_SETTINGS, "%s", omitted ?: "");
 }
@@ -514,7 +515,7 @@ int restore_report(struct new_node *node, const char *own_directory) {
         if (strcmp(response->access->users[i]->name, ADMINISTRATOR) == 0)
             has_administrator = true;
         else
-            word_list_add(&names, ", ", response->access->users[i]->name);
+            text_join(&names, ", ", response->access->users[i]->name);
     if (response && !roles_are_enforced(response->access))
         warning("Access control is off in the restored data. See \"raftkvctl help role\".");
     else if (!has_administrator)

@@ -3,8 +3,8 @@
 #include <inttypes.h>
 
 #include "backup/format/shared_name.h"
+#include "base/text_join.h"
 #include "client/core/invocation.h"
-#include "client/setup/addresses.h"
 #include "proto/user_certificates.h"
 
 enum { NAMES_SHOWN_MAX = 50 };
@@ -184,7 +184,7 @@ void restored_access_warn(const struct restored_access *access, const char *path
         return;
     }
     for (size_t i = 0; i < access->users.count && i < NAMES_SHOWN_MAX; i++)
-        word_list_add(&names, ", ", name_of(access->users.items[i]));
+        text_join(&names, ", ", name_of(access->users.items[i]));
     warning("Later removals of users, revocations, and changes of passwords and roles are undone; "
             "repeat them afterwards. The restored users are: %s%s.",
             names, access->users.count > NAMES_SHOWN_MAX ? ", and others" : "");

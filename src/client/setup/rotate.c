@@ -1,5 +1,6 @@
 /* certificate rotate: replaces the CA. docs/internals/rotation.md gives the reason for each step.
  */
+#include "base/text_join.h"
 #include "client/certificates/new_authority.h"
 #include "client/setup/credentials.h"
 #include "client/setup/expired_authority.h"
@@ -99,7 +100,7 @@ static void compare_keys(struct rotate *rotate) {
 
         if (!rotate->members[i].is_left_out && strcmp(contact->name, task->name) != 0 &&
             !is_among(keys, contact->key_id.text))
-            word_list_add(&task->subjects[HAZARD_UNCONFIRMED_KEY], ", ", contact->name);
+            text_join(&task->subjects[HAZARD_UNCONFIRMED_KEY], ", ", contact->name);
     }
     rotate->node.survey.rotation.has_unconfirmed_key = task->subjects[HAZARD_UNCONFIRMED_KEY];
 }
@@ -223,9 +224,9 @@ static int begin(struct rotate *rotate) {
 
 static void report_users(const struct rotate *rotate, struct rotate_users *users) {
     if (users->behind)
-        word_list_add(&users->locked_out, ", ", users->behind);
+        text_join(&users->locked_out, ", ", users->behind);
     if (users->unknown && rotate->node.survey.rotation.authority == ROTATED_CA_EXTENDED)
-        word_list_add(&users->locked_out, ", ", users->unknown);
+        text_join(&users->locked_out, ", ", users->unknown);
     if (users->locked_out)
         task_report(rotate->node.task, "Root keeps its access on the members. " INVITE_AGAIN "%s.",
                     users->locked_out);

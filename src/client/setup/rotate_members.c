@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/cluster/signer.h"
+#include "base/text_join.h"
 
 enum {
     POLL_INTERVAL_US = 100 * 1000,
@@ -42,7 +43,7 @@ found(struct rotate *rotate, bool *finding, enum hazard hazard, const char *form
     check(vasprintf(&text, format, list) >= 0);
     va_end(list);
     *finding = true;
-    word_list_add(&rotate->node.task->subjects[hazard], " ", text);
+    text_join(&rotate->node.task->subjects[hazard], " ", text);
     rotate->node.task->announced &= ~HAZARD_BIT(hazard);
 }
 

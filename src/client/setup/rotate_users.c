@@ -4,6 +4,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "base/text_join.h"
 #include "client/certificates/issuer.h"
 #include "config/parser.h"
 #include "proto/access_list.h"
@@ -70,7 +71,7 @@ static void add_user(struct rotate_users *users, const Raftkv__V1__User *record,
 
     users->list[users->count++] = (struct renewing_user){
         .name = name, .record = record, .valid_from = MAX(revoked_at + 1, signed_at)};
-    word_list_add(&users->renewing, ", ", name);
+    text_join(&users->renewing, ", ", name);
 }
 
 static bool is_revoked(const struct renewing_user *user, Raftkv__V1__UserCertificate certificate) {
@@ -114,7 +115,7 @@ int rotate_find_users(struct rotate *rotate, struct rotate_users *users) {
     users->list = xcalloc(access->n_users + 1, sizeof *users->list);
     for (size_t i = 0; i < access->n_users; i++)
         if (node->survey.rotation.is_stolen || administers(access, access->users[i]))
-            word_list_add(&users->locked_out, ", ", access->users[i]->name);
+            text_join(&users->locked_out, ", ", access->users[i]->name);
         else
             add_user(users, access->users[i], &rotate->rotation, issuer_crl(&issuer));
     qsort(users->list, users->count, sizeof *users->list, compare_users);
@@ -227,7 +228,7 @@ static char *sort_users(struct rotate_users *users, bool *is_settling) {
         _cleanup_free_ char *detailed = NULL;
 
         if (!user->is_certified)
-            word_list_add(&users->unknown, ", ", user->name);
+            text_join(&users->unknown, ", ", user->name);
         if (!user->is_certified || (user->has_new && !user->presents_old && !user->straggler[0]))
             continue;
         *is_settling |= user->has_new && !user->straggler[0];
@@ -235,8 +236,8 @@ static char *sort_users(struct rotate_users *users, bool *is_settling) {
             detailed = xasprintf("%s (%s)", user->name,
                                  user->straggler[0] ? user->straggler
                                                     : "has just used its old certificate");
-        word_list_add(&users->behind, ", ", user->name);
-        word_list_add(&text, ", ", detailed ?: user->name);
+        text_join(&users->behind, ", ", user->name);
+        text_join(&text, ", ", detailed ?: user->name);
     }
     return text;
 }
