@@ -217,9 +217,9 @@ membership changes, backups and statistics. Encode it with any protobuf library,
 # REPLACED CLUSTERS
 
 A recovered or restored cluster tells its clients which clusters it replaces. From then on, they treat the nodes of those as
-unreachable, even if the program has named them. A client that knows of any needs one more round trip to connect to a single endpoint.
+unreachable, even if the program has named them, unless they have another CA. A client that knows of any needs one more round trip to connect to a single endpoint.
 
-For later runs, the client creates the empty file _replaced-clusters/ID_ in the first of these directories that its user owns and can write:
+For later runs, the client records that CA in the file _replaced-clusters/ID_ in the first of these directories that its user owns and can write:
 
 . that of its TLS files; if the files are named one by one, only if it has a _client.conf_ from *raftkvctl join*
 . _$XDG\_STATE\_HOME/raftkv_, by default _~/.local/state/raftkv_

@@ -115,9 +115,16 @@ refusals, and what *--force* overrides.
 		_PATH_ may be a pipe, or *-* for standard input. Nothing is changed until the whole backup has arrived. Meanwhile it is
 		kept in a file without a name in _$TMPDIR_ or _/var/tmp_.
 
+	*--replace*
+		With *--restore*=, replace the original cluster: clients that have reached the new one refuse the original, if both have the same CA.
+		This is assumed, with a warning, unless the original answers.
+
+	*--copy*
+		With *--restore*=, create a second cluster that replaces none, as for staging.
+
 	*--rehearse*
 		With *--restore*=, only test the backup: replace no cluster, and leave your certificate and _client.conf_ alone. This is implied
-		on a client's machine while the original cluster serves. The default of *--port*= is then 4721.
+		for a copy on a client's machine. The default of *--port*= is then 4721.
 		Reach the node with *--config*=_/etc/raftkv/NAME/rehearsal/client.conf_.
 		On a member, it needs another *--name*=. *leave* deletes only what the rehearsal has created.
 

@@ -108,8 +108,8 @@ terminal and as a service.
 
 *--replaces*=_IDS_
 	With *--restore*= or *--recover*: the clusters that clients refuse once they have met the new one, as up to 16 IDs with commas
-	between them. Use *none* for a test. The default is the cluster of the data and those that it has replaced, or *none* if most of
-	its members accept connections.
+	between them. Use *none* for a copy. The default is the cluster of the data and those that it has replaced, or *none* if most of
+	its members answer.
 
 *--continue-revisions*
 	With *--restore*=, start just above the revision of the data, or above *--min-revision*, and not at a number with 14

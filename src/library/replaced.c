@@ -6,6 +6,7 @@
  * 2. A client that knows of any asks each node for its cluster before it sends a call. The old
  *    nodes know nothing of their replacement, and may run any release.
  *
+ * A cluster speaks only for its own CA. One with another CA may be a staging copy.
  * Revisions cannot tell the clusters apart, because --continue-revisions repeats them.
  */
 #include <inttypes.h>
@@ -23,17 +24,35 @@ static bool is_directory_of_raftkv(const struct secure_files *files, const char 
     return chosen || endpoints;
 }
 
-static struct replaced_places places_of(const struct raftkv_client *client, const char *tls) {
-    return (struct replaced_places){.tls = tls, .fallback = client->replaced->fallback};
+static uint64_t authority_of(const struct connection *connection) {
+    return replaced_authority_of(connection->tls ? tls_peer_certificate(connection->tls) : NULL);
 }
 
-static void save(const struct raftkv_client *client, const struct cluster_ids *clusters) {
+/* In memory, one number stands for the cluster and the CA. Both IDs are random. */
+static uint64_t memory_key(const struct connection *connection, uint64_t cluster_id) {
+    return cluster_id ^ authority_of(connection);
+}
+
+static bool is_remembered(const struct connection *connection) {
+    return connection->cluster_id != 0 &&
+           cluster_ids_have(&connection->client->replaced->known,
+                            memory_key(connection, connection->cluster_id));
+}
+
+static struct replaced_places places_of(const struct raftkv_client *client, const char *tls,
+                                        uint64_t authority) {
+    return (struct replaced_places){
+        .tls = tls, .fallback = client->replaced->fallback, .authority = authority};
+}
+
+static void save(const struct connection *connection) {
+    const struct raftkv_client *client = connection->client;
     _cleanup_free_ char *tls = secure_files_directory(&client->files);
-    struct replaced_places places = places_of(client, tls);
+    struct replaced_places places = places_of(client, tls, authority_of(connection));
 
     places.only_reads_tls = tls && !is_directory_of_raftkv(&client->files, tls);
     /* A program without a writable directory remembers them while it runs. */
-    (void)replaced_files_save(&places, clusters);
+    (void)replaced_files_save(&places, &connection->replaces);
 }
 
 struct cluster_ids response_replaced_clusters(const Raftkv__V1__Response *response) {
@@ -49,9 +68,10 @@ void replaced_learn(struct connection *connection, const Raftkv__V1__Response *r
     if (!client->replaced || connection->replaces.count > 0)
         return;
     connection->replaces = response_replaced_clusters(response);
-    cluster_ids_add_all(&client->replaced->known, connection->replaces.ids,
-                        connection->replaces.count);
-    save(client, &connection->replaces);
+    for (size_t i = 0; i < connection->replaces.count; i++)
+        cluster_ids_add(&client->replaced->known,
+                        memory_key(connection, connection->replaces.ids[i]));
+    save(connection);
 }
 
 bool replaced_are_known(struct raftkv_client *client) {
@@ -62,26 +82,27 @@ bool replaced_are_known(struct raftkv_client *client) {
     if (!client->replaced)
         return false;
     cluster_ids_add_all(&client->replaced->known, inherited.ids, inherited.count);
-    places = places_of(client, tls);
+    places = places_of(client, tls, 0);
     return client->replaced->known.count > 0 || replaced_files_exist(&places);
 }
 
 static int check_cluster(const struct connection *connection, struct failure *failure) {
     const struct raftkv_client *client = connection->client;
     _cleanup_free_ char *tls = secure_files_directory(&client->files);
-    const struct replaced_places places = places_of(client, tls);
+    const struct replaced_places places = places_of(client, tls, authority_of(connection));
     _cleanup_free_ char *paths = replaced_files_find(&places, connection->cluster_id);
-    bool is_in_memory = cluster_ids_have(&client->replaced->known, connection->cluster_id);
+    bool is_in_memory = is_remembered(connection);
 
     if (!paths && !is_in_memory)
         return 0;
-    return failure_set(failure, ERROR_UNAVAILABLE,
-                       "%s is in cluster %016" PRIx64
-                       ", which a recovery or a restore has replaced. "
-                       "Use the new cluster's members as endpoints, or join it. "
-                       "To go back on purpose, stop the new cluster%s%s%s.",
-                       connection->address, connection->cluster_id, paths ? " and delete " : "",
-                       paths ?: "", is_in_memory ? ", then restart this program" : "");
+    return failure_set(
+        failure, ERROR_UNAVAILABLE,
+        "%s is in cluster %016" PRIx64
+        ", which a recovery or a restore has replaced, according to the new cluster. "
+        "If that was intended, use its members as endpoints. "
+        "If it is only a copy or a mistake, stop using it%s%s%s.",
+        connection->address, connection->cluster_id, paths ? " and delete " : "", paths ?: "",
+        is_in_memory ? ", then restart this program" : "");
 }
 
 bool replaced_refuse(struct connection *connection, uint64_t cluster_id) {
@@ -104,7 +125,7 @@ void replaced_turn(struct raftkv_client *client) {
         return;
     for (connection = TAILQ_FIRST(&client->connections); connection; connection = next) {
         next = TAILQ_NEXT(connection, entry);
-        if (cluster_ids_have(&client->replaced->known, connection->cluster_id))
+        if (is_remembered(connection))
             replaced_refuse(connection, connection->cluster_id);
     }
 }

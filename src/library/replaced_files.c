@@ -10,8 +10,27 @@
 #include "base/cleanup.h"
 #include "base/environment.h"
 #include "base/file.h"
+#include "base/text_join.h"
+#include "tls/certificates/authority.h"
+#include "tls/certificates/files.h"
 
 enum place { PLACE_TLS, PLACE_USER, PLACE_SERVICE, PLACE_FALLBACK, PLACE_COUNT };
+
+enum { RECORD_SIZE_MAX = 64 * 1024 };
+
+uint64_t replaced_authority_of(X509 *certificate) {
+    if (!certificate)
+        return 0;
+    return certificate_issuer_id(certificate) ?: X509_issuer_name_hash(certificate);
+}
+
+uint64_t replaced_authority_in(const char *directory) {
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    struct failure ignored;
+
+    (void)certificate_load(directory, &certificate, &ignored);
+    return replaced_authority_of(certificate);
+}
 
 /* systemd separates several state directories with colons. */
 static char *service_state_directory(void) {
@@ -41,6 +60,21 @@ static char *record_path(const char *directory, uint64_t cluster_id) {
     return xasprintf("%s/%016" PRIx64, directory, cluster_id);
 }
 
+static char *record_line(uint64_t authority) {
+    return xasprintf("%016" PRIx64 "\n", authority);
+}
+
+/* A record that cannot be read counts as empty. */
+static bool record_applies(const char *path, uint64_t authority) {
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+    _cleanup_free_ char *line = record_line(authority);
+
+    if (access(path, F_OK) < 0)
+        return false;
+    return file_load(path, O_NONBLOCK, RECORD_SIZE_MAX, &text) < 0 || text.size == 0 ||
+           strstr((const char *)text.data, line);
+}
+
 bool replaced_files_exist(const struct replaced_places *places) {
     for (enum place place = 0; place < PLACE_COUNT; place++) {
         _cleanup_free_ char *directory = directory_of(places, place);
@@ -55,13 +89,11 @@ char *replaced_files_find(const struct replaced_places *places, uint64_t cluster
     char *found = NULL;
 
     for (enum place place = 0; place < PLACE_COUNT; place++) {
-        _cleanup_free_ char *directory = directory_of(places, place), *earlier = NULL;
+        _cleanup_free_ char *directory = directory_of(places, place);
         _cleanup_free_ char *path = directory ? record_path(directory, cluster_id) : NULL;
 
-        if (!path || access(path, F_OK) < 0)
-            continue;
-        earlier = found;
-        found = earlier ? xasprintf("%s and %s", earlier, path) : TAKE(path);
+        if (path && record_applies(path, places->authority))
+            text_join(&found, " and ", path);
     }
     return found;
 }
@@ -84,19 +116,23 @@ static bool make_own_directory(const char *path, mode_t mode) {
     return chmod(path, mode) == 0 && sync_directory_at(AT_FDCWD, parent) == 0;
 }
 
-static bool save_in(const char *directory, uint64_t cluster_id) {
-    _cleanup_free_ char *path = record_path(directory, cluster_id);
+static bool save_in(const char *directory, uint64_t cluster_id, uint64_t authority) {
+    _cleanup_free_ char *path = record_path(directory, cluster_id), *line = record_line(authority);
+    const struct bytes data = {(const uint8_t *)line, strlen(line)};
     _cleanup_close_ int fd = -1;
+    int r;
 
-    if (access(path, F_OK) == 0)
+    if (record_applies(path, authority))
         return true;
     /* Several accounts may share one directory of TLS files. */
     if (!make_own_directory(directory, 0755))
         return false;
-    fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
-    if (fd < 0)
-        return errno == EEXIST;
-    return sync_directory_at(AT_FDCWD, directory) == 0;
+    /* The file is never empty, and only grows, so processes need no lock. */
+    r = file_save(path, data, &(struct file_options){.mode = 0644, .exclusive = true});
+    if (r != -EEXIST)
+        return r == 0;
+    fd = open(path, O_WRONLY | O_APPEND | O_NOFOLLOW | O_CLOEXEC);
+    return fd >= 0 && fd_write(fd, data) == 0 && fsync(fd) == 0;
 }
 
 static bool save(const struct replaced_places *places, uint64_t cluster_id) {
@@ -105,7 +141,7 @@ static bool save(const struct replaced_places *places, uint64_t cluster_id) {
     for (enum place place = first; place < PLACE_COUNT; place++) {
         _cleanup_free_ char *directory = directory_of(places, place);
 
-        if (directory && save_in(directory, cluster_id))
+        if (directory && save_in(directory, cluster_id, places->authority))
             return true;
     }
     return false;

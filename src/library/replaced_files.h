@@ -1,11 +1,15 @@
 /*
- * replaced_files: remembers across restarts which clusters were replaced. Each has an empty file,
- * replaced-clusters/ID, so processes need no lock, and the user goes back by deleting a file.
+ * replaced_files: remembers across restarts which clusters were replaced. Each has a file,
+ * replaced-clusters/ID, which the user deletes to go back. Its lines name the CAs of the clusters
+ * that have claimed the replacement, and it applies only to nodes of those CAs. An empty file, as
+ * 0.7.0 wrote it, applies to all.
  *
  * All of these directories are read, and the first that the caller owns and can write gets the
  * record: that of the TLS files, the user's state directory, $STATE_DIRECTORY/raftkv, the fallback.
  */
 #pragma once
+
+#include <openssl/types.h>
 
 #include "base/cluster/cluster_ids.h"
 
@@ -16,7 +20,12 @@ struct replaced_places {
     const char *tls;
     bool only_reads_tls;
     const char *fallback;
+    uint64_t authority; /* from one of the next two functions */
 };
+
+/* Identifies the CA of a certificate, or of the tls.crt in a directory. 0: there is none. */
+uint64_t replaced_authority_of(X509 *certificate);
+uint64_t replaced_authority_in(const char *directory);
 
 /* False if there is certainly no record. */
 bool replaced_files_exist(const struct replaced_places *places);

@@ -78,3 +78,6 @@ int certificate_revoke(struct certificate_task *task);
 
 /* cluster_crl.c */
 int certificate_update_crl(struct certificate_task *task);
+
+/* Says that the cluster may not know all certificates of this user. */
+void certificate_note_unlisted(const char *user);

@@ -81,6 +81,14 @@ static void print(const struct output *output, const char *name,
     table_free(listing.table);
 }
 
+/* Not every restored cluster has a record of its restore, so this is unconditional. */
+void certificate_note_unlisted(const char *user) {
+    notice("If this cluster was ever restored, certificates that were issued after the backup are "
+           "not listed, "
+           "and still work. \"raftkvctl certificate revoke user %s\" revokes those too.",
+           user);
+}
+
 int run_certificate_list(struct invocation *invocation, const struct arguments *arguments) {
     Raftkv__V1__InvitationsRequest of_invitations = RAFTKV__V1__INVITATIONS_REQUEST__INIT;
     Raftkv__V1__AccessRequest of_access = access_request_for_all();
@@ -94,7 +102,10 @@ int run_certificate_list(struct invocation *invocation, const struct arguments *
         return fail_code(invocation, ERROR_NOT_FOUND, "The user %.80s does not exist.", name);
     status = invocation_call(invocation, REQUEST_OF(INVITATIONS, invitations, &of_invitations),
                              &invitations);
-    if (status == 0)
-        print(&invocation->output, name, access->access, invitations->invitations);
-    return status;
+    if (status != 0)
+        return status;
+    print(&invocation->output, name, access->access, invitations->invitations);
+    fflush(invocation->output.file);
+    certificate_note_unlisted(name ?: "NAME");
+    return 0;
 }

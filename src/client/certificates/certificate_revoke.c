@@ -233,6 +233,17 @@ static int revoke_one(struct local_cluster *cluster, const char *user,
     return r;
 }
 
+/* Its machine may have joined again, which a restored cluster does not know. */
+static int revoke_listed(struct local_cluster *cluster, const char *user,
+                         Raftkv__V1__UserCertificate certificate) {
+    _cleanup_free_ char *name = xstrdup(user); /* the update frees the list of users */
+    int r = revoke_one(cluster, name, certificate);
+
+    if (r == 0)
+        certificate_note_unlisted(name);
+    return r;
+}
+
 /* For an invitation whose certificate the cluster has not recorded. */
 static int revoke_unrecorded(struct local_cluster *cluster,
                              const Raftkv__V1__Invitation *invitation) {
@@ -247,7 +258,7 @@ static int revoke_unrecorded(struct local_cluster *cluster,
             "That invitation gave the CA's key to the node %s. If it is in the wrong hands, "
             "run \"raftkvctl certificate rotate --stolen\".",
             invitation->name);
-    return revoke_one(cluster, invitation->name, user_certificate_of_invitation(invitation));
+    return revoke_listed(cluster, invitation->name, user_certificate_of_invitation(invitation));
 }
 
 static int revoke_invitation(struct local_cluster *cluster, uint64_t id) {
@@ -259,7 +270,7 @@ static int revoke_invitation(struct local_cluster *cluster, uint64_t id) {
             access->users[i], &(Raftkv__V1__UserCertificate){.invitation = id});
 
         if (found)
-            return revoke_one(cluster, access->users[i]->name, *found);
+            return revoke_listed(cluster, access->users[i]->name, *found);
     }
     for (size_t i = 0; i < invitations->n_invitations; i++)
         if (invitations->invitations[i]->id == id)

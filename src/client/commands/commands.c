@@ -42,14 +42,15 @@ const struct command commands[] = {
      "if another cluster still counts this machine as a member.\n\n"
      "The name and address default to this machine's. Others connect to the first --address.\n\n"
      "With --restore, the cluster starts with the data of a backup or an archive; - is standard "
-     "input. With the saved CA "
-     "in --authority, applications keep their certificates. --force sets existing data aside.",
+     "input. With the saved CA in --authority, applications keep their certificates. --force sets "
+     "existing data aside. Without --replace, --copy or --rehearse, it replaces the original "
+     "unless that answers.",
      OPTIONS(OPTIONS_OF_NEW_NODE, OPTION_NODE_NAME, OPTION_LIFETIME, OPTION_DIRECTORY,
              OPTION_RESTORE, OPTION_RESTORE_UNTIL, OPTION_SAVED_AUTHORITY, OPTION_RESTORE_MINIMUM,
-             OPTION_CONTINUE_REVISIONS, OPTION_REHEARSE, OPTION_FORCE),
+             OPTION_CONTINUE_REVISIONS, OPTION_REPLACE, OPTION_COPY, OPTION_REHEARSE, OPTION_FORCE),
      0, 0, run_init, GROUP_SETUP,
      .examples = "raftkvctl init\n"
-                 "raftkvctl init --restore=/srv/raftkv.backup --authority=/srv/authority\n"
+                 "raftkvctl init --replace --restore=/srv/raftkv.backup --authority=/srv/authority\n"
                  "raftkvctl init --name=db-1 --address=db-1.example --etcd-port=2379",
      .flags = COMMAND_LOCAL, .refused = OPTIONS(OPTIONS_CONNECTION)},
     {"invite", "[NAME]", "Print a token for a new node or user",

@@ -230,8 +230,12 @@ OPTION(OPTION_RESTORE_MINIMUM, uint64_t, restore_minimum, parse_number, "min-rev
        "Make the restored cluster's new revisions higher than this", .exact = true)
 OPTION(OPTION_CONTINUE_REVISIONS, bool, continue_revisions, parse_flag, "continue-revisions", NULL,
        "Start just above the revision of the restored data", .exact = true)
+OPTION(OPTION_REPLACE, bool, replace, parse_flag, "replace", NULL,
+       "Replace the original cluster, so that clients refuse it", .exact = true)
+OPTION(OPTION_COPY, bool, copy, parse_flag, "copy", NULL,
+       "Create a copy beside the original cluster, as for staging", .exact = true)
 OPTION(OPTION_REHEARSE, bool, rehearse, parse_flag, "rehearse", NULL,
-       "Only test the restore, even if the original cluster does not answer", .exact = true)
+       "Create a temporary copy, to test the restore", .exact = true)
 OPTION(OPTION_SAVED_AUTHORITY, const char *, saved_authority, parse_path, "authority", "DIR",
        "Saved copy of the old cluster's /etc/raftkv/authority", .exact = true)
 OPTION(OPTION_INVITEE, const char *, invitee, parse_text, "user", "NAME",

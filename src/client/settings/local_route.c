@@ -269,11 +269,13 @@ static bool has_chosen_tls(const struct route *route) {
 
 /* D-Bus would reach it, whereas TCP leads to the new cluster or to the reason for the refusal. */
 static bool is_in_replaced_cluster(const struct local_node *node) {
-    const struct replaced_places places = {0};
-    _cleanup_free_ char *paths = NULL;
+    _cleanup_free_ char *directory = xasprintf(CONFIG_DIRECTORY "/%s", node->name), *paths = NULL;
+    struct replaced_places places = {0};
 
-    if (replaced_files_exist(&places))
-        paths = replaced_files_find(&places, local_node_cluster_id(node));
+    if (!replaced_files_exist(&places))
+        return false;
+    places.authority = replaced_authority_in(directory);
+    paths = replaced_files_find(&places, local_node_cluster_id(node));
     return paths;
 }
 

@@ -265,19 +265,25 @@ int former_forget_members(const struct new_node *node, const char *own_directory
 }
 
 /* The state directory comes first, because it counts whichever TLS files a command uses. */
-void former_refuse_clusters(const struct cluster_ids *replaced, const char *own_directory) {
-    if (!replaced_files_save(&(struct replaced_places){.fallback = own_directory}, replaced))
+void former_refuse_clusters(const struct new_node *node, const struct cluster_ids *replaced,
+                            const char *own_directory) {
+    const struct replaced_places places = {
+        .fallback = own_directory, .authority = replaced_authority_in(node->marker.directory)};
+
+    if (!replaced_files_save(&places, replaced))
         warning("Your commands may reach the old cluster if it returns, because its replacement "
                 "cannot be recorded in your home directory.");
 }
 
 /* The records stay, because the token may have come from an old member by mistake. */
-void former_warn_if_refused(uint64_t cluster_id, const char *own_directory) {
-    _cleanup_free_ char *paths =
-        replaced_files_find(&(struct replaced_places){.tls = own_directory}, cluster_id);
+void former_warn_if_refused(uint64_t cluster_id, const char *directory, const char *own_directory) {
+    const struct replaced_places places = {own_directory,
+                                           .authority = replaced_authority_in(directory)};
+    _cleanup_free_ char *paths = replaced_files_find(&places, cluster_id);
 
     if (paths)
-        warning("Your commands will refuse this cluster, which a recovery or a restore has "
-                "replaced. To go back to it on purpose, stop the new cluster and delete %s.",
-                paths);
+        warning(
+            "Your commands will refuse this cluster, which a recovered or restored one claims to "
+            "replace. If that is only a copy or a mistake, stop using it and delete %s.",
+            paths);
 }

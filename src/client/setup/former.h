@@ -28,6 +28,7 @@ int former_copy_credentials(struct task *task, const char *directory, char **ret
 int former_forget_members(const struct new_node *node, const char *own_directory,
                           const char *members);
 /* Makes the caller's commands refuse these clusters, even before they have met the new one. */
-void former_refuse_clusters(const struct cluster_ids *replaced, const char *own_directory);
-/* Warns if the caller's commands refuse the cluster that it has just joined. */
-void former_warn_if_refused(uint64_t cluster_id, const char *own_directory);
+void former_refuse_clusters(const struct new_node *node, const struct cluster_ids *replaced,
+                            const char *own_directory);
+/* Warns if the caller's commands refuse the cluster that it has just joined in `directory`. */
+void former_warn_if_refused(uint64_t cluster_id, const char *directory, const char *own_directory);

@@ -80,7 +80,8 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
     ROW(SET_UP_BEFORE, "set-up-before", ALREADY_EXISTS,
         "Node {node} was set up before, and has lost its data.",
         REFUSES(INIT, "To get it back, remove the member from its cluster and invite it again. To "
-                      "create a new cluster, run \"raftkvctl leave --force\" first.")),
+                      "create a new cluster, run \"raftkvctl leave --force\" first, which deletes "
+                      "this machine's copy of the CA, and any data that was set aside.")),
     /* The node was configured by hand. */
     ROW(FILE, "file", ALREADY_EXISTS, "/etc/raftkv/{node}.conf already exists.",
         REFUSES(INIT, MOVE_FILE), REFUSES(RESTORE, MOVE_FILE), REFUSES(JOIN, MOVE_FILE)),
@@ -112,10 +113,11 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
         "The CA in /etc/raftkv/authority is not shared with nodes.",
         REFUSES(RESTORE, "To give its key to all nodes, name it with --authority=.")),
     ROW(OTHER_BACKUP, "other-backup", ALREADY_EXISTS,
-        "An unfinished run has already restored other data.",
+        "An unfinished run has already restored other data, or for another purpose.",
         REFUSES(
             RESTORE,
-            "To finish it, name the same backup, or the same archive with --until={}. To set that "
+            "To finish it, name the same backup, or the same archive with --until={}, and the same "
+            "purpose. To set that "
             "data aside and start again, delete /etc/raftkv/{node}/unfinished and use --force.")),
     /* Your certificate is not that of `admin`. */
     ROW(USER_CERTIFICATE, "user-certificate", ALREADY_EXISTS,
@@ -197,9 +199,10 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
         NEEDS_FORCE(INIT, RETURN), NEEDS_FORCE(RESTORE, RETURN)),
     /* A member accepts connections but hangs, or TLS fails, as after a missed rotation. */
     ROW(UNVERIFIED_MEMBER, "unverified-member", ALREADY_EXISTS,
-        "These members are running and may have a leader, but they hang, or TLS with them fails: "
+        "These members may be running and have a leader, but they hang, or TLS with them fails: "
         "{}. A wrong clock can cause the latter.",
-        REFUSES(RESTORE, MISSED_ROTATION " Otherwise stop them first."),
+        REFUSES(RESTORE,
+                MISSED_ROTATION " Otherwise stop them first. If they are gone, add --replace."),
         NEEDS_FORCE(RECOVER, MISSED_ROTATION " To create a second cluster, use --force.")),
     /* A survivor has stopped during the recovery, perhaps for one of its own. */
     ROW(VANISHED_MEMBER, "vanished-member", ALREADY_EXISTS,
@@ -317,6 +320,24 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
     ROW(LOCKED_OUT, "locked-out", PERMISSION_DENIED,
         "These users must be invited again, except for root on a member: {}.", WARNS(ROTATE)),
 };
+
+const char *hazards_cost_of_force(enum setup_command command, hazard_set hazards) {
+    static const char *const costs[SETUP_COMMAND_COUNT] = {
+        [SETUP_INIT] = "this machine and your commands change to a new, empty cluster.",
+        [SETUP_RESTORE] = "any data of this node is set aside, with all writes after the backup.",
+        [SETUP_JOIN] = "any data and keys that this node has of another cluster are set aside.",
+        [SETUP_LEAVE] = "this node's data and keys are deleted, even if they are the last copy.",
+        [SETUP_RECOVER] =
+            "this node forms a new cluster, without the writes that only others have.",
+        [SETUP_ROTATE] = "members that are down are removed, and users that lag are locked out.",
+    };
+
+    if (!(hazards & HAZARD(USER_KEY)))
+        return costs[command];
+    return "that certificate and all its copies are revoked, unless the cluster has recorded "
+           "another "
+           "host name for it. To keep the copies valid, delete tls.crt and tls.key first.";
+}
 
 static hazard_set with_verdicts(enum setup_command command, enum verdict first, enum verdict last) {
     hazard_set set = 0;

@@ -120,6 +120,8 @@ extern const struct hazard_row hazard_table[HAZARD_COUNT];
 /* The hazards that stop the command, and those that it prints when it goes on. */
 hazard_set hazards_blocking(enum setup_command command, bool force);
 hazard_set hazards_announced(enum setup_command command, bool force);
+/* Completes the sentence "With --force, ..." of a refusal. */
+const char *hazards_cost_of_force(enum setup_command command, hazard_set hazards);
 /* Returns "[NAME] TEXT ADVICE", malloc'd. With SETUP_NONE it has no advice. */
 char *hazard_format(enum hazard hazard, enum setup_command command, const char *node,
                     const char *subject);

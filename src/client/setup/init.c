@@ -24,6 +24,7 @@
 #include "proto/access_list.h"
 
 enum { CALLER_WAIT_MS = 2200 }; /* members dial a missing peer at least every 2 s */
+enum { REHEARSAL_PORT = 4721 }; /* programs without endpoints try the default port */
 
 /* ---- the name ---- */
 
@@ -60,6 +61,12 @@ static char *await_caller(const struct new_node *node) {
     return machine_await_caller(address, CALLER_WAIT_MS);
 }
 
+static int choose_addresses(struct new_node *node) {
+    if (plan_make(node->task->command, &node->survey).steps & STEP_AVOID_PORTS)
+        node->task->default_port = REHEARSAL_PORT;
+    return new_node_choose_addresses(node, NULL);
+}
+
 static int examine(struct restore *restore, const char *own_directory) {
     struct new_node *node = restore->node;
     struct survey *survey = &node->survey;
@@ -71,7 +78,7 @@ static int examine(struct restore *restore, const char *own_directory) {
     if (restores)
         rehearsal_examine(node);
     survey->own = credentials_examine(task, own_directory);
-    r = (restores ? restore_examine_source(restore) : 0) ?: new_node_choose_addresses(node, NULL);
+    r = (restores ? restore_examine_source(restore) : 0) ?: choose_addresses(node);
     if (r != 0 || plan_make(task->command, survey).steps == 0)
         return r;
     if (survey->unfinished == SETUP_NONE || survey->unfinished == SETUP_RECOVER)
@@ -82,8 +89,7 @@ static int examine(struct restore *restore, const char *own_directory) {
         restore_examine_cluster(restore, own_directory, caller);
     if (plan_make(task->command, survey).steps & STEP_REHEARSE) {
         own_directory = NULL; /* it stays as it is */
-        if (rehearsal_avoids_defaults(node))
-            r = rehearsal_choose_addresses(node);
+        r = choose_addresses(node);
         if (task->default_port != 0 && task->arguments->port != ENDPOINT_DEFAULT_PORT)
             return r; /* no unit finds it */
     }
@@ -252,10 +258,6 @@ static int finish(struct new_node *node, const char *own_directory) {
     if (!task->arguments->saved_authority)
         notice("hint: " SAVE_AUTHORITY);
     task_report(task, "%s is ready. To add a node, run \"raftkvctl invite NAME\".", task->name);
-    if (task->arguments->restore && node->data.replaces.count == 0)
-        warning("This cluster replaces no other, so clients keep using the original while it runs. "
-                "If you meant to replace it, stop all its members, and repeat this command with "
-                "--force.");
     return 0;
 }
 
@@ -291,7 +293,7 @@ static int set_up(struct new_node *node, const char *own_directory) {
         r = restore_data(&restore);
     if (r != 0)
         return r;
-    former_refuse_clusters(&node->data.replaces, own_directory);
+    former_refuse_clusters(node, &node->data.replaces, own_directory);
     r = new_node_start(node);
     if (r != 0 || task->awaits)
         return r;
@@ -315,8 +317,10 @@ int run_init(struct invocation *invocation, const struct arguments *arguments) {
         arguments_have_any(arguments, OPTIONS(OPTION_RESTORE_MINIMUM, OPTION_CONTINUE_REVISIONS)))
         return fail_usage(invocation,
                           "--min-revision and --continue-revisions require --restore=PATH.");
-    if (!arguments->restore && arguments->rehearse)
-        return fail_usage(invocation, "--rehearse requires --restore=PATH.");
+    if (arguments->replace + arguments->copy + arguments->rehearse > (arguments->restore ? 1 : 0))
+        return fail_usage(
+            invocation,
+            "Give only one of --replace, --copy and --rehearse. Each requires --restore=PATH.");
     if (arguments->restore && strcmp(arguments->restore, "-") == 0 && isatty(STDIN_FILENO) == 1)
         return fail_usage(invocation, "--restore=- reads a backup from a pipe, not a terminal.");
     if (arguments->given[OPTION_RESTORE_MINIMUM] &&

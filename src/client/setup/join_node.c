@@ -132,7 +132,7 @@ static int save_members(const struct new_node *node, const struct invitation_tok
     const struct cluster_ids replaced = response_replaced_clusters(response);
     _cleanup_free_ char *members = invitation_list_members(token, response->use_invitation);
 
-    former_refuse_clusters(&replaced, own_directory);
+    former_refuse_clusters(node, &replaced, own_directory);
     return former_forget_members(node, own_directory, members)
                ?: members_file_save(node->marker.directory, members, &node->task->failure);
 }
@@ -259,7 +259,7 @@ static int set_up(struct new_node *node, const struct invitation_token *token,
     if (r != 0)
         return r;
     task_report(task, "%s is a voter of cluster %016" PRIx64 ".", task->name, token->cluster_id);
-    former_warn_if_refused(token->cluster_id, own_directory);
+    former_warn_if_refused(token->cluster_id, node->marker.directory, own_directory);
     return 0;
 }
 

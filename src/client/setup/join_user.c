@@ -91,6 +91,7 @@ static int write_files(struct task *task, const struct invitation_token *token,
     _cleanup_(response_free) Response *response = NULL;
     _cleanup_free_ char *endpoints = NULL;
     _cleanup_free_ char *directory = TAKE(marker->directory);
+    _cleanup_(certificate_free) X509 *certificate = NULL;
     struct cluster_ids replaced;
     struct plan plan;
     int r = marker_load(task, directory, marker);
@@ -110,7 +111,11 @@ static int write_files(struct task *task, const struct invitation_token *token,
         return r;
     replaced = response_replaced_clusters(response);
     /* If this fails, the user's first command tries again. */
-    (void)replaced_files_save(&(struct replaced_places){.tls = directory}, &replaced);
+    if (certificate_from_pem(text_bytes(response->use_invitation->certificate), &certificate,
+                             &task->failure) == 0)
+        (void)replaced_files_save(
+            &(struct replaced_places){directory, .authority = replaced_authority_of(certificate)},
+            &replaced);
     endpoints = invitation_list_members(token, response->use_invitation);
     r = replace_credentials(task, token, marker, response->use_invitation, endpoints);
     if (r != 0)
@@ -176,7 +181,7 @@ int join_as_user(struct task *task, const struct invitation_token *token) {
     r = run_as_owner(write_files, task, token, &marker);
     if (r != 0 || !marker.key)
         return r;
-    former_warn_if_refused(token->cluster_id, directory);
+    former_warn_if_refused(token->cluster_id, directory, directory);
     dependents_restart(task);
     r = credentials_keep_renewed(task, directory);
     return r != 0 ? r : run_as_owner(finish, task, token, &marker);

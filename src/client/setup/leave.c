@@ -88,8 +88,8 @@ static int leave_as_user(struct task *task, const char *directory) {
     dependents_find(task, directory, false);
     if (!task->arguments->yes) {
         fprintf(stderr,
-                "This revokes and deletes the key and certificate in %s. The user stays in the "
-                "cluster.\n",
+                "This revokes and deletes the key and certificate in %s. Copies stop working, "
+                "unless it was issued to another host. The user stays in the cluster.\n",
                 directory);
         dependents_describe(task);
     }
@@ -199,7 +199,7 @@ static int leave_cluster(struct leaving *leaving) {
     }
     if (!task->arguments->force) {
         notice("hint: If the cluster works without %s, run \"raftkvctl member remove %s\" on "
-               "another node. Once it is removed, use --force here.",
+               "another node. Once it is removed, use --force here to delete its data.",
                task->name, task->name);
         return r;
     }

@@ -216,6 +216,7 @@ static int choose_identity(struct new_node *node) {
     struct failure ignored;
     unsigned port;
 
+    identity_deinit(&node->identity);
     node->identity = (struct identity){CERTIFICATE_NODE, .name = xstrdup(task->name)};
     list = xasprintf("%s %s", node->addresses.peer_address,
                      node->addresses.listeners ? node->addresses.listeners : "");
@@ -240,6 +241,8 @@ static int choose_identity(struct new_node *node) {
 int new_node_choose_addresses(struct new_node *node, const char *member) {
     int r;
 
+    node_addresses_deinit(&node->addresses);
+    node->addresses = (struct node_addresses){0};
     if (node->survey.has_file) {
         node->addresses.peer_address = xstrdup(node->options.peer_address);
         r = check_file_agrees(node, member);

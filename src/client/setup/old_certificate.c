@@ -3,7 +3,9 @@
 #include <inttypes.h>
 
 #include "base/saved_endpoints.h"
+#include "base/utf8.h"
 #include "client/core/invocation.h"
+#include "client/setup/machine.h"
 #include "config/client_options.h"
 #include "proto/user_certificates.h"
 #include "tls/certificates/files.h"
@@ -44,10 +46,13 @@ void old_certificate_open(struct old_certificate *old, const char *directory, co
 
 static int send_revocation(struct old_certificate *old) {
     Raftkv__V1__UserCertificate certificate = user_certificate_of(&old->id);
+    _cleanup_free_ char *host = machine_name();
     Raftkv__V1__UpdateCertificatesRequest body;
 
     raftkv__v1__update_certificates_request__init(&body);
     certificate.revoked = (uint64_t)time(NULL);
+    if (utf8_is_text((const uint8_t *)host, strlen(host)))
+        certificate.host = host; /* so that a clone does not lock out the original */
     body.user = old->id.holder;
     body.certificate = &certificate;
     transport_set_deadline(old->transport, transport_now() + TIMEOUT_MS);
@@ -71,8 +76,9 @@ void old_certificate_revoke(struct old_certificate *old) {
     subject = old->id.invitation > 0 ? xasprintf("invitation %" PRIu64, old->id.invitation)
                                      : xasprintf("user %s", old->id.holder);
     warning("The old certificate of %s was not revoked: %s", old->id.holder, old->failure.message);
-    notice("If its cluster still accepts it and a copy may exist, run \"raftkvctl certificate "
-           "revoke %s\" on a member.",
+    notice("If %s, run \"raftkvctl certificate revoke %s\" on a member.",
+           r == ERROR_COMPARE_FAILED ? "that machine no longer needs it"
+                                     : "its cluster still accepts it and no other machine needs it",
            subject);
 }
 

@@ -57,26 +57,52 @@ static hazard_set of_restored_cluster(const struct survey *survey) {
                          HAZARD_IF(MAJORITY, survey->cluster == CLUSTER_MAJORITY) |
                          HAZARD_IF(OTHER_CLUSTER, survey->has_moved && is_member) |
                          HAZARD_IF(SECOND_CLUSTER, survey->has_moved && !is_member) |
-                         HAZARD_IF(UNVERIFIED_MEMBER, survey->has_unverified && is_member);
+                         HAZARD_IF(UNVERIFIED_MEMBER, survey->has_unverified && is_member &&
+                                                          survey->intent != INTENT_REPLACE);
 
     return hazards ?: HAZARD_IF(ORIGINAL_RUNNING, survey->others_run);
 }
 
-/* On a machine without files, an ordinary node changes nothing either, and may be meant to stay. */
+static bool is_copy(const struct survey *survey) {
+    enum intent intent = survey->intent ?: survey->written_as;
+
+    if (intent == INTENT_UNKNOWN)
+        return survey->original_serves || survey->original_may_serve;
+    return intent != INTENT_REPLACE;
+}
+
+static bool has_clients(const struct survey *survey) {
+    return survey->is_client || survey->own != OWN_NONE || survey->has_other_node;
+}
+
+/* A copy must not take over the clients of its machine. Without any, it may be meant to stay. */
 static bool is_rehearsal(const struct survey *survey) {
-    bool has_files = survey->is_client || survey->own != OWN_NONE || survey->authority > CA_EMPTY ||
-                     survey->was_rehearsal;
+    bool is_used = has_clients(survey) || survey->was_rehearsal;
 
     if (survey->unfinished == SETUP_RESTORE)
-        return survey->was_rehearsal;
-    if (!survey->was_rehearsal && (survey->has_file || survey->data != DATA_NONE))
+        return survey->was_rehearsal && survey->intent != INTENT_REPLACE;
+    if (!is_copy(survey) ||
+        (!survey->was_rehearsal && (survey->has_file || survey->data != DATA_NONE)))
         return false;
-    return survey->wants_rehearsal ||
-           (has_files && survey->original_serves && !survey->is_called && !survey->has_moved);
+    if (survey->intent != INTENT_UNKNOWN)
+        return is_used || survey->intent == INTENT_REHEARSE;
+    return (is_used || survey->authority > CA_EMPTY) && !survey->is_called && !survey->has_moved;
+}
+
+/* A spare that has only the CA gets the usual ports and certificate, as scripts for 0.6.0 expect.
+ * A machine that had the CA before may need its own CRL and stage of rotation. */
+static unsigned steps_of_rehearsal(const struct survey *survey) {
+    bool is_spare = !survey->has_file && !has_clients(survey) && survey->intent != INTENT_REHEARSE;
+    bool had_ca = survey->authority == CA_SAME && !survey->rehearsal_has_ca;
+
+    return STEP_REHEARSE | STEP_IF(AVOID_PORTS, !is_spare && !survey->has_default_port) |
+           STEP_IF(CERTIFY_CALLER, is_spare || survey->names_directory) |
+           STEP_IF(INSTALL_AUTHORITY, survey->names_authority && !had_ca);
 }
 
 static struct plan plan_restore(const struct survey *survey) {
     bool is_new = survey->unfinished != SETUP_RESTORE;
+    bool contradicts = survey->written_as == (is_copy(survey) ? INTENT_REPLACE : INTENT_COPY);
     struct plan plan = {
         STEP_WRITE_FILES | STEP_START,
         of_first_node(SETUP_RESTORE, survey) | of_restored_cluster(survey) |
@@ -84,7 +110,7 @@ static struct plan plan_restore(const struct survey *survey) {
             HAZARD_IF(CA_INCOMPLETE, is_new && survey->authority == CA_INCOMPLETE) |
             HAZARD_IF(PRIVATE_CA, is_new && survey->authority == CA_PRIVATE) |
             HAZARD_IF(OTHER_CA, survey->authority == CA_OTHER) |
-            HAZARD_IF(OTHER_BACKUP, survey->is_other_backup) |
+            HAZARD_IF(OTHER_BACKUP, survey->is_other_backup || contradicts) |
             HAZARD_IF(DEFAULT_SETTINGS, survey->omits_settings && !survey->has_file) |
             HAZARD_IF(REPLACED_CA, survey->current_ca == EVIDENCE_AGAINST) |
             HAZARD_IF(UNVERIFIED_CA, survey->current_ca == EVIDENCE_MISSING),
@@ -93,16 +119,20 @@ static struct plan plan_restore(const struct survey *survey) {
     /* Even a node that has only waited has an identity, which a restore does not replace. */
     plan.steps |= STEP_IF(MOVE_DATA, !survey->data_is_new) |
                   STEP_IF(WRITE_DATA, !survey->data_is_new || survey->data == DATA_HALF_WRITTEN);
+    if (survey->intent == INTENT_COPY && !survey->names_authority) /* it may have its own CA */
+        plan.hazards &= ~(HAZARD(REPLACED_CA) | HAZARD(UNVERIFIED_CA));
     if (is_rehearsal(survey)) {
-        plan.steps |= STEP_REHEARSE;
+        plan.steps |= steps_of_rehearsal(survey);
         plan.hazards &= ~(HAZARD(USER_CERTIFICATE) | HAZARD(FOREIGN_CERTIFICATE));
         return plan;
     }
-    plan.steps |= STEP_IF(REPLACE_CLUSTER, !survey->original_serves);
-    plan.hazards |= HAZARD_IF(NOT_SPARE, survey->wants_rehearsal);
+    plan.steps |= STEP_IF(REPLACE_CLUSTER, !is_copy(survey)) |
+                  STEP_IF(INSTALL_AUTHORITY, survey->names_authority);
+    plan.hazards |= HAZARD_IF(NOT_SPARE, survey->intent == INTENT_REHEARSE);
     /* The cluster would keep the rehearsal's name and ports. The other hazards may end with it. */
     if (survey->was_rehearsal && is_set_up(survey))
-        plan.hazards = HAZARD(REHEARSAL);
+        return (struct plan){plan.steps | STEP_IF(AVOID_PORTS, !survey->has_default_port),
+                             HAZARD(REHEARSAL)};
     return plan;
 }
 
@@ -160,7 +190,8 @@ static struct plan with_dependents(struct plan plan, enum setup_command command,
                              HAZARD(USER_KEY);
     bool had_cluster =
         command == SETUP_INIT && (survey->own >= OWN_LEFTOVER || survey->units_had_cluster);
-    bool lives_on = had_cluster || (plan.hazards & signs) || (plan.steps & STEP_REHEARSE);
+    bool lives_on = had_cluster || (plan.hazards & signs) || (plan.steps & STEP_REHEARSE) ||
+                    survey->intent == INTENT_COPY;
 
     if (survey->has_dependents && plan.steps != 0 && lives_on)
         plan.hazards |= HAZARD(DEPENDENT_UNITS);

@@ -43,6 +43,9 @@ enum old_cluster {
 
 enum evidence { EVIDENCE_NOT_NEEDED, EVIDENCE_MISSING, EVIDENCE_FOR, EVIDENCE_AGAINST };
 
+/* What a restore is for: --replace, --copy or --rehearse. */
+enum intent { INTENT_UNKNOWN, INTENT_REPLACE, INTENT_COPY, INTENT_REHEARSE };
+
 enum rotated_ca { ROTATED_CA_VALID, ROTATED_CA_EXTERNAL, ROTATED_CA_EXPIRED, ROTATED_CA_EXTENDED };
 
 /* Where the current rotation comes from. */
@@ -87,14 +90,19 @@ struct survey {
     bool has_moved, has_unverified;        /* see enum survivor_state */
     bool has_vanished;                     /* a member has stopped since the command began */
     bool others_run;                       /* any other node has answered */
-    bool original_serves; /* those have a majority, or cannot be asked about that */
-    bool is_called;       /* another machine dials the peer port */
+    bool original_serves;                  /* those have a majority */
+    bool original_may_serve;               /* one of them cannot be asked about that */
+    bool is_called;                        /* another machine dials the peer port */
 
     /* init --restore */
     bool is_other_backup;     /* than that of the unfinished run */
     enum evidence current_ca; /* that the CA has not been replaced */
     bool omits_settings;      /* neither it nor the options give the ports and the lifetime */
-    bool wants_rehearsal;     /* --rehearse */
+    enum intent intent;
+    enum intent written_as; /* the data of the unfinished run; a rehearsal's is a copy */
+    bool names_authority, names_directory; /* with options */
+    bool has_default_port;                 /* in NAME.conf */
+    bool rehearsal_has_ca;                 /* an earlier rehearsal has put the CA on this machine */
     bool is_client; /* the caller or the machine has a client's files in the default places */
     /* join */
     bool is_user;
@@ -129,6 +137,9 @@ enum step {
     STEP_COPY_AUTHORITY = 1 << 12,  /* --force omits it */
     STEP_REHEARSE = 1 << 13,        /* leave the caller's files alone */
     STEP_REPLACE_CLUSTER = 1 << 14, /* make clients refuse the old one */
+    STEP_AVOID_PORTS = 1 << 15,     /* those on which the original's clients would arrive */
+    STEP_CERTIFY_CALLER = 1 << 16,  /* in a rehearsal, if the caller's directory is empty */
+    STEP_INSTALL_AUTHORITY = 1 << 17,
 };
 
 struct plan {

@@ -261,7 +261,7 @@ static int recover(struct recovery *recovery) {
     if (r == 0 && (node->plan.steps & STEP_WRITE_DATA))
         r = rewrite_data(recovery);
     if (r == 0)
-        former_refuse_clusters(&node->data.replaces, recovery->own_directory);
+        former_refuse_clusters(node, &node->data.replaces, recovery->own_directory);
     if (r == 0 && caller_lacks_address(recovery))
         r = former_forget_members(node, recovery->own_directory, node->options.client_address);
     if (r == 0 && (node->plan.steps & STEP_START))

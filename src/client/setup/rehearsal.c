@@ -16,40 +16,20 @@
 #define AUTHORITY "authority"
 #define USER "user"
 
-/* Programs without endpoints try the default port of their own machine first. */
-enum { REHEARSAL_PORT = 4721 };
-
 void rehearsal_examine(struct new_node *node) {
     _cleanup_free_ char *tls = tls_directory_of_user(&(struct tls_choice){0});
     _cleanup_free_ char *settings = client_options_file_of_user();
     struct survey *survey = &node->survey;
-
-    survey->wants_rehearsal = node->task->arguments->rehearse;
-    survey->is_client = tls || (settings && access(settings, F_OK) == 0) ||
-                        access(CONFIG_DIRECTORY "/" CONFIG_CLIENT_FILE, F_OK) == 0;
-    if ((survey->wants_rehearsal || survey->was_rehearsal) && rehearsal_avoids_defaults(node))
-        node->task->default_port = REHEARSAL_PORT;
-}
-
-bool rehearsal_avoids_defaults(const struct new_node *node) {
-    const struct survey *survey = &node->survey;
     char host[ADDRESS_MAX + 1];
     unsigned port;
 
-    if (survey->has_file && address_split(node->options.client_address, host, &port) == 0 &&
-        port == ENDPOINT_DEFAULT_PORT)
-        return false;
-    return survey->wants_rehearsal || survey->is_client || survey->own != OWN_NONE ||
-           survey->has_other_node || survey->has_file;
-}
-
-int rehearsal_choose_addresses(struct new_node *node) {
-    node->task->default_port = REHEARSAL_PORT;
-    node_addresses_deinit(&node->addresses);
-    node->addresses = (struct node_addresses){0};
-    identity_deinit(&node->identity);
-    node->identity = (struct identity){0};
-    return new_node_choose_addresses(node, NULL);
+    survey->is_client = tls || (settings && access(settings, F_OK) == 0) ||
+                        access(CONFIG_DIRECTORY "/" CONFIG_CLIENT_FILE, F_OK) == 0;
+    survey->has_default_port = survey->has_file &&
+                               address_split(node->options.client_address, host, &port) == 0 &&
+                               port == ENDPOINT_DEFAULT_PORT;
+    survey->names_directory = node->task->arguments->directory;
+    survey->rehearsal_has_ca = rehearsal_has_created_authority(node);
 }
 
 static char *list_path(const struct new_node *node) {
@@ -85,9 +65,8 @@ static char *claim(const struct new_node *node, const char *key, const char *dir
 int rehearsal_begin(struct new_node *node, const char *own_directory) {
     struct task *task = node->task;
     _cleanup_free_ char *authority = claim(node, AUTHORITY, authority_directory(task->arguments));
-    bool fills_own =
-        task->arguments->directory || !(node->survey.has_file || rehearsal_avoids_defaults(node));
-    _cleanup_free_ char *user = claim(node, USER, fills_own ? own_directory : NULL);
+    _cleanup_free_ char *user =
+        claim(node, USER, node->plan.steps & STEP_CERTIFY_CALLER ? own_directory : NULL);
     _cleanup_free_ char *lines =
         xasprintf(AUTHORITY "=%s\n" USER "=%s\n", authority ?: "", user ?: "");
     int r = certificate_directory_create(node->marker.directory, CERTIFICATE_NODE, &task->failure);
@@ -99,8 +78,8 @@ int rehearsal_begin(struct new_node *node, const char *own_directory) {
         return r;
     if (task->arguments->directory && !user)
         warning("%s is in use, so the rehearsal leaves it as it is.", task->arguments->directory);
-    if (node->survey.is_client && !node->survey.wants_rehearsal && !node->survey.has_file)
-        warning("The original cluster is running, so this is a rehearsal. Commands without "
+    if (node->survey.is_client && node->survey.intent != INTENT_REHEARSE && !node->survey.has_file)
+        warning("This machine has a client's files, so the copy is a rehearsal. Commands without "
                 "--config= still go to the original.");
     return task_write_configuration(task, node->rehearsal, LIST_FILE, lines);
 }

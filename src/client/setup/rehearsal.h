@@ -9,13 +9,8 @@
 
 #include "client/setup/new_node.h"
 
-/* Adds to the survey what decides about a rehearsal. Call it before the addresses are chosen. */
+/* Adds to the survey what decides about a rehearsal. */
 void rehearsal_examine(struct new_node *node);
-/* Whether the default ports and the caller's directory are left to the real cluster's clients. A
- * spare that has only the CA uses them unless --rehearse is given, as scripts for 0.6.0 expect. */
-bool rehearsal_avoids_defaults(const struct new_node *node);
-/* Chooses the addresses again, for a restore that has turned out to be a rehearsal. */
-int rehearsal_choose_addresses(struct new_node *node);
 
 /* Writes the list, and so marks the node as a rehearsal. */
 int rehearsal_begin(struct new_node *node, const char *own_directory);

@@ -11,7 +11,6 @@
 #include "client/setup/credentials.h"
 #include "client/setup/former.h"
 #include "client/setup/program.h"
-#include "client/setup/rehearsal.h"
 #include "proto/access_list.h"
 #include "tls/rotation/replaced.h"
 #include "tls/rotation/stages.h"
@@ -20,6 +19,7 @@
 #define CREATES_AUTHORITY "authority=new\n"
 /* In the marker, since a repeated command may not read the backup again. */
 #define HAS_ROLES "roles=enforced\n"
+#define NO_ORIGINAL "cluster=0\n" /* in the marker, for data from etcd */
 
 enum { BACKDATED_S = 3600 }; /* a new CA is valid from this long before its creation */
 
@@ -171,17 +171,17 @@ static int compare_source(struct restore *restore) {
     struct stat status;
     int r;
 
+    (void)store_text_get_number(node->marker.notes, "revision", &revision);
+    hazard_set_subject(task, HAZARD_OTHER_BACKUP, "%" PRIu64, revision);
+    if (!has_note(node, NO_ORIGINAL))
+        node->survey.written_as = node->data.replaces.count > 0 ? INTENT_REPLACE : INTENT_COPY;
     /* The same source may be gone by now, or be an archive that has grown. */
     if (!restore->is_stream && has_note(node, request) &&
         (stat(task->arguments->restore, &status) < 0 || S_ISDIR(status.st_mode)))
         return 0;
     r = check_source(restore, &contents);
-    if (!contents || has_note(node, contents))
-        return r;
-    (void)store_text_get_number(node->marker.notes, "revision", &revision);
-    node->survey.is_other_backup = true;
-    hazard_set_subject(task, HAZARD_OTHER_BACKUP, "%" PRIu64, revision);
-    return 0;
+    node->survey.is_other_backup = contents && !has_note(node, contents);
+    return r;
 }
 
 /* ---- the CA and the settings ---- */
@@ -281,13 +281,18 @@ static void examine_settings(struct new_node *node) {
 int restore_examine_source(struct restore *restore) {
     _cleanup_(authority_deinit) struct authority authority = {0};
     struct new_node *node = restore->node;
-    const char *path = node->task->arguments->restore;
+    const struct arguments *arguments = node->task->arguments;
     int r = load_authority(node->task, &authority);
 
+    node->survey.intent = arguments->replace    ? INTENT_REPLACE
+                          : arguments->copy     ? INTENT_COPY
+                          : arguments->rehearse ? INTENT_REHEARSE
+                                                : INTENT_UNKNOWN;
+    node->survey.names_authority = arguments->saved_authority;
     if (r != 0)
         return r;
-    restore->is_stream = is_stream(path);
-    restore->label = strcmp(path, "-") == 0 ? "standard input" : path;
+    restore->is_stream = is_stream(arguments->restore);
+    restore->label = strcmp(arguments->restore, "-") == 0 ? "standard input" : arguments->restore;
     if (plan_make(SETUP_RESTORE, &node->survey).steps & STEP_WRITE_DATA)
         r = note_source(restore, !authority.certificate || has_note(node, CREATES_AUTHORITY));
     else
@@ -329,14 +334,6 @@ static void add_caller(char **list, const struct new_node *node, const char *cal
         endpoint_list_merge(list, address);
 }
 
-/* All members may have been replaced since the backup. The caller's files know the present ones. */
-static void add_own_endpoints(char **list, const struct new_node *node, const char *directory) {
-    _cleanup_free_ char *saved = saved_endpoints_find(directory);
-
-    if (node->survey.own == OWN_ADMINISTRATOR || node->survey.own == OWN_USER)
-        endpoint_list_merge(list, saved);
-}
-
 void restore_examine_cluster(struct restore *restore, const char *own_directory,
                              const char *caller) {
     _cleanup_(survivors_deinit) struct survivors survivors = {.settles = true};
@@ -350,8 +347,10 @@ void restore_examine_cluster(struct restore *restore, const char *own_directory,
     if (is_member)
         survivors_add_saved(&survivors.peers, node,
                             node->survey.was_rehearsal ? NULL : own_directory);
-    if (!node->survey.has_file || node->survey.was_rehearsal)
-        add_own_endpoints(&survivors.strangers, node, own_directory);
+    /* All members may have been replaced since the backup. The caller knows the present ones. */
+    if ((!node->survey.has_file || node->survey.was_rehearsal) &&
+        (node->survey.own == OWN_ADMINISTRATOR || node->survey.own == OWN_USER))
+        survivors.endpoints = saved_endpoints_find(own_directory);
     if (caller)
         add_caller(&survivors.peers, node, caller);
     endpoint_list_merge(was_member && survivors.cluster_id == of_backup ? &survivors.peers
@@ -362,18 +361,47 @@ void restore_examine_cluster(struct restore *restore, const char *own_directory,
 
 /* ---- changes ---- */
 
-void restore_begin(const struct restore *restore) {
-    struct task *task = restore->node->task;
-    /* After a rehearsal, the commands that these warnings advise would go to the real cluster. */
-    bool warns = !(restore->node->plan.steps & STEP_REHEARSE);
+static void report_guess(const struct new_node *node) {
+    const struct survey *survey = &node->survey;
+    const char *reason = "no majority of the original answers";
 
+    if (survey->written_as != INTENT_UNKNOWN || (survey->unfinished && survey->was_rehearsal))
+        reason = "the unfinished run has chosen that";
+    else if (survey->original_serves)
+        reason = "a majority of the original answers";
+    else if (survey->original_may_serve)
+        reason = "a server that cannot be identified answers at a member's address";
+    if (node->plan.steps & STEP_REPLACE_CLUSTER)
+        warning(
+            "Assuming --replace, because %s. If both clusters have the same CA, clients of this "
+            "one will refuse the original. For a copy, restore again with --copy --force before "
+            "they connect. Tests of a backup need --rehearse.",
+            reason);
+    else
+        warning("Assuming --copy, because %s. Clients keep using the original. To replace it, stop "
+                "its members, "
+                "%sand restore again with --replace --force.",
+                reason, node->plan.steps & STEP_REHEARSE ? "end this rehearsal, " : "");
+}
+
+void restore_begin(const struct restore *restore) {
+    const struct new_node *node = restore->node;
+    struct task *task = node->task;
+    /* After a rehearsal, the commands that these warnings advise would go to the real cluster. */
+    bool warns = !(node->plan.steps & STEP_REHEARSE) && node->survey.intent != INTENT_COPY;
+
+    if (node->survey.intent == INTENT_UNKNOWN && !has_note(node, NO_ORIGINAL))
+        report_guess(node);
+    if (node->survey.intent == INTENT_COPY &&
+        (node->survey.names_authority || node->survey.current_ca == EVIDENCE_FOR))
+        warning("A copy with the original's CA can issue certificates for the original.");
     /* Also in a repeated run, which is the one that reports the CA as unchanged. */
-    if (warns && restore->node->survey.current_ca == EVIDENCE_FOR)
+    if (warns && node->survey.current_ca == EVIDENCE_FOR)
         warning("A backup cannot show whether this CA was replaced later. If it was, it locks the "
                 "current users out, and its old key and certificates work again: run \"raftkvctl "
                 "certificate rotate --stolen\". Backups hold no CRL, so also repeat each "
                 "revocation of a node made since this copy of the CA was saved.");
-    if (!(restore->node->plan.steps & STEP_WRITE_DATA))
+    if (!(node->plan.steps & STEP_WRITE_DATA))
         return;
     if (warns) {
         warning(STAY_OFF);
@@ -396,8 +424,7 @@ void restore_inherit_settings(const struct restore *restore, struct inheritance 
     inheritance->omits_tls = !settings->is_known || !node->survey.has_roles;
     if (!settings->is_known || node->survey.has_file)
         return;
-    /* On those ports, a rehearsal would get the clients of the real cluster. */
-    if (!(node->plan.steps & STEP_REHEARSE) || !rehearsal_avoids_defaults(node))
+    if (!(node->plan.steps & STEP_AVOID_PORTS))
         node_addresses_inherit(node->task, &node->addresses, settings->etcd_port,
                                settings->metrics_port);
     if (inheritance->lifetime_ms == 0 &&
@@ -453,11 +480,9 @@ int restore_prepare_files(struct new_node *node) {
         r = former_move_data(node);
     if (r == 0 && is_of_other_authority(node->marker.directory, authority.certificate))
         r = former_move_credentials(task, node->marker.directory);
-    /* The machine already has this CA, and may need its own CRL and stage of rotation. */
-    if ((node->plan.steps & STEP_REHEARSE) && node->survey.authority == CA_SAME &&
-        !rehearsal_has_created_authority(node))
-        return r;
-    return r == 0 && task->arguments->saved_authority ? install_authority(task, &authority) : r;
+    return r == 0 && (node->plan.steps & STEP_INSTALL_AUTHORITY)
+               ? install_authority(task, &authority)
+               : r;
 }
 
 int restore_data(const struct restore *restore) {

@@ -30,6 +30,7 @@ struct search {
 void survivors_deinit(struct survivors *survivors) {
     free(survivors->peers);
     free(survivors->strangers);
+    free(survivors->endpoints);
     free(survivors->seen);
 }
 
@@ -109,15 +110,18 @@ static enum survivor_state classify(const struct search *search, const struct co
                                                                          : SURVIVOR_LOST;
 }
 
-static void note_other(struct search *search, const char *name, enum survivor_state state,
-                       bool is_peer) {
+static void note_other(struct search *search, const struct contact *contact,
+                       enum survivor_state state, bool is_peer) {
+    const char *name = contact->name[0] ? contact->name : contact->address;
     struct survey *survey = &search->node->survey;
 
     if (state == SURVIVOR_LOST || state == SURVIVOR_EMPTY)
         return;
-    survey->original_serves |= state == SURVIVOR_UNVERIFIED;
-    endpoint_list_merge(&search->running, name);
-    found(search, &survey->others_run, HAZARD_ORIGINAL_RUNNING, search->running);
+    if (state != SURVIVOR_UNVERIFIED || !contact->hangs) {
+        survey->original_may_serve |= state == SURVIVOR_UNVERIFIED;
+        endpoint_list_merge(&search->running, name);
+        found(search, &survey->others_run, HAZARD_ORIGINAL_RUNNING, search->running);
+    }
     if (is_peer && state == SURVIVOR_UNVERIFIED) {
         endpoint_list_merge(&search->unverified, name);
         found(search, &survey->has_unverified, HAZARD_UNVERIFIED_MEMBER, search->unverified);
@@ -194,7 +198,7 @@ static enum survivor_state ask_member(struct search *search, struct contact *con
         endpoint_list_merge(&search->survivors->seen, contact->name);
     if (state == SURVIVOR_LOST && endpoint_list_has(search->survivors->seen, contact->name))
         found(search, &survey->has_vanished, HAZARD_VANISHED_MEMBER, contact->name);
-    note_other(search, contact->name, state, true);
+    note_other(search, contact, state, true);
     return state;
 }
 
@@ -256,7 +260,8 @@ static bool was_asked(const struct search *search, const char *address) {
             strcmp(address, search->node->options.client_address) == 0);
 }
 
-static void ask_addresses(struct search *search, const char *list, bool are_peers) {
+static void ask_addresses(struct search *search, const char *list, bool are_peers,
+                          bool needs_status) {
     struct new_node *node = search->node;
 
     while (list && node->survey.cluster < CLUSTER_MAJORITY) {
@@ -279,9 +284,9 @@ static void ask_addresses(struct search *search, const char *list, bool are_peer
             search->knows_log &= member->cluster_id == node->data.cluster_id;
             search->survivors->cluster_id = member->cluster_id;
             ask_members(search, response);
-        } else {
+        } else if (member || !needs_status) {
             node->survey.original_serves |= member && has_majority(response->status);
-            note_other(search, contact.address, classify(search, &contact, member), are_peers);
+            note_other(search, &contact, classify(search, &contact, member), are_peers);
         }
     }
 }
@@ -298,7 +303,7 @@ static bool search_once(struct survivors *survivors, struct new_node *node) {
     survey->answers = own;
     survey->has_newer = survey->has_newer_damaged = survey->others_run = false;
     survey->has_moved = survey->has_unverified = survey->has_vanished = false;
-    survey->original_serves = false;
+    survey->original_serves = survey->original_may_serve = false;
     search.knows_log = member;
     if (member)
         search.intact = search.damaged = (struct log_end){member->last_term, member->last_index};
@@ -307,8 +312,9 @@ static bool search_once(struct survivors *survivors, struct new_node *node) {
     survey->is_outsider =
         member && survivors->members.count <= 1 && (!is_voter(member) || member->n_unlinked > 0);
     /* A node that names its members knows better than a list from the past. */
-    ask_addresses(&search, survivors->peers, !member || survey->is_outsider);
-    ask_addresses(&search, survivors->strangers, false);
+    ask_addresses(&search, survivors->peers, !member || survey->is_outsider, false);
+    ask_addresses(&search, survivors->strangers, false, false);
+    ask_addresses(&search, survivors->endpoints, false, true);
     free(search.asked);
     free(search.running);
     free(search.unverified);

@@ -11,7 +11,7 @@ enum survivor_state {
     SURVIVOR_RUNNING,
     SURVIVOR_EMPTY,      /* it has no usable data, or has already joined the new cluster */
     SURVIVOR_MOVED,      /* it belongs to another cluster */
-    SURVIVOR_UNVERIFIED, /* it answers, but TLS fails */
+    SURVIVOR_UNVERIFIED, /* it hangs, or TLS fails */
 };
 
 /* The strings are malloc'd lists with spaces, or NULL. */
@@ -22,8 +22,9 @@ struct survivors {
     /* Client addresses at which to look for the cluster: of nodes that were members together with
      * this one, and of any others. */
     char *peers, *strangers;
-    char *seen;   /* the names of the other members that were running in any search */
-    bool settles; /* wait until the members forget a leader that has no majority */
+    char *endpoints; /* these may be proxies, so only the status of a node counts there */
+    char *seen;      /* the names of the other members that were running in any search */
+    bool settles;    /* wait until the members forget a leader that has no majority */
 };
 
 void survivors_deinit(struct survivors *survivors);

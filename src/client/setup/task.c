@@ -87,6 +87,9 @@ static char *format_refusal(const struct task *task) {
 
         fprintf(file, "raftkvctl: %s\n", text);
     }
+    if (select_blocking(task, task->refused) & ~firm)
+        fprintf(file, "raftkvctl: With --force, %s\n",
+                hazards_cost_of_force(task->command, task->refused));
     fputs(task->has_changed ? "raftkvctl: " STOPPED
                             : "raftkvctl: The command was refused, so nothing was changed.",
           file);

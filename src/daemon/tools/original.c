@@ -1,5 +1,6 @@
 #include "daemon/tools/original.h"
 
+#include <endian.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
@@ -10,10 +11,30 @@
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/connector.h"
+#include "proto/unpack.h"
 
-enum { CONNECT_MS = 1000, STEP_MS = 50 };
+enum { CONNECT_MS = 1000, ANSWER_MS = 3000, STEP_MS = 50 };
 
-static bool accepts_connections(const char *address) {
+/* A proxy accepts connections without a node behind it. A node that requires TLS sends an error. */
+static bool answers_request(int fd) {
+    Raftkv__V1__StatusRequest body = RAFTKV__V1__STATUS_REQUEST__INIT;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    _cleanup_free_ uint8_t *frame = NULL;
+    uint32_t header;
+    size_t size;
+
+    request.id = 1;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_STATUS;
+    request.status = &body;
+    frame = pack(&request.base, sizeof header, &size);
+    header = htobe32((uint32_t)size);
+    memcpy(frame, &header, sizeof header);
+    return send(fd, frame, sizeof header + size, MSG_NOSIGNAL) > 0 &&
+           poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, ANSWER_MS) > 0 &&
+           recv(fd, &header, sizeof header, 0) > 0;
+}
+
+static bool answers(const char *address) {
     struct host_addresses found;
     struct connector *connector;
     char host[ADDRESS_MAX + 1];
@@ -31,16 +52,23 @@ static bool accepts_connections(const char *address) {
            clock_ms(CLOCK_MONOTONIC) < deadline)
         poll(&(struct pollfd){.fd = connector->fd, .events = POLLIN}, 1, STEP_MS);
     connector_free(connector);
-    return fd >= 0;
+    return fd >= 0 && answers_request(fd);
 }
 
 static struct cluster_ids unless_running(struct cluster_ids clusters, size_t running,
                                          size_t members) {
-    if (running <= members / 2)
+    if (clusters.count == 0)
         return clusters;
-    fputs("raftkvd: Most of the old members accept connections, so clients will not refuse their "
-          "cluster. See --replaces= in raftkvd(8).\n",
-          stderr);
+    if (running <= members / 2) {
+        fputs("raftkvd: No majority of the old members answers, so clients of the new cluster will "
+              "refuse theirs. For a copy, start again with --replaces=none.\n",
+              stderr);
+        return clusters;
+    }
+    fprintf(stderr,
+            "raftkvd: Most of the old members answer, so clients will not refuse their cluster. To "
+            "replace it, start again with --replaces=%s.\n",
+            cluster_ids_format(&clusters).text);
     return (struct cluster_ids){0};
 }
 
@@ -55,7 +83,7 @@ struct cluster_ids original_of_restore(const struct backup_source *source) {
         return (struct cluster_ids){0};
     count = backup_members(&header, members);
     for (size_t i = 0; i < count; i++)
-        running += accepts_connections(members[i].client_address);
+        running += answers(members[i].client_address);
     return unless_running(backup_clusters(source, &header), running, count);
 }
 
@@ -69,6 +97,6 @@ struct cluster_ids original_of_recovery(const struct offline *offline) {
         return clusters;
     cluster_ids_add(&clusters, offline->directory.cluster_id);
     for (size_t i = 0; i < members->count; i++)
-        running += accepts_connections(members->servers[i].client_address);
+        running += answers(members->servers[i].client_address);
     return unless_running(clusters, running, members->count);
 }

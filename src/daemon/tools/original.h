@@ -1,9 +1,9 @@
 /*
  * original: decides which clusters --restore and --recover replace, unless --replaces= says so.
  *
- * If most of the old members accept connections, the new cluster is probably a test, whose clients
- * must not refuse the original. It then replaces none, which is reported on standard error. Each
- * silent member takes a second.
+ * If most of the old members answer, the new cluster is probably a copy, whose clients must not
+ * refuse the original. Either choice is reported on standard error. Each silent member takes up to
+ * four seconds.
  */
 #pragma once
 

@@ -140,6 +140,20 @@ static bool require_permission(struct call *call) {
     return false;
 }
 
+/* A cloned machine has the certificate of the original, which must keep its access. */
+static bool require_same_host(struct call *call, const Raftkv__V1__User *user) {
+    const Certificate *requested = call->request->update_certificates->certificate;
+    const Certificate *recorded =
+        gives_up_own(call) ? user_certificate_find(user, requested) : NULL;
+
+    if (!recorded || !*recorded->host || !*requested->host ||
+        strcmp(recorded->host, requested->host) == 0)
+        return true;
+    call_fail_with(call, ERROR_COMPARE_FAILED, "It was issued to the host %s, not to %s.",
+                   recorded->host, requested->host);
+    return false;
+}
+
 /* Nothing that a user claims is stored: a false serial would put another's certificate in a CRL. */
 static Certificate requested_certificate(const struct call *call, uint64_t now) {
     Certificate certificate = *call->request->update_certificates->certificate;
@@ -167,6 +181,8 @@ static void execute_update(struct call *call) {
         return;
     }
     user = *old->stored->user;
+    if (!require_same_host(call, &user))
+        return;
     capacity = user.n_certificates + 1;
     list = xcalloc(capacity, sizeof(Certificate *));
     for (size_t i = 0; i < user.n_certificates; i++)

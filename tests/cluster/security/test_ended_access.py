@@ -192,6 +192,34 @@ def test_copies_stay_valid_if_the_certificate_is_deleted_first(network):
     assert use(member, copy, "get", "app/x").returncode == 0
 
 
+def test_a_clone_does_not_lock_out_the_original(network):
+    [member], clone = form_cluster(network, 1), network.add(with_bus=False)
+    original, token = add_user(network, member, "shop"), member.ok("invite", "--user=shop")["token"]
+    shutil.copytree(files_of(original), files_of(clone))
+    assert "With --force, that certificate and all its copies are revoked" in clone.ctl("join", token).stderr
+    for words in ["join", "--force", token], ["leave", "--yes"]:
+        shutil.copytree(files_of(original), files_of(clone), dirs_exist_ok=True)
+        message = refusal(clone.ctl(*words), 0)
+        assert f"not revoked: It was issued to the host {original.name}" in message
+        original.ok("put", "app/x", "1")
+    [command] = re.findall('no longer needs it, run "raftkvctl (.*)"', message)
+    member.ok(*command.split())
+    assert_revoked(files_of(original), member)
+
+
+def test_the_list_of_a_restored_cluster_says_how_to_revoke_what_it_lacks(network, directory):
+    [member] = form_cluster(network, 1)
+    laptop = add_user(network, member, "alice")
+    member.ok("backup", directory / "backup")
+    laptop.ok("join", "--force", member.ok("invite", "--user=alice")["token"])
+    stop(member)
+    set_up(member, "init", f"--restore={directory}/backup", "--replace", "--force")
+    note = refusal(member.ctl("certificate", "list", "alice"), 0)
+    assert "not listed" in note and note in revoke(member, "invitation", invitation_of(member, laptop))
+    member.ok(*note.split('"')[1].split()[1:])
+    assert_revoked(files_of(laptop), member)
+
+
 @pytest.mark.parametrize("with_bus", [True, False])
 def test_root_outlasts_a_revocation_of_admin_on_another_member(network, with_bus):
     first, second = form_cluster(network, 2, with_bus=with_bus)

@@ -1,6 +1,5 @@
 """A client that has met a recovered or restored cluster refuses the one that it replaces."""
 
-import json
 import re
 import shutil
 from contextlib import closing
@@ -12,6 +11,7 @@ from lib.cluster import RAFTKVCTL, run
 from lib.machines import add_user, form_cluster, purge, refusal, set_up, stop, write
 from lib.releases import build_release
 from lib.residents import REFUSAL, Archiver, Reader
+from lib.restores import cluster_of, finish, replaced_by
 from lib.small_disks import needs_mounts
 from lib.waiting import wait_until
 
@@ -19,24 +19,6 @@ USAGE = 2
 ALL = "192.0.2.11:4711,192.0.2.12:4711,192.0.2.13:4711"
 OLD, NEW = "--endpoints=192.0.2.11:4711", "--endpoints=192.0.2.13:4711"
 NOWHERE = "/dev/null/state"
-
-
-def cluster_of(machine):
-    identity = (machine.data / machine.name / "identity").read_text()
-    return int(re.search(r"^cluster=(\d+)", identity, re.M)[1])
-
-
-def replaced_by(data):
-    found = re.search("^replaces=(.*)", (data / "identity").read_text(), re.M)
-    return {int(each, 16) for each in found[1].split(",")} if found else set()
-
-
-def finish(machine, *words):
-    machine.ok(*words)
-    machine.launch(machine.name)
-    result = machine.ctl(*words)
-    assert result.returncode == 0 and json.loads(result.stdout)["finished"], result.stderr
-    return result.stderr
 
 
 def records_in(result):
@@ -133,9 +115,9 @@ def test_restore_and_join_say_which_cluster_the_clients_will_use(network, direct
     original.ok("backup", directory / "backup")
     saved = shutil.copytree(original.etc / "authority", directory / "saved")
     restore = "init", f"--restore={directory}/backup", f"--authority={saved}"
-    assert finish(spare, *restore).endswith("stop all its members, and repeat this command with --force.\n")
+    assert finish(spare, *restore).count("stop its members, and restore again with --replace --force") == 1
     stop(original, spare)
-    assert "replaces no other" not in finish(spare, *restore, "--force")
+    assert "Assuming" not in finish(spare, *restore, "--replace", "--force")
     assert cluster_of(original) in replaced_by(spare.data / spare.name)
 
     stop(spare)
@@ -144,7 +126,7 @@ def test_restore_and_join_say_which_cluster_the_clients_will_use(network, direct
     as_node = finish(spare, "join", original.ok("invite", spare.name)["token"])
     as_user = refusal(spare.ctl("join", "--force", original.ok("invite", "--user=admin")["token"]), 0)
     result = spare.ctl("list")
-    assert "Use the new cluster's members as endpoints" in result.stderr
+    assert "If it is only a copy or a mistake" in result.stderr
     for record in records_in(result):
         assert str(record) in as_node and str(record) in as_user
         record.unlink()
@@ -194,6 +176,7 @@ def test_raftkvd_replaces_only_a_lost_original(make_node, directory, tool, is_ru
     words = ["--recover", "--yes"] if tool == "recover" else [f"--restore={directory}/backup"]
     result = run(*new.command(), *words, *options)
     assert result.returncode == 0 and ("will not refuse" in result.stderr) == is_running
+    assert ("start again with --replaces=" in result.stderr) == (not options)
     for node in [new] if is_running else [new, old]:
         node.start()
 

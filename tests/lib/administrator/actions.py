@@ -211,13 +211,15 @@ class Administrator:
                 server.reinstall()
             self.observe()
         options = [f"--authority={saved}"] if saved else []
+        if not self.site.is_other_build and self.chance(0.3):
+            options.append("--replace")
         return self.command(self.server(), "init", f"--restore={backup.path}", *options, backup=backup)
 
     def rehearse(self):
         if not self.leader.signs or any(server.is_rotating for server in self.members):
             return False
         choices = [[], ["--force"], [f"--directory={self.new_path('rehearsal')}"]]
-        options = self.pick(choices + [["--rehearse"]] * (not self.site.is_other_build))
+        options = self.pick(choices + [["--rehearse"], ["--copy"]] * (not self.site.is_other_build))
         killed_at = self.random.randint(1, 16) * self.chance(0.3)
         return self.host.rehearse(self.model.current, self.leader.authority, options, killed_at)
 

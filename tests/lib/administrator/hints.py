@@ -62,12 +62,17 @@ TESTED = {
     ],
     "test_a_rehearsal_leaves_the_backup_host_as_it_was": [
         "Reach it with --config=", 'To end the rehearsal, run "raftkvctl leave --name=* --force"',
-        "Commands without --config= still go to the original",
+        "Commands without --config= still go to the original", "Tests of a backup need --rehearse",
     ],
     "test_a_real_restore_does_not_take_over_a_forgotten_rehearsal": [
         'End the rehearsal first, with "raftkvctl leave --name=* --force"',
     ],
-    "test_restore_and_join_say_which_cluster_the_clients_will_use": ["and repeat this command with --force"],
+    "test_restore_and_join_say_which_cluster_the_clients_will_use": ["restore again with --replace --force"],
+    "test_a_wrong_guess_can_be_corrected": ["restore again with --copy --force"],
+    "test_replace_overrules_a_member_that_hangs": ["If they are gone, add --replace"],
+    "test_the_list_of_a_restored_cluster_says_how_to_revoke_what_it_lacks": [
+        '"raftkvctl certificate revoke user *" revokes those too',
+    ],
     "test_a_member_rehearses_only_with_a_second_node": ["with another --name="],
     "test_what_is_salvaged_can_be_restored": [
         'run "raftkvd --salvage=FILE *" on its machine, *"raftkvctl init --restore=FILE --force"',
@@ -99,6 +104,7 @@ OTHERS = [
     "--force does not", "--force also deletes", "which --force sets aside", "Without --force, a copy",
     'has no CA from "raftkvctl init"', 'set up with "raftkvctl init" or "raftkvctl join"',
     "while raftkvctl is not used", "raftkvctl with this one", "--authority= takes a copy",
+    "With --force, ", "Assuming --replace", "Assuming --copy",
     "--etcd-port= (", "--metrics-port= (", "--lifetime= (",
     # These only show more about a node that does not run.
     'See "journalctl --unit=*"', '"busctl list" shows it', '"raftkvd --check-config *" shows them',

@@ -131,7 +131,8 @@ class Model:
             }
             self.clusters[cluster.id] = cluster
             replaced = command.backup.cluster if command.backup else command.words[0] == "recover" and old
-            if replaced and not (command.backup and cluster.was_told(SPLIT + "|original-running")):
+            may_be_copy = command.backup and "--replace" not in command.words
+            if replaced and not (may_be_copy and cluster.was_told(SPLIT + "|original-running")):
                 cluster.replaces = {replaced} | replaced.replaces
             if cluster.was_told(r"newer (data|writes)|\[(node-silent|outsider|unverified-member)\]"):
                 contents.keys = set(own_keys or ())
@@ -160,6 +161,8 @@ class Model:
         require(status >= 0 or command.killed_at and status == -signal.SIGKILL, "crash", status)
         require(status != USAGE, "command not understood", errors)
         require("not written by init or join" not in errors, "own files not recognized", errors)
+        if "use --force" in errors and "was refused" in errors and "does not override" not in errors:
+            require("With --force, " in errors or self.site.is_other_build, "cost of force not named", errors)
         if status > 0 and "othing was changed" in errors and is_alone:
             require(not command.changed, "refusal changed files", command.changed)
 
@@ -204,7 +207,8 @@ class Model:
 
     def explains(self, cluster, other):
         has_returned = any(server.runs for server in cluster.absent & set(self.holders(other)))
-        return cluster.was_told(SPLIT) or has_returned and cluster.was_told("must stay off")
+        is_overruled = cluster.was_told("original-running") and other in cluster.replaces
+        return cluster.was_told(SPLIT) or is_overruled or has_returned and cluster.was_told("must stay off")
 
     def check_data(self, cluster, leader):
         keys, listed = leader.keys(), leader.ask("member", "list")

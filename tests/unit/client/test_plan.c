@@ -22,6 +22,7 @@ struct field {
 #define FILES CHOICE(origin, NODE_BY_HAND), FLAG(has_file)
 #define KEYS CHOICE(authority, CA_OTHER), CHOICE(own, OWN_FOREIGN)
 #define CLUSTER CHOICE(cluster, CLUSTER_LEADER)
+#define INTENT CHOICE(intent, INTENT_REHEARSE)
 #define FIELDS(...) ((const struct field[]){__VA_ARGS__, {0}})
 
 struct outcome {
@@ -56,6 +57,9 @@ static bool advance(struct survey *survey, const struct field *field) {
 
 static bool is_possible(enum setup_command command, const struct survey *s) {
     if (s->data_is_new && (s->data == DATA_NONE || s->unfinished != command))
+        return false;
+    if (s->written_as != INTENT_UNKNOWN &&
+        (!s->data_is_new || (s->was_rehearsal && s->written_as == INTENT_REPLACE)))
         return false;
     return s->unfinished != SETUP_ROTATE &&
            (s->has_file ? s->origin != NODE_NO_FILES : !s->is_joined);
@@ -139,30 +143,67 @@ static void a_restore_never_splits_a_cluster_and_can_be_rehearsed(void **state) 
             verify_restore);
 }
 
-static void verify_rehearsal(const struct survey *s, const struct outcome *o) {
+static void verify_intent(const struct survey *s, const struct outcome *o) {
     bool rehearses = o->steps & STEP_REHEARSE, replaces = o->steps & STEP_REPLACE_CLUSTER;
-    bool has_node = s->has_file || s->data != DATA_NONE;
+    bool answers = s->original_serves || s->original_may_serve;
+    bool is_guess = s->intent == INTENT_UNKNOWN && s->written_as == INTENT_UNKNOWN;
     struct survey without_caller = *s;
 
     without_caller.own = OWN_NONE;
-    assert_true(replaces == (!rehearses && !s->original_serves));
-    IMPLIES(s->wants_rehearsal, rehearses || !o->runs_by_force);
-    IMPLIES(s->was_rehearsal && s->has_file, rehearses || !o->runs_by_force);
-    IMPLIES(rehearses, !has_node || s->was_rehearsal);
-    IMPLIES(rehearses, !(o->printed & HAZARD(FOREIGN_CERTIFICATE)));
-    IMPLIES(
-        is_blank(&without_caller) &&
-            (s->wants_rehearsal || (s->original_serves && (s->is_client || s->own != OWN_NONE))),
-        rehearses && o->runs);
-    IMPLIES(s->data_is_new, rehearses == s->was_rehearsal);
-    IMPLIES(s->unfinished == SETUP_NONE && !s->wants_rehearsal && !s->original_serves, replaces);
+    IMPLIES(is_blank(s), o->runs);
+    IMPLIES(is_blank(&without_caller) && !replaces && (s->is_client || s->own != OWN_NONE),
+            rehearses && o->runs);
+    IMPLIES(is_blank(s) && !s->is_client && s->own == OWN_NONE && !s->was_rehearsal,
+            rehearses == (s->intent == INTENT_REHEARSE));
+    IMPLIES(s->unfinished == SETUP_NONE && is_guess, replaces == !answers);
+    IMPLIES(s->intent != INTENT_UNKNOWN, replaces == (s->intent == INTENT_REPLACE));
+    IMPLIES(rehearses, !replaces && !(o->printed & HAZARD(FOREIGN_CERTIFICATE)));
+    IMPLIES(rehearses, s->was_rehearsal || (!s->has_file && s->data == DATA_NONE));
+    if (!o->runs_by_force)
+        return;
+    IMPLIES(s->intent == INTENT_REHEARSE || (s->was_rehearsal && s->has_file), rehearses);
+    IMPLIES(s->written_as != INTENT_UNKNOWN, replaces == (s->written_as == INTENT_REPLACE));
+    IMPLIES(s->written_as != INTENT_UNKNOWN, rehearses == s->was_rehearsal);
 }
 
-static void a_rehearsal_replaces_nothing_and_ignores_the_callers_certificate(void **state) {
+static void verify_unverified(const struct survey *s, const struct outcome *o) {
+    assert_true(!o->runs && o->runs_by_force == (s->intent == INTENT_REPLACE));
+}
+
+static void a_restore_guesses_only_if_the_user_has_not_said_what_it_is_for(void **state) {
     (void)state;
     for_all(SETUP_RESTORE, (struct survey){0},
-            FIELDS(FILES, STATE, KEYS, FLAG(data_is_new), FLAG(is_called), FLAG(original_serves),
-                   FLAG(was_rehearsal), FLAG(wants_rehearsal), FLAG(is_client)),
+            FIELDS(FILES, STATE, KEYS, INTENT, FLAG(data_is_new), FLAG(is_called),
+                   FLAG(original_serves), FLAG(original_may_serve), FLAG(was_rehearsal),
+                   CHOICE(written_as, INTENT_COPY), FLAG(is_client)),
+            verify_intent);
+    for_all(SETUP_RESTORE, (struct survey){.data = DATA_OF_MEMBER, .has_unverified = true},
+            FIELDS(INTENT), verify_unverified);
+}
+
+static void verify_rehearsal(const struct survey *s, const struct outcome *o) {
+    bool has_clients = s->is_client || s->own != OWN_NONE || s->has_other_node;
+    bool avoids = o->steps & STEP_AVOID_PORTS, certifies = o->steps & STEP_CERTIFY_CALLER;
+    bool installs = o->steps & STEP_INSTALL_AUTHORITY;
+
+    if (!(o->steps & STEP_REHEARSE)) {
+        IMPLIES(o->runs_by_force, !avoids && !certifies && installs == s->names_authority);
+        return;
+    }
+    if (has_clients || s->intent == INTENT_REHEARSE || s->has_file)
+        assert_true(avoids == !s->has_default_port && certifies == s->names_directory);
+    else
+        assert_true(!avoids && certifies);
+    IMPLIES(s->authority == CA_SAME && !s->rehearsal_has_ca, !installs);
+    IMPLIES(s->authority == CA_NONE || s->rehearsal_has_ca, installs == s->names_authority);
+}
+
+static void a_rehearsal_leaves_ports_and_files_to_the_clients_of_the_original(void **state) {
+    (void)state;
+    for_all(SETUP_RESTORE, (struct survey){0},
+            FIELDS(FILES, KEYS, INTENT, FLAG(original_serves), FLAG(was_rehearsal), FLAG(is_client),
+                   FLAG(has_other_node), FLAG(has_default_port), FLAG(names_directory),
+                   FLAG(names_authority), FLAG(rehearsal_has_ca)),
             verify_rehearsal);
 }
 
@@ -202,7 +243,7 @@ static void join_leaves_a_working_cluster_only_by_force(void **state) {
 }
 
 static void verify_dependents(const struct survey *s, const struct outcome *o) {
-    bool lives_on = s->wants_rehearsal || s->others_run || s->is_called ||
+    bool lives_on = s->intent >= INTENT_COPY || s->others_run || s->is_called ||
                     s->cluster == CLUSTER_MAJORITY || s->own != OWN_NONE;
 
     GUARDS(s->has_dependents && lives_on, DEPENDENT_UNITS);
@@ -223,7 +264,7 @@ static void units_leave_a_cluster_that_lives_on_only_by_force(void **state) {
     for_all(SETUP_INIT, (struct survey){.own = OWN_LEFTOVER}, FIELDS(FLAG(has_dependents)),
             verify_dependents);
     for_all(SETUP_RESTORE, (struct survey){0},
-            FIELDS(FLAG(has_dependents), FLAG(is_called), FLAG(others_run), FLAG(wants_rehearsal)),
+            FIELDS(FLAG(has_dependents), FLAG(is_called), FLAG(others_run), INTENT),
             verify_dependents);
     for_all(SETUP_JOIN, (struct survey){0}, FIELDS(FLAG(has_dependents), FLAG(is_user)),
             verify_dependents);
@@ -358,7 +399,7 @@ static void a_hazard_that_needs_force_says_so_and_fits_a_message(void **state) {
 
             assert_true(strlen(text) < sizeof((struct failure){0}.message) && !strpbrk(text, "{}"));
             IMPLIES(hazard_table[hazard].rules[command].verdict == VERDICT_NEEDS_FORCE,
-                    strstr(text, "--force"));
+                    strstr(text, "--force") && hazards_cost_of_force(command, HAZARD_BIT(hazard)));
         }
 }
 
@@ -366,7 +407,8 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(init_creates_a_cluster_only_on_a_blank_machine),
         cmocka_unit_test(a_restore_never_splits_a_cluster_and_can_be_rehearsed),
-        cmocka_unit_test(a_rehearsal_replaces_nothing_and_ignores_the_callers_certificate),
+        cmocka_unit_test(a_restore_guesses_only_if_the_user_has_not_said_what_it_is_for),
+        cmocka_unit_test(a_rehearsal_leaves_ports_and_files_to_the_clients_of_the_original),
         cmocka_unit_test(join_leaves_a_working_cluster_only_by_force),
         cmocka_unit_test(units_leave_a_cluster_that_lives_on_only_by_force),
         cmocka_unit_test(leave_deletes_no_last_copy_unannounced),
