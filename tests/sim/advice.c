@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/message_ids.h"
+#include "excuses.h"
 #include "node/parts.h"
 #include "service/cluster/cluster.h"
 #include "service/core/core.h"
@@ -61,6 +62,8 @@ static bool is_excused(unsigned excuses) {
         if (machines[i].damaged ||
             (machines[i].disk && disk_figures(machines[i].disk)->failures > 0))
             given |= EXCUSE_DAMAGE;
+    if ((given & excuses) == EXCUSE_STRAY)
+        excuses_note(FIGURE_EXCUSED_STRAY);
     return given & excuses;
 }
 

@@ -42,6 +42,15 @@ static const char *const names[FIGURE_COUNT] = {
     [FIGURE_CUTS] = "cuts of logs",
     [FIGURE_INSTALLS] = "installed states",
     [FIGURE_TABLE_FLUSHES] = "table flushes",
+    [FIGURE_SEEDS] = "seeds",
+    [FIGURE_IMAGE_SEEDS] = "with images",
+    [FIGURE_IMAGE_SEEDS_EXCUSED] = "of those excused",
+    [FIGURE_EXCUSED_STRAY] = "excused by a stray reply",
+    [FIGURE_EXCUSED_FORK] = "by forked logs",
+    [FIGURE_EXCUSED_MEMBER] = "by a member that needs an administrator",
+    [FIGURE_EXCUSED_LISTS] = "by differing member lists",
+    [FIGURE_EXCUSED_PROMOTION] = "by an unfinished promotion",
+    [FIGURE_EXCUSED_REMOVALS] = "by a removed majority",
 };
 
 struct figures *figures_share(void) {

@@ -41,6 +41,16 @@ enum figure {
     FIGURE_CUTS,
     FIGURE_INSTALLS,
     FIGURE_TABLE_FLUSHES, /* that are not part of a cut */
+    FIGURE_SEEDS,
+    FIGURE_IMAGE_SEEDS,
+    FIGURE_IMAGE_SEEDS_EXCUSED,
+    /* Seeds that needed each excuse. All but the first occur only with images. */
+    FIGURE_EXCUSED_STRAY,
+    FIGURE_EXCUSED_FORK,
+    FIGURE_EXCUSED_MEMBER,
+    FIGURE_EXCUSED_LISTS,
+    FIGURE_EXCUSED_PROMOTION,
+    FIGURE_EXCUSED_REMOVALS,
     FIGURE_COUNT
 };
 

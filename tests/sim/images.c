@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "advice.h"
+#include "excuses.h"
 #include "faults.h"
 #include "ledger.h"
 #include "node/parts.h"
@@ -226,14 +227,33 @@ static const char *obstacle_under(const struct machine *leader, const struct mac
     return view.applied_index != own->applied_index ? "it is behind" : NULL;
 }
 
-/* With `at_limit`, advice counts as an outcome. Returns NULL if all is well. */
+static bool has_leader(void) {
+    for (unsigned i = 1; i <= machine_count; i++)
+        if (leads(&machines[i]))
+            return true;
+    return false;
+}
+
+/* Why the cluster may stay without a leader; FIGURE_COUNT if it may not. */
+static enum figure excuse_for_no_leader(void) {
+    bool has_advice = false;
+
+    for (unsigned i = 1; i <= machine_count; i++)
+        has_advice |= advises_recovery(&machines[i]);
+    if (has_advice && member_lists_differ())
+        return FIGURE_EXCUSED_LISTS;
+    if (has_advice && promotion_is_awaited())
+        return FIGURE_EXCUSED_PROMOTION;
+    if (majority_was_removed() && member_lists_differ())
+        return FIGURE_EXCUSED_REMOVALS;
+    return FIGURE_COUNT;
+}
+
+/* With `at_limit`, excuses are accepted. Returns NULL if all is well. */
 static const char *find_fault(bool at_limit) {
     static char text[256];
-    bool has_leader = false, has_advice = at_limit && majority_was_removed();
 
     for (unsigned i = 1; i <= machine_count; i++) {
-        has_advice |= at_limit && advises_recovery(&machines[i]);
-        has_leader |= leads(&machines[i]);
         for (unsigned k = 1; k <= machine_count && leads(&machines[i]); k++) {
             const char *obstacle = obstacle_under(&machines[i], &machines[k]);
 
@@ -244,7 +264,7 @@ static const char *find_fault(bool at_limit) {
             return text;
         }
     }
-    if (has_leader || (has_advice && (member_lists_differ() || promotion_is_awaited())))
+    if (has_leader() || (at_limit && excuse_for_no_leader() != FIGURE_COUNT))
         return NULL;
     return "there is no leader";
 }
@@ -293,7 +313,7 @@ static bool settles(uint64_t limit, bool at_limit, unsigned steps) {
     return true;
 }
 
-static void check_outcome(uint64_t limit) {
+void images_check_outcome(uint64_t limit) {
     bool is_settled;
 
     ledger_stop();
@@ -302,6 +322,8 @@ static void check_outcome(uint64_t limit) {
         if (machines[i].node)
             describe(&machines[i]);
     must(is_settled, "after the faults, %s", find_fault(true));
+    if (find_fault(false))
+        excuses_note(has_leader() ? FIGURE_EXCUSED_MEMBER : excuse_for_no_leader());
     for (unsigned i = 1; i <= machine_count; i++)
         if (!serving_obstacle(&machines[i])) {
             check_state(&machines[i]);
@@ -332,7 +354,7 @@ static void harm_survivor(struct machine *survivor, uint64_t limit) {
             restore(&machines[i], false);
     survivors_harm(survivor, applied);
     pass(OFF_MAX);
-    check_outcome(limit);
+    images_check_outcome(limit);
     must(restores || !serving_has_alarm(survivor, ALARM_WRITES_LOST), "%s raises a false alarm",
          survivor->name);
 }
@@ -350,7 +372,7 @@ void images_converge(uint64_t limit) {
         restore_any();
         pass(OFF_MAX);
     }
-    check_outcome(limit);
+    images_check_outcome(limit);
     survivor = find_fault(false) || member_lists_differ() ? NULL : survivors_choose();
     if (survivor)
         harm_survivor(survivor, limit);

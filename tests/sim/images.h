@@ -18,6 +18,8 @@ void images_started(struct machine *machine);
 bool images_keep_off(const struct machine *machine);
 /* An event is over that touched the machine. It may be switched off. */
 void images_look(struct machine *machine);
-/* After the faults: every member has to serve within this time, or to say what it waits for. */
+/* Every member has to serve within this time, or the seed needs an excuse (excuses.h). */
+void images_check_outcome(uint64_t limit);
+/* After the faults: restores the last images, and checks the outcome. */
 void images_converge(uint64_t limit);
 unsigned long images_count(void);

@@ -183,10 +183,14 @@ void impairments_check(uint64_t seed) {
 
     if (seed % 4 != 3)
         return;
-    recover();
-    check_short_stall_among_slow_disks(oracle_leader());
-    recover();
-    check_all_slow(oracle_leader());
+    /* In both orders, because a fault that the first one finds would hide the second. */
+    for (uint64_t i = 0; i < 2; i++) {
+        recover();
+        if (i == seed / 4 % 2)
+            check_short_stall_among_slow_disks(oracle_leader());
+        else
+            check_all_slow(oracle_leader());
+    }
     recover();
     other = other_voter(oracle_leader());
     if (!other)

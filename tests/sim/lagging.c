@@ -108,8 +108,8 @@ void scenario_run(void) {
     if (!lacks_space)
         network_narrow(oracle_leader()->number, follower->number, SLOW_BYTES_PER_SECOND, 0);
     write_for(NOTICE_SECONDS, LARGE_VALUE);
-    must(!is_ready(follower), "%s stays behind, but is ready", follower->name);
     must(story.has_ended[follower->number], "%s stays behind, but keeps its watch", follower->name);
+    must(!is_ready(follower), "%s stays behind, but is ready", follower->name);
 
     network_widen_all();
     if (lacks_space)

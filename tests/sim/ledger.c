@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "excuses.h"
 #include "network.h"
 #include "node/parts.h"
 #include "proto/bytes.h"
@@ -152,10 +153,10 @@ static void check_election(const struct machine *leader) {
         const struct holder *holder = &ledger.holders[i];
 
         if (!is_reachable_voter(&machines[i]) || !holder->newest ||
-            !member_newest_server(member, holder->id))
+            !member_newest_server(member, holder->id) || holds(leader, holder->newest))
             continue;
-        must(holds(leader, holder->newest) ||
-                 !continues_all_logs(&machines[i], member_term_id(member)),
+        excuses_note(FIGURE_EXCUSED_FORK);
+        must(!continues_all_logs(&machines[i], member_term_id(member)),
              "%s is elected without revision %" PRIu64 ", which the reachable voter %s has",
              leader->name, holder->newest->revision, machines[i].name);
     }

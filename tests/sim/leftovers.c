@@ -4,6 +4,9 @@
  * cannot be part of a second cluster, they must keep serving.
  */
 #include "advice.h"
+#include "excuses.h"
+#include "images.h"
+#include "ledger.h"
 #include "network.h"
 #include "node/parts.h"
 #include "oracle.h"
@@ -15,6 +18,9 @@
 enum { VOTERS = 3, WAIT_S = 40 };
 
 void scenario_check(void) {
+    for (unsigned i = 1; i <= machine_count; i++)
+        if (machines[i].node)
+            ledger_look(&machines[i]);
 }
 
 static void configure(struct machine *machine) {
@@ -54,6 +60,14 @@ static void remove_member(struct machine *machine) {
     raftkv__v1__remove_server_request__init(&body);
     body.name = machine->name;
     scenario_complete(requests_copy(REQUEST_OF(REMOVE_SERVER, remove_server, &body)));
+}
+
+static void demote(struct machine *machine) {
+    Raftkv__V1__DemoteVoterRequest body;
+
+    raftkv__v1__demote_voter_request__init(&body);
+    body.name = machine->name;
+    scenario_complete(requests_copy(REQUEST_OF(DEMOTE_VOTER, demote_voter, &body)));
 }
 
 static struct machine *add_nonvoter(void) {
@@ -148,8 +162,57 @@ static void boot_after_restore(bool is_voter) {
              "the leftover %s disturbs n%u", leftover->name, i);
 }
 
+/* Random seeds rarely end in this state, which excuses a missing leader without any advice. */
+static void restore_last_member(void) {
+    struct disk *image = disk_new(MACHINES_MAX + 1);
+    struct figures figures = {0};
+    struct machine *last;
+
+    form_cluster(VOTERS);
+    last = oracle_leader();
+    disk_copy(image, last->disk);
+    for (unsigned i = 0; i < VOTERS - 1; i++) {
+        demote(follower(i));
+        write_for(1);
+        remove_member(follower(i));
+        write_for(3);
+        machine_crash(follower(i), "it is rebooted");
+    }
+    oracle_stop();
+    advice_excuse(EXCUSE_IMAGE);
+    machine_crash(last, "its image is restored");
+    disk_copy(last->disk, image);
+    scenario_start_those_due();
+    images_check_outcome(WAIT_S * SECOND);
+    excuses_gather(&figures);
+    must(figures.count[FIGURE_EXCUSED_REMOVALS], "the removed majority is not the excuse");
+}
+
+/* One follower keeps running. The ledger checks that the next leader has its writes. */
+static void restore_majority(void) {
+    struct disk *images[VOTERS - 1];
+    struct machine *restored[VOTERS - 1];
+
+    form_cluster(VOTERS);
+    for (unsigned i = 0; i < VOTERS - 1; i++) {
+        restored[i] = i == 0 ? oracle_leader() : follower(i);
+        images[i] = disk_new(MACHINES_MAX + 1 + i);
+        disk_copy(images[i], restored[i]->disk);
+    }
+    oracle_stop();
+    ledger_start();
+    scenario_pass(15 * SECOND);
+    advice_excuse(EXCUSE_IMAGE);
+    for (unsigned i = 0; i < VOTERS - 1; i++) {
+        machine_crash(restored[i], "its image is restored");
+        disk_copy(restored[i]->disk, images[i]);
+        ledger_forget(restored[i]);
+    }
+    write_for(15);
+}
+
 void scenario_run(void) {
-    uint64_t story = world_seed() % 6;
+    uint64_t story = world_seed() % 8;
 
     if (story == 0)
         restart_removed_member();
@@ -157,6 +220,10 @@ void scenario_run(void) {
         return_to_minority();
     else if (story == 2)
         lose_link_to_leader();
+    else if (story == 6)
+        restore_last_member();
+    else if (story == 7)
+        restore_majority();
     else
         boot_after_restore(story == 3);
 }

@@ -15,10 +15,12 @@
 #include <unistd.h>
 
 #include "defects.h"
+#include "excuses.h"
 #include "faults.h"
 #include "figures.h"
 #include "images.h"
 #include "seed.h"
+#include "symptom.h"
 #include "world.h"
 
 static struct {
@@ -29,7 +31,6 @@ static struct {
     bool trace, quiet, images;
     const char *faults;
     const char *defect;
-    bool first_failure; /* ends there, and that is the success */
 } options = {.first = 1, .last = 1, .jobs = 1, .seconds = 60};
 
 /* What the parent and the output keep has a fixed place: a seed finds the same heap whether it is
@@ -38,6 +39,7 @@ static char output[64 * 1024];
 static struct figures *sum;   /* of the seeds that found nothing */
 static uint64_t failed[1000]; /* seeds, the first ones */
 static size_t failed_count;
+static bool has_symptom;
 
 /* In bytes that lie in the same place in every run. */
 static uint64_t real_seconds(void) {
@@ -92,6 +94,7 @@ static void wait_for_one(pid_t *running, uint64_t *seeds, unsigned *count) {
                 failed[failed_count] = seeds[i];
             failed_count++;
         }
+        has_symptom |= symptom_was_shown(status);
         running[i] = running[--*count];
         seeds[i] = seeds[*count];
         return;
@@ -115,9 +118,7 @@ static int run_all(void) {
     unsigned count = 0;
 
     sum = figures_share();
-    for (seed = options.first; seed <= options.last; seed++) {
-        if (options.first_failure && failed_count > 0)
-            break;
+    for (seed = options.first; seed <= options.last && !has_symptom; seed++) {
         if (options.minutes && real_seconds() - begun >= options.minutes * 60u)
             break;
         fflush(stdout);
@@ -135,14 +136,16 @@ static int run_all(void) {
     }
     while (count > 0)
         wait_for_one(running, seeds, &count);
+    if (symptom_is_chosen())
+        return has_symptom ? EXIT_SUCCESS : symptom_report_missing();
     if (options.last > options.first)
         summarise(done, real_seconds() - begun);
-    return (failed_count > 0) == options.first_failure ? EXIT_SUCCESS : EXIT_FAILURE;
+    return excuses_are_rare(sum) && failed_count == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 
 static _Noreturn void usage(FILE *file, int status) {
     fputs("raftkv-sim [--seed=N | --seeds=A..B] [--minutes=M] [--seconds=S] [--jobs=J] [--trace] "
-          "[--quiet] [--faults=KIND,...] [--images] [--defect=NAME] [--until-found]\n"
+          "[--quiet] [--faults=KIND,...] [--images] [--defect=NAME] [--symptom=REGEX]\n"
           "Kinds of faults: ",
           file);
     faults_print_kinds(file);
@@ -191,7 +194,8 @@ static void take_option(int option) {
         images_force();
         break;
     case 'f':
-        options.first_failure = true;
+        if (!symptom_choose(optarg))
+            exit(2);
         break;
     case 'h':
         usage(stdout, EXIT_SUCCESS);
@@ -206,7 +210,7 @@ int main(int argc, char **argv) {
         {"minutes", required_argument, NULL, 'm'}, {"seconds", required_argument, NULL, 'd'},
         {"jobs", required_argument, NULL, 'j'},    {"trace", no_argument, NULL, 't'},
         {"quiet", no_argument, NULL, 'q'},         {"defect", required_argument, NULL, 'x'},
-        {"faults", required_argument, NULL, 'k'},  {"until-found", no_argument, NULL, 'f'},
+        {"faults", required_argument, NULL, 'k'},  {"symptom", required_argument, NULL, 'f'},
         {"help", no_argument, NULL, 'h'},          {"images", no_argument, NULL, 'i'},
         {0},
     };

@@ -11,6 +11,7 @@ sim_library_sources = files(
   'copies.c',
   'damage.c',
   'disk.c',
+  'excuses.c',
   'faults.c',
   'figures.c',
   'images.c',
@@ -42,6 +43,7 @@ sim_library_sources = files(
   'strays.c',
   'streams.c',
   'survivors.c',
+  'symptom.c',
   'trickles.c',
   'verifier.c',
   'watch_answers.c',
@@ -130,429 +132,435 @@ foreach first : range(1, 420, 10)
     timeout: 120,
   )
 endforeach
-# Rare states: a forgotten successor, a refused one, a missed promotion, and a removal that is not known to be committed.
-# A change of the code may shift what a seed does.
-foreach seed : ['12', '238', '94', '201']
+# Rare states: a forgotten successor, a refused one, a missed promotion, a removal that is not known to be committed,
+# and a removed majority. A change of the code may shift what a seed does.
+foreach seed : ['12', '238', '94', '201', '6676']
   test('images-' + seed, raftkv_sim, args: ['--quiet', '--images', '--seed=' + seed], suite: 'sim', timeout: 120)
 endforeach
+# Enough seeds with images to limit the share that needs an excuse.
+test('images', raftkv_sim, args: ['--quiet', '--images', '--seeds=1001..1050'], suite: ['sim', 'without-sanitizers'], timeout: 300)
 test('replay', find_program('test_replay.sh'), args: raftkv_sim, suite: ['sim', 'without-sanitizers'], timeout: 120)
 
-# Each defect with the number of seeds within which it must be found, and options such as the faults that it needs. Allow five times
-# the number that it takes, because every change of the code shifts what a seed does. To save time, a long search starts
-# at the seed that last found the defect.
-foreach defect, how : {
-  # A write counts as durable without the flush. Symptom: the log ends below the applied index.
-  'acknowledge-before-flush': ['30'],
-  # A member that only lags takes that for a rollback. Symptom: it advises a recovery.
-  'lag-taken-for-rollback': ['100'],
-  # Term and vote are not written. Symptom: an impossible log position between peers.
-  'vote-not-synced': ['30'],
-  # The leader reads without asking a majority. Symptom: an answer older than what was answered before.
-  'stale-read': ['60', '--faults=pause,block'],
-  # The leader gives another member a read index without asking a majority. Symptom: an answer older than what was answered before.
-  'read-index-without-round': ['150', '--seconds=20', '--faults=split,drift'],
-  # Entries are applied up to the commit index, even if not yet durable. Symptom: the entry is not on this disk.
-  'apply-above-durable': ['30'],
-  # A leader changes the membership before committing an entry of its term (L3). Symptom: a configuration too early.
-  'skip-barrier': ['100'],
-  # A CHANGE among other entries (L1). Symptom: libraft takes another entry for it.
-  'change-in-the-middle': ['30'],
-  # Entries that replace others are not written. Symptom: the log's own invariant, or the same leader twice.
-  'lost-truncate': ['50'],
-  # The space after the end of the log is not zeroed. Symptom: a record of an earlier incarnation follows a later one.
-  'torn-tail-accepted': ['150', '--faults=tear'],
-  # Frame checksums are not verified. Symptom: a corrupt message is accepted.
-  'damage-accepted': ['30'],
-  # A forwarded write is sent again when the link breaks. Symptom: it took effect twice, or after it was refused.
-  'write-sent-twice': ['200'],
-  # The log is compacted before the state is flushed. Symptom: the state ends before the log.
-  'cut-before-flush': ['50'],
-  # The manifest names files that are not synced. Symptom: the state does not open.
-  'manifest-before-files': ['30', '--faults=crash,crash-all'],
-  # A scrub accepts a page with a wrong checksum. Symptom: no alarm names the decayed file.
-  'scrub-ignores-pages': ['100'],
-  # A start ignores the findings of the last incarnation. Symptom: the alarm is gone after a crash.
-  'damage-forgotten': ['200'],
-  # A member that could not read its files never tries them again. Symptom: it does not recover from read errors.
-  'failed-start-is-final': ['400'],
-  # The scrub does not read a file again that has failed. Symptom: the alarm outlasts the read errors.
-  'failed-read-is-final': ['400'],
-  # The old state is removed before current names the new one. Symptom: the state does not open.
-  'switch-not-atomic': ['400', '--faults=crash,lag'],
-  # A restart after installing a snapshot keeps the old log. Symptom: the log ends below the state, or contradicts it.
-  'log-not-reset': ['600', '--faults=crash,lag'],
-  # A snapshot includes changes made while it is read. Symptom: the state differs at the same index.
-  'view-sees-later-writes': ['300', '--faults=slow,lag'],
-  # A view lacks the revisions that only a pin retains. Symptom: a held revision fails as compacted.
-  'view-ignores-pins': ['200'],
-  # An attempt reads a block that is not cached. Symptom: the loop thread uses the disk.
-  'attempt-reads-file': ['30'],
-  # A reader lane gets the view that is at hand, even if it is older than the read. Symptom: an answer differs from the model.
-  'reader-gets-old-view': ['100'],
-  # A removed member's answers count for another one. Symptom: a commit that is not on the disks of a majority.
-  'removed-counts': ['400', '--faults=slow,block,heal'],
-  # A new directory gets its member's old id, and its incarnation is not checked. Symptom: the members can't be changed any more.
-  'wiped-under-old-id': ['--seeds=176..875', '--faults=wipe,crash,block'],
-  # No entry is dropped from memory. Symptom: more bytes of applied entries than the limit.
-  'cache-without-limit': ['30'],
-  # Snapshot chunks are sent without waiting for acknowledgements. Symptom: 17 chunks, and 16 is the limit.
-  'window-without-limit': ['150', '--faults=lag'],
-  # A node on a copy of a member's disk links to the others, and they let it in. Symptom: a leader counts entries that the original does not have.
-  'copy-takes-part': ['100', '--faults=copy'],
-  # A node with Bootstrap=yes and an empty disk ignores its former peers. Symptom: it serves after one of them has connected.
-  'second-cluster-serves': ['30', '--faults=bootstrap'],
-  # A member ignores that its peer now belongs to another cluster. Symptom: it has no alarm after the refusal.
-  'other-cluster-unnoticed': ['30', '--faults=bootstrap'],
-  # Members do not tell each other of backups. Symptom: one does not learn of the last backup.
-  'last-backup-not-shared': ['10'],
-  'replaced-clusters-not-shared': ['10'],
-  # A restarted member forgets the latest incarnations of the others. Symptom: a member takes part with the disk of an earlier one.
-  'runs-forgotten': ['100', '--faults=old'],
-  # A follower makes up a heartbeat from a part of a message. Symptom: it takes its new leader for a second one in that term.
-  'heartbeat-made-up': ['600', '--images'],
-  # Restored members vote without regard to the others' logs. Symptom: a leader lacks a write that a reachable voter has.
-  'survivor-outvoted': ['1000', '--images', '--seconds=20', '--faults=crash,stop'],
-  # A restored member ignores a later member list. Symptom: it serves in a second cluster.
-  'later-membership-ignored': ['400', '--images'],
-  # A leader never lowers a match index (L41). Symptom: a follower that was reverted with its memory does not serve.
-  'reverted-follower-stuck': ['600', '--images'],
-  # A leader grants a repair without comparing the damaged files with its log. Symptom: a member gives up a write without the alarm.
-  'writes-lost-silently': ['400', '--images'],
-  # After a crash, a member knows only its flushed writes to be committed. Symptom: it is outvoted, or gives up a write without the alarm.
-  'commit-not-saved': ['400', '--images'],
-  # Metrics wait for the log and state lanes without a limit. Symptom: a scrape is not answered in time.
-  'scrape-waits-for-disk': ['30', '--faults=slow'],
-  # A member's status lacks its shared settings. Symptom: the metrics count no difference.
-  'settings-not-reported': ['30', '--faults=slow'],
-  # A leader keeps leading with a slow or hanging disk. Symptom: writes do not resume in time.
-  'hung-leader-stays': ['60', '--seconds=5'],
-  # A leader keeps leading with the alarm data-differs. Symptom: it leads with data that differs.
-  'differing-leader-stays': ['60', '--seconds=5'],
-  # A slow leader hands over without comparing disks. Symptom: leadership moves although all disks are slow.
-  'slow-disks-circle': ['60', '--seconds=5'],
-  # A follower reports only the current delay of its disk. Symptom: a short stall moves leadership among slow disks.
-  'takeover-seems-free': ['60', '--seconds=5'],
-  # A leader ignores Leadership=avoid. Symptom: it still leads although another voter could.
-  'avoiding-leader-stays': ['60', '--seconds=5'],
-  # One of a transaction's puts is lost. Symptom: the state at its revision differs from the model.
-  'transaction-in-part': ['30'],
-  # A total is taken from an earlier page without subtracting the keys in between. Symptom: it differs from the model.
-  'total-includes-gap': ['300'],
-  # Later slices of a read use the latest revision. Symptom: a list differs from the model at its revision.
-  'slice-reads-latest': ['100'],
-  # A held revision is not pinned. Symptom: a read of that revision fails as compacted.
-  'hold-ignored': ['500'],
-  # A stream does not pin its revision between pages. Symptom: a later page fails as compacted.
-  'stream-not-pinned': ['200'],
-  # The leader proposes expensive writes at once. Symptom: a write waits for another connection's burst.
-  'writes-in-order-of-arrival': ['100'],
-  # Nested conditions see the transaction's writes. Symptom: a transaction takes the wrong branch.
-  'nested-compare-after-writes': ['30'],
-  # absent_since overlooks a key that has been deleted again. Symptom: a transaction takes the wrong branch.
-  'absence-misses-deleted-key': ['100'],
-  # A range includes its end key. Symptom: a delete reports the wrong number of keys.
-  'range-end-included': ['30'],
-  # A write is executed again when its caller has no capacity. Symptom: a write that takes effect twice.
-  'write-deferred-like-a-read': ['30'],
-  # A watch becomes live before it has caught up. Symptom: a missed change.
-  'watch-skips-at-the-switch': ['60'],
-  # A watch uses a slice of the history that has only some of its keys. Symptom: a missed change.
-  'shared-slice-lacks-keys': ['150'],
-  # A node that loses its leader sends its watches nothing. Symptom: a watch that is not told in time.
-  'watch-silent-without-leader': ['300'],
-  # A new leader treats the leases that it inherits as expired. Symptom: a lease that ended early.
-  'lease-kept-by-its-old-end': ['60'],
-  # A leader renews leases without asking a majority. Symptom: a leader renews a lease after another one was elected.
-  'renewal-without-round': ['150', '--faults=pause,block'],
-  # A renewal does not clear the expiry that a checkpoint saved. Symptom: a new leader would end a lease early.
-  'renewal-keeps-saved-expiry': ['100'],
-  # A snapshot lacks the stored responses of sessions. Symptom: the state differs at the same index.
-  'answers-not-in-snapshots': ['60', '--faults=lag'],
-  # A received state lacks its old versions. Symptom: a member has fewer versions than the model.
-  'history-not-in-snapshots': ['60', '--faults=lag'],
-  # The time of a leader whose clock is behind is accepted. Symptom: a change has another time than in the model.
-  'time-runs-backwards': ['200'],
-  # A time before the history gets its first revision. Symptom: the data at a time includes a later change.
-  'time-before-history': ['100'],
-  # A watch from before the history goes on although a key was deleted. Symptom: a missed change.
-  'gap-hides-deletes': ['200'],
-  # Changes are read without a read index. Symptom: an archive is called complete although it lacks a committed revision.
-  'changes-read-stale': ['60'],
-  # Keys of a deleted range end at the revision that removes them. Symptom: a version ends at the wrong revision.
-  'range-removed-late': ['200'],
-  # A progress mark is sent while a watch is behind. Symptom: a mark ahead of the events.
-  'progress-while-behind': ['60'],
-  # A watch without puts is not told of a deleted key that is put again before it is removed. Symptom: a missed change.
-  'delete-hidden-by-put': ['--seeds=118..917'],
-  # A write takes effect although the roles have changed since it was allowed. Symptom: a write that the model has refused.
-  'allowed-by-older-roles': ['100'],
-  # A node answers from its own state although it knows that its roles are out of date. Symptom: an answer older than the roles that the node has heard of.
-  'old-roles-trusted': ['600'],
-  # Verify hashes a later revision than it reports. Symptom: a false alarm.
-  'hash-of-latest-revision': ['400'],
-  # Lists leave out the table that is being merged. Symptom: states that differ at one index.
-  'frozen-table-not-read': ['30'],
-  # A merge drops tombstones that still hide older rows. Symptom: states that differ at one index.
-  'merge-drops-tombstones': ['30'],
-  # Scans seek past a deleted range although a key was created in it. Symptom: a list lacks a key.
-  'deleted-range-hides-key': ['100'],
-  # The probe of stale reads ignores what refuses them. Symptom: it passes, and the read is refused.
-  'probe-ignores-refusals': ['60'],
-  # Each run of a node generates the same lease IDs. Symptom: an ID is generated twice.
-  'lease-ids-repeat': ['60'],
-  # A stopping node reports that it received no requests. Symptom: a write took effect twice, or after it was refused.
-  'farewell-to-all': ['--seeds=302..2301', '--seconds=10', '--faults=stop,break,block,heal'],
+# Each defect has the first seed of its search, its symptom, and options such as the faults that it needs. The symptom is a
+# regular expression for the message of the check that must find it. To save time, a search starts at the seed that last found
+# the defect. A change of the code may shift what each seed does, so choose options with which one seed in 100 finds it.
+search_seeds = 3000
+search_options = {'suite': ['sim', 'without-sanitizers'], 'timeout': 300}
+defects = {
+  # A write counts as durable without the flush.
+  'acknowledge-before-flush': [3, 'log.* but entry [0-9]+ was applied already'],
+  # A member that only lags takes that for a rollback.
+  'lag-taken-for-rollback': [20, 'false advice: .*raftkvctl recover'],
+  # Term and vote are not written.
+  'vote-not-synced': [1, 'a log position is impossible'],
+  # The leader reads without asking a majority.
+  'stale-read': [4, 'stale answer', '--faults=pause,block'],
+  # The leader gives another member a read index without asking a majority.
+  'read-index-without-round': [3, 'stale answer', '--seconds=20', '--faults=split,drift'],
+  # Entries are applied up to the commit index, even if not yet durable.
+  'apply-above-durable': [1, 'but its disk has term'],
+  # A CHANGE among other entries (L1).
+  'change-in-the-middle': [1, 'libraft takes entry .* for a configuration'],
+  # The space after the end of the log is not zeroed.
+  'torn-tail-accepted': [1, 'the record at .* is from an earlier run', '--faults=tear'],
+  # Frame checksums are not verified.
+  'damage-accepted': [1, 'a damaged message is taken for a whole one'],
+  # A forwarded write is sent again when the link breaks.
+  'write-sent-twice': [2, 'took effect twice'],
+  # The log is compacted before the state is flushed.
+  'cut-before-flush': [4, 'the state ends with entry .* but the log was compacted'],
+  # The manifest names files that are not synced.
+  'manifest-before-files': [1, 'does not start: .*/state/.* is damaged', '--faults=crash,crash-all'],
+  # A scrub accepts a page with a wrong checksum.
+  'scrub-ignores-pages': [1, 'has not found the damage'],
+  # A start ignores the findings of the last incarnation.
+  'damage-forgotten': [1, 'has forgotten the damage'],
+  # A member that could not read its files never tries them again.
+  'failed-start-is-final': [11, 'does not recover from read errors'],
+  # The scrub does not read a file again that has failed.
+  'failed-read-is-final': [3, 'an alarm outlasts the read errors'],
+  # The old state is removed before current names the new one.
+  'switch-not-atomic': [43, 'does not start: .*/state/.* No such file', '--faults=crash,lag'],
+  # A restart after installing a snapshot keeps the old log.
+  'log-not-reset': [3, 'starts with entr.* applied', '--faults=crash,lag'],
+  # A view includes changes made while it is read.
+  'view-sees-later-writes': [2, 'at revision .* has another k', '--faults=slow,lag'],
+  # A view lacks the revisions that only a pin retains.
+  'view-ignores-pins': [10, 'has compacted revision .* which is held'],
+  # An attempt reads a block that is not cached.
+  'attempt-reads-file': [1, 'uses its disk on the loop thread'],
+  # A reader lane gets the view that is at hand, even if it is older than the read.
+  'reader-gets-old-view': [8, 'stale answer'],
+  # A new directory gets its member's old id, and its incarnation is not checked.
+  'wiped-under-old-id': [176, 'members can.t be changed', '--faults=wipe,crash,block'],
+  # No entry is dropped from memory.
+  'cache-without-limit': [1, 'bytes of entries that are applied'],
+  # Snapshot chunks are sent without waiting for acknowledgements.
+  'window-without-limit': [3, 'keeps 17 .*chunks', '--faults=lag'],
+  # A node on a copy of a member's disk links to the others, and they let it in.
+  'copy-takes-part': [7, 'not on the disks of a majority', '--faults=copy'],
+  # A node with Bootstrap=yes and an empty disk ignores its former peers.
+  'second-cluster-serves': [1, 'serves a second cluster', '--faults=bootstrap'],
+  # A member ignores that its peer now belongs to another cluster.
+  'other-cluster-unnoticed': [1, 'has no alarm, although its peer is in another cluster', '--faults=bootstrap'],
+  # Members do not tell each other of backups.
+  'last-backup-not-shared': [1, 'does not learn of the last backup'],
+  # Members do not tell each other of replaced clusters.
+  'replaced-clusters-not-shared': [1, 'does not learn of a replaced cluster'],
+  # A restarted member forgets the latest incarnations of the others.
+  'runs-forgotten': [5, 'takes part with the disk of an earlier run', '--faults=old'],
+  # A follower makes up a heartbeat from a part of a message.
+  'heartbeat-made-up': [9, 'its term has another leader', '--images'],
+  # A restored member ignores a later member list.
+  'later-membership-ignored': [39, 'it is in a second cluster', '--images'],
+  # A leader never lowers a match index (L41).
+  'reverted-follower-stuck': [45, 'does not serve under .* catching up', '--images'],
+  # A leader grants a repair without comparing the damaged files with its log.
+  'writes-lost-silently': [15, 'has silently given up revision', '--images'],
+  # After a crash, a member knows only its flushed writes to be committed.
+  'commit-not-saved': [5, 'a voter with an intact log was outvoted', '--images'],
+  # Metrics wait for the log and state lanes without a limit.
+  'scrape-waits-for-disk': [1, 'does not answer a scrape in time', '--faults=slow'],
+  # A member's status lacks its shared settings.
+  'settings-not-reported': [1, 'does not count the one setting that differs', '--faults=slow'],
+  # A leader keeps leading with a slow or hanging disk.
+  'hung-leader-stays': [3, 'writes do not resume in time', '--seconds=5'],
+  # A leader keeps leading with the alarm data-differs.
+  'differing-leader-stays': [3, 'leads with data that differs', '--seconds=5'],
+  # A slow leader hands over without comparing disks.
+  'slow-disks-circle': [7, 'leadership moves although all disks are slow', '--seconds=5'],
+  # A follower reports only the current delay of its disk.
+  'takeover-seems-free': [3, 'a short stall moves leadership', '--seconds=5'],
+  # A leader ignores Leadership=avoid.
+  'avoiding-leader-stays': [2, 'the tie-breaker .* still leads', '--seconds=5'],
+  # One of a transaction's puts is lost.
+  'transaction-in-part': [2, 'the answer to .* at revision'],
+  # A total is taken from an earlier page without subtracting the keys in between.
+  'total-includes-gap': [2, 'has the total'],
+  # Later slices of a read use the latest revision.
+  'slice-reads-latest': [5, 'the answer to .* at revision'],
+  # A held revision is not pinned.
+  'hold-ignored': [10, 'has compacted revision .* which is held'],
+  # A stream does not pin its revision between pages.
+  'stream-not-pinned': [23, 'which a stream reads'],
+  # The leader proposes expensive writes at once.
+  'writes-in-order-of-arrival': [2, 'large writes of another connection'],
+  # Nested conditions see the transaction's writes.
+  'nested-compare-after-writes': [2, 'the compares of transaction'],
+  # absent_since overlooks a key that has been deleted again.
+  'absence-misses-deleted-key': [5, 'the compares of transaction'],
+  # A range includes its end key, so a valid transaction is refused.
+  'range-end-included': [1, 'of the transaction write the same key'],
+  # A write is executed again when its caller has no capacity.
+  'write-deferred-like-a-read': [2, 'took effect twice'],
+  # A watch becomes live before it has caught up.
+  'watch-skips-at-the-switch': [1, 'was not sent what revision'],
+  # A watch uses a slice of the history that has only some of its keys.
+  'shared-slice-lacks-keys': [3, 'was not sent what revision'],
+  # A node that loses its leader sends its watches nothing.
+  'watch-silent-without-leader': [18, 'does not tell watch .* that it has no leader'],
+  # A new leader treats the leases that it inherits as expired.
+  'lease-kept-by-its-old-end': [2, 'ended lease .* after a renewal was sent'],
+  # A leader renews leases without asking a majority.
+  'renewal-without-round': [2, 'renews lease .* but was deposed before', '--faults=pause,block'],
+  # A renewal does not clear the expiry that a checkpoint saved.
+  'renewal-keeps-saved-expiry': [5, 'a new leader would end it early'],
+  # A snapshot lacks the stored responses of sessions.
+  'answers-not-in-snapshots': [2, 'differs from another node', '--faults=lag'],
+  # A received state lacks its old versions.
+  'history-not-in-snapshots': [1, 'versions at index', '--faults=lag'],
+  # The time of a leader whose clock is behind is accepted.
+  'time-runs-backwards': [27, 'has the time'],
+  # A time before the history gets its first revision.
+  'time-before-history': [11, 'includes the later change'],
+  # A watch from before the history goes on although a key was deleted.
+  'gap-hides-deletes': [21, 'was not sent what revision'],
+  # Changes are read without a read index.
+  'changes-read-stale': [7, 'the archive is complete at revision'],
+  # Keys of a deleted range end at the revision that removes them.
+  'range-removed-late': [1, 'version .* ends at'],
+  # A progress mark is sent while a watch is behind.
+  'progress-while-behind': [2, 'was not sent what revision'],
+  # A watch without puts is not told of a deleted key that is put again before it is removed.
+  'delete-hidden-by-put': [153, 'was not sent what revision'],
+  # A write takes effect although the roles have changed since it was allowed.
+  'allowed-by-older-roles': [4, 'which is not its own'],
+  # A node answers from its own state although it knows that its roles are out of date.
+  'old-roles-trusted': [52, 'by a node that knew of new roles'],
+  # Verify hashes a later revision than it reports.
+  'hash-of-latest-revision': [39, 'a false alarm for'],
+  # Lists leave out the table that is being merged.
+  'frozen-table-not-read': [3, 'differs from another node'],
+  # A merge drops tombstones that still hide older rows.
+  'merge-drops-tombstones': [3, 'differs from another node'],
+  # Scans seek past a deleted range although a key was created in it.
+  'deleted-range-hides-key': [3, 'at revision .* lacks k'],
+  # The probe of stale reads ignores what refuses them.
+  'probe-ignores-refusals': [3, 'passes a probe, but refuses its read'],
+  # Each run of a node generates the same lease IDs.
+  'lease-ids-repeat': [2, 'was generated twice'],
 }
-  if get_option('fuzz') # that build has sanitizers, which make a search too slow
-    continue
-  endif
-  options = []
-  foreach option : how
-    if option.startswith('--')
-      options += option
-    else
-      options += '--seeds=1..' + option
-    endif
+# A build for fuzzing has sanitizers, which make a search too slow.
+foreach defect, how : get_option('fuzz') ? {} : defects
+  options = ['--seeds=@0@..@1@'.format(how[0], how[0] + search_seeds), '--symptom=' + how[1]]
+  foreach i : range(2, how.length())
+    options += how[i]
   endforeach
-  test(
-    'finds-' + defect,
-    raftkv_sim_defects,
-    args: ['--quiet', '--until-found', '--defect=' + defect, options],
-    suite: ['sim', 'without-sanitizers'],
-    timeout: 600,
-  )
+  test('finds-' + defect, raftkv_sim_defects, args: ['--quiet', '--defect=' + defect, options], kwargs: search_options)
 endforeach
 
-# Scenarios with one defect each: its name, and the file with its hook.
-foreach name, defect : {
-  # A follower does not notice that it stays behind. Symptom: it keeps its watch.
-  'lagging': ['lag-ignored', 'raft/lag'],
-  # All long reads take turns. Symptom: few of them complete in time.
-  'overload': ['all-reads-admitted', 'service/core/read_queue'],
+# Each scenario has its number of seeds, the files with the hooks of its defects, and those defects in the form above.
+scenarios = {
+  'clocks': {
+    'seeds': 10,
+    'hooks': ['service/history/clock'],
+    'defects': {
+      # A leader does not report a step forward.
+      'clock-ahead-unnoticed': [1, 'was written at'],
+      # A follower ignores that NTP corrects its clock.
+      'clock-gain-ignored': [2, 'since a follower with a corrected clock leads'],
+    },
+  },
+  'first_start': {
+    'seeds': 60,
+    'hooks': ['node/forming/agreement', 'node/forming/formation'],
+    'defects': {
+      # A node takes its own proposal for chosen.
+      'formed-without-majority': [259, 'is in a second cluster'],
+      # A restarted empty node forgets its part.
+      'formation-forgotten': [6, 'is in a second cluster'],
+      # A cluster with another token is recorded.
+      'token-ignored': [4, 'nodes with a new token form no cluster'],
+    },
+  },
+  'full_member': {
+    'seeds': 6,
+    'hooks': ['raft/space'],
+    'defects': {
+      # The leader does not offer its state.
+      'full-member-gets-no-state': [22, 'does not get the deletes'],
+      # The leader never releases withheld entries.
+      'full-member-gets-no-deletes': [1, 'does not get the deletes'],
+    },
+  },
+  'idle_leases': {
+    'seeds': 6,
+    'hooks': ['service/lease/checkpoints'],
+    'defects': {
+      # The lease clock is saved every 30 s, whatever the TTL.
+      'lease-clock-saved-rarely': [1, 'a crash extends the lease too much'],
+    },
+  },
+  'lagging': {
+    'seeds': 6,
+    'hooks': ['raft/lag'],
+    'defects': {
+      # A follower does not notice that it stays behind.
+      'lag-ignored': [1, 'stays behind, but keeps its watch'],
+    },
+  },
+  'large_deletes': {
+    'seeds': 6,
+    'hooks': ['node/storage/history'],
+    'defects': {
+      # The default size of the history is a strict limit.
+      'large-delete-compacted': [1, 'has discarded the deleted values too early'],
+    },
+  },
+  'late_return': {
+    'seeds': 6,
+    'hooks': ['node/peers/announce'],
+    'defects': {
+      # After each reply of the leader, a node tries all other addresses.
+      'leader-asked-once': [1, 'the member stays stuck'],
+    },
+  },
+  'leftovers': {
+    'seeds': 16,
+    'hooks': ['node/peers/witnesses'],
+    'defects': {
+      # A non-voter without a leader counts as a second cluster.
+      'leftover-supersedes': [4, 'the leftover .* disturbs'],
+      # Restored members vote without regard to the others' logs.
+      'survivor-outvoted': [7, 'is elected without revision'],
+    },
+  },
+  'overload': {
+    'seeds': 6,
+    'hooks': ['service/core/read_queue'],
+    'defects': {
+      # All long reads take turns.
+      'all-reads-admitted': [1, 'the node completed .* lists'],
+    },
+  },
+  'quotas': {
+    'seeds': 10,
+    'hooks': ['kv/apply', 'service/core/data_limit'],
+    'defects': {
+      # Locks get no reserve.
+      'quota-refuses-locks': [1, 'a lock is refused although the reserve has space'],
+      # The reserve is counted from the present size.
+      'lock-reserve-grows': [1, 'exceeds every limit'],
+      # Each new leader starts another reserve.
+      'reserve-for-each-leader': [1, 'exceeds every limit'],
+      # Above the quota, a put of a shorter value is refused too.
+      'quota-refuses-shrinking': [1, 'versions at index'],
+    },
+  },
+  'rare_moments': {
+    'seeds': 12,
+    'hooks': ['node/messages', 'node/storage/storage', 'raft/guard', 'raft/member'],
+    'defects': {
+      # A leader changes the membership before committing an entry of its term (L3).
+      'skip-barrier': [4, 'changes the configuration .* before an entry of its term'],
+      # A removed member's answers count for another one.
+      'removed-counts': [1, 'not on the disks of a majority'],
+      # Entries that replace others are not written.
+      'lost-truncate': [2, 'starts with entry .* but that of term .* was committed'],
+      # A stopping node reports that it received no requests.
+      'farewell-to-all': [1, 'took effect twice'],
+    },
+  },
+  'remaining_voters': {
+    'seeds': 8,
+    'hooks': ['raft/removing'],
+    'defects': {
+      # A voter whose disk hangs counts towards the remaining majority.
+      'hanging-voter-counts': [1, 'the removal ends with code'],
+    },
+  },
+  'repairs': {
+    'seeds': 20,
+    'sources': ['needed_voters.c', 'rollbacks.c'],
+    'hooks': [
+      'node/peers/repair_replies', 'node/peers/rollback', 'node/peers/witnesses', 'node/repair/start', 'node/repair/steps',
+      'node/storage/scrubbing', 'raft/divergence', 'raft/lineage', 'raft/promotion', 'raft/repairing', 'raft/send',
+      'store/log/log', 'store/repair/set_aside',
+    ],
+    'defects': {
+      # A member starts with a new log under its old id.
+      'vote-after-lost-log': [3, 'can vote, but has forgotten entry'],
+      # Only the numbers of terms are compared.
+      'term-ids-ignored': [4, 'disagree silently'],
+      # A start ignores the file `lineage`.
+      'lineage-forgotten': [14, 'misses an acknowledged write|disagree silently'],
+      # The lineage of a leader is not checked.
+      'diverged-leader-followed': [4, 'disagree silently'],
+      # The lineage of a candidate is not checked.
+      'diverged-candidate-elected': [5, 'do not become one cluster'],
+      # Outdated members are admitted without regard to the newest log.
+      'older-image-elected': [159, 'misses an acknowledged write'],
+      # They are admitted without regard to a voter that is down.
+      'missing-voter-ignored': [10, 'misses an acknowledged write'],
+      # They are never admitted.
+      'images-refuse-each-other': [10, 'do not become one cluster'],
+      # The repair of a state discards the log too.
+      'repair-drops-log': [2, 'can vote, but has forgotten entry'],
+      # The leader does not count the healthy voters.
+      'repair-without-majority': [1, 'does not wait for a healthy majority'],
+      # A voter with a damaged state does not count.
+      'repair-needs-intact-states': [13, 'a member is not repaired'],
+      # A leader with a damaged state grants a repair.
+      'repair-from-damaged-state': [9, 'gives up its state although no other is intact'],
+      # A failed read of the state ends the process.
+      'damaged-read-ends-node': [12, 'a read takes out a needed voter'],
+      # A failed read of the log ends the process.
+      'damaged-entry-ends-leader': [8, 'go on: The log can.t be read'],
+      # A stand-in never gives way.
+      'needed-voter-stands-in': [10, 'the cluster commits nothing'],
+      # A member that waits for a state never takes entries again.
+      'receiver-blocks-commits': [18, 'the cluster commits nothing'],
+      # A successor gets its predecessor's match index (L4).
+      'successor-inherits-progress': [5, 'a member is not repaired'],
+      # A silent successor is removed like any new member.
+      'successor-given-up': [11, 'a member is not repaired'],
+      # Repairs are not counted.
+      'repairs-without-limit': [4, 'is (repaired|replaced) without end'],
+      # log/synced is not written, so a damaged end of the log looks like a torn write.
+      'end-not-recorded': [30, 'can vote, but has forgotten entry'],
+      # log/synced is not synced.
+      'end-not-synced': [69, 'can vote, but has forgotten entry'],
+    },
+  },
+  'reservations': {
+    'seeds': 20,
+    'hooks': ['raft/adding', 'node/peers/admission'],
+    'defects': {
+      # A node that fills a reservation votes before it has caught up.
+      'newcomer-votes-at-once': [1, 'died while it was added has cost the quorum'],
+      # A node does not store the name under which it has joined.
+      'offered-name-forgotten': [7, 'does not become a voter'],
+    },
+  },
+  'restored_start': {
+    'seeds': 20,
+    'hooks': ['node/forming/restored'],
+    'defects': {
+      # Restored nodes agree on a cluster whatever their data is.
+      'restored-data-not-compared': [4, 'is a member despite other data'],
+    },
+  },
+  'retention': {
+    'seeds': 10,
+    'hooks': ['node/storage/history'],
+    'defects': {
+      # A restarted node counts HistoryRevisions= from its last entry.
+      'last-entry-as-last-change': [1, 'but must include'],
+      # Infinity lasts a year.
+      'infinite-history-expires': [7, 'but must include'],
+    },
+  },
+  'shared_leases': {
+    'seeds': 10,
+    'hooks': ['kv/write/write', 'service/lease/permission'],
+    'defects': {
+      # The keys of another user's lease are not checked for a write.
+      'lease-shared-with-all': [1, 'wrongly allowed to (attach|revoke)'],
+      # They are not checked for a renewal.
+      'renewal-shared-with-all': [1, 'wrongly allowed to renew'],
+    },
+  },
+  'slow_follower': {
+    'seeds': 1,
+    'hooks': ['raft/send'],
+    'defects': {
+      # Unconfirmed entries are limited only in number.
+      'unconfirmed-bytes-unlimited': [1, 'holds too many bytes of entries'],
+    },
+  },
+  'slow_links': {
+    'seeds': 12,
+    'hooks': ['raft/confirm', 'raft/failover', 'raft/send', 'node/transfer/snapshot_streams'],
+    'defects': {
+      # The lease clock runs while no round is confirmed.
+      'unconfirmed-time-counts': [2, 'a lease expires while its renewal waits'],
+      # Heartbeats wait behind entries.
+      'heartbeat-behind-entries': [1, 'does not hear its leader'],
+      # A follower ignores the parts of a large message.
+      'parts-of-messages-ignored': [2, 'does not hear its leader'],
+      # Heartbeats that overtake entries are rejected.
+      'entries-sent-again': [1, 'bytes are sent to'],
+      # Chunks are repeated after a second.
+      'chunks-sent-again': [3, 'bytes are sent to'],
+    },
+  },
 }
+foreach name, row : scenarios
+  hooks = []
+  foreach file : row['hooks']
+    hooks += '../../src/@0@.c'.format(file)
+  endforeach
   scenario = executable(
     'test_' + name,
-    name + '.c',
-    objects: lib_defects.extract_objects('../../src/@0@.c'.format(defect[1])),
+    [name + '.c', row.get('sources', [])],
+    objects: lib_defects.extract_objects(hooks),
     kwargs: scenario_options,
   )
-  test(name, scenario, args: ['1', '6'], suite: 'sim', timeout: 300)
-  test('finds-' + defect[0], scenario, args: ['1', '6', defect[0]], suite: ['sim', 'without-sanitizers'], timeout: 300)
-endforeach
-
-test_first_start = executable(
-  'test_first_start',
-  'first_start.c',
-  objects: lib_defects.extract_objects('../../src/node/forming/agreement.c', '../../src/node/forming/formation.c'),
-  kwargs: scenario_options,
-)
-test('first-start', test_first_start, args: ['1', '60'], suite: 'sim', timeout: 300)
-# A node takes its own proposal for chosen; a restarted empty node forgets its part. Symptom of both: a second cluster.
-# A cluster with another token is recorded. Symptom: no new one is formed.
-foreach defect : ['formed-without-majority', 'formation-forgotten', 'token-ignored']
-  test('finds-' + defect, test_first_start, args: ['1', '3000', defect], suite: ['sim', 'without-sanitizers'], timeout: 300)
-endforeach
-
-test_restored_start = executable(
-  'test_restored_start',
-  'restored_start.c',
-  objects: lib_defects.extract_objects('../../src/node/forming/restored.c'),
-  kwargs: scenario_options,
-)
-test('restored-start', test_restored_start, args: ['1', '20'], suite: 'sim', timeout: 300)
-# Restored nodes agree on a cluster whatever their data is. Symptom: a member with other data.
-test(
-  'finds-restored-data-not-compared',
-  test_restored_start,
-  args: ['1', '100', 'restored-data-not-compared'],
-  suite: ['sim', 'without-sanitizers'],
-  timeout: 300,
-)
-
-test_reservations = executable(
-  'test_reservations',
-  'reservations.c',
-  objects: lib_defects.extract_objects('../../src/raft/adding.c', '../../src/node/peers/admission.c'),
-  kwargs: scenario_options,
-)
-test('reservations', test_reservations, args: ['1', '20'], suite: 'sim', timeout: 300)
-# A node that fills a reservation votes before it has caught up. Symptom: its crash costs the quorum.
-test(
-  'finds-newcomer-votes-at-once',
-  test_reservations,
-  args: ['1', '300', 'newcomer-votes-at-once'],
-  suite: ['sim', 'without-sanitizers'],
-  timeout: 300,
-)
-
-# A node does not store the name under which it has joined. Symptom: the others refuse it after a restart.
-test(
-  'finds-offered-name-forgotten',
-  test_reservations,
-  args: ['1', '300', 'offered-name-forgotten'],
-  suite: ['sim', 'without-sanitizers'],
-  timeout: 300,
-)
-
-test_repairs = executable(
-  'test_repairs',
-  ['repairs.c', 'needed_voters.c', 'rollbacks.c'],
-  objects: lib_defects.extract_objects(
-    '../../src/node/peers/repair_replies.c',
-    '../../src/node/peers/rollback.c',
-    '../../src/node/peers/witnesses.c',
-    '../../src/raft/divergence.c',
-    '../../src/raft/lineage.c',
-    '../../src/node/repair/start.c',
-    '../../src/node/repair/steps.c',
-    '../../src/node/storage/scrubbing.c',
-    '../../src/raft/promotion.c',
-    '../../src/raft/repairing.c',
-    '../../src/raft/send.c',
-    '../../src/store/log/log.c',
-    '../../src/store/repair/set_aside.c',
-  ),
-  kwargs: scenario_options,
-)
-test('repairs', test_repairs, args: ['1', '20'], suite: 'sim', timeout: 300)
-foreach defect : [
-  # A member starts with a new log under its old id. Symptom: it can vote without entries that it has acknowledged.
-  'vote-after-lost-log',
-  # Only the numbers of terms are compared, or a start ignores the file `lineage`, or the lineage of a leader or of a candidate is
-  # not checked. Symptom of each: after a restore of images, members disagree, or miss a write that was acknowledged since.
-  'term-ids-ignored',
-  'lineage-forgotten',
-  'diverged-leader-followed',
-  'diverged-candidate-elected',
-  # Outdated members are admitted without regard to the newest log, or to a voter that is down. Symptom: a write in an image is lost.
-  'older-image-elected',
-  'missing-voter-ignored',
-  # They are never admitted. Symptom: images of stopped members elect no leader.
-  'images-refuse-each-other',
-  # The repair of a state discards the log too. The symptom is the same.
-  'repair-drops-log',
-  # The leader does not count the healthy voters. Symptom: a member gives up its data although most are damaged.
-  'repair-without-majority',
-  # A voter with a damaged state does not count. Symptom: damaged members wait for each other.
-  'repair-needs-intact-states',
-  # A leader with a damaged state grants a repair. Symptom: a member gives up its state, and gets no other.
-  'repair-from-damaged-state',
-  # A failed read of the state or of the log ends the process. Symptom of both: a needed voter goes down.
-  'damaged-read-ends-node',
-  'damaged-entry-ends-leader',
-  # A stand-in never gives way. Symptom: there is no leader, although a majority of the logs is intact.
-  'needed-voter-stands-in',
-  # A member that waits for a state never takes entries again. Symptom: a restarted leader commits nothing.
-  'receiver-blocks-commits',
-  # A successor gets its predecessor's match index (L4). Symptom: it never receives the data.
-  'successor-inherits-progress',
-  # A silent successor is removed like any new member. Symptom: the cluster loses a member.
-  'successor-given-up',
-  # Repairs are not counted. Symptom: a failing disk raises no alarm.
-  'repairs-without-limit',
-  # log/synced is not written, or not synced. Symptom of both: a member takes a damaged end of its log for a torn write.
-  'end-not-recorded',
-  'end-not-synced',
-]
-  test('finds-' + defect, test_repairs, args: ['1', '600', defect], suite: ['sim', 'without-sanitizers'], timeout: 600)
-endforeach
-
-test_shared_leases = executable(
-  'test_shared_leases',
-  'shared_leases.c',
-  objects: lib_defects.extract_objects('../../src/kv/write/write.c', '../../src/service/lease/permission.c'),
-  kwargs: scenario_options,
-)
-test('shared-leases', test_shared_leases, args: ['1', '10'], suite: 'sim', timeout: 300)
-# The keys of another user's lease are not checked for a write, or for a renewal. Symptom: a user is wrongly allowed to use it.
-foreach defect : ['lease-shared-with-all', 'renewal-shared-with-all']
-  test('finds-' + defect, test_shared_leases, args: ['1', '100', defect], suite: ['sim', 'without-sanitizers'], timeout: 300)
-endforeach
-
-test_slow_links = executable(
-  'test_slow_links',
-  'slow_links.c',
-  objects: lib_defects.extract_objects(
-    '../../src/raft/confirm.c', '../../src/raft/failover.c', '../../src/raft/send.c', '../../src/node/transfer/snapshot_streams.c',
-  ),
-  kwargs: scenario_options,
-)
-test('slow-links', test_slow_links, args: ['1', '12'], suite: 'sim', timeout: 300)
-# Heartbeats wait behind entries; a follower ignores the parts of a large message. Symptom of both: a follower does not hear its leader.
-# Heartbeats that overtake entries are rejected; chunks are repeated after a second. Symptom of both: a link carries too much.
-# The lease clock runs while no round is confirmed. Symptom: a lease expires while its renewal waits.
-foreach defect : ['unconfirmed-time-counts', 'heartbeat-behind-entries', 'parts-of-messages-ignored', 'entries-sent-again', 'chunks-sent-again']
-  test('finds-' + defect, test_slow_links, args: ['1', '30', defect], suite: ['sim', 'without-sanitizers'], timeout: 300)
-endforeach
-
-test_clocks = executable(
-  'test_clocks',
-  'clocks.c',
-  objects: lib_defects.extract_objects('../../src/service/history/clock.c'),
-  kwargs: scenario_options,
-)
-test('clocks', test_clocks, args: ['1', '10'], suite: 'sim', timeout: 300)
-# A leader does not report a step forward. Symptom: a time has a write that was made later.
-test('finds-clock-ahead-unnoticed', test_clocks, args: ['1', '30', 'clock-ahead-unnoticed'], suite: ['sim', 'without-sanitizers'], timeout: 300)
-# A follower ignores that NTP corrects its clock. Symptom: as the leader, it refuses times that were right.
-test('finds-clock-gain-ignored', test_clocks, args: ['1', '30', 'clock-gain-ignored'], suite: ['sim', 'without-sanitizers'], timeout: 300)
-
-test_quotas = executable(
-  'test_quotas',
-  'quotas.c',
-  objects: lib_defects.extract_objects('../../src/kv/apply.c', '../../src/service/core/data_limit.c'),
-  kwargs: scenario_options,
-)
-test('quotas', test_quotas, args: ['1', '10'], suite: 'sim', timeout: 300)
-# Locks get no reserve. Symptom: a lock is refused at the quota.
-test('finds-quota-refuses-locks', test_quotas, args: ['1', '3', 'quota-refuses-locks'], suite: ['sim', 'without-sanitizers'], timeout: 300)
-# The reserve is counted from the present size. Symptom: the data exceeds every limit.
-test('finds-lock-reserve-grows', test_quotas, args: ['1', '10', 'lock-reserve-grows'], suite: ['sim', 'without-sanitizers'], timeout: 300)
-# Each new leader starts another reserve. The symptom is the same.
-test('finds-reserve-for-each-leader', test_quotas, args: ['1', '3', 'reserve-for-each-leader'], suite: ['sim', 'without-sanitizers'], timeout: 300)
-# Above the quota, a put of a shorter value is refused too. Symptom: the state differs from the model.
-test('finds-quota-refuses-shrinking', test_quotas, args: ['1', '30', 'quota-refuses-shrinking'], suite: ['sim', 'without-sanitizers'], timeout: 300)
-
-# Each scenario with its number of seeds, the file that has its defects, and those.
-foreach program, how : {
-  # Unconfirmed entries are limited only in number. Symptom: the follower holds too many bytes.
-  'test_slow_follower': ['1', 'raft/send', ['unconfirmed-bytes-unlimited']],
-  # The default size of the history is a strict limit. Symptom: what was deleted is gone before its time.
-  'test_large_deletes': ['6', 'node/storage/history', ['large-delete-compacted']],
-  # The leader does not offer its state, or never releases withheld entries. Symptom of both: the member stays behind.
-  'test_full_member': ['6', 'raft/space', ['full-member-gets-no-state', 'full-member-gets-no-deletes']],
-  # The lease clock is saved every 30 s, whatever the TTL. Symptom: a crash extends a lease too much.
-  'test_idle_leases': ['6', 'service/lease/checkpoints', ['lease-clock-saved-rarely']],
-  # After each reply of the leader, a node tries all other addresses. Symptom: it never gets the verdict.
-  'test_late_return': ['6', 'node/peers/announce', ['leader-asked-once']],
-  # A non-voter without a leader counts as a second cluster. Symptom: restored voters stop serving.
-  'test_leftovers': ['12', 'node/peers/witnesses', ['leftover-supersedes']],
-  # A voter whose disk hangs counts towards the remaining majority. Symptom: a removal stops all writes.
-  'test_remaining_voters': ['8', 'raft/removing', ['hanging-voter-counts']],
-}
-  name = program.replace('test_', '')
-  scenario = executable(
-    program,
-    name + '.c',
-    objects: lib_defects.extract_objects('../../src/@0@.c'.format(how[1])),
-    kwargs: scenario_options,
-  )
-  test(name.replace('_', '-'), scenario, args: ['1', how[0]], suite: 'sim', timeout: 300)
-  foreach defect : how[2]
-    test('finds-' + defect, scenario, args: ['1', '100', defect], suite: ['sim', 'without-sanitizers'], timeout: 300)
+  test(name.replace('_', '-'), scenario, args: ['1', row['seeds'].to_string()], suite: ['sim', 'scenario'], timeout: 300)
+  foreach defect, how : row['defects']
+    seeds = [how[0].to_string(), (how[0] + search_seeds).to_string()]
+    test('finds-' + defect, scenario, args: [seeds, defect, how[1]], kwargs: search_options)
   endforeach
-endforeach
-
-test_retention = executable(
-  'test_retention',
-  'retention.c',
-  objects: lib_defects.extract_objects('../../src/node/storage/history.c'),
-  kwargs: scenario_options,
-)
-test('retention', test_retention, args: ['1', '10'], suite: 'sim', timeout: 300)
-# A restarted node counts HistoryRevisions= from its last entry; infinity lasts a year. Symptom of both: the history starts too late.
-foreach defect : ['last-entry-as-last-change', 'infinite-history-expires']
-  test('finds-' + defect, test_retention, args: ['1', '100', defect], suite: ['sim', 'without-sanitizers'], timeout: 300)
 endforeach
 
 if cmocka.found()
@@ -618,7 +626,7 @@ if cmocka.found()
     executable(
       'test_torn_pages',
       'test_torn_pages.c',
-      objects: lib_sim.extract_objects('calls.c', 'disk.c', 'world.c'),
+      objects: lib_sim.extract_objects('calls.c', 'disk.c', 'symptom.c', 'world.c'),
       link_with: [support['state'], lib_store, lib_format, lib_base],
       dependencies: [cmocka, libdb, threads],
       include_directories: includes,

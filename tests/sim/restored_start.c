@@ -37,7 +37,8 @@ static void restore(struct machine *machine) {
         end += sprintf(end, "%s%s=%s", i > 1 ? " " : "", machines[i].name, machines[i].address);
     check(directory_make(machine->directory) == 0);
     check(initial_state_begin(machine->directory, &path) == 0);
-    write_state(path, is_odd);
+    /* In half of the seeds only the checksum differs, which the oracle cannot see. */
+    write_state(path, is_odd && world_seed() % 2);
     check(initial_state_write(machine->directory, &initial) == 0);
 }
 

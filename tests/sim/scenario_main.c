@@ -1,5 +1,5 @@
-/* Runs the seeds FIRST to LAST of a scenario. With a DEFECT, one of them has to fail. A single
- * seed is traced. */
+/* Runs the seeds FIRST to LAST of a scenario. With a SYMPTOM, one of them has to fail with it. A
+ * single seed is traced. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/wait.h>
@@ -11,9 +11,11 @@
 #include "oracle.h"
 #include "scenario.h"
 #include "store/fs/hooks.h"
+#include "symptom.h"
 #include "world.h"
 
-static bool passes(unsigned long seed, bool trace) {
+/* Returns the result of wait(). */
+static int run_seed(unsigned long seed, bool trace) {
     pid_t child = fork();
     int status;
 
@@ -27,15 +29,16 @@ static bool passes(unsigned long seed, bool trace) {
         _exit(EXIT_SUCCESS); /* crashed nodes leave Berkeley DB's memory behind */
     }
     check(waitpid(child, &status, 0) == child);
-    return status == 0;
+    return status;
 }
 
 int main(int argc, char **argv) {
-    bool has_defect = argc == 4, has_failed = false;
+    bool has_defect = argc >= 4, has_failed = false;
     unsigned long first, last;
 
-    if (argc < 3 || argc > 4 || (has_defect && !defects_choose(argv[3]))) {
-        fprintf(stderr, "Usage: %s FIRST LAST [DEFECT]\n", argv[0]);
+    if (argc < 3 || argc > 5 || (has_defect && !defects_choose(argv[3])) ||
+        (argc == 5 && !symptom_choose(argv[4]))) {
+        fprintf(stderr, "Usage: %s FIRST LAST [DEFECT [SYMPTOM]]\n", argv[0]);
         return 2;
     }
     world_fix_addresses(argv);
@@ -43,14 +46,18 @@ int main(int argc, char **argv) {
     last = strtoul(argv[2], NULL, 10);
     advice_watch_journal();
     for (unsigned long seed = first; seed <= last; seed++) {
-        if (passes(seed, first == last))
+        int status = run_seed(seed, first == last);
+
+        if (status == 0)
             continue;
         printf("Seed %lu fails; replay it with: %s %lu %lu %s\n", seed, argv[0], seed, seed,
                has_defect ? argv[3] : "");
         fflush(stdout); /* or the next child prints it again */
-        if (has_defect)
+        if (symptom_was_shown(status))
             return EXIT_SUCCESS;
         has_failed = true;
     }
-    return has_defect || has_failed ? EXIT_FAILURE : EXIT_SUCCESS;
+    if (symptom_is_chosen())
+        return symptom_report_missing();
+    return has_failed ? EXIT_FAILURE : EXIT_SUCCESS;
 }

@@ -14,6 +14,7 @@
 #include "bursts.h"
 #include "clients.h"
 #include "copies.h"
+#include "excuses.h"
 #include "faults.h"
 #include "images.h"
 #include "impairments.h"
@@ -304,8 +305,11 @@ static void gather(struct figures *ret) {
                 [FIGURE_CUTS] = oracle->cuts,
                 [FIGURE_INSTALLS] = oracle->installs,
                 [FIGURE_TABLE_FLUSHES] = oracle->flushes,
+                [FIGURE_SEEDS] = 1,
+                [FIGURE_IMAGE_SEEDS] = images_are_active(),
             },
     };
+    excuses_gather(ret);
     for (unsigned i = 1; i <= machine_count; i++) {
         const struct disk_figures *disk = disk_figures(machines[i].disk);
 

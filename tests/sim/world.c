@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/memory.h"
+#include "symptom.h"
 
 enum { KEPT = 400 };
 
@@ -213,22 +214,23 @@ uint64_t record_hash(void) {
 void record_print_last(void) {
     uint64_t first = world.line_count > KEPT ? world.line_count - KEPT : 0;
 
-    if (world.trace || !world.lines)
+    if (world.trace || !world.lines || symptom_is_chosen())
         return;
     for (uint64_t i = first; i < world.line_count; i++)
         print_line(&world.lines[i % KEPT]);
 }
 
 void world_fail(const char *format, ...) {
+    char message[4096];
     va_list arguments;
 
     record_print_last();
     printf("seed %" PRIu64 " at %.6f s: ", world.seed,
            (double)(world.now - 1000 * (uint64_t)SECOND) / SECOND);
     va_start(arguments, format);
-    vprintf(format, arguments);
+    vsnprintf(message, sizeof message, format, arguments);
     va_end(arguments);
-    printf("\n");
+    puts(message);
     fflush(stdout);
-    _Exit(EXIT_FAILURE);
+    _Exit(symptom_exit_status(message));
 }

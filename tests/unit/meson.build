@@ -179,11 +179,21 @@ unit_tests = [
   {'folder': 'tls', 'names': ['certificate-kinds'], 'link': [lib_certificates, lib_base]},
 ]
 
-# Deliberate defects that are too rare for the simulator's seeds. Each has the test that must fail with it, and the file with its hook.
+# Deliberate defects that are too rare for the simulator's seeds. For each test program: the defect, the file with its hook,
+# and the test and assertion that must fail.
 rare_defects = {
-  'member_changes': ['lost-second-change', 'raft/member'],
-  'node-doors': ['replaced-member-locked-out', 'node/peers/admission'],
-  'node-streams': ['cut-under-stream', 'node/transfer/snapshot_streams'],
+  'member_changes': [
+    'lost-second-change', 'raft/member',
+    ['L25_a_member_that_receives_a_second_change_keeps_the_first', 'refuses the second change'],
+  ],
+  'node-doors': [
+    'replaced-member-locked-out', 'node/peers/admission',
+    ['a_replaced_member_is_let_in_by_who_has_not_heard_of_it', 'admitted('],
+  ],
+  'node-streams': [
+    'cut-under-stream', 'node/transfer/snapshot_streams',
+    ['what_the_follower_needs_afterwards_stays_in_the_log', 'streams_begun'],
+  ],
 }
 
 unoptimized = ['-O0', '-U_FORTIFY_SOURCE'] # halves the time to compile them
@@ -206,16 +216,17 @@ foreach row : unit_tests
     )
     if name in rare_defects and not get_option('fuzz')
       defect = rare_defects[name][0]
+      with_defect = executable(
+        program + '_with_defect',
+        [sources, '../support/chosen_defect.c'],
+        objects: lib_defects.extract_objects('../../src/@0@.c'.format(rare_defects[name][1])),
+        c_args: [unoptimized, '-DRAFTKV_DEFECTS', '-DCHOSEN_DEFECT=DEFECT_' + defect.underscorify().to_upper()],
+        kwargs: options,
+      )
       test(
         'finds-' + defect,
-        executable(
-          program + '_with_defect',
-          [sources, '../support/chosen_defect.c'],
-          objects: lib_defects.extract_objects('../../src/@0@.c'.format(rare_defects[name][1])),
-          c_args: [unoptimized, '-DRAFTKV_DEFECTS', '-DCHOSEN_DEFECT=DEFECT_' + defect.underscorify().to_upper()],
-          kwargs: options,
-        ),
-        should_fail: true,
+        find_program('../support/fails_with.py'),
+        args: [with_defect, files(sources[0]), rare_defects[name][2]],
         suite: 'unit',
         timeout: row.get('timeout', 120),
       )

@@ -363,7 +363,7 @@ static void a_watch_that_skips_changes_when_it_becomes_live_is_found(void **stat
 
     (void)state;
     defect_chosen = DEFECT_WATCH_SKIPS_AT_THE_SWITCH;
-    while (seed < 20 && !run(seed))
+    while (seed < 20 && !strstr(run(seed) ?: "", "a change was skipped"))
         seed++;
     assert_true(seed < 20);
 }
