@@ -1133,8 +1133,8 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	_FILE_, or its target if it is a symbolic link, is replaced only by a complete, synced backup. Only its owner can read it.
 	The timeout applies to each step, not to the whole backup. To restore it, see *raftkvd*(8).
 
-	_COMMAND_ runs once _FILE_ is saved and verified, and gets it on standard input. It has no time limit, and implies
-	*--require-leader* unless *--stale* is given. If it fails, the exit status is 1, and _FILE_ stays. *status* and the metrics
+	_COMMAND_ runs once _FILE_ is saved and verified, and gets it on standard input. It has no time limit, and
+	implies *--require-leader* unless *--stale* is given. If it fails, the exit status is 1, and _FILE_ stays. *status* and the metrics
 	count neither such a backup, nor one that was written to a pipe or a device.
 
 	*--keep*=_NUMBER_

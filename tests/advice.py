@@ -19,10 +19,13 @@ LISTED = {
 
 
 def check_advice(command, output):
-    """Fails if the output has a warning or hint that is not listed for the command. Returns the names of the others."""
+    """Fails for a warning or hint that is not listed for the command. Returns the names of the others."""
     found = set()
     for message in re.findall(r"\b(?:warning|hint): (.*)", output):
-        names = {name for name, (of, start) in LISTED.items() if re.search(of, command) and re.match(start, message)}
+        names = {
+            name for name, (of, start) in LISTED.items()
+            if re.search(of, command) and re.match(start, message)
+        }
         assert names, f"{command} has printed advice that tests/advice.py does not list: {message}"
         found |= names
     return found

@@ -1,5 +1,5 @@
-"""The recipes for a service that hangs, for reboots and for encrypted copies. The last test destroys the cluster.
-The second member runs the latest Debian release."""
+"""The recipes for a service that hangs, for reboots and for encrypted copies.
+The last test destroys the cluster. The second member runs the latest Debian release."""
 
 import re
 
@@ -43,7 +43,8 @@ def test_a_service_that_hangs_moves(site):
     report.install(f"ExecStart={report.program}", "Restart=always")
     for host in members:
         # It blocks while the service is stopped by a signal, as a request would.
-        host.write("/usr/local/bin/check-report", "#!/bin/sh\n! pgrep --runstates=T -x report || exec sleep 999\n")
+        check = "#!/bin/sh\n! pgrep --runstates=T -x report || exec sleep 999\n"
+        host.write("/usr/local/bin/check-report", check)
         host.run("chmod", "+x", "/usr/local/bin/check-report")
 
     def faster(text):
@@ -55,13 +56,13 @@ def test_a_service_that_hangs_moves(site):
         active.run("systemctl", "restart", "report")
         process = active.show("report", "MainPID")
         active.run("kill", "-KILL", process)
-        wait_until("it has restarted in place", lambda: active.show("report", "MainPID") not in ("0", process))
+        wait_until("it has restarted", lambda: active.show("report", "MainPID") not in ("0", process))
         run = report.running()
         assert run.host is active
         active.run("systemctl", "kill", "--signal=STOP", "report")
         assert report.running(after=run).host is not active
     each(lambda host: host.run("systemctl", "stop", report.supervisor), members)
-    wait_until("no check is left", lambda: all(host.show("report-check", "MainPID") == "0" for host in members))
+    wait_until("no check runs", lambda: all(host.show("report-check", "MainPID") == "0" for host in members))
     report.check()
 
 
@@ -69,7 +70,8 @@ def test_a_service_that_hangs_moves(site):
 
 
 def waits_for(host, unit, reason):
-    wait_until(f"{unit} waits for {reason}", lambda: re.search(f"Waiting: .*{reason}", host.journal("-b", "-u", unit)))
+    message = f"Waiting: .*{reason}"
+    wait_until(f"{unit} logs {message}", lambda: re.search(message, host.journal("-b", "-u", unit)))
 
 
 def test_members_reboot_in_turn(site):
@@ -109,7 +111,8 @@ def test_members_reboot_in_turn(site):
 def allow_ssh(host, vault):
     host.run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", "/root/.ssh/id_ed25519")
     host.write("/root/.ssh/config", f"Host vault\nHostName {vault.address}\n")
-    host.write("/root/.ssh/known_hosts", f"{vault.address} {vault.run('cat', '/etc/ssh/ssh_host_ed25519_key.pub')}")
+    key = vault.run("cat", "/etc/ssh/ssh_host_ed25519_key.pub")
+    host.write("/root/.ssh/known_hosts", f"{vault.address} {key}")
     vault.write("/home/copies/.ssh/authorized_keys", host.run("cat", "/root/.ssh/id_ed25519.pub"))
 
 
@@ -132,7 +135,7 @@ def fail_in_each_way(member, vault):
     for host, cause, remedy in [
         (vault, "systemctl stop ssh", "systemctl start ssh"),
         (vault, "mount -o remount,size=128k /home/copies", "mount -o remount,size=9m /home/copies"),
-        (member, "echo nonsense >> /etc/send-backup.recipients", "sed -i /nonsense/d /etc/send-backup.recipients"),
+        (member, "echo TYPO >> /etc/send-backup.recipients", "sed -i /TYPO/d /etc/send-backup.recipients"),
         (member, "ln -s missing /etc/raftkv/authority/unreadable", "rm /etc/raftkv/authority/unreadable"),
     ]:
         host.run("sh", "-c", cause)
@@ -140,7 +143,8 @@ def fail_in_each_way(member, vault):
         assert (stored(vault), last_backup(member)) == before, cause
         host.run("sh", "-c", remedy)
     send = "send-backup /etc/send-backup.recipients copies@vault raftkv"
-    for mistake in f"false | {send}", f"{send} < /etc/passwd", f"KEEP=0 {send} < /var/lib/send-backup/last.backup":
+    good = "/var/lib/send-backup/last.backup"
+    for mistake in f"false | {send}", f"{send} < /etc/passwd", f"KEEP=0 {send} < {good}":
         member.fails("sh", "-c", mistake)
     assert stored(vault) == before[0]
     vault.run("touch", "--date=27 hours ago", f"{VAULT}/latest/backup.age")
@@ -150,14 +154,16 @@ def fail_in_each_way(member, vault):
 def let_the_timer_send(member):
     before = last_backup(member)
     member.write(f"{UNITS}/send-backup.timer.d/now.conf", "[Timer]\nOnActiveSec=1ms\nAccuracySec=1ms\n")
-    member.run("sh", "-ec", "systemctl stop send-backup.timer; systemctl daemon-reload; systemctl start send-backup.timer")
+    for words in "stop send-backup.timer", "daemon-reload", "start send-backup.timer":
+        member.run("systemctl", *words.split())
     wait_until("the copy counts", lambda: last_backup(member) != before)
 
 
 def test_a_cluster_is_rebuilt_from_nothing_but_its_encrypted_copy(site):
     member, _, _, new, vault = site
     vault.run("useradd", "--create-home", "copies")
-    vault.run("sh", "-ec", "mount -t tmpfs -o mode=700 tmpfs /home/copies; chown copies /home/copies; systemctl start ssh")
+    vault.run("sh", "-ec", "mount -t tmpfs -o mode=700 tmpfs /home/copies; chown copies /home/copies")
+    vault.run("systemctl", "start", "ssh")
     allow_ssh(member, vault)
     member.run("raftkvctl", "role", "set", "app", "read-write:app/")
     assert "No copy" in mail_of(vault)
@@ -177,7 +183,8 @@ def test_a_cluster_is_rebuilt_from_nothing_but_its_encrypted_copy(site):
 
     each(Host.power_off, site[:3])
     allow_ssh(new, vault)
-    rebuild = "set -e\n" + blocks(section(COPIES, "## Rebuild the cluster"), "console")[0].replace("new# ", "")
+    [block] = blocks(section(COPIES, "## Rebuild the cluster"), "console")
+    rebuild = "set -e\n" + block.replace("new# ", "")
     vault.run("sh", "-ec", f"cd {VAULT}; cp -aL latest cut; truncate --size=-1000 cut/backup.age")
     assert new.fails("bash", "-c", rebuild.replace("latest", "cut")).status == INVALID
     assert not list(on_disk(new, "/var/lib/raftkv").glob("*"))

@@ -191,3 +191,20 @@ def test_the_journal_has_fields_and_a_catalog(host, make_node):
     explained = node.host.run("journalctl", "--list-catalog", event["MESSAGE_ID"])
     assert "is now" in explained
     assert "Each term has at most one leader" in node.journal("--catalog", "--output=short")
+
+
+def test_a_pull_follows_its_keys(host, make_node):
+    node = make_node("alone", host, settings=["Bootstrap=yes"], clients=5711, peers=5712)
+    node.configure()
+    node.systemctl("start")
+    node.ctl("put", "site/file", "first")
+    settings = ["PREFIX=site/", "DIRECTORY=/srv/site", "PREPARE=test -s /srv/site/file", "COMMAND=cp /srv/site/file /srv/used"]
+    host.write("/etc/raftkv/pull/site.conf", "\n".join([*settings, f"RAFTKV_ENDPOINTS={node.client_address}\n"]))
+    try:
+        host.run("systemctl", "start", "raftkv-pull@site")
+        assert host.run("cat", "/srv/site/file") == "first"
+        node.ctl("put", "site/file", "second")
+        wait_until("the command has run", lambda: host.run("cat", "/srv/used") == "second")
+    finally:
+        host.run("systemctl", "stop", "raftkv-pull@site")
+        host.run("rm", "-r", "/etc/raftkv/pull/site.conf")

@@ -1,4 +1,4 @@
-"""An administrator follows the guides, and obeys each warning and hint of tests/advice.py. Nothing is lost."""
+"""An administrator follows the guides, and obeys each warning and hint of tests/advice.py."""
 
 from contextlib import contextmanager
 

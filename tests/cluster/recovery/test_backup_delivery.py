@@ -30,7 +30,8 @@ WAYS = [
 
 
 def backup(node, directory, words):
-    return ["bash", "-c", f"cd '{directory}' && '{RAFTKVCTL}' --endpoints={node.client_address} backup {words}"]
+    command = f"'{RAFTKVCTL}' --endpoints={node.client_address} backup {words}"
+    return ["bash", "-c", f"cd '{directory}' && {command}"]
 
 
 def counted(node):
@@ -53,7 +54,8 @@ def test_a_backup_counts_if_it_has_arrived(make_cluster, directory):
 
 def test_a_backup_counts_although_the_node_restarts_while_it_is_sent(make_cluster, directory):
     node = make_cluster(1).nodes[0]
-    sender = start_child(backup(node, directory, "file -- sh -c 'touch busy; while [ -e busy ]; do sleep 0.1; done'"))
+    words = "file -- sh -c 'touch busy; while [ -e busy ]; do sleep 0.1; done'"
+    sender = start_child(backup(node, directory, words))
     wait_until("the command runs", (directory / "busy").exists)
     assert counted(node) == 0
     node.kill()

@@ -14,7 +14,8 @@ CALLS = {
     "postrm": ["remove", "purge"],
 }
 FILES = [
-    "etc/raftkv/authority/ca.key", "etc/raftkv/pull/shop.conf", "var/lib/raftkv/a/identity", "var/lib/raftkv-etcd/identity",
+    "etc/raftkv/authority/ca.key", "etc/raftkv/pull/shop.conf",
+    "var/lib/raftkv/a/identity", "var/lib/raftkv-etcd/identity",
 ]  # fmt: skip
 LINK = "etc/systemd/system/multi-user.target.wants/raftkv-pull@shop.service"
 HOST_PATHS = r'"/(?:etc|run|var/lib|var/backups|usr/bin)/[^"]*(?:raftkv|systemd|systemctl)[^"]*"'

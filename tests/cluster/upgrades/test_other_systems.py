@@ -1,4 +1,4 @@
-"""The archives on arm64 and on the oldest libraries that they allow, and the source with the newest OpenSSL."""
+"""The archives on arm64 and on the oldest libraries that they allow, and the source with OpenSSL 4."""
 
 import json
 import re
