@@ -13,7 +13,9 @@ from documents import blocks, document, section
 
 from hosts import NETWORK, wait_until
 
-GUIDES = [f"docs/guide/{name}.md" for name in ("singleton", "singleton-examples", "configuration", "rollouts")]
+GUIDES = [
+    f"docs/guide/{name}.md" for name in ("singleton", "singleton-examples", "configuration", "rollouts")
+]
 ADDRESS, ADDRESS_OF_NGINX = f"{NETWORK}.200", f"{NETWORK}.201"
 TTL = 6  # seconds
 UNITS = "/etc/systemd/system"

@@ -44,7 +44,8 @@ def machines(work, root, bare_hosts, packages):
 
     def set_up(web):
         web.run("env", "NEEDRESTART_SUSPEND=1", "apt-get", "-y", "--no-install-recommends", "install", "curl")
-        web.run("raftkvctl", "join", member.run("raftkvctl", "invite", f"--user={web.name}", "--role=web").strip())
+        token = member.run("raftkvctl", "invite", f"--user={web.name}", "--role=web")
+        web.run("raftkvctl", "join", token.strip())
         web.write("/etc/nginx/conf.d/shared.conf", "include /etc/nginx/shared/*.conf;\n")
         web.run("systemd-run", f"--socket-property=ListenStream=0.0.0.0:{BUSY_PORT}", "true")
 
@@ -109,5 +110,5 @@ def test_the_two_commands_of_the_front_page(machines):
     web.run("systemd-run", "--unit=by-hand", "sh", "-c", f"exec {pull}")
     wait_until("it is back", lambda: states(member) == ["current"] * 3)
     write_site(member, "return 200 front-page;")
-    member.run("script", "--quiet", "--return", "-c", f"cd /root && {push_and_wait}", "/dev/null", input="y\n")
+    member.run("script", "-qec", f"cd /root && {push_and_wait}", "/dev/null", input="y\n")
     assert fetch(web) == "front-page"

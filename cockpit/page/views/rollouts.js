@@ -39,5 +39,6 @@ function rolloutCard({ prefix = NONE, version, last_push: push, stopped_by: stop
 export function render(context, { rollouts }) {
     return rollouts.length > 0
         ? rollouts.map(rolloutCard)
-        : emptyState("node", "No rollouts", ["Machines appear here once they run ", h("code", "raftkvctl pull --follow"), "."]);
+        : emptyState("node", "No rollouts",
+            ["Machines appear here once they run ", h("code", "raftkvctl pull --follow"), "."]);
 }

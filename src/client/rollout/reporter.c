@@ -71,7 +71,9 @@ static char *describe_obstacle(const struct reporter *reporter,
     if (failure->code != RAFTKV_ERROR_PERMISSION_DENIED)
         return xasprintf("This machine cannot report to the cluster: %s", failure->message);
     return xasprintf("This machine may not report to the cluster. To allow that, add "
-                     "read-write:" ROLLOUT_ROOT "%s to its role with \"raftkvctl role set\".",
+                     "read-write:" ROLLOUT_ROOT
+                     "%s to its role. \"raftkvctl role set\" replaces all "
+                     "permissions, so repeat the present ones.",
                      reporter->prefix);
 }
 

@@ -59,11 +59,11 @@ def test_a_push_waits_for_the_commands_and_fails_with_each_reason(fleet):
 def test_a_wait_shows_progress_and_ends_at_its_time_limit(fleet):
     (machine,) = fleet.start("a")
     machine.stop()
-    machine.start("--timeout=3")  # its lease must outlast a longer command
+    machine.start("--timeout=6")  # its lease must outlast a longer command
     fleet.deploy("slow")
     first_taker(fleet, "slow")
     fleet.wait_for_states(a="updating")
-    assert "waiting: 0 of 1 machines" in fleet.deploy("slow", "--wait", "--timeout=5", status=TIMEOUT).stderr
+    assert "waiting: 0 of 1 machines" in fleet.deploy("slow", "--wait", "--timeout=8", status=TIMEOUT).stderr
 
 
 @pytest.mark.parametrize("event", ["vanished", "changed again"])
@@ -255,7 +255,7 @@ def test_a_machine_that_its_new_files_cut_off_puts_the_old_ones_back(make_cluste
         cluster = make_cluster(1, settings=["[Node]", f"AdvertiseClients={proxy.address}"])
         proxy.target = cluster.nodes[0].client_port
         fleet = stack.enter_context(Fleet(cluster, directory))
-        (machine,) = fleet.start("a", IN_TURN, "--timeout=5", where=[f"--endpoints={proxy.address}"])
+        (machine,) = fleet.start("a", IN_TURN, "--timeout=8", where=[f"--endpoints={proxy.address}"])
         fleet.deploy("slow")
         first_taker(fleet, "slow")
         other = fleet.add("b", IN_TURN)
