@@ -228,6 +228,7 @@ struct raftkv_client *raftkv_client_free(struct raftkv_client *client) {
     endpoints_deinit(client);
     secure_files_deinit(&client->files);
     raftkv_client_set_user(client, NULL, NULL);
+    free(client->local_endpoint);
     free(client->tls_directory);
     free(client->message);
     free(client);

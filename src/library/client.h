@@ -215,6 +215,7 @@ struct raftkv_client {
     pid_t process;          /* that created the client or last ran its loop */
     clockid_t thread_clock; /* of the thread that last ran its loop */
     bool has_default_endpoint;
+    char *local_endpoint;    /* from raftkv_client_configure(), or NULL */
     bool inherits_endpoints; /* from $RAFTKV_ENDPOINTS */
     bool follow_members;
     TAILQ_HEAD(, endpoint) endpoints; /* the given ones come first */
@@ -355,8 +356,6 @@ void candidate_stop_dials(struct candidate *candidate);
 int endpoints_init(struct raftkv_client *client, const char *text);
 /* For a client that has not started. The list must be valid. */
 void endpoints_replace(struct raftkv_client *client, const char *text);
-/* Adds the valid addresses of a list, which may be NULL. */
-void endpoints_add(struct raftkv_client *client, const char *list, enum endpoint_origin origin);
 /* Adds the endpoints of another client, and prefers its current node. */
 void endpoints_copy(struct raftkv_client *client, const struct raftkv_client *other);
 /* Brings the saved and learned endpoints up to date. It may free any that was not given. */

@@ -61,7 +61,6 @@ static void choose_tls(struct raftkv_client *client, const char *directory) {
 
 static int configure(struct raftkv_client *client, const char *file, struct failure *failure) {
     _cleanup_(client_options_deinit) struct client_options options = {0};
-    _cleanup_free_ char *local = NULL;
 
     if ((!file || strcmp(file, "none") != 0) &&
         client_options_load(&options, file, keep_first_error, failure) != 0)
@@ -71,12 +70,10 @@ static int configure(struct raftkv_client *client, const char *file, struct fail
     choose_tls(client, client_options_tls(&options, file));
     if (!client->has_default_endpoint)
         return 0;
-    if (options.endpoints) {
+    if (options.endpoints)
         endpoints_replace(client, options.endpoints);
-    } else if (!file) {
-        local = local_nodes_sole_endpoint();
-        endpoints_add(client, local, ORIGIN_GIVEN);
-    }
+    else if (!file && !client->local_endpoint)
+        client->local_endpoint = local_nodes_sole_endpoint();
     return 0;
 }
 

@@ -138,7 +138,7 @@ static char *read_saved(const struct raftkv_client *client) {
     return directory ? saved_endpoints_find(directory) : NULL;
 }
 
-void endpoints_add(struct raftkv_client *client, const char *list, enum endpoint_origin origin) {
+static void add_list(struct raftkv_client *client, const char *list, enum endpoint_origin origin) {
     char address[ADDRESS_MAX + 1];
 
     while (list && address_list_next(&list, address))
@@ -152,12 +152,13 @@ static void add_saved(struct raftkv_client *client) {
     _cleanup_free_ char *saved = read_saved(client);
     _cleanup_free_ char *inherited = client->inherits_endpoints ? inherited_members_read() : NULL;
 
-    endpoints_add(client, inherited, client->members ? ORIGIN_LEARNED : ORIGIN_SAVED);
+    add_list(client, client->local_endpoint, client->members ? ORIGIN_LEARNED : ORIGIN_SAVED);
+    add_list(client, inherited, client->members ? ORIGIN_LEARNED : ORIGIN_SAVED);
     if (client->has_default_endpoint &&
         (!client->members || endpoint_lists_overlap(saved, client->members)))
-        endpoints_add(client, saved, ORIGIN_SAVED);
+        add_list(client, saved, ORIGIN_SAVED);
     else if (client->members)
-        endpoints_add(client, saved, ORIGIN_LEARNED);
+        add_list(client, saved, ORIGIN_LEARNED);
 }
 
 void endpoints_refresh(struct raftkv_client *client) {
@@ -169,7 +170,7 @@ void endpoints_refresh(struct raftkv_client *client) {
                 endpoint->origin = ORIGIN_NONE;
         }
         add_saved(client);
-        endpoints_add(client, client->members, ORIGIN_LEARNED);
+        add_list(client, client->members, ORIGIN_LEARNED);
     }
     for (endpoint = TAILQ_FIRST(&client->endpoints); endpoint; endpoint = next) {
         next = TAILQ_NEXT(endpoint, entry);
