@@ -89,7 +89,7 @@ def clang_tidy(sources: list[str], headers: list[str], build: Path) -> str:
 def lint(build: Path) -> dict[str, str | None]:
     """Tool -> its complaints, or None if it is missing. The build says how each C file is compiled."""
     files = new_files()
-    programs = [name for name in files["py"] if not name.startswith("tests/")]
+    programs = [name for name in files["py"] if not name.startswith(("tests/", "python/"))]
     sources, headers = files["c"], files["h"]
     return {
         FORMAT: run([FORMAT, "--dry-run", "--Werror", *sources, *headers]) if shutil.which(FORMAT) else None,
@@ -97,5 +97,6 @@ def lint(build: Path) -> dict[str, str | None]:
         "shellcheck": run(["shellcheck", *files["sh"]]) if files["sh"] else "",
         "flake8": run(["/usr/bin/flake8", *files["py"]]) if files["py"] else "",
         "mypy": run(["/usr/bin/mypy", *MYPY, *programs]) if programs else "",
+        "mypy --strict": run(["/usr/bin/mypy", "--strict", "python/raftkv"]),
         "eslint": run([*ESLINT, *files["js"]]),
     }

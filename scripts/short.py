@@ -25,6 +25,7 @@ FILES = {
         "tests/cluster/keys/test_reads.py",
         "tests/cluster/keys/test_writes.py",
         "tests/cluster/members/test_membership.py",
+        "tests/cluster/python/test_python_package.py",
         "tests/cluster/recovery/test_backup.py",
         "tests/cluster/recovery/test_crashes.py",
         "tests/cluster/security/test_tls.py",

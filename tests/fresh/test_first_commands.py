@@ -79,8 +79,9 @@ def test_the_quick_start_leads_to_a_put_and_a_get(system):
     """The ports are others, because the network is the machine's."""
     start = f"{first_command(0)} --ports={free_port()},{free_port()},{free_port()}"
     follow = "sed -n '/^raftkv is running/,$s/^    //p' /tmp/printed | bash -e"
-    *_, put, get, stop = system.measure("the quick start", f"{start} | tee /tmp/printed | tail; {follow}")
-    assert put.startswith("revision ") and get == "hello" and stop.startswith("raftkv has stopped")
+    lines = system.measure("the quick start", f"{start} | tee /tmp/printed | tail; {follow}")
+    *_, put, get, python, stop = lines
+    assert put.startswith("revision ") and get == python == "hello" and stop.startswith("raftkv has stopped")
 
 
 def test_the_short_run_passes(system):

@@ -14,6 +14,10 @@ class Packages:
         self.files = files  # one of each of NAMES
         self.etcd = etcd  # raftkv-etcd, which releases before 0.3.0 lack
 
+    def for_python(self):
+        directory = self.files[0].parent
+        return Packages([next(directory.glob(f"{name}_*.deb")) for name in ("libraftkv0", "python3-raftkv")])
+
     def install(self, host):
         """apt finds the dependencies in its cache. Returns all that it has printed."""
         for file in self.files:

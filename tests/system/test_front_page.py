@@ -27,10 +27,7 @@ class Reader:
                 self.token = said.strip() if " invite " in command else self.token
 
     def run_program(self, program, **options):
-        web = self.hosts["web"]
-        web.run("protoc", "-I/usr/share/raftkv-client", "--python_out=/tmp", "raftkv.proto")
-        script = "PYTHONPATH=/tmp:/usr/share/doc/raftkv-client/examples/python python3 2>&1"
-        return web.run("sh", "-c", script, input=program, user="www-data", **options)
+        return self.hosts["web"].run("sh", "-c", "python3 2>&1", input=program, user="www-data", **options)
 
 
 @pytest.fixture
@@ -43,9 +40,19 @@ def reader(work, root, bare_hosts, packages):
         host.write("/etc/systemd/system/report.service", "[Service]\nExecStart=sleep infinity\n")
         host.write(f"/etc/raftkv/{name}.conf.d/patient.conf", "[Raft]\nElectionTimeoutSec=3s\n")
     each(packages.install, hosts.values())
+    packages.for_python().install(hosts["web"])
     yield Reader(hosts)
     for host in hosts.values():
         host.scrap()
+
+
+def check_python_package(reader):
+    """Its metadata is found, and its removal leaves nothing that Python could import."""
+    web = reader.hosts["web"]
+    version = web.run("python3", "-c", "import raftkv, importlib.metadata as m; print(m.version('raftkv'))")
+    assert version.strip() in web.run("raftkvctl", "--version").split()
+    web.run("dpkg", "--remove", "python3-raftkv")
+    assert "No module named 'raftkv'" in reader.run_program("import raftkv", ok=(1,))
 
 
 def check_access_over_dbus(reader):
@@ -71,6 +78,7 @@ def test_the_front_page_works_from_top_to_bottom(reader):
         reader.type(block)
     assert reader.run_program(program) == "blue\n"
     assert "shop" in reader.run_program(program.replace("app/", "other/"), ok=(1,))
+    check_python_package(reader)
     check_access_over_dbus(reader)
 
     reader.type(singleton)

@@ -3,9 +3,11 @@
 import json
 import os
 import subprocess
+import sys
 
 import pytest
 
+from lib import python_package
 from lib.bus import Bus
 from lib.cluster import RAFTKVCTL, RAFTKVD, environment, free_port, run
 from lib.machines import write
@@ -211,6 +213,22 @@ def test_the_only_node_is_found_unless_something_has_the_default_address(machine
 
 
 @needs_mounts
+def test_the_python_package_finds_the_same_node(machine):
+    def put(value):
+        text = f"import raftkv; raftkv.Client().put('key', '{value}')"
+        variables = machine.variables | python_package.VARIABLES
+        return run(*machine.enter, os.path.realpath(sys.executable), "-c", text, variables=variables).stderr
+
+    python_package.load()
+    machine.start("only", "127.0.0.1:5711")
+    assert put("first") == "" and "first" in machine.ctl("get", "key").stdout
+    machine.start("tunnel", "127.0.0.1:4711", place=machine.directory)
+    assert machine.finds() == "tunnel"
+    assert put("second") == "" and "second" in machine.ctl("get", "key").stdout
+    machine.stop("tunnel")
+    assert "Unavailable" in put("third")
+
+
 def test_a_node_whose_new_address_awaits_a_restart_is_not_taken_for_a_tunnel(machine):
     machine.start("db1", "127.0.0.1:4711")
     write(machine.etc / "db1.conf", "[Node]", "ListenClients=127.0.0.2:4711")

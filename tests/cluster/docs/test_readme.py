@@ -8,7 +8,7 @@ from pathlib import Path
 from documents import REPOSITORY, STATUS_ON_TERMINAL, blocks, commands, form, section
 from lib.cluster import BUILD, RAFTKVD, assert_no_complaint, free_port, run
 from lib.shell import Shell
-from lib.waiting import wait_until
+from lib.waiting import SANITIZED, wait_until
 
 # It waits: the directory goes next.
 CLEAN_UP = "trap 'kill $(jobs -p) $BUS_PID 2> /dev/null; wait' EXIT"
@@ -72,7 +72,7 @@ def test_the_first_command_starts_a_node_and_can_be_repeated(directory):
         fresh = shell.run(f"PATH={path_without(directory, 'etcdctl')} {start}")
         assert [form(line.replace(f" --endpoints=127.0.0.1:{port}", "")) for line in fresh] == list(map(form, shown))
         printed = shell.run(start)
-        put, get, etcdctl, stop = [line for line in printed if line.startswith(" ")]
+        put, get, python, etcdctl, stop = [line for line in printed if line.startswith(" ")]
         assert shell.run(put)[0].startswith("revision ")
         assert shell.run(start) == printed
         assert shell.run(stop)[0].startswith("raftkv has stopped.")
@@ -82,6 +82,7 @@ def test_the_first_command_starts_a_node_and_can_be_repeated(directory):
         assert shell.run(f"{stop}; echo $?") == ["0"]
         assert shell.run(start) == printed
         assert shell.run(get) == ["hello"]
+        assert SANITIZED or shell.run(python) == ["hello"]  # python3 lacks the sanitizer's runtime
         assert shell.run(etcdctl) == ["greeting", "hello"]
     assert_no_complaint((directory / "build-quickstart/node.log").read_text())
 

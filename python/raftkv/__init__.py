@@ -1,0 +1,37 @@
+"""A client for raftkv, the replicated key-value store.
+
+    with raftkv.Client() as store:
+        store.put("app/colour", "blue")
+
+Client blocks, and AsyncClient is for asyncio. Both call libraftkv, which implements the protocol, failover,
+retries, leases and locks. See "Python" in the raftkv manual.
+"""
+
+from ._async_client import AsyncClient
+from ._client import Client
+from ._errors import (
+    Busy, Closed, Compacted, CompareFailed, Error, InvalidArgument, LockLost, NoLeader, NoSpace, NotFound,
+    PermissionDenied, SessionEnded, Timeout, TooLarge, Unauthenticated, Unavailable, Unsupported,
+)
+from ._lock import AsyncLock, Lock
+from ._mirror import AsyncMirror, Mirror
+from ._registration import AsyncRegistration, Registration
+from ._requests import (
+    Condition, CreateRevision, Delete, DeletePrefix, Exists, Get, Missing, ModifyRevision, Operation, Put,
+    TransactionResult, Value, Version,
+)
+from ._values import Event, Item, Items
+from ._watch import AsyncWatch, Watch
+
+__all__ = [
+    "AsyncClient", "AsyncLock", "AsyncMirror", "AsyncRegistration", "AsyncWatch", "Busy", "Client",
+    "Closed", "Compacted", "CompareFailed", "Condition", "CreateRevision", "Delete", "DeletePrefix",
+    "Error", "Event", "Exists", "Get", "InvalidArgument", "Item", "Items", "Lock", "LockLost", "Mirror",
+    "Missing", "ModifyRevision", "NoLeader", "NoSpace", "NotFound", "Operation", "PermissionDenied", "Put",
+    "Registration", "SessionEnded", "Timeout", "TooLarge", "TransactionResult", "Unauthenticated",
+    "Unavailable", "Unsupported", "Value", "Version", "Watch",
+]
+
+# Tracebacks and help() show the names that programs use.
+for _name in __all__:
+    globals()[_name].__module__ = __name__

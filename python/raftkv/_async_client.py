@@ -1,0 +1,104 @@
+"""The client for asyncio."""
+
+import weakref
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Self
+
+from . import _calls
+from ._driver import Endpoints, Path
+from ._errors import Closed
+from ._lock import AsyncLock, OnLost, claim_of_election, claim_of_lock
+from ._loop_driver import LoopDriver
+from ._mirror import AsyncMirror, MirrorHandle, find_leader
+from ._registration import AsyncRegistration, RegistrationHandle
+from ._requests import Conditions, Delete, DeletePrefix, Operations, Put, Transaction, TransactionResult
+from ._values import TIMEOUT, TTL, Data, Item, Items
+from ._watch import AsyncWatch, WatchHandle
+
+
+class AsyncClient:
+    """Like Client, which documents the methods, for the tasks of one event loop.
+
+    It uses no thread, so leases are renewed only while the loop runs. A lost lock cancels its block.
+    """
+
+    def __init__(
+        self, endpoints: Endpoints = None, *, config: Path = None, user: str | None = None,
+        password: str | None = None, timeout: float = TIMEOUT
+    ) -> None:
+        self._driver = LoopDriver(endpoints, config, user, password, timeout)
+        weakref.finalize(self, self._driver.close)
+
+    async def close(self) -> None:
+        with suppress(Closed):
+            self._driver.query(self._driver.shut_down)
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    async def get(self, key: Data) -> str | None:
+        item = await self.get_item(key)
+        return item.value if item else None
+
+    async def get_bytes(self, key: Data) -> bytes | None:
+        item = await self.get_item(key)
+        return item.data if item else None
+
+    async def get_item(self, key: Data) -> Item | None:
+        return await _calls.get(self._driver, key)
+
+    async def list(self, prefix: Data = "") -> Items:
+        return await _calls.list_prefix(self._driver, prefix)
+
+    async def put(self, key: Data, value: Data, *, only_if: Conditions | None = None) -> int:
+        return await _calls.write(self._driver, Put(key, value), only_if)
+
+    async def delete(self, key: Data, *, only_if: Conditions | None = None) -> bool:
+        return await _calls.write(self._driver, Delete(key), only_if)
+
+    async def delete_prefix(self, prefix: Data, *, only_if: Conditions | None = None) -> int:
+        return await _calls.write(self._driver, DeletePrefix(prefix), only_if)
+
+    async def transaction(
+        self, *, only_if: Conditions = (), then: Operations = (), otherwise: Operations = ()
+    ) -> TransactionResult:
+        return await _calls.transact(self._driver, Transaction(only_if, then, otherwise))
+
+    async def update(self, key: Data, function: Callable[[str | None], str]) -> str:
+        return await _calls.update(self._driver, key, function, bytes.decode)
+
+    async def update_bytes(self, key: Data, function: Callable[[bytes | None], bytes]) -> bytes:
+        return await _calls.update(self._driver, key, function, bytes)
+
+    async def watch(
+        self, prefix: Data, *, exact: bool = False, from_revision: int = 0, previous: bool = False
+    ) -> AsyncWatch:
+        handle = WatchHandle(self._driver, prefix, exact, from_revision, previous)
+        await handle.start()
+        return AsyncWatch(self, handle)
+
+    async def mirror(self, prefix: Data) -> AsyncMirror:
+        return AsyncMirror(self, await MirrorHandle(self._driver, prefix).load())
+
+    async def register(self, key: Data, value: Data, *, ttl: float = TTL) -> AsyncRegistration:
+        handle = RegistrationHandle(self._driver, key, value, ttl)
+        await handle.start()
+        return AsyncRegistration(self, handle)
+
+    def lock(
+        self, name: str, *, ttl: float = TTL, timeout: float | None = None, on_lost: OnLost = None
+    ) -> AsyncLock:
+        return AsyncLock(self, self._driver, claim_of_lock(name, ttl), timeout, on_lost)
+
+    def elect(
+        self, name: str, value: Data, *, ttl: float = TTL, timeout: float | None = None,
+        on_lost: OnLost = None
+    ) -> AsyncLock:
+        return AsyncLock(self, self._driver, claim_of_election(name, value, ttl), timeout, on_lost)
+
+    async def leader(self, name: str) -> Item | None:
+        return await find_leader(self._driver, name)

@@ -1,0 +1,89 @@
+"""The driver of the asyncio client: the event loop watches the library's descriptor."""
+
+import asyncio
+import sys
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+
+from ._driver import Driver, Handle, T
+
+
+class LoopDriver(Driver):
+    loop: asyncio.AbstractEventLoop | None = None  # from the first use
+
+    def check(self) -> None:
+        super().check()
+        loop = asyncio.get_running_loop()
+        if self.loop is None:
+            self.loop = loop
+            loop.add_reader(self.descriptor, self.on_readable)
+        elif loop is not self.loop:
+            raise RuntimeError("An AsyncClient can only be used in the event loop that used it first.")
+
+    def on_readable(self) -> None:
+        """A signal handler may raise in a callback, where ctypes only reports the exception. It is raised
+        again here. The callback has missed an answer, so the client cannot continue."""
+        if threading.current_thread() is not threading.main_thread():
+            return self.process()
+        missed: list[BaseException] = []
+        hook = sys.unraisablehook
+
+        def note(report: "sys.UnraisableHookArgs") -> None:
+            if report.exc_value and "ctypes callback" in (report.err_msg or ""):
+                missed.append(report.exc_value)
+            else:
+                hook(report)
+
+        try:
+            sys.unraisablehook = note
+            self.process()
+        finally:
+            sys.unraisablehook = hook
+        if missed:
+            self.shut_down()
+            raise missed[0]
+
+    def post(self, job: Callable[[], object]) -> None:
+        """Never runs the job at once, because a finalizer may post it from within a callback."""
+        if self.loop is None or self.is_inherited():
+            return
+        is_in_loop = asyncio._get_running_loop() is self.loop
+        with suppress(RuntimeError):  # the loop is closed
+            (self.loop.call_soon if is_in_loop else self.loop.call_soon_threadsafe)(self.run, job)
+
+    def run(self, job: Callable[[], object]) -> None:
+        if not self.closed:
+            job()
+
+    def query(self, function: Callable[[], T]) -> T:
+        self.check()
+        return function()
+
+    async def wait(self, handle: Handle, condition: Callable[[], object], timeout: float | None) -> None:
+        woken = asyncio.Event()
+        handle.waiters.append(woken.set)
+        try:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(timeout):
+                    while not condition() and not handle.error:
+                        woken.clear()
+                        await woken.wait()
+        finally:
+            handle.waiters.remove(woken.set)
+
+    def shut_down(self) -> None:
+        if self.closed or self.is_inherited():
+            return
+        if self.loop and self.loop.is_closed():
+            self.handles.clear()  # no task is left to notify, and the library frees its objects
+        elif self.loop:
+            self.loop.remove_reader(self.descriptor)
+        super().shut_down()
+
+    def close(self) -> None:
+        """For any thread, and finalizers."""
+        if self.loop and self.loop.is_running():
+            self.post(self.shut_down)
+        else:
+            self.shut_down()

@@ -1,0 +1,86 @@
+"""Registrations."""
+
+import logging
+from typing import Self
+
+from ._calls import release
+from ._driver import Driver, Handle, finish
+from ._errors import Closed, error_of
+from ._library import Callback, argument, lib
+from ._values import TTL_MAX, Data, encode, milliseconds
+
+
+class RegistrationHandle(Handle):
+    def __init__(self, driver: Driver, key: Data, value: Data, ttl: float) -> None:
+        super().__init__(driver)
+        self.name = key
+        self.key, self.value = argument(encode(key, "key")), argument(encode(value, "value"))
+        self.ttl_ms = milliseconds(ttl, "ttl", 1, TTL_MAX)
+
+    def open(self) -> None:
+        client = self.driver.client
+        self.pointer = lib.raftkv_registration_new(client, self.key, self.value, self.ttl_ms, on_change, self)
+
+    def free(self) -> None:
+        self.pointer = lib.raftkv_registration_free(self.pointer)
+
+    def take(self, registration: int) -> None:
+        if not (failure := lib.raftkv_registration_failure(registration)):
+            return self.set_ready()
+        self.end(error_of(failure))
+        if self.ready:
+            logging.getLogger("raftkv").error("The registration of %s has failed: %s", self.name, self.error)
+
+    def is_active(self) -> bool:
+        return bool(self.pointer and lib.raftkv_registration_is_active(self.pointer))
+
+    def check(self) -> None:
+        if not self.ready or not isinstance(self.error, Closed):
+            super().check()
+
+    async def leave(self, exception: object = None) -> None:
+        await release(self, lambda: int(lib.raftkv_registration_lease(self.pointer)), wait=not exception)
+        if not exception:
+            self.check()
+
+
+on_change = Callback(RegistrationHandle.take)
+
+
+class BaseRegistration:
+    def __init__(self, client: object, handle: RegistrationHandle) -> None:
+        self._client, self._handle = client, handle
+
+    @property
+    def active(self) -> bool:
+        """Whether the key is known to exist. Raises the error if it will not return."""
+        self._handle.check()
+        return not self._handle.error and self._handle.driver.query(self._handle.is_active)
+
+
+class Registration(BaseRegistration):
+    """A key that exists until this object or its client is closed, from Client.register()."""
+
+    def close(self) -> None:
+        """Deletes the key. Raises the error if the registration had failed."""
+        finish(self._handle.leave())
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, kind: object, *_: object) -> None:
+        finish(self._handle.leave(kind))
+
+
+class AsyncRegistration(BaseRegistration):
+    """A key that exists until this object or its client is closed, from AsyncClient.register()."""
+
+    async def close(self) -> None:
+        """See Registration.close()."""
+        await self._handle.leave()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, kind: object, *_: object) -> None:
+        await self._handle.leave(kind)

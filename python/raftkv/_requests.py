@@ -1,0 +1,247 @@
+"""Requests and conditions. Their constructors check the arguments, so that building them cannot fail."""
+
+from abc import ABC, abstractmethod
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import Any, Generic, Literal, TypeVar
+
+from . import _library
+from ._library import Range, argument, lib
+from ._values import Data, Item, Items, encode, item_of, unsigned
+
+T = TypeVar("T")
+Relation = Literal["==", "!=", "<", ">"]
+RELATIONS = {"==": _library.EQUAL, "!=": _library.NOT_EQUAL, "<": _library.LESS, ">": _library.GREATER}
+
+
+class Condition(ABC):
+    """For only_if= of a put, a delete or a transaction."""
+
+    def __init__(self, key: Data) -> None:
+        self._key = argument(encode(key, "key"))
+
+    @abstractmethod
+    def _add_to(self, request: int) -> None:
+        ...
+
+
+Conditions = Condition | Iterable[Condition]
+
+
+class Exists(Condition):
+    """The key exists."""
+
+    def _add_to(self, request: int) -> None:
+        lib.raftkv_request_if_exists(request, self._key, True)
+
+
+class Missing(Condition):
+    """The key does not exist."""
+
+    def _add_to(self, request: int) -> None:
+        lib.raftkv_request_if_exists(request, self._key, False)
+
+
+def relation_of(relation: Relation) -> int:
+    if relation not in RELATIONS:
+        raise ValueError(f"relation must be one of {', '.join(RELATIONS)}, not {relation!r}")
+    return RELATIONS[relation]
+
+
+class Value(Condition):
+    """Compares the key's value, in byte order. Never holds for a missing key."""
+
+    def __init__(self, key: Data, relation: Relation, value: Data) -> None:
+        super().__init__(key)
+        self._relation, self._value = relation_of(relation), argument(encode(value, "value"))
+
+    def _add_to(self, request: int) -> None:
+        lib.raftkv_request_if_value(request, self._key, self._relation, self._value)
+
+
+class Number(Condition):
+    _field: int
+
+    def __init__(self, key: Data, relation: Relation, number: int) -> None:
+        super().__init__(key)
+        self._relation, self._number = relation_of(relation), unsigned(number, "number")
+
+    def _add_to(self, request: int) -> None:
+        lib.raftkv_request_if_number(request, self._key, self._field, self._relation, self._number)
+
+
+class CreateRevision(Number):
+    """Compares the revision that created the key, or 0 for a missing key."""
+
+    _field = _library.CREATE_REVISION
+
+
+class ModifyRevision(Number):
+    """Compares the revision of the key's last write, or 0 for a missing key."""
+
+    _field = _library.MODIFY_REVISION
+
+
+class Version(Number):
+    """Compares the number of writes since the key was created, or 0 for a missing key."""
+
+    _field = _library.KEY_VERSION
+
+
+class Request(ABC, Generic[T]):
+    _writes = False
+
+    @abstractmethod
+    def _build(self) -> Any:
+        """Returns a new struct raftkv_request."""
+
+    @abstractmethod
+    def _read(self, answer: int) -> T:
+        """Copies the result from a struct raftkv_answer."""
+
+
+class Operation(Request[T]):
+    """A part of a transaction."""
+
+    def __init__(self, key: Data) -> None:
+        self._key = argument(encode(key, "key"))
+
+
+class Get(Operation[Item | None]):
+    """Its result is the Item, or None."""
+
+    def _build(self) -> Any:
+        return lib.raftkv_get(self._key)
+
+    def _read(self, answer: int) -> Item | None:
+        return item_of(lib.raftkv_answer_item(answer, 0))
+
+
+class Put(Operation[int]):
+    """Its result is the revision. With `lease`, such as that of an Item, the key ends with that lease."""
+
+    _writes = True
+
+    def __init__(self, key: Data, value: Data, *, lease: int = 0) -> None:
+        super().__init__(key)
+        self._value, self._lease = argument(encode(value, "value")), unsigned(lease, "lease")
+
+    def _build(self) -> Any:
+        request = lib.raftkv_put(self._key, self._value)
+        lib.raftkv_request_set_lease(request, self._lease)
+        return request
+
+    def _read(self, answer: int) -> int:
+        return int(lib.raftkv_answer_revision(answer))
+
+
+class Delete(Operation[bool]):
+    """Its result is whether the key existed."""
+
+    _writes = True
+
+    def _build(self) -> Any:
+        return lib.raftkv_delete(self._key)
+
+    def _read(self, answer: int) -> bool:
+        return bool(lib.raftkv_answer_existed(answer))
+
+
+class DeletePrefix(Operation[int]):
+    """Its result is the number of keys, or a lower bound if there are very many."""
+
+    _writes = True
+
+    def __init__(self, prefix: Data) -> None:
+        super().__init__(encode(prefix, "prefix"))
+        if not prefix:
+            raise ValueError("prefix must not be empty, because that would delete all keys")
+
+    def _build(self) -> Any:
+        return lib.raftkv_delete_range(Range(self._key))
+
+    def _read(self, answer: int) -> int:
+        return int(lib.raftkv_answer_count(answer))
+
+
+@dataclass
+class Page(Request[tuple[Items, bytes]]):
+    """One page of a list, and the continuation."""
+
+    prefix: bytes
+    revision: int = 0
+    continuation: bytes = b""
+
+    def _build(self) -> Any:
+        request = lib.raftkv_list(Range(argument(self.prefix)))
+        lib.raftkv_request_set_revision(request, self.revision)
+        lib.raftkv_request_set_continuation(request, argument(self.continuation))
+        return request
+
+    def _read(self, answer: int) -> tuple[Items, bytes]:
+        items = Items()
+        items.revision = lib.raftkv_answer_revision(answer)
+        while item := item_of(lib.raftkv_answer_item(answer, len(items))):
+            items.append(item)
+        return items, lib.raftkv_answer_continuation(answer).read()
+
+
+@dataclass
+class RevokeLease(Request[None]):
+    lease: int
+
+    def _build(self) -> Any:
+        return lib.raftkv_revoke_lease(self.lease)
+
+    def _read(self, answer: int) -> None:
+        return None
+
+
+@dataclass(frozen=True)
+class TransactionResult:
+    """True if all conditions held. `results` has one entry for each operation that was executed."""
+
+    succeeded: bool
+    revision: int  # 0 if a condition failed and there was no `otherwise`
+    results: list[Any]
+
+    def __bool__(self) -> bool:
+        return self.succeeded
+
+
+def list_of(kind: type, given: T | Iterable[T], what: str) -> list[T]:
+    elements = list(given) if isinstance(given, Iterable) else [given]
+    for element in elements:
+        if not isinstance(element, kind):
+            raise TypeError(f"{what} takes objects of raftkv.{kind.__name__}, not {type(element).__name__}")
+    return elements
+
+
+Operations = Iterable[Operation[Any]]
+
+
+class Transaction(Request[TransactionResult]):
+    def __init__(self, only_if: Conditions, then: Operations, otherwise: Operations = ()) -> None:
+        self.conditions: list[Condition] = list_of(Condition, only_if, "only_if")
+        self.then: list[Operation[Any]] = list_of(Operation, then, "then")
+        self.otherwise: list[Operation[Any]] = list_of(Operation, otherwise, "otherwise")
+        self._writes = any(operation._writes for operation in self.then + self.otherwise)
+
+    def _build(self) -> Any:
+        request = lib.raftkv_transaction()
+        for condition in self.conditions:
+            condition._add_to(request)
+        for operation in self.then:
+            lib.raftkv_request_then(request, operation._build())
+        for operation in self.otherwise:
+            lib.raftkv_request_otherwise(request, operation._build())
+        return request
+
+    def _read(self, answer: int) -> TransactionResult:
+        succeeded = bool(lib.raftkv_answer_conditions_held(answer))
+        results = [
+            operation._read(result)
+            for number, operation in enumerate(self.then if succeeded else self.otherwise)
+            if (result := lib.raftkv_answer_result(answer, number))
+        ]
+        return TransactionResult(succeeded, lib.raftkv_answer_revision(answer), results)

@@ -1,0 +1,106 @@
+"""The driver of the blocking client: a thread that renews leases while the program does its own work.
+
+Python runs signal handlers only in the main thread, so Ctrl-C cannot interrupt this one halfway through a
+call of the library. Other threads only append to a queue and wait, which is safe to interrupt and re-enter.
+"""
+
+import os
+import select
+import threading
+import time
+from collections import deque
+from collections.abc import Callable
+from functools import partial
+from queue import Empty, SimpleQueue
+from typing import Generic
+
+from ._driver import Driver, Handle, T, finish
+
+# How to wake each thread that is in wait(), by its identifier.
+waiting_threads: dict[int, Callable[[], object]] = {}
+
+
+class Pipe:
+    """It is closed with its last reference, so that no thread can write to a descriptor that was reused."""
+
+    ends: tuple[int, ...] = ()
+
+    def __init__(self) -> None:
+        self.reader, self.writer = self.ends = os.pipe2(os.O_CLOEXEC | os.O_NONBLOCK)
+
+    def __del__(self, close: Callable[[int], None] = os.close) -> None:
+        for end in self.ends:
+            close(end)
+
+
+class Query(Handle, Generic[T]):
+    def __init__(self, driver: Driver, function: Callable[[], T]) -> None:
+        super().__init__(driver)
+        self.function = function
+
+    def open(self) -> None:
+        self.result = self.function()
+        self.ready = True
+        self.driver.handles.discard(self)
+        self.notify()
+
+
+class ThreadDriver(Driver):
+    def start(self) -> None:
+        self.jobs: deque[Callable[[], object]] = deque()
+        try:
+            self.pipe: Pipe | None = Pipe()
+            self.thread = threading.Thread(target=self.run, args=[self.pipe], name="raftkv", daemon=True)
+            self.thread.start()
+        except (OSError, RuntimeError):
+            self.shut_down()
+            raise
+
+    def run(self, pipe: Pipe) -> None:
+        poll = select.poll()
+        poll.register(self.descriptor, select.POLLIN)
+        poll.register(pipe.reader, select.POLLIN)
+        try:
+            while not self.closed:
+                if (pipe.reader, select.POLLIN) in poll.poll():
+                    os.read(pipe.reader, select.PIPE_BUF)
+                for _ in range(len(self.jobs)):
+                    self.jobs.popleft()()
+                self.process()
+        finally:
+            self.pipe = None
+            self.shut_down()
+
+    def post(self, job: Callable[[], object]) -> None:
+        if (pipe := self.pipe) and not self.is_inherited():
+            self.jobs.append(job)
+            try:
+                os.write(pipe.writer, b".")
+            except BlockingIOError:
+                pass  # a full pipe wakes the thread too
+
+    def query(self, function: Callable[[], T]) -> T:
+        query = Query(self, function)
+        finish(query.start())
+        return query.result
+
+    async def wait(self, handle: Handle, condition: Callable[[], object], timeout: float | None) -> None:
+        end = None if timeout is None else time.monotonic() + timeout
+        wakes: SimpleQueue[None] = SimpleQueue()
+        wake, thread = partial(wakes.put, None), threading.get_ident()
+        handle.waiters.append(wake)
+        try:
+            waiting_threads[thread] = wake
+            while not condition() and not handle.error:
+                wakes.get(True, None if end is None else max(end - time.monotonic(), 0))
+        except Empty:
+            pass
+        finally:
+            handle.waiters.remove(wake)
+            waiting_threads.pop(thread, None)
+
+    def close(self) -> None:
+        self.closed = True
+        self.post(lambda: None)
+        if not self.is_inherited() and threading.current_thread() is not self.thread:
+            self.thread.join()

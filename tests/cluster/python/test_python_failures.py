@@ -1,0 +1,292 @@
+"""The Python package with lost locks, signals, forks and failing nodes."""
+
+import asyncio
+import os
+import signal
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+
+import pytest
+
+from lib.ctl import over_tcp
+from lib.proxy import Proxy
+from lib.python_package import endpoints, output_of, program
+from lib.waiting import LIMIT, wait_until
+
+# ---- lost locks ----
+
+HOLDER = """
+    import subprocess, sys, threading, time
+    def hold():
+        try:
+            with store.lock("{name}", ttl=600):
+                try:
+                    print("held")
+                    while True:
+                        try:
+                            {work}
+                        except Exception:
+                            pass
+                finally:
+                    print("cleaned up")
+        except raftkv.LockLost as error:
+            print("LockLost:", error)
+    store = raftkv.Client()
+    {start}
+"""
+IN_THREAD = "thread = threading.Thread(target=hold); thread.start(); thread.join()"
+WORK = {
+    "computing": ("sum(range(100))", "hold()"),
+    "sleeping": ("time.sleep(3600)", "hold()"),
+    "reading": ("sys.stdin.read()", "hold()"),
+    "thread-computing": ("sum(range(100))", IN_THREAD),
+    "thread-watching": ("store.watch('quiet').get()", IN_THREAD),
+}
+
+
+@pytest.mark.parametrize("name", WORK)
+def test_a_lost_lock_interrupts_its_block(store, address, name):
+    work, start = WORK[name]
+    with program(HOLDER.format(name=name, work=work, start=start), address) as holder:
+        assert holder.stdout.readline() == "held\n"
+        store.delete_prefix(f"locks/{name}/")
+        assert holder.wait(LIMIT) == 0
+        output = holder.stdout.read()
+    assert "cleaned up" in output and "LockLost:" in output and f"locks/{name} is lost. The key" in output
+
+
+def test_handling_the_loss_of_an_inner_lock_does_not_hide_that_of_the_outer(address):
+    text = """
+        import contextlib, time
+        store = raftkv.Client()
+        for prefix in ["locks/nested", "locks/nested-outer"] * 5:
+            try:
+                with store.lock("nested-outer", ttl=600):
+                    with contextlib.suppress(raftkv.LockLost), store.lock("nested-inner", ttl=600):
+                        store.delete_prefix(prefix)
+                        time.sleep(3600)
+                    time.sleep(3600)
+            except raftkv.LockLost as error:
+                print(str(error).split()[0])
+    """
+    assert output_of(text, address) == ["locks/nested-outer"] * 10
+
+
+def test_a_callback_replaces_the_interruption_unless_it_fails(raftkv, store):
+    lost, finished = threading.Event(), []
+    with pytest.raises(raftkv.LockLost), store.lock("callback", ttl=LIMIT, on_lost=lost.set) as lock:
+        store.delete_prefix("locks/callback/")
+        finished += [lost.wait(LIMIT), lock.held]
+    with pytest.raises(raftkv.LockLost), store.lock("callback", ttl=LIMIT, on_lost=lambda: 1 / 0):
+        store.delete_prefix("locks/callback/")
+        store.watch("quiet").get()
+    assert finished == [True, False]
+
+
+def test_a_lost_lock_cancels_its_block_but_not_the_task(raftkv, address):
+    async def main():
+        async with raftkv.AsyncClient(address, timeout=LIMIT) as store:
+            with pytest.raises(raftkv.LockLost, match="deleted"):
+                async with store.lock("task", ttl=LIMIT):
+                    await store.delete_prefix("locks/task/")
+                    await asyncio.Event().wait()
+            with pytest.raises(raftkv.LockLost, match="renewed"):
+                async with store.lock("task", ttl=1):
+                    time.sleep(1)  # blocks the loop
+            assert asyncio.current_task().cancelling() == 0
+            async with store.lock("task", ttl=LIMIT):
+                with pytest.raises(TimeoutError):
+                    await asyncio.wait_for(store.lock("task", ttl=3600).__aenter__(), 0.2)
+            async with store.lock("task", ttl=LIMIT, timeout=LIMIT):
+                pass  # the cancelled waiter has left the queue
+
+    asyncio.run(main())
+
+
+def test_an_outage_stops_the_holder_while_the_waiter_and_the_registration_return(raftkv, make_cluster):
+    [node] = make_cluster(1).nodes
+    held = threading.Event()
+
+    def hold():
+        with store.lock("job", ttl=3):
+            held.set()
+            quiet.get()
+
+    with ThreadPoolExecutor() as pool, raftkv.Client(node.client_address, timeout=LIMIT) as store:
+        registration, quiet = store.register("here", "yes", ttl=3), store.watch("quiet")
+        holder = pool.submit(hold)
+        assert held.wait(LIMIT)
+        with program("with raftkv.Client().lock('job', ttl=3): print('held')", node.client_address) as waiter:
+            wait_until("there is a waiter", lambda: len(store.list("locks/")) == 2 or holder.done())
+            node.kill()
+            assert isinstance(holder.exception(LIMIT), raftkv.LockLost)
+            wait_until("the registration is in doubt", lambda: not registration.active)
+            node.start()
+            assert waiter.stdout.readline() == "held\n"
+        wait_until("the registration is back", lambda: registration.active and store.get("here") == "yes")
+
+
+def test_a_program_continues_after_all_its_leases_have_ended(cluster, store, address):
+    text = """
+        store = raftkv.Client(timeout=600)
+        store.register("paused/here", "yes", ttl=3)
+        store.put("paused/count", "1")
+        print(raftkv._library.lib.raftkv_session_lease(store._driver.write_session))
+        with store.lock("paused", ttl=3, on_lost=lambda: None):
+            print(store.update("paused/count", lambda old: old + "1"))
+            input()
+    """
+    with ExitStack() as stack:
+        with store.lock("paused", ttl=3600):
+            waiter = stack.enter_context(program(text, address))
+            over_tcp(*cluster.nodes)("lease", "revoke", waiter.stdout.readline().strip())
+            wait_until("it waits", lambda: len(store.list("locks/paused/")) == 2)
+            waiter.send_signal(signal.SIGSTOP)
+            wait_until("its place expires", lambda: len(store.list("locks/paused/")) == 1)
+            wait_until("its registration expires", lambda: not store.get("paused/here"))
+        waiter.send_signal(signal.SIGCONT)
+        assert waiter.stdout.readline() == "11\n"
+        wait_until("the registration is back", lambda: store.get("paused/here"))
+
+
+# ---- signals and forks ----
+
+
+def test_ctrl_c_interrupts_every_wait(store, address):
+    text = """
+        import signal, socket, threading
+        signal.signal(signal.SIGINT, signal.default_int_handler)
+        listener = socket.create_server(("127.0.0.1", 0))
+        silent = raftkv.Client("127.0.0.1:%d" % listener.getsockname()[1], timeout=3600)
+        store = raftkv.Client()
+        for wait in [
+            store.watch("quiet").get, store.mirror("quiet").wait, store.lock("taken", ttl=3600).__enter__,
+            lambda: silent.get("a"), lambda: silent.put("a", ""), lambda: silent.watch("a"),
+            lambda: silent.mirror("a"), lambda: silent.register("a", ""), silent.lock("a").__enter__,
+        ]:
+            try:
+                threading.Timer(0.1, signal.pthread_kill, [threading.get_ident(), signal.SIGINT]).start()
+                wait()
+            except KeyboardInterrupt:
+                print(store.get("quiet"))
+        input()
+    """
+    with store.lock("taken", ttl=3600), program(text, address) as process:
+        assert [process.stdout.readline() for _ in range(9)] == ["None\n"] * 9
+        wait_until("the waiter has left", lambda: len(store.list("locks/taken/")) == 1)
+
+
+def test_an_interruption_at_any_moment_leaves_the_client_usable(address):
+    text = """
+        import random, signal, warnings
+        warnings.filterwarnings("ignore", "coroutine .* was never awaited")
+        store = raftkv.Client()
+        store.put("a", "a"), store.put("b", "b")
+        def interrupt(*_):
+            assert store.get("b") == "b"
+            raise KeyboardInterrupt
+        signal.signal(signal.SIGALRM, interrupt)
+        random.seed(1)
+        for _ in range(300):
+            try:
+                signal.setitimer(signal.ITIMER_REAL, random.uniform(1e-6, 5e-4))
+                while True:
+                    assert store.get("a") == "a"
+            except KeyboardInterrupt:
+                pass
+        print(store.get("a"))
+    """
+    assert output_of(text, address) == ["a"]
+
+
+def test_an_interruption_within_a_callback_reaches_the_event_loop(raftkv, address, monkeypatch):
+    def interrupt(*_):
+        raise SystemExit
+
+    monkeypatch.setattr(raftkv.Put, "_read", interrupt)
+    with pytest.raises(SystemExit):
+        asyncio.run(raftkv.AsyncClient(address).put("key", ""))
+
+
+def test_a_child_cannot_use_or_harm_the_client_of_its_parent(address):
+    text = """
+        import os, sys, warnings
+        warnings.filterwarnings("ignore", ".*multi-threaded")
+        with raftkv.Client() as store, store.lock("fork", ttl=600) as lock, store.watch("fork") as watch:
+            if os.fork() == 0:
+                for use in lambda: store.get("fork"), watch.get, store.lock("other").__enter__:
+                    try:
+                        use()
+                    except raftkv.Closed as error:
+                        print("fork" in str(error))
+                raftkv.Client().put("fork", f"the child holds it: {lock.held}")
+                sys.exit()
+            os.wait()
+            print(watch.get().value, lock.held, len(store.list("locks/fork/")))
+    """
+    assert output_of(text, address) == ["True"] * 3 + ["the child holds it: False True 1"]
+
+
+# ---- writes ----
+
+
+class LosingProxy(Proxy):
+    """Holds back the response to the first request that contains LOSE."""
+
+    state = "waiting"
+
+    def _count(self, data):
+        if self.state == "waiting" and b"LOSE" in data:
+            self.state = "sent"
+        elif self.state == "sent":
+            self.state = "lost"
+            self.passes.clear()
+
+
+def test_a_swap_whose_response_is_lost_succeeds_once(raftkv, cluster, store):
+    with LosingProxy(cluster.leader().client_port) as proxy:
+        with raftkv.Client(proxy.address, timeout=LIMIT) as client:
+            assert client.update("swap", lambda old: (old or "") + "LOSE") == "LOSE"
+        assert proxy.state == "lost" and store.get_item("swap").version == 1
+
+
+def test_an_unanswered_write_has_an_unknown_outcome(raftkv, make_cluster):
+    [node] = make_cluster(1).nodes
+    with raftkv.Client(node.client_address, timeout=3) as store, ThreadPoolExecutor() as pool:
+        wait_until("a write succeeds", lambda: not pool.submit(store.put, "key", "1").exception())
+        node.pause()
+        os.waitid(os.P_PID, node.process.pid, os.WSTOPPED | os.WNOWAIT)
+        write, read = pool.submit(store.put, "key", "2"), pool.submit(store.get, "key")
+        assert write.exception().outcome_unknown and "unknown" in str(write.exception())
+        assert not read.exception().outcome_unknown
+        write = pool.submit(store.put, "key", "3")
+        wait_until("it is in flight", lambda: any(each.pointer for each in list(store._driver.handles)))
+        store.close()
+        assert isinstance(write.exception(), raftkv.Closed) and write.exception().outcome_unknown
+
+
+@pytest.mark.parametrize("total, failures", [(800, 3), pytest.param(10_000, 19, marks=pytest.mark.long)])
+def test_four_threads_count_exactly_through_leader_failures(raftkv, make_cluster, total, failures):
+    cluster, values, permits = make_cluster(), [], threading.Semaphore(0)
+
+    def count():
+        for _ in range(total // 4):
+            assert permits.acquire(timeout=LIMIT)
+            values.append(int(store.update("count", lambda old: str(int(old or 0) + 1))))
+
+    with ThreadPoolExecutor(4) as pool, raftkv.Client(endpoints(cluster), timeout=LIMIT) as store:
+        threads, share = [pool.submit(count) for _ in range(4)], total // (failures + 1)
+        for number in range(failures):
+            leader = cluster.leader()
+            fail, recover = (leader.pause, leader.resume) if number % 3 == 2 else (leader.kill, leader.start)
+            permits.release(share)
+            wait_until("the threads count", lambda: len(values) > number * share + 10, interval=0.001)
+            fail()
+            wait_until("they continue", lambda: len(values) == (number + 1) * share)
+            recover()
+        permits.release(share)
+        assert [thread.exception() for thread in threads] == [None] * 4
+        assert sorted(values) == list(range(1, total + 1))
+        assert store.get("count") == str(total) and store.get_item("count").version == total

@@ -1,0 +1,161 @@
+"""How the Python package is installed, and finds its library and its cluster."""
+
+import ctypes
+import re
+import shutil
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from documents import REPOSITORY, document
+
+from lib.cluster import free_port, run
+from lib.python_package import VARIABLES
+from lib.waiting import LIMIT, wait_until
+
+# ---- the declarations ----
+
+HEADER = re.sub(r"/\*.*?\*/", "", document("src/library/raftkv.h"), flags=re.S)
+
+
+def agrees(declaration, kind):
+    """Whether a type of ctypes can stand for a C type, which a name may follow."""
+    first, second, *_ = declaration.replace("const ", "").replace("*", " ").split() + [""]
+    if "**" in declaration:
+        return kind is ctypes.POINTER(ctypes.c_void_p)
+    if "*" in declaration:
+        if first == "struct" and issubclass(kind, ctypes._Pointer):
+            return agrees(declaration.replace("*", " "), kind._type_)
+        untyped = [ctypes.c_void_p, ctypes.c_char_p, ctypes.POINTER(ctypes.c_char), ctypes.py_object]
+        return kind in {"struct": [ctypes.c_void_p], "char": [ctypes.c_char_p], "void": untyped}[first]
+    if first == "struct":
+        lines = re.search(rf"^struct {second} {{(.*?);\s*}}", HEADER, re.S | re.M)[1].split(";")
+        members = [(name, line) for line in lines for name in re.findall(r"(\w+)(?:,|$)", line)]
+        pairs = zip(members, kind._fields_, strict=True)
+        return all(name == field and agrees(line, of_field) for (name, line), (field, of_field) in pairs)
+    if first.endswith("callback"):
+        return function_agrees(rf"\(\*{first}\)", [kind._restype_, *kind._argtypes_])
+    name = {"enum": "int", "unsigned": "uint", "size_t": "size_t"}.get(first, first.removesuffix("_t"))
+    return kind is (None if first == "void" else getattr(ctypes, f"c_{name}"))
+
+
+def function_agrees(name, kinds):
+    result, parameters = re.search(rf"^(?:typedef )?([\w *]+)\s*{name}\(([^)]*)\)", HEADER, re.M).groups()
+    declarations = [result, *([] if parameters == "void" else parameters.split(","))]
+    return len(declarations) == len(kinds) and all(map(agrees, declarations, kinds))
+
+
+def test_the_declarations_agree_with_the_header(raftkv):
+    functions = raftkv._library.FUNCTIONS
+    assert [name for name, kinds in functions.items() if not function_agrees(name, kinds)] == []
+    assert not function_agrees("raftkv_lock_token", [ctypes.c_int, ctypes.c_void_p])
+    source = "".join(file.read_text() for file in (REPOSITORY / "python/raftkv").glob("*.py"))
+    assert set(re.findall(r"\blib\.(\w+)", source)) == set(functions)
+
+    enums = re.findall(r"RAFTKV_(\w+) =\s+(\d+)(?: << (\d+))?", HEADER)
+    constants = {name: value for name, value in vars(raftkv._library).items() if isinstance(value, int)}
+    for code, kind in raftkv._errors.CLASSES.items():
+        constants["ERROR" + re.sub("([A-Z])", r"_\1", kind.__name__).upper()] = code
+    assert set(constants.items()) <= {(name, int(value) << int(shift or 0)) for name, value, shift in enums}
+
+
+# ---- installation ----
+
+
+@pytest.mark.parametrize("source", ["{}/python", "git+file://{}#subdirectory=python"])
+def test_pip_installs_a_package_that_works_without_its_source(address, directory, source):
+    copy, target = directory / "source", directory / "target"
+    shutil.copytree(REPOSITORY / "python", copy / "python")
+    for words in ["init"], ["add", "."], ["-c", "user.name=a", "-c", "user.email=a@b", "commit", "-ma"]:
+        subprocess.run(["git", "-C", copy, *words], check=True, capture_output=True)
+    options = ["--no-index", "--no-build-isolation", "--no-cache-dir", f"--target={target}"]
+    installed = run(sys.executable, "-m", "pip", "install", *options, source.format(copy))
+    assert installed.returncode == 0, installed.stderr
+    shutil.rmtree(copy)
+    version = re.search(r"\bversion: '(.*?)'", document("meson.build"))[1]
+    assert (target / f"raftkv-{version}.dist-info").exists() and (target / "raftkv/py.typed").exists()
+    text = f"import raftkv; print(raftkv.Client({address!r}).update('pip', lambda _: raftkv.__file__))"
+    result = run(sys.executable, "-c", text, cwd="/", variables=VARIABLES | {"PYTHONPATH": str(target)})
+    assert result.stdout == f"{target}/raftkv/__init__.py\n", result.stderr
+
+
+@pytest.mark.parametrize("command", ["touch", "cc -shared -xc /dev/null -o"], ids=["unusable", "too old"])
+def test_without_the_library_the_import_names_what_to_install(directory, command):
+    subprocess.run([*command.split(), directory / "libraftkv.so.0"], check=True)
+    result = run(sys.executable, "-c", "import raftkv", variables=VARIABLES | {"LD_LIBRARY_PATH": directory})
+    assert re.match("ImportError: .* Install the package libraftkv0", result.stderr.splitlines()[-1])
+
+
+# ---- the configuration ----
+
+
+def test_arguments_override_variables_and_those_override_files(raftkv, directory, monkeypatch):
+    def assert_dials(address, *arguments, **options):
+        with pytest.raises(raftkv.Unavailable, match=address):
+            raftkv.Client(*arguments, **options).get("key")
+
+    of_user, of_file, of_variable, of_argument = (f"127.0.0.1:{free_port()}" for _ in range(4))
+    (directory / "raftkv").mkdir()
+    (directory / "raftkv/client.conf").write_text(f"[Client]\nEndpoints={of_user}\nUser=\n")
+    (directory / "other.conf").write_text(f"[Client]\nEndpoints={of_file}\n")
+    monkeypatch.delenv("RAFTKV_CONFIG")
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(directory))
+    assert_dials(of_user)
+    assert_dials(of_file, config=directory / "other.conf")
+    monkeypatch.setenv("RAFTKV_CONFIG", str(directory / "other.conf"))
+    assert_dials(of_file)
+    monkeypatch.setenv("RAFTKV_ENDPOINTS", of_variable)
+    assert_dials(of_variable)
+    assert_dials(of_argument, [of_argument])
+    (directory / "other.conf").write_text("[Client]\nEndpoints=nowhere\n")
+    with pytest.raises(raftkv.InvalidArgument, match="other.conf:2: .*HOST:PORT"):
+        raftkv.Client()
+
+
+@pytest.fixture
+def config(secured, directory, monkeypatch):
+    """The client.conf of a user of one node with TLS."""
+    secured.start(1)
+    monkeypatch.delenv("RAFTKV_TLS")
+    file = directory / "client.conf"
+    file.write_text(f"[Client]\nEndpoints={secured.cluster.nodes[0].client_address}\nTLS={secured.user}\n")
+    return file
+
+
+def test_the_file_names_the_user_and_the_password(raftkv, secured, config):
+    password = config.with_name("password")
+    password.write_text("correct horse\n")
+    password.chmod(0o644)
+    with secured.cluster.nodes[0].client() as client:
+        client.call("set_user", user={"name": "bob"}, password="correct horse")
+    config.write_text(config.read_text() + f"User=bob\nPasswordFile={password}\n")
+    with pytest.raises(raftkv.InvalidArgument, match="accessible to other users"):
+        raftkv.Client(config=config)
+    password.chmod(0o600)
+    assert raftkv.Client(config=config).get("key") is None
+    password.write_text("wrong\n")
+    with pytest.raises(raftkv.Unauthenticated):
+        raftkv.Client(config=config).get("key")
+    assert raftkv.Client(config=config, user="bob", password="correct horse").get("key") is None
+
+
+def test_a_refused_certificate_ends_every_wait_until_it_is_replaced(raftkv, secured, config):
+    [node] = secured.cluster.nodes
+    with ThreadPoolExecutor(4) as pool, raftkv.Client(config=config, timeout=LIMIT) as store:
+        store.put("locks/job/other", "")
+        registration = store.register("here", "")
+        waits = [store.watch("quiet").get, store.mirror("quiet").wait, store.lock("job").__enter__]
+        waits = [pool.submit(wait) for wait in waits]
+        wait_until("there is a waiter", lambda: len(store.list("locks/")) == 2)
+        node.stop()
+        secured.authority.sign_renewable(secured.user, "alice", "clientAuth", -200, -100)
+        node.start()
+        for wait in waits:
+            with pytest.raises(raftkv.Unauthenticated, match="expired"):
+                wait.result(LIMIT)
+        wait_until("the registration fails", lambda: pool.submit(lambda: registration.active).exception())
+        with pytest.raises(raftkv.Unauthenticated):
+            registration.close()
+        secured.authority.sign(secured.user, "alice", "clientAuth")
+        wait_until("the client works again", lambda: not pool.submit(store.put, "key", "").exception())

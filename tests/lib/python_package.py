@@ -1,0 +1,51 @@
+"""The Python package of this source with the library of the build, in the tests' process or in a program."""
+
+import ctypes
+import subprocess
+import sys
+import textwrap
+from contextlib import contextmanager
+
+import pytest
+from documents import REPOSITORY
+
+from lib.cluster import environment
+from lib.processes import start_child
+from lib.waiting import BUILD, SANITIZED
+
+VARIABLES = {"PYTHONPATH": str(REPOSITORY / "python"), "LD_LIBRARY_PATH": str(BUILD / "src/library")}
+
+
+def load():
+    if SANITIZED:
+        pytest.skip("python3 lacks the sanitizer's runtime")
+    if "raftkv" not in sys.modules:
+        ctypes.CDLL(BUILD / "src/library/libraftkv.so.0")  # the package then finds it by its name
+        sys.path.insert(0, VARIABLES["PYTHONPATH"])
+    import raftkv
+
+    return raftkv
+
+
+def endpoints(cluster):
+    return ",".join(node.client_address for node in cluster.nodes)
+
+
+@contextmanager
+def program(text, address):
+    """A running program that has imported raftkv. Its errors are part of its output."""
+    command = [sys.executable, "-u", "-X", "dev", "-c", "import raftkv\n" + textwrap.dedent(text)]
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+    variables = environment(**VARIABLES, RAFTKV_ENDPOINTS=address)
+    with start_child(command, variables, text=True, **pipes) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+def output_of(text, address):
+    with program(text, address) as process:
+        output = process.stdout.read()
+        assert process.wait() == 0, output
+        return output.splitlines()
