@@ -5,6 +5,7 @@ from collections.abc import Callable
 from typing import Self
 
 from . import _calls
+from ._direct import Getter
 from ._driver import Endpoints, Path, finish
 from ._lock import Lock, OnLost, claim_of_election, claim_of_lock
 from ._mirror import Mirror, MirrorHandle, find_leader
@@ -28,6 +29,7 @@ class Client:
     ) -> None:
         self._driver = ThreadDriver(endpoints, config, user, password, timeout)
         self._driver.start()
+        self._getter = Getter(self._driver)
         self._close = weakref.finalize(self, self._driver.close)
 
     def close(self) -> None:
@@ -52,7 +54,7 @@ class Client:
 
     def get_item(self, key: Data) -> Item | None:
         """Returns the value with its revisions, or None if the key does not exist."""
-        return finish(_calls.get(self._driver, key))
+        return self._getter.get(key)
 
     def list(self, prefix: Data = "") -> Items:
         """Returns all items whose keys have the prefix, at one revision."""

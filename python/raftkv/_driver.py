@@ -1,7 +1,7 @@
 """A driver owns a struct raftkv_client, and a handle owns one of its calls, locks, mirrors or registrations.
 
-The library must be used from one thread, the driver's. Handle.open(), free(), end() and all callbacks run
-there; other code reaches it with Driver.post() and query().
+The library is not thread-safe. Handle.open(), free(), end() and all callbacks run in the driver's thread;
+other code reaches it with Driver.post() and query().
 
 Each operation is written once, as a coroutine that awaits Driver.wait(). With a LoopDriver, that suspends
 the task. With a ThreadDriver, it blocks, so the coroutine finishes in its first step: see finish().

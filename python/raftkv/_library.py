@@ -94,8 +94,11 @@ FUNCTIONS: dict[str, list[Any]] = {
     "raftkv_request_if_number": [None, c_void_p, BytesArgument, c_int, c_int, c_uint64],
     "raftkv_request_then": [None, c_void_p, c_void_p],
     "raftkv_request_otherwise": [None, c_void_p, c_void_p],
+    "raftkv_request_free": [c_void_p, c_void_p],
+    "raftkv_call": [c_int, c_void_p, c_void_p, POINTER(c_void_p)],
     "raftkv_call_async": [c_void_p, c_void_p, c_void_p, Callback, py_object],
     "raftkv_pending_cancel": [c_void_p, c_void_p],
+    "raftkv_answer_free": [c_void_p, c_void_p],
     "raftkv_answer_failure": [POINTER(Failure), c_void_p],
     "raftkv_answer_revision": [c_uint64, c_void_p],
     "raftkv_answer_has_more": [c_int, c_void_p],
@@ -137,7 +140,7 @@ FUNCTIONS: dict[str, list[Any]] = {
 
 
 def load() -> ctypes.PyDLL:
-    """None of the functions blocks, so they keep the GIL, which is faster than taking it again."""
+    """The functions keep the GIL, which is faster than taking it again."""
     try:
         library = ctypes.PyDLL("libraftkv.so.0")
         for name, (result, *arguments) in FUNCTIONS.items():
@@ -153,6 +156,8 @@ def load() -> ctypes.PyDLL:
 
 
 lib = load()
+# The only function that waits, in a form that releases the GIL.
+blocking_call = ctypes.cast(lib.raftkv_call, CFUNCTYPE(*FUNCTIONS["raftkv_call"]))
 
 
 def argument(data: bytes) -> BytesArgument:

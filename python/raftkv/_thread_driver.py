@@ -4,6 +4,7 @@ Python runs signal handlers only in the main thread, so Ctrl-C cannot interrupt 
 call of the library. Other threads only append to a queue and wait, which is safe to interrupt and re-enter.
 """
 
+import operator
 import os
 import select
 import threading
@@ -15,6 +16,8 @@ from queue import Empty, SimpleQueue
 from typing import Generic
 
 from ._driver import Driver, Handle, T, finish
+
+CALL: Callable[..., object] = operator.call
 
 # How to wake each thread that is in wait(), by its identifier.
 waiting_threads: dict[int, Callable[[], object]] = {}
@@ -48,7 +51,13 @@ class Query(Handle, Generic[T]):
 class ThreadDriver(Driver):
     def start(self) -> None:
         self.jobs: deque[Callable[[], object]] = deque()
+        self.token: SimpleQueue[None] = SimpleQueue()  # empty while a thread uses the library
         try:
+            self.epoll = select.epoll()
+            self.epoll.register(self.descriptor, select.EPOLLIN)
+            self.mute = partial(self.epoll.modify, self.descriptor, 0)
+            self.unmute = partial(self.epoll.modify, self.descriptor, select.EPOLLIN)
+            self.return_token = partial(self.token.put, None)
             self.pipe: Pipe | None = Pipe()
             self.thread = threading.Thread(target=self.run, args=[self.pipe], name="raftkv", daemon=True)
             self.thread.start()
@@ -57,19 +66,31 @@ class ThreadDriver(Driver):
             raise
 
     def run(self, pipe: Pipe) -> None:
-        poll = select.poll()
-        poll.register(self.descriptor, select.POLLIN)
-        poll.register(pipe.reader, select.POLLIN)
         try:
+            self.epoll.register(pipe.reader, select.EPOLLIN)
             while not self.closed:
-                if (pipe.reader, select.POLLIN) in poll.poll():
+                self.return_token()
+                ready = self.epoll.poll(-1, 2)
+                self.token.get()
+                if (pipe.reader, select.EPOLLIN) in ready:
                     os.read(pipe.reader, select.PIPE_BUF)
                 for _ in range(len(self.jobs)):
                     self.jobs.popleft()()
                 self.process()
         finally:
             self.pipe = None
+            self.epoll.close()
             self.shut_down()
+
+    def lend(self, function: Callable[[], None]) -> None:
+        """Lets the function use the library in this thread, unless there are handles or it is in use.
+
+        any() stops at the first step that returns true. All steps must be implemented in C, and so must the
+        function: no signal handler can then raise between them, or wait for the token that this thread has.
+        """
+        steps: list[Callable[[], object]] = [self.handles.__len__, self.token.empty]
+        steps += self.token.get_nowait, self.mute, function, self.unmute, self.return_token
+        any(map(CALL, steps))
 
     def post(self, job: Callable[[], object]) -> None:
         if (pipe := self.pipe) and not self.is_inherited():

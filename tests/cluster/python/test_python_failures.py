@@ -229,7 +229,20 @@ def test_a_child_cannot_use_or_harm_the_client_of_its_parent(address):
     assert output_of(text, address) == ["True"] * 3 + ["the child holds it: False True 1"]
 
 
-# ---- writes ----
+# ---- requests ----
+
+
+def test_a_get_in_the_calling_thread_fails_over(raftkv, cluster, monkeypatch):
+    monkeypatch.setattr(raftkv._direct, "QUICK_SECONDS", LIMIT)
+    with Proxy(cluster.leader().client_port) as proxy, raftkv.Client(proxy.address, timeout=LIMIT) as store:
+        store.put("direct", "value")
+        item = store.get_item("direct")
+        wait_until("it finds a key", lambda: store._getter.attempt(b"direct") == (True, item))
+        wait_until("it misses a key", lambda: store._getter.attempt(b"missing") == (True, None))
+        proxy.passes.clear()
+        assert store.get("direct") == "value"
+    with pytest.raises(raftkv.Closed):
+        store.get("direct")
 
 
 class LosingProxy(Proxy):

@@ -1,0 +1,53 @@
+"""A get in the calling thread, which saves two switches between threads and about half of the time.
+
+That thread borrows the library's client while it has no handles, and so no callbacks. Ctrl-C cannot interrupt
+raftkv_call(), so the attempt is short. If it fails, the get is repeated in the driver's thread.
+"""
+
+import ctypes
+import time
+from functools import partial
+from itertools import starmap
+
+from . import _calls
+from ._driver import finish
+from ._errors import NotFound
+from ._library import argument, blocking_call, lib
+from ._thread_driver import ThreadDriver
+from ._values import Data, Item, encode, item_of
+
+ATTEMPT_MS = 100
+QUICK_SECONDS = 0.01  # after a slower get, an attempt would save little, and might time out
+
+
+class Getter:
+    def __init__(self, driver: ThreadDriver) -> None:
+        self.driver = driver
+        self.was_quick = False
+
+    def get(self, key: Data) -> Item | None:
+        driver, started, is_answered = self.driver, time.monotonic(), False
+        if self.was_quick and not driver.handles:
+            is_answered, item = self.attempt(encode(key, "key"))
+        if not is_answered:
+            self.was_quick = False
+            item = finish(_calls.get(driver, key))
+        self.was_quick = time.monotonic() - started < QUICK_SECONDS
+        return item
+
+    def attempt(self, key: bytes) -> tuple[bool, Item | None]:
+        driver, answer = self.driver, ctypes.c_void_p()
+        codes: list[int] = []
+        driver.check()
+        request = lib.raftkv_get(argument(key))
+        try:
+            lib.raftkv_request_set_timeout(request, min(ATTEMPT_MS, driver.timeout_ms))
+            driver.lend(partial(codes.extend, starmap(blocking_call, [(driver.client, request, answer)])))
+            if answer:
+                return True, item_of(lib.raftkv_answer_item(answer, 0))
+            return codes == [NotFound.code], None
+        finally:
+            if codes:
+                lib.raftkv_answer_free(answer)
+            else:
+                lib.raftkv_request_free(request)
