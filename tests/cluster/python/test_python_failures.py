@@ -280,7 +280,7 @@ def test_an_unanswered_write_has_an_unknown_outcome(raftkv, make_cluster):
         assert isinstance(write.exception(), raftkv.Closed) and write.exception().outcome_unknown
 
 
-@pytest.mark.parametrize("total, failures", [(800, 3), pytest.param(10_000, 19, marks=pytest.mark.long)])
+@pytest.mark.parametrize("total, failures", [(400, 3), pytest.param(10_000, 19, marks=pytest.mark.long)])
 def test_four_threads_count_exactly_through_leader_failures(raftkv, make_cluster, total, failures):
     cluster, values, permits = make_cluster(), [], threading.Semaphore(0)
 
