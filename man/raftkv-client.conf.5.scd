@@ -36,7 +36,8 @@ to a node named _client_, and *raftkvctl* does not read it as its own.
 
 *Endpoints*=
 	The nodes to connect to, in order: _HOST:PORT_, separated by spaces or commas. Overridden by _$RAFTKV\_ENDPOINTS_
-	and *--endpoints*=. Default: the node of this machine, as described in *raftkvctl*(1).
+	and *--endpoints*=. Default: the node of this machine, as described in *raftkvctl*(1). Without one, 127.0.0.1:4711 and
+	the endpoints in _$RAFTKV\_TLS/client.conf_.
 
 	If they fail, a running command continues with other members of their cluster. With endpoints from the variable or the option,
 	only commands that keep running do that, such as *lock*, *watch* and *archive*.

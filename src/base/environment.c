@@ -6,15 +6,30 @@
 
 #include "base/memory.h"
 
-const char *environment_value(const char *name) {
-    const char *value = getenv(name);
+const char *environment_find(char *const *environment, const char *name) {
+    size_t length = strlen(name);
+
+    if (!environment)
+        return getenv(name);
+    for (; *environment; environment++)
+        if (strncmp(*environment, name, length) == 0 && (*environment)[length] == '=')
+            return *environment + length + 1;
+    return NULL;
+}
+
+const char *environment_value_in(char *const *environment, const char *name) {
+    const char *value = environment_find(environment, name);
 
     return value && *value ? value : NULL;
 }
 
-char *home_directory(void) {
+const char *environment_value(const char *name) {
+    return environment_value_in(OWN_ENVIRONMENT, name);
+}
+
+char *home_directory(char *const *environment) {
     enum { ENTRY_SIZE_MAX = 16 * 1024 };
-    const char *home = environment_value("HOME");
+    const char *home = environment_value_in(environment, "HOME");
     struct passwd entry, *found = NULL;
     char strings[ENTRY_SIZE_MAX];
 
@@ -27,7 +42,7 @@ char *home_directory(void) {
 
 char *user_state_directory(void) {
     const char *base = environment_value("XDG_STATE_HOME");
-    _cleanup_free_ char *home = home_directory();
+    _cleanup_free_ char *home = home_directory(OWN_ENVIRONMENT);
 
     if (base)
         return xasprintf("%s/raftkv", base);

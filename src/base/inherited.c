@@ -13,8 +13,9 @@ static char *checksum_of(const char *name, const char *value) {
     return xasprintf("%08" PRIx32, crc32c(crc32c(0, name, strlen(name) + 1), value, strlen(value)));
 }
 
-enum inheritance inheritance_of(const char *name) {
-    const char *record = environment_value(INHERITED_VARIABLE), *value = environment_value(name);
+enum inheritance inheritance_of(char *const *environment, const char *name) {
+    const char *record = environment_value_in(environment, INHERITED_VARIABLE),
+               *value = environment_value_in(environment, name);
     _cleanup_free_ char *checksum = NULL;
     const char *entry;
 
@@ -26,6 +27,11 @@ enum inheritance inheritance_of(const char *name) {
         return NOT_INHERITED;
     return entry[strlen(checksum)] == INHERITED_FROM_USER ? INHERITED_FROM_USER
                                                           : INHERITED_FROM_ROUTE;
+}
+
+bool variable_is_own(char *const *environment, const char *name) {
+    return environment_value_in(environment, name) &&
+           inheritance_of(environment, name) == NOT_INHERITED;
 }
 
 void inheritance_pass(char **record, const char *name, const char *value, enum inheritance kind) {

@@ -5,6 +5,8 @@
  */
 #pragma once
 
+#include <stdbool.h>
+
 #define INHERITED_VARIABLE "RAFTKV_INHERITED"
 
 enum inheritance {
@@ -13,7 +15,9 @@ enum inheritance {
     INHERITED_FROM_ROUTE = 'r' /* raftkvctl made it from its options and files */
 };
 
-enum inheritance inheritance_of(const char *name);
+enum inheritance inheritance_of(char *const *environment, const char *name);
+/* Whether it is set, and not inherited. */
+bool variable_is_own(char *const *environment, const char *name);
 
 /* Sets a variable, and adds it to `record`, the next value of INHERITED_VARIABLE. That is malloc'd,
  * or NULL at first. */

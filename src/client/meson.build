@@ -121,6 +121,7 @@ lib_client = static_library(
     'settings/own_target.c',
     'settings/parent_route.c',
     'settings/settings.c',
+    'settings/unit_route.c',
     'setup/addresses.c',
     'setup/client_units.c',
     'setup/contact.c',

@@ -186,6 +186,10 @@ int main(int argc, char **argv) {
     if (status == 0 && (fflush(stdout) != 0 || ferror(stdout)))
         status = fail_local(&invocation, "standard output: %s", strerror(errno));
     was_refused = invocation.failure.code == ERROR_UNAUTHENTICATED;
+    if (invocation.failure.unreachable && route.unused_file && !invocation.failure.advice)
+        invocation.failure.advice = xasprintf(
+            "raftkvctl: hint: For the endpoints that are saved in $RAFTKV_TLS, use --config=%s.\n",
+            route.unused_file);
     command_failure_print(&invocation.failure, stderr);
     if (was_refused)
         rescue_root(&route);

@@ -129,9 +129,9 @@ static void read_optional_file(struct loading *loading, const char *file) {
         read_file(loading, file);
 }
 
-char *client_options_file_of_user(void) {
-    const char *base = getenv("XDG_CONFIG_HOME");
-    _cleanup_free_ char *home = tls_home();
+char *client_options_file_of_user(char *const *environment) {
+    const char *base = environment_find(environment, "XDG_CONFIG_HOME");
+    _cleanup_free_ char *home = tls_home(environment);
 
     if (base && is_absolute(base))
         return xasprintf("%s/raftkv/" CONFIG_CLIENT_FILE, base);
@@ -139,10 +139,11 @@ char *client_options_file_of_user(void) {
 }
 
 /* A later file overrides an earlier one. For a service, the machine's overrides the account's. */
-static void read_default_files(struct loading *loading) {
-    const char *credentials = tls_directory_of_unit();
-    bool is_service = !environment_value("HOME") && !environment_value("XDG_CONFIG_HOME");
-    _cleanup_free_ char *own = client_options_file_of_user();
+static void read_default_files(struct loading *loading, char *const *environment) {
+    const char *credentials = tls_directory_of_unit(environment);
+    bool is_service = !environment_value_in(environment, "HOME") &&
+                      !environment_value_in(environment, "XDG_CONFIG_HOME");
+    _cleanup_free_ char *own = client_options_file_of_user(environment);
     _cleanup_free_ char *of_unit =
         credentials ? xasprintf("%s/" CONFIG_CLIENT_FILE, credentials) : NULL;
 
@@ -163,8 +164,8 @@ static void loading_deinit(struct loading *loading) {
     client_options_deinit(&loading->options);
 }
 
-int client_options_load(struct client_options *ret, const char *file, option_report report,
-                        void *data) {
+int client_options_load(struct client_options *ret, char *const *environment, const char *file,
+                        option_report report, void *data) {
     _cleanup_(loading_deinit) struct loading loading = {0};
     const struct config_place *place;
 
@@ -172,7 +173,7 @@ int client_options_load(struct client_options *ret, const char *file, option_rep
     if (file)
         read_file(&loading, file);
     else
-        read_default_files(&loading);
+        read_default_files(&loading, environment);
     if (loading.parser.failed)
         return ERROR_INVALID_ARGUMENT;
     place = &loading.parser.places[ENDPOINTS];
@@ -198,19 +199,20 @@ void client_options_deinit(struct client_options *options) {
 
 /* TLS= in a client.conf among the credentials names the originals, which the unit may not be able
  * to read. `file` is the one that was asked for, or NULL. */
-static bool credentials_override(const char *tls, const char *file) {
-    const char *directory = tls_directory_of_unit();
+static bool credentials_override(char *const *environment, const char *tls, const char *file) {
+    const char *directory = tls_directory_of_unit(environment);
 
     return directory && strcmp(tls, TLS_OF_NOBODY) != 0 &&
            (!file || strncmp(file, directory, strlen(directory)) == 0);
 }
 
-const char *client_options_tls(const struct client_options *options, const char *file) {
+const char *client_options_tls(const struct client_options *options, char *const *environment,
+                               const char *file) {
     _cleanup_free_ char *own = NULL;
 
-    if (!options->tls || credentials_override(options->tls, file))
+    if (!options->tls || credentials_override(environment, options->tls, file))
         return NULL;
-    own = environment_value("HOME") ? tls_directory_in_home() : NULL;
+    own = environment_value_in(environment, "HOME") ? tls_directory_in_home(environment) : NULL;
     return options->tls_is_of_machine && own ? NULL : options->tls;
 }
 

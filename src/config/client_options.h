@@ -20,15 +20,16 @@ struct client_options {
  * Reads `file`, or with NULL those of the machine, the user and the unit that exist, each with its
  * drop-ins. Returns 0, or ERROR_INVALID_ARGUMENT after reporting all errors.
  */
-int client_options_load(struct client_options *ret, const char *file, option_report report,
-                        void *data);
+int client_options_load(struct client_options *ret, char *const *environment, const char *file,
+                        option_report report, void *data);
 void client_options_deinit(struct client_options *options);
 
 /* TLS=, or NULL if the unit's or the user's own files override it. `file` is as for the loading. */
-const char *client_options_tls(const struct client_options *options, const char *file);
+const char *client_options_tls(const struct client_options *options, char *const *environment,
+                               const char *file);
 /* *ret is PasswordFile= if it is for this user, or else NULL. Fails if others have access to it. */
 int client_options_password_file(const struct client_options *options, const char *user,
                                  const char **ret, struct failure *failure);
 
 /* The path (malloc'd), as in the XDG Base Directory Specification. NULL if the user has no home. */
-char *client_options_file_of_user(void);
+char *client_options_file_of_user(char *const *environment);

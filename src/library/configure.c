@@ -50,7 +50,7 @@ static int choose_user(struct raftkv_client *client, const struct client_options
 }
 
 static void choose_tls(struct raftkv_client *client, const char *directory) {
-    const struct tls_choice chosen = tls_choice_of_environment();
+    const struct tls_choice chosen = tls_choice_of_environment(OWN_ENVIRONMENT);
 
     if (!directory || client->files.given || tls_choice_is_made(&chosen))
         return;
@@ -63,11 +63,11 @@ static int configure(struct raftkv_client *client, const char *file, struct fail
     _cleanup_(client_options_deinit) struct client_options options = {0};
 
     if ((!file || strcmp(file, "none") != 0) &&
-        client_options_load(&options, file, keep_first_error, failure) != 0)
+        client_options_load(&options, OWN_ENVIRONMENT, file, keep_first_error, failure) != 0)
         return ERROR_INVALID_ARGUMENT;
     if (choose_user(client, &options, failure) != 0)
         return ERROR_INVALID_ARGUMENT;
-    choose_tls(client, client_options_tls(&options, file));
+    choose_tls(client, client_options_tls(&options, OWN_ENVIRONMENT, file));
     if (!client->has_default_endpoint)
         return 0;
     if (options.endpoints)

@@ -8,6 +8,7 @@
 
 #include "base/address.h"
 #include "base/check.h"
+#include "base/environment.h"
 #include "base/limits.h"
 #include "tls/contents.h"
 #include "tls/user.h"
@@ -40,7 +41,8 @@ void secure_files_deinit(struct secure_files *files) {
 }
 
 char *secure_files_directory(const struct secure_files *files) {
-    const struct tls_choice choice = files->choice ? *files->choice : tls_choice_of_environment();
+    const struct tls_choice choice =
+        files->choice ? *files->choice : tls_choice_of_environment(OWN_ENVIRONMENT);
     _cleanup_free_ char *authority = copy(files->given ? files->authority : choice.authority);
 
     if (!files->given && (choice.directory || !authority))

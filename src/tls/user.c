@@ -39,32 +39,32 @@ static bool names_files(const struct tls_choice *choice) {
     return !choice->directory && tls_choice_is_made(choice);
 }
 
-static const char *named_key(void) {
-    const char *file = environment_value(TLS_VARIABLE_KEY_FILE);
+static const char *named_key(char *const *environment) {
+    const char *file = environment_value_in(environment, TLS_VARIABLE_KEY_FILE);
 
     /* With a certificate, a watch has moved the path to the other variable. */
-    if (file || (getenv("RAFTKV_EVENT") && !environment_value(TLS_VARIABLE_CERTIFICATE)))
+    if (file || (environment_find(environment, "RAFTKV_EVENT") &&
+                 !environment_value_in(environment, TLS_VARIABLE_CERTIFICATE)))
         return file;
-    return environment_value(TLS_VARIABLE_KEY);
-}
-
-static bool is_own_variable(const char *name) {
-    return environment_value(name) && inheritance_of(name) == NOT_INHERITED;
+    return environment_value_in(environment, TLS_VARIABLE_KEY);
 }
 
 /* The directory overrides named files, unless only the directory is inherited from raftkvctl. */
-static const char *named_directory(void) {
-    if (inheritance_of("RAFTKV_TLS") != NOT_INHERITED &&
-        (is_own_variable(TLS_VARIABLE_AUTHORITY) || is_own_variable(TLS_VARIABLE_CERTIFICATE)))
+static const char *named_directory(char *const *environment) {
+    if (inheritance_of(environment, "RAFTKV_TLS") != NOT_INHERITED &&
+        (variable_is_own(environment, TLS_VARIABLE_AUTHORITY) ||
+         variable_is_own(environment, TLS_VARIABLE_CERTIFICATE)))
         return NULL;
-    return environment_value("RAFTKV_TLS");
+    return environment_value_in(environment, "RAFTKV_TLS");
 }
 
-struct tls_choice tls_choice_of_environment(void) {
-    return (struct tls_choice){.directory = named_directory(),
-                               .authority = environment_value(TLS_VARIABLE_AUTHORITY),
-                               .certificate = environment_value(TLS_VARIABLE_CERTIFICATE),
-                               .key = named_key()};
+struct tls_choice tls_choice_of_environment(char *const *environment) {
+    return (struct tls_choice){
+        .directory = named_directory(environment),
+        .authority = environment_value_in(environment, TLS_VARIABLE_AUTHORITY),
+        .certificate = environment_value_in(environment, TLS_VARIABLE_CERTIFICATE),
+        .key = named_key(environment),
+        .environment = environment};
 }
 
 static int load_named(const struct tls_choice *choice, struct tls_credentials **ret,
@@ -81,19 +81,21 @@ static int load_named(const struct tls_choice *choice, struct tls_credentials **
     return tls_credentials_load(ret, &files, failure);
 }
 
-const char *tls_directory_of_unit(void) {
-    const char *directory = environment_value("CREDENTIALS_DIRECTORY");
+const char *tls_directory_of_unit(char *const *environment) {
+    const char *directory = environment_value_in(environment, "CREDENTIALS_DIRECTORY");
 
     /* The variable may be inherited from a unit whose credentials this process cannot see. */
     return directory && access(directory, X_OK) == 0 && has_authority(directory) ? directory : NULL;
 }
 
-char *tls_home(void) {
-    return environment_value("HOME") || !has_authority(OF_MACHINE) ? home_directory() : NULL;
+char *tls_home(char *const *environment) {
+    return environment_value_in(environment, "HOME") || !has_authority(OF_MACHINE)
+               ? home_directory(environment)
+               : NULL;
 }
 
-char *tls_directory_in_home(void) {
-    _cleanup_free_ char *home = tls_home();
+char *tls_directory_in_home(char *const *environment) {
+    _cleanup_free_ char *home = tls_home(environment);
     _cleanup_free_ char *own = home ? xasprintf("%s/.config/raftkv", home) : NULL;
 
     /* A service that drops privileges often keeps a $HOME that it cannot enter. A directory that
@@ -102,15 +104,15 @@ char *tls_directory_in_home(void) {
 }
 
 char *tls_directory_of_user(const struct tls_choice *choice) {
-    const struct tls_choice chosen = choice ? *choice : tls_choice_of_environment();
-    const char *given = chosen.directory ?: tls_directory_of_unit();
+    const struct tls_choice chosen = choice ? *choice : tls_choice_of_environment(OWN_ENVIRONMENT);
+    const char *given = chosen.directory ?: tls_directory_of_unit(chosen.environment);
     char *own;
 
     if (names_files(&chosen))
         return NULL;
     if (given)
         return strcmp(given, TLS_OF_NOBODY) == 0 ? NULL : xstrdup(given);
-    own = tls_directory_in_home();
+    own = tls_directory_in_home(chosen.environment);
     if (own)
         return own;
     return has_authority(OF_MACHINE) ? xstrdup(OF_MACHINE) : NULL;
@@ -118,7 +120,7 @@ char *tls_directory_of_user(const struct tls_choice *choice) {
 
 int tls_credentials_of_user(const struct tls_choice *choice, struct tls_credentials **ret,
                             struct failure *failure) {
-    const struct tls_choice chosen = choice ? *choice : tls_choice_of_environment();
+    const struct tls_choice chosen = choice ? *choice : tls_choice_of_environment(OWN_ENVIRONMENT);
     _cleanup_free_ char *directory = tls_directory_of_user(&chosen);
 
     *ret = NULL;

@@ -17,17 +17,18 @@
 struct tls_choice {
     const char *directory;                     /* as $RAFTKV_TLS; it overrides the files */
     const char *authority, *certificate, *key; /* under etcd's rules */
+    char *const *environment;                  /* for the default directories */
 };
 
-struct tls_choice tls_choice_of_environment(void);
+struct tls_choice tls_choice_of_environment(char *const *environment);
 bool tls_choice_is_made(const struct tls_choice *choice);
 /* Returns $CREDENTIALS_DIRECTORY if it has a ca.crt, or else NULL. */
-const char *tls_directory_of_unit(void);
+const char *tls_directory_of_unit(char *const *environment);
 /* The home directory in which to look for files (malloc'd), or NULL. A process without $HOME is a
  * service, which must not become root's user when the machine has a client certificate. */
-char *tls_home(void);
+char *tls_home(char *const *environment);
 /* Returns ~/.config/raftkv (malloc'd) if it has a ca.crt, or else NULL. */
-char *tls_directory_in_home(void);
+char *tls_directory_in_home(char *const *environment);
 /* Returns the chosen directory, or else the first of $CREDENTIALS_DIRECTORY, ~/.config/raftkv and
  * /etc/raftkv/client that has a ca.crt (malloc'd). If none has one, if TLS is turned off, or if the
  * files are named, returns NULL. A NULL choice is that of the environment, here and below. */

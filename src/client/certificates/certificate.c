@@ -19,13 +19,12 @@ int64_t certificate_lifetime(const struct arguments *arguments) {
 
 int certificate_task_directory(struct certificate_task *task, const struct identity *identity,
                                char **ret) {
-    const char *chosen = task->invocation->route->login.tls.directory;
+    const struct tls_choice *tls = &task->invocation->route->login.tls;
+    bool names_files = task->arguments->cacert || task->arguments->cert;
 
-    if (task->arguments->directory || identity->kind != CERTIFICATE_USER || !chosen ||
-        strcmp(chosen, TLS_OF_NOBODY) == 0)
+    if (task->arguments->directory || identity->kind != CERTIFICATE_USER || names_files)
         return certificate_directory(task->arguments, identity, ret, &task->failure);
-    *ret = xstrdup(chosen);
-    return 0;
+    return certificate_directory_of_user(tls->directory, ret, &task->failure);
 }
 
 int certificate_identity(struct certificate_task *task, enum certificate_kind kind,

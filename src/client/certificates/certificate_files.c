@@ -15,9 +15,8 @@
 
 #define AUTHORITY "authority" /* a folder in it */
 
-static int directory_of_user(char **ret, struct failure *failure) {
-    const char *given = getenv("RAFTKV_TLS");
-    _cleanup_free_ char *home = home_directory();
+int certificate_directory_of_user(const char *given, char **ret, struct failure *failure) {
+    _cleanup_free_ char *home = home_directory(OWN_ENVIRONMENT);
 
     if (given && *given && strcmp(given, TLS_OF_NOBODY) != 0)
         *ret = xstrdup(given);
@@ -53,7 +52,7 @@ int certificate_directory(const struct arguments *arguments, const struct identi
         return 0;
     }
     if (identity->kind == CERTIFICATE_USER)
-        return directory_of_user(ret, failure);
+        return certificate_directory_of_user(getenv("RAFTKV_TLS"), ret, failure);
     if (identity->kind == CERTIFICATE_AUTHORITY) {
         *ret = xstrdup(CONFIG_AUTHORITY_DIRECTORY);
         return 0;

@@ -13,6 +13,8 @@
  */
 int certificate_directory(const struct arguments *arguments, const struct identity *identity,
                           char **ret, struct failure *failure);
+/* The same for a user. `given` is as $RAFTKV_TLS, or NULL. */
+int certificate_directory_of_user(const char *given, char **ret, struct failure *failure);
 /* While the node of a certificate for db-1 has no configuration, it may yet be named db_1, and must
  * not start without TLS then. This links that name to its default directory. */
 int certificate_directory_link(const char *common_name, struct failure *failure);

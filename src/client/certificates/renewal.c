@@ -318,6 +318,10 @@ int renewal_run(struct invocation *invocation, const char *directory) {
     arguments.config = config ?: arguments.config;
     /* The owner of a parent directory could still exchange it, so root stays where it is. */
     arguments.tls = (struct tls_choice){.directory = geteuid() == 0 ? "." : place};
+    arguments.set_by.directory = SETTING_BY_OPTION;
+    arguments.set_by.authority = arguments.set_by.certificate = SETTING_UNSET;
+    if (config)
+        arguments.set_by.config = SETTING_BY_OPTION;
     arguments.flags = COMMAND_TLS_FILES | (arguments.follow ? COMMAND_KEEPS_RUNNING : 0);
     return route_resolve(invocation, &arguments, &tracker.route)
                ?: renew_and_show(invocation, &tracker, place);

@@ -8,6 +8,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "base/environment.h"
 #include "base/memory.h"
 #include "client/commands/commands.h"
 #include "client/core/hints.h"
@@ -60,7 +61,7 @@ static void set_number(const char *name, uint64_t number) {
 static void set_environment(const struct watch_command *command, const struct occasion *occasion) {
     const Raftkv__V1__Event *event = occasion->event;
     const Raftkv__V1__KeyValue *item = event ? event->item : NULL;
-    const char *private_key = tls_choice_of_environment().key;
+    const char *private_key = tls_choice_of_environment(OWN_ENVIRONMENT).key;
 
     if (private_key)
         setenv(TLS_VARIABLE_KEY_FILE, private_key, true);

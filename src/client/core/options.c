@@ -9,6 +9,7 @@
 #include "base/address.h"
 #include "base/command_line.h"
 #include "base/environment.h"
+#include "base/inherited.h"
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/saved_endpoints.h"
@@ -327,25 +328,48 @@ static int check_bus(const struct arguments *arguments) {
     return 0;
 }
 
-/* An option overrides its variable, and --bus overrides all of them. */
-static int read_variables(struct arguments *arguments) {
-    const char *endpoints = environment_value("RAFTKV_ENDPOINTS");
-    const struct tls_choice tls = tls_choice_of_environment();
+/* *value is that of the option, which overrides the variable. */
+static enum setting_source complete(const char **value, char *const *environment,
+                                    const char *variable) {
+    if (*value)
+        return SETTING_BY_OPTION;
+    *value = environment_value_in(environment, variable);
+    if (!*value)
+        return SETTING_UNSET;
+    return inheritance_of(environment, variable) ? SETTING_BY_PARENT : SETTING_BY_VARIABLE;
+}
 
-    arguments->tls = (struct tls_choice){
-        .directory = arguments->cacert || arguments->cert ? NULL : tls.directory,
-        .authority = arguments->cacert ?: tls.authority,
-        .certificate = arguments->cert ?: tls.certificate,
-        .key = arguments->key ?: tls.key,
-    };
-    arguments->config = arguments->config ?: environment_value("RAFTKV_CONFIG");
-    if (arguments->bus)
+void arguments_read_variables(struct arguments *arguments, char *const *environment) {
+    const char *endpoints = environment_value_in(environment, "RAFTKV_ENDPOINTS");
+    const struct tls_choice found = tls_choice_of_environment(environment);
+    struct tls_choice *tls = &arguments->tls;
+
+    arguments->environment = environment;
+    *tls = (struct tls_choice){.authority = arguments->cacert,
+                               .certificate = arguments->cert,
+                               .key = arguments->key ?: found.key,
+                               .environment = environment};
+    if (found.directory && !tls_choice_is_made(tls))
+        arguments->set_by.directory = complete(&tls->directory, environment, "RAFTKV_TLS");
+    arguments->set_by.authority = complete(&tls->authority, environment, TLS_VARIABLE_AUTHORITY);
+    arguments->set_by.certificate =
+        complete(&tls->certificate, environment, TLS_VARIABLE_CERTIFICATE);
+    arguments->set_by.config = complete(&arguments->config, environment, "RAFTKV_CONFIG");
+    if (arguments->bus) /* it overrides the remaining variables */
+        return;
+    arguments->set_by.user = complete(&arguments->user, environment, "RAFTKV_USER");
+    arguments->selects_no_user = !arguments->user && environment_find(environment, "RAFTKV_USER");
+    arguments->set_by.password_file =
+        complete(&arguments->password_file, environment, "RAFTKV_PASSWORD_FILE");
+    if (!arguments->endpoints && endpoints)
+        arguments->endpoints = xstrdup(endpoints);
+}
+
+static int read_variables(struct arguments *arguments) {
+    arguments_read_variables(arguments, OWN_ENVIRONMENT);
+    if (!arguments->endpoints || arguments->given[OPTION_ENDPOINTS])
         return 0;
-    arguments->user = arguments->user ?: environment_value("RAFTKV_USER");
-    arguments->password_file = arguments->password_file ?: environment_value("RAFTKV_PASSWORD_FILE");
-    if (arguments->endpoints || !endpoints)
-        return 0;
-    return parse_endpoints(NULL, endpoints, &arguments->endpoints);
+    return parse_endpoints(NULL, arguments->endpoints, &arguments->endpoints);
 }
 
 /* The first element of argv after `word` that is not an option, or NULL. */

@@ -95,6 +95,14 @@ struct word_list {
     size_t count;
 };
 
+/* Where a setting of the connection comes from. A file applies only if it is unset. */
+enum setting_source {
+    SETTING_UNSET,
+    SETTING_BY_PARENT, /* a variable from the raftkvctl that has started this one */
+    SETTING_BY_VARIABLE,
+    SETTING_BY_OPTION,
+};
+
 /* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): the table decides the order */
 struct arguments {
     const struct command *command; /* NULL: --help or --version without a command */
@@ -109,6 +117,11 @@ struct arguments {
     bool given[OPTION_COUNT]; /* the options on the command line */
     bool timeout_given;
     struct tls_choice tls; /* --cacert, --cert, --key, their variables, and $RAFTKV_TLS */
+    char *const *environment; /* from which the variables were read */
+    struct {
+        enum setting_source config, user, password_file, directory, authority, certificate;
+    } set_by;
+    bool selects_no_user; /* $RAFTKV_USER is empty */
 
     /* Set by points_resolve(). */
     uint64_t revision;      /* of `read_at`; 0: the latest */
@@ -118,6 +131,8 @@ struct arguments {
 /* Reads argv and the environment, but no files. Returns 0, or -EINVAL after printing an error. */
 int command_arguments_parse(struct arguments *arguments, int argc, char **argv,
                             const struct command *commands);
+/* Its last step: completes the options from the variables, and records the sources. */
+void arguments_read_variables(struct arguments *arguments, char *const *environment);
 void arguments_deinit(struct arguments *arguments);
 
 /* The name of an option, without the dashes. */

@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "base/cleanup.h"
+#include "base/environment.h"
 #include "client/compare/selection.h"
 #include "client/pull/held_version.h"
 #include "client/pull/one_at_a_time.h"
@@ -50,7 +51,8 @@ static void reload_endpoints(struct pull *pull) {
     struct failure ignored;
 
     if (!route->endpoints_file ||
-        client_options_load(&settings, route->config, config_ignore_report, NULL) != 0 ||
+        client_options_load(&settings, OWN_ENVIRONMENT, route->config, config_ignore_report,
+                            NULL) != 0 ||
         !settings.endpoints ||
         strcmp(settings.endpoints, pull->endpoints ?: route->settings.endpoints) == 0 ||
         login_new_client(&route->login, settings.endpoints, &client, &ignored) != 0)

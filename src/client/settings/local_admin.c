@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/environment.h"
 #include "base/file.h"
 #include "base/user_name.h"
 #include "base/without_const.h"
@@ -81,7 +82,7 @@ bool local_admin_is_available(void) {
 }
 
 static bool is_in_home(const char *directory) {
-    _cleanup_free_ char *home = tls_directory_in_home();
+    _cleanup_free_ char *home = tls_directory_in_home(OWN_ENVIRONMENT);
     struct stat a, b;
 
     return home && stat(home, &a) == 0 && stat(directory, &b) == 0 && a.st_dev == b.st_dev &&

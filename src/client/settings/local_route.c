@@ -264,7 +264,7 @@ char *local_node_addresses(const struct local_node *node, bool members) {
 
 /* Neither D-Bus nor root's certificate may replace TLS files that were asked for. */
 static bool has_chosen_tls(const struct route *route) {
-    return tls_choice_is_made(&route->login.tls) || tls_directory_of_unit();
+    return tls_choice_is_made(&route->login.tls) || tls_directory_of_unit(OWN_ENVIRONMENT);
 }
 
 /* D-Bus would reach it, whereas TCP leads to the new cluster or to the reason for the refusal. */
@@ -351,7 +351,7 @@ static size_t list_candidates(const struct arguments *arguments, struct local_no
     return kept;
 }
 
-void local_route_find(const struct arguments *arguments, struct route *route) {
+bool local_route_find(const struct arguments *arguments, struct route *route) {
     _cleanup_free_ struct local_node *nodes = NULL;
     size_t count = list_candidates(arguments, &nodes);
     const struct local_node *node = choose_node(nodes, count);
@@ -362,6 +362,7 @@ void local_route_find(const struct arguments *arguments, struct route *route) {
         route_to(arguments, route, node);
     else if (!node && nodes && count > 0)
         replace(&route->origin, describe_nodes(nodes, count));
+    return count > 0;
 }
 
 void local_route_certify(const struct arguments *arguments, struct route *route) {

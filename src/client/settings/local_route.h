@@ -10,8 +10,9 @@
 #include "client/core/options.h"
 #include "config/local_nodes.h"
 
-/* Completes a route that has the default endpoint, because none was named. */
-void local_route_find(const struct arguments *arguments, struct route *route);
+/* Completes a route that has the default endpoint, because none was named. Returns whether the
+ * machine has a node. */
+bool local_route_find(const struct arguments *arguments, struct route *route);
 /* For named endpoints: gives root a certificate, if it has none and they are members. */
 void local_route_certify(const struct arguments *arguments, struct route *route);
 

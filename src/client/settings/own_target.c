@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/address.h"
+#include "base/environment.h"
 #include "base/saved_endpoints.h"
 #include "base/user_name.h"
 #include "client/settings/local_route.h"
@@ -65,8 +66,8 @@ static const char *selects_other_node(const struct arguments *arguments,
 
     if (arguments->endpoints)
         return leads_elsewhere(arguments->endpoints, own) ? "RAFTKV_ENDPOINTS" : NULL;
-    if (!names_file(arguments) ||
-        client_options_load(&settings, arguments->config, config_ignore_report, NULL) != 0)
+    if (!names_file(arguments) || client_options_load(&settings, OWN_ENVIRONMENT, arguments->config,
+                                                      config_ignore_report, NULL) != 0)
         return NULL;
     return leads_elsewhere(settings.endpoints, own) ? "RAFTKV_CONFIG" : NULL;
 }
@@ -81,7 +82,7 @@ static bool is_same_file(const char *path, const char *other) {
 
 static bool is_own_configuration(const struct arguments *arguments) {
     const char *directory = arguments->tls.directory;
-    _cleanup_free_ char *usual = client_options_file_of_user();
+    _cleanup_free_ char *usual = client_options_file_of_user(OWN_ENVIRONMENT);
     _cleanup_free_ char *beside = directory ? xasprintf("%s/" CONFIG_CLIENT_FILE, directory) : NULL;
 
     return is_same_file(arguments->config, usual) || is_same_file(arguments->config, beside) ||

@@ -8,6 +8,7 @@
 #include "base/inherited.h"
 #include "base/memory.h"
 #include "base/saved_endpoints.h"
+#include "base/text_join.h"
 #include "config/parser.h"
 #include "tls/certificates/files.h"
 #include "tls/user.h"
@@ -19,16 +20,24 @@ enum reason {
     REPLACED, /* the command's own file has that setting */
 };
 
-/* `field` is cleared if its value came from the variable. Returns whether that was removed. */
-static bool drop(const char *variable, const char **field, enum reason reason) {
-    enum inheritance kind = inheritance_of(variable);
+struct child {
+    struct arguments *arguments;
+    struct route *route;
+};
+
+/* Clears the value if it is the parent's. Returns whether the variable is dropped. */
+static bool drop(struct child child, const char *variable, const char **value,
+                 enum setting_source *source, enum reason reason) {
+    enum inheritance kind = inheritance_of(child.arguments->environment, variable);
 
     if (kind == NOT_INHERITED || reason == KEPT ||
         (reason == UNSUITABLE && kind == INHERITED_FROM_USER))
         return false;
-    if (*field == getenv(variable))
-        *field = NULL;
-    unsetenv(variable);
+    if (*source == SETTING_BY_PARENT) {
+        *value = NULL;
+        *source = SETTING_UNSET;
+    }
+    text_join(&child.route->dropped, " ", variable);
     return true;
 }
 
@@ -38,57 +47,69 @@ static enum reason reason_for(const char *own_setting, bool is_unsuitable) {
     return is_unsuitable ? UNSUITABLE : KEPT;
 }
 
-/* Whether a value is from an option, or from a variable that was set for this command. */
-static bool is_own(const char *value, const char *variable) {
-    return value && (value != getenv(variable) || inheritance_of(variable) == NOT_INHERITED);
+static bool is_own(enum setting_source source) {
+    return source >= SETTING_BY_VARIABLE;
 }
 
-static void drop_tls(struct arguments *arguments, enum reason reason) {
+/* NULL unless the parent has set the variable. */
+static const char *inherited_value(const struct arguments *arguments, const char *variable) {
+    char *const *environment = arguments->environment;
+
+    return inheritance_of(environment, variable) ? environment_find(environment, variable) : NULL;
+}
+
+static void drop_tls(struct child child, enum reason reason) {
+    struct arguments *arguments = child.arguments;
     struct tls_choice *tls = &arguments->tls;
 
-    drop("RAFTKV_TLS", &tls->directory, reason);
-    drop(TLS_VARIABLE_AUTHORITY, &tls->authority, reason);
-    if (!drop(TLS_VARIABLE_CERTIFICATE, &tls->certificate, reason) || tls->certificate)
+    drop(child, "RAFTKV_TLS", &tls->directory, &arguments->set_by.directory, reason);
+    drop(child, TLS_VARIABLE_AUTHORITY, &tls->authority, &arguments->set_by.authority, reason);
+    if (!drop(child, TLS_VARIABLE_CERTIFICATE, &tls->certificate, &arguments->set_by.certificate,
+              reason) ||
+        tls->certificate)
         return;
-    drop(TLS_VARIABLE_KEY, &tls->key, REPLACED);
-    unsetenv(TLS_VARIABLE_KEY_FILE); /* a watch moves the path there */
+    if (inherited_value(arguments, TLS_VARIABLE_KEY))
+        text_join(&child.route->dropped, " ", TLS_VARIABLE_KEY);
+    text_join(&child.route->dropped, " ", TLS_VARIABLE_KEY_FILE); /* a watch moves the path there */
     tls->key = arguments->key;
 }
 
-static bool differs_from_inherited(const char *path, const char *variable) {
+static bool differs_from_inherited(const struct arguments *arguments, const char *path,
+                                   const char *variable) {
     _cleanup_free_ char *absolute = absolute_path(path);
-    const char *inherited = environment_value(variable);
+    const char *inherited = inherited_value(arguments, variable);
 
-    return !inherited || inheritance_of(variable) == NOT_INHERITED ||
-           strcmp(absolute, inherited) != 0;
+    return !inherited || strcmp(absolute, inherited) != 0;
 }
 
 /* An inherited login would take precedence over the user of that certificate. */
-static bool names_other_certificate(const struct tls_choice *tls, const char *directory_in_file) {
+static bool names_other_certificate(const struct arguments *arguments,
+                                    const char *directory_in_file) {
     const char *directory = directory_in_file;
     _cleanup_free_ char *path = NULL;
 
-    if (is_own(tls->directory, "RAFTKV_TLS"))
-        directory = tls->directory;
-    else if (is_own(tls->certificate, TLS_VARIABLE_CERTIFICATE))
-        return differs_from_inherited(tls->certificate, TLS_VARIABLE_CERTIFICATE);
+    if (is_own(arguments->set_by.directory))
+        directory = arguments->tls.directory;
+    else if (is_own(arguments->set_by.certificate))
+        return differs_from_inherited(arguments, arguments->tls.certificate,
+                                      TLS_VARIABLE_CERTIFICATE);
     if (!directory)
         return false;
     path = certificate_path(directory, FILE_CERTIFICATE);
-    return access(path, F_OK) == 0 && differs_from_inherited(directory, "RAFTKV_TLS");
+    return access(path, F_OK) == 0 && differs_from_inherited(arguments, directory, "RAFTKV_TLS");
 }
 
-static void drop_login(struct arguments *arguments, const struct client_options *file,
-                       bool is_unsuitable) {
-    const char *inherited = inheritance_of("RAFTKV_USER") ? getenv("RAFTKV_USER") : NULL;
-    const char *own = is_own(arguments->user, "RAFTKV_USER") ? arguments->user : file->user;
+static void drop_login(struct child child, const struct client_options *file, bool is_unsuitable) {
+    struct arguments *arguments = child.arguments;
+    const char *inherited = inherited_value(arguments, "RAFTKV_USER");
+    const char *own = is_own(arguments->set_by.user) ? arguments->user : file->user;
     bool is_other_user = own && (!inherited || strcmp(own, inherited) != 0);
 
-    /* With an empty variable, the parent's files do not select its user again. */
-    if (drop("RAFTKV_USER", &arguments->user, reason_for(file->user, is_unsuitable)) && !own &&
-        !is_own(arguments->config, "RAFTKV_CONFIG"))
-        setenv("RAFTKV_USER", "", true);
-    drop("RAFTKV_PASSWORD_FILE", &arguments->password_file,
+    /* The parent's files must not select its user again. */
+    if (drop(child, "RAFTKV_USER", &arguments->user, &arguments->set_by.user,
+             reason_for(file->user, is_unsuitable)))
+        arguments->selects_no_user = !own && !is_own(arguments->set_by.config);
+    drop(child, "RAFTKV_PASSWORD_FILE", &arguments->password_file, &arguments->set_by.password_file,
          reason_for(file->password_file, is_unsuitable || is_other_user));
 }
 
@@ -101,78 +122,81 @@ static bool is_same_list(const char *endpoints, const char *other) {
 }
 
 /* The same list stays inherited, because the parent adds the members that have joined since. */
-static bool replaces_endpoints(const char *own) {
-    return own && inheritance_of("RAFTKV_ENDPOINTS") != NOT_INHERITED &&
-           !is_same_list(own, getenv("RAFTKV_ENDPOINTS"));
+static bool replaces_endpoints(const struct arguments *arguments, const char *own) {
+    const char *inherited = inherited_value(arguments, "RAFTKV_ENDPOINTS");
+
+    return own && inherited && !is_same_list(own, inherited);
 }
 
-static void drop_endpoints(struct arguments *arguments) {
-    unsetenv("RAFTKV_ENDPOINTS");
-    if (!arguments->given[OPTION_ENDPOINTS])
-        arguments->endpoints = NULL;
-}
-
-static bool is_own_variable(const char *variable) {
-    return is_own(environment_value(variable), variable);
+static void drop_endpoints(struct child child) {
+    text_join(&child.route->dropped, " ", "RAFTKV_ENDPOINTS");
+    if (!child.arguments->given[OPTION_ENDPOINTS])
+        child.arguments->endpoints = NULL;
 }
 
 /* runuser and sudo set $HOME to the account's home, so that value is not the command's choice. */
-static bool names_directory_of_user(void) {
-    const char *home = environment_value("HOME");
+static bool names_directory_of_user(char *const *environment) {
+    const char *home = environment_value_in(environment, "HOME");
     const struct passwd *account;
 
-    if (environment_value("XDG_CONFIG_HOME"))
-        return is_own_variable("XDG_CONFIG_HOME");
-    if (!is_own(home, "HOME"))
+    if (environment_value_in(environment, "XDG_CONFIG_HOME"))
+        return variable_is_own(environment, "XDG_CONFIG_HOME");
+    if (!home || !variable_is_own(environment, "HOME"))
         return false;
     account = getpwuid(geteuid());
     return !account || strcmp(account->pw_dir, home) != 0;
 }
 
-static const char *own_credentials(void) {
-    return is_own_variable("CREDENTIALS_DIRECTORY") ? tls_directory_of_unit() : NULL;
+static const char *own_credentials(char *const *environment) {
+    return variable_is_own(environment, "CREDENTIALS_DIRECTORY")
+               ? tls_directory_of_unit(environment)
+               : NULL;
 }
 
-static bool names_directory_with_file(void) {
-    const char *credentials = own_credentials();
-    _cleanup_free_ char *of_user = names_directory_of_user() ? client_options_file_of_user() : NULL;
+static bool names_directory_with_file(char *const *environment) {
+    const char *credentials = own_credentials(environment);
+    _cleanup_free_ char *of_user =
+        names_directory_of_user(environment) ? client_options_file_of_user(environment) : NULL;
     _cleanup_free_ char *of_unit =
         credentials ? xasprintf("%s/" CONFIG_CLIENT_FILE, credentials) : NULL;
 
     return (of_user && access(of_user, F_OK) == 0) || (of_unit && access(of_unit, F_OK) == 0);
 }
 
-void parent_route_choose_files(struct arguments *arguments) {
-    struct tls_choice *tls = &arguments->tls;
+void parent_route_choose_files(struct arguments *arguments, struct route *route) {
+    char *const *environment = arguments->environment;
 
-    if (!environment_value(INHERITED_VARIABLE) || is_own(arguments->config, "RAFTKV_CONFIG"))
+    if (!environment_value_in(environment, INHERITED_VARIABLE) || is_own(arguments->set_by.config))
         return;
-    if (names_directory_with_file())
-        drop("RAFTKV_CONFIG", &arguments->config, REPLACED);
-    if (own_credentials() && !is_own(tls->directory, "RAFTKV_TLS") &&
-        !is_own(tls->authority, TLS_VARIABLE_AUTHORITY) &&
-        !is_own(tls->certificate, TLS_VARIABLE_CERTIFICATE))
-        tls->directory = own_credentials();
+    if (names_directory_with_file(environment))
+        drop((struct child){arguments, route}, "RAFTKV_CONFIG", &arguments->config,
+             &arguments->set_by.config, REPLACED);
+    if (own_credentials(environment) && !is_own(arguments->set_by.directory) &&
+        !is_own(arguments->set_by.authority) && !is_own(arguments->set_by.certificate)) {
+        arguments->tls.directory = own_credentials(environment);
+        arguments->set_by.directory = SETTING_BY_VARIABLE;
+    }
 }
 
-void parent_route_drop_overridden(struct arguments *arguments,
-                                  const struct client_options *settings) {
+void parent_route_drop_overridden(struct arguments *arguments, struct route *route) {
     static const struct client_options none;
+    const struct child child = {arguments, route};
+    char *const *environment = arguments->environment;
     const struct client_options *file;
-    bool names_config = is_own(arguments->config, "RAFTKV_CONFIG");
+    bool names_config = is_own(arguments->set_by.config);
     bool rejects_file, is_other_cluster;
 
-    if (!environment_value(INHERITED_VARIABLE))
+    if (!environment_value_in(environment, INHERITED_VARIABLE))
         return;
-    file = names_config || names_directory_with_file() ? settings : &none;
-    rejects_file =
-        names_config && strcmp(arguments->config, CONFIG_NONE) == 0 && route_inherits_from_file();
-    is_other_cluster =
-        rejects_file ||
-        (file->endpoints && !endpoint_lists_overlap(file->endpoints, getenv("RAFTKV_ENDPOINTS")));
-    drop_login(arguments, file,
-               is_other_cluster || names_other_certificate(&arguments->tls, file->tls));
-    drop_tls(arguments, reason_for(file->tls, is_other_cluster));
-    if (rejects_file || replaces_endpoints(file->endpoints))
-        drop_endpoints(arguments);
+    file = names_config || names_directory_with_file(environment) ? &route->settings : &none;
+    rejects_file = names_config && strcmp(arguments->config, CONFIG_NONE) == 0 &&
+                   route_inherits_from_file(environment);
+    is_other_cluster = rejects_file ||
+                       (file->endpoints &&
+                        !endpoint_lists_overlap(file->endpoints,
+                                                environment_find(environment, "RAFTKV_ENDPOINTS")));
+    drop_login(child, file, is_other_cluster || names_other_certificate(arguments, file->tls));
+    drop_tls(child, reason_for(file->tls, is_other_cluster));
+    if (rejects_file || replaces_endpoints(arguments, file->endpoints))
+        drop_endpoints(child);
 }

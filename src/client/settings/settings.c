@@ -28,7 +28,8 @@ static void report(void *data, int priority, const char *file, unsigned line, co
 static void choose_tls(struct route *route, bool writes_tls) {
     const struct client_options *settings = &route->settings;
 
-    if (!client_options_tls(settings, route->config) || tls_choice_is_made(&route->login.tls))
+    if (!client_options_tls(settings, route->login.tls.environment, route->config) ||
+        tls_choice_is_made(&route->login.tls))
         return;
     /* join names the default directory, which must not tie root to a useless certificate. */
     if (!route->config && local_admin_find_defect(settings->tls))
@@ -37,19 +38,27 @@ static void choose_tls(struct route *route, bool writes_tls) {
         route->login.tls.directory = settings->tls;
 }
 
+/* Returns false if a file has errors. The route is then as without any files. */
+static bool apply_files(struct arguments *arguments, struct route *route, option_report reporter) {
+    bool is_valid;
+
+    parent_route_choose_files(arguments, route);
+    route->config = arguments->config;
+    is_valid = (route->config && strcmp(route->config, CONFIG_NONE) == 0) ||
+               client_options_load(&route->settings, arguments->environment, route->config,
+                                   reporter, NULL) == 0;
+    parent_route_drop_overridden(arguments, route);
+    route->selects_no_user = arguments->selects_no_user;
+    route->login.tls = arguments->tls;
+    choose_tls(route, arguments->flags & COMMAND_TLS_FILES);
+    return is_valid;
+}
+
 static int read_files(struct invocation *invocation, struct arguments *arguments,
                       struct route *route) {
     if ((arguments->cert || arguments->key) && !arguments->tls.certificate != !arguments->tls.key)
         return fail_usage(invocation, "--cert and --key must be given together.");
-    parent_route_choose_files(arguments);
-    route->config = arguments->config;
-    if ((!route->config || strcmp(route->config, CONFIG_NONE) != 0) &&
-        client_options_load(&route->settings, route->config, report, NULL) != 0)
-        return EXIT_STATUS_USAGE;
-    parent_route_drop_overridden(arguments, &route->settings);
-    route->login.tls = arguments->tls;
-    choose_tls(route, arguments->flags & COMMAND_TLS_FILES);
-    return 0;
+    return apply_files(arguments, route, report) ? 0 : EXIT_STATUS_USAGE;
 }
 
 static int require_user(struct invocation *invocation, const struct arguments *arguments) {
@@ -61,8 +70,7 @@ static int require_user(struct invocation *invocation, const struct arguments *a
 static int choose_user(struct invocation *invocation, const struct arguments *arguments,
                        struct route *route) {
     const struct client_options *settings = &route->settings;
-    /* An empty $RAFTKV_USER selects no user. */
-    const char *user = arguments->user || getenv("RAFTKV_USER") ? arguments->user : settings->user;
+    const char *user = route->selects_no_user ? NULL : arguments->user ?: settings->user;
     struct failure failure = {0};
 
     route->login.user = user;
@@ -107,6 +115,25 @@ static void choose_endpoints(const struct arguments *arguments, struct route *ro
     }
 }
 
+/* As in libraftkv, its endpoints follow the default one, which may be a tunnel. They replace no
+ * others, because those may have been chosen for another cluster with the same CA. */
+static void consider_file_beside_tls(const char *directory, struct route *route, bool is_default) {
+    _cleanup_free_ char *file = xasprintf("%s/" CONFIG_CLIENT_FILE, directory);
+    _cleanup_(client_options_deinit) struct client_options beside = {0};
+
+    if (strcmp(directory, TLS_OF_NOBODY) == 0 ||
+        client_options_load(&beside, OWN_ENVIRONMENT, file, config_ignore_report, NULL) != 0 ||
+        !beside.endpoints)
+        return;
+    if (is_default) {
+        endpoint_list_merge(&route->endpoints, beside.endpoints);
+        free(route->origin);
+        route->origin = xasprintf("The endpoints are the default one and those in %s.", file);
+    } else if (!endpoint_lists_overlap(route->endpoints, beside.endpoints)) {
+        route->unused_file = TAKE(file);
+    }
+}
+
 static void warn_of_own_certificate(const struct route *route) {
     _cleanup_free_ char *directory = tls_directory_of_user(&route->login.tls);
     const char *defect = local_admin_find_defect(directory);
@@ -128,6 +155,7 @@ static int resolve_local_command(struct invocation *invocation, struct arguments
 
 static int resolve(struct invocation *invocation, struct arguments *arguments,
                    struct route *route) {
+    bool is_default = false;
     int status;
 
     route->config = arguments->config;
@@ -148,9 +176,11 @@ static int resolve(struct invocation *invocation, struct arguments *arguments,
     warn_of_own_certificate(route);
     choose_endpoints(arguments, route);
     if (route->is_local)
-        local_route_find(arguments, route);
+        is_default = !local_route_find(arguments, route);
     else
         local_route_certify(arguments, route);
+    if (arguments->tls.directory && !arguments->config && !arguments->endpoints)
+        consider_file_beside_tls(arguments->tls.directory, route, is_default);
     return 0;
 }
 
@@ -159,4 +189,15 @@ int route_resolve(struct invocation *invocation, const struct arguments *argumen
     struct arguments effective = *arguments; /* loses the inherited settings that do not apply */
 
     return resolve(invocation, &effective, route);
+}
+
+void route_predict(char *const *environment, struct route *route) {
+    _cleanup_(arguments_deinit) struct arguments arguments = {0};
+    struct arguments effective;
+
+    arguments_read_variables(&arguments, environment);
+    effective = arguments;
+    (void)apply_files(&effective, route, config_ignore_report);
+    if (effective.endpoints || route->settings.endpoints)
+        choose_endpoints(&effective, route);
 }

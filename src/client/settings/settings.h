@@ -13,3 +13,6 @@
  */
 int route_resolve(struct invocation *invocation, const struct arguments *arguments,
                   struct route *route);
+/* The same for a command without options in another environment, as far as variables and files
+ * decide. It connects to no node, and prints nothing. Endpoints that nothing names stay NULL. */
+void route_predict(char *const *environment, struct route *route);

@@ -1,20 +1,16 @@
 #include "client/setup/dependents.h"
 
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
-#include "base/environment.h"
-#include "base/saved_endpoints.h"
 #include "base/text_join.h"
 #include "client/dbus/systemd.h"
-#include "client/settings/local_route.h"
+#include "client/settings/unit_route.h"
 #include "client/setup/program.h"
 #include "client/setup/removal.h"
 #include "client/setup/units.h"
 #include "client/singleton/unit_state.h"
-#include "config/client_options.h"
-#include "tls/user.h"
+#include "config/local_nodes.h"
 
 #define PURGE_NOTE "/var/lib/misc/raftkv-purged" /* from debian/raftkv.postrm */
 
@@ -29,73 +25,11 @@ static char *join_names(const struct string_list *units) {
 
 /* ---- which units depend on the machine ---- */
 
-static bool is_same_directory(const char *first, const char *second) {
-    struct stat a, b;
-
-    return first && second && stat(first, &a) == 0 && stat(second, &b) == 0 &&
-           a.st_dev == b.st_dev && a.st_ino == b.st_ino;
-}
-
-/* Host names cannot be compared, so a member's default settings count as those of its cluster. */
-static bool leads_to_node(const char *endpoints, bool is_default) {
-    _cleanup_free_ struct local_node *nodes = NULL;
-    size_t count = local_nodes_list(&nodes);
-
-    for (size_t i = 0; i < count; i++) {
-        _cleanup_free_ char *members = NULL;
-
-        if (!nodes[i].is_readable || nodes[i].is_rehearsal)
-            continue;
-        members = local_node_addresses(&nodes[i], true);
-        if (is_default || endpoint_lists_overlap(endpoints, members))
-            return true;
-    }
-    return false;
-}
-
-static bool is_default_directory(const char *directory) {
-    _cleanup_free_ char *home = tls_home();
-    _cleanup_free_ char *usual = home ? xasprintf("%s/.config/raftkv", home) : NULL;
-
-    return is_same_directory(usual, directory);
-}
-
-/* Judges the settings that raftkvctl finds with the current environment. It connects to nobody. */
-static bool settings_depend(const char *directory, bool of_node) {
-    _cleanup_(client_options_deinit) struct client_options settings = {0};
-    const char *config = environment_value("RAFTKV_CONFIG");
-    const char *named = environment_value("RAFTKV_ENDPOINTS"), *endpoints;
-    bool is_default = !config && !named;
-    struct tls_choice choice = tls_choice_of_environment();
-    _cleanup_free_ char *tls = NULL;
-
-    if (!config || strcmp(config, CONFIG_NONE) != 0)
-        (void)client_options_load(&settings, config, config_ignore_report, NULL);
-    endpoints = named ?: settings.endpoints;
-    if (of_node && !endpoints)
-        return true;
-    if (!tls_choice_is_made(&choice))
-        choice.directory = settings.tls;
-    tls = tls_directory_of_user(&choice);
-    if (tls || tls_choice_is_made(&choice))
-        return is_same_directory(tls, directory);
-    /* A unit without a certificate takes the one that root gets, or signs one with the node's CA.
-     */
-    if (is_default && directory && (of_node || is_default_directory(directory)))
-        return true;
-    return of_node && leads_to_node(endpoints, is_default);
-}
-
 static bool unit_depends(sd_bus *bus, const char *unit, const char *directory, bool of_node) {
     _cleanup_(string_list_deinit) struct string_list variables = {0};
-    char **own = environ;
-    bool depends;
 
     client_unit_read_environment(bus, unit, &variables);
-    environ = variables.of;
-    depends = settings_depend(directory, of_node);
-    environ = own;
-    return depends;
+    return unit_route_uses(variables.of ?: (char *[]){NULL}, directory, of_node);
 }
 
 bool dependents_have_other_node(const struct task *task) {

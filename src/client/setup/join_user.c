@@ -5,6 +5,7 @@
 
 #include "base/address.h"
 #include "base/check.h"
+#include "base/environment.h"
 #include "base/saved_endpoints.h"
 #include "client/setup/addresses.h"
 #include "client/setup/credentials.h"
@@ -19,7 +20,8 @@
 
 static int write_configuration(struct task *task, const char *directory, const char *endpoints) {
     _cleanup_free_ char *path = xasprintf("%s/" CONFIG_CLIENT_FILE, directory);
-    _cleanup_free_ char *usual = client_options_file_of_user(), *text = NULL, *settings = NULL;
+    _cleanup_free_ char *usual = client_options_file_of_user(OWN_ENVIRONMENT), *text = NULL,
+                        *settings = NULL;
     _cleanup_free_ char *usual_target = NULL;
     int r = task_read(task, path, &text);
 

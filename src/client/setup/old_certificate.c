@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "base/environment.h"
 #include "base/saved_endpoints.h"
 #include "base/utf8.h"
 #include "client/core/invocation.h"
@@ -19,7 +20,8 @@ static char *find_endpoints(const char *directory, const char *members) {
     char *list = saved_endpoints_find(directory);
 
     /* The user may have written that file. */
-    if (!list && client_options_load(&options, path, config_ignore_report, NULL) == 0)
+    if (!list &&
+        client_options_load(&options, OWN_ENVIRONMENT, path, config_ignore_report, NULL) == 0)
         endpoint_list_merge(&list, options.endpoints);
     endpoint_list_merge(&list, members);
     return list ?: xstrdup(ENDPOINT_DEFAULT);

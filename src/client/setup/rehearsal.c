@@ -18,7 +18,7 @@
 
 void rehearsal_examine(struct new_node *node) {
     _cleanup_free_ char *tls = tls_directory_of_user(&(struct tls_choice){0});
-    _cleanup_free_ char *settings = client_options_file_of_user();
+    _cleanup_free_ char *settings = client_options_file_of_user(OWN_ENVIRONMENT);
     struct survey *survey = &node->survey;
     char host[ADDRESS_MAX + 1];
     unsigned port;

@@ -30,6 +30,8 @@ void route_deinit(struct route *route) {
     free(route->login.trusted);
     client_options_deinit(&route->settings);
     free(route->members_file);
+    free(route->unused_file);
+    free(route->dropped);
 }
 
 static enum inheritance source_of(const char *variable, const char *value) {
@@ -37,7 +39,7 @@ static enum inheritance source_of(const char *variable, const char *value) {
 
     if (!found || strcmp(found, value) != 0)
         return INHERITED_FROM_ROUTE;
-    return inheritance_of(variable) ?: INHERITED_FROM_USER;
+    return inheritance_of(OWN_ENVIRONMENT, variable) ?: INHERITED_FROM_USER;
 }
 
 static void export_text(char **record, const char *variable, const char *value) {
@@ -103,16 +105,16 @@ static void export_endpoints(char **record, const char *endpoints) {
     setenv(INHERITED_MEMBERS_VARIABLE, path, true);
 }
 
-bool route_inherits_from_file(void) {
-    const char *record = environment_value(INHERITED_VARIABLE);
+bool route_inherits_from_file(char *const *environment) {
+    const char *record = environment_value_in(environment, INHERITED_VARIABLE);
 
     return record && strstr(record, FROM_FILE) &&
-           inheritance_of("RAFTKV_ENDPOINTS") != NOT_INHERITED;
+           inheritance_of(environment, "RAFTKV_ENDPOINTS") != NOT_INHERITED;
 }
 
 static bool is_from_file(const struct route *route) {
     return route->endpoints_file ||
-           (route_inherits_from_file() &&
+           (route_inherits_from_file(OWN_ENVIRONMENT) &&
             endpoint_lists_overlap(route->endpoints, getenv("RAFTKV_ENDPOINTS")));
 }
 
@@ -125,8 +127,12 @@ static void export_directories(char **record) {
 }
 
 void route_export(const struct route *route) {
-    _cleanup_free_ char *record = NULL;
+    _cleanup_free_ char *record = NULL, *dropped = route->dropped ? xstrdup(route->dropped) : NULL;
 
+    for (char *rest = dropped; rest;)
+        unsetenv(strsep(&rest, " "));
+    if (route->selects_no_user)
+        setenv("RAFTKV_USER", "", true);
     if (route->bus)
         return;
     record = xstrdup(is_from_file(route) ? FROM_FILE : "");

@@ -26,6 +26,11 @@ struct route {
     /* At most one of these is set, and is kept current; see base/saved_endpoints.h. */
     const char *endpoints_file;
     char *members_file;
+    char *unused_file; /* a client.conf beside the TLS files, with other endpoints */
+
+    /* For route_export(): the inherited variables that do not apply, separated by spaces. */
+    char *dropped;
+    bool selects_no_user;
 };
 
 void route_deinit(struct route *route);
@@ -35,4 +40,4 @@ void route_export(const struct route *route);
 /* After route_export(): passes on the members that this client knows, also to running children. */
 void route_export_members(const struct raftkv_client *client);
 /* In a child: whether its inherited endpoints were read from a client.conf. */
-bool route_inherits_from_file(void);
+bool route_inherits_from_file(char *const *environment);

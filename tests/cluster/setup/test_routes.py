@@ -114,6 +114,14 @@ def test_a_command_takes_its_route_with_options_and_with_their_variables(machine
             assert re.fullmatch(expected[0], status["node"])
 
 
+def test_the_file_beside_the_certificate_is_used_or_named(machines):
+    files = machines["first"].directory / SHOP[1:]
+    assert machines["user"].ok("whoami", RAFTKV_TLS=str(files), HOME="/missing")["user"] == "shop"
+    message = refusal(machines["plain"].ctl("whoami", RAFTKV_TLS=str(files)), UNREACHABLE)
+    option = re.search(r"use (--config=.*)\.", message)[1]
+    assert machines["plain"].ok(option, "whoami", RAFTKV_TLS=str(files))["user"] == "shop"
+
+
 def start(machine, name, *words):
     return Program(machine.directory, name, *machine.enter, RAFTKVCTL, *words, **machine.variables)
 
