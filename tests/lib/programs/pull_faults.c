@@ -97,8 +97,10 @@ int renameat2(int from_at, const char *from, int at, const char *to, unsigned fl
     enter("switch", at);
     if (!has_defect("two-renames"))
         return (int)syscall(SYS_renameat2, from_at, from, at, to, flags);
-    return renameat(at, to, from_at, "old")
-               ?: renameat(from_at, from, at, to) ?: (int)syscall(SYS_renameat2, from_at, "old", from_at, from, 0);
+    if (renameat(at, to, from_at, "old") < 0 || fsync(at) < 0 ||
+        renameat(from_at, from, at, to) < 0)
+        return -1;
+    return (int)syscall(SYS_renameat2, from_at, "old", from_at, from, 0);
 }
 
 pid_t waitpid(pid_t pid, int *status, int options) {
