@@ -437,7 +437,7 @@ Put "--" before an argument that starts with "-", unless it is a number.
 	*$TMPDIR* or /var/tmp, so a compaction or a new leader does not disturb the revert. If it stops early, it prints how to finish or
 	undo it. The timeout applies to each response.
 
-	With *--prefix*= and without *--match*=, a larger revert of a prefix that has been the target of *push* keeps pulls waiting as *push* does. It
+	With *--prefix*= and without *--match*=, a larger revert at or below a pushed prefix keeps pulls waiting as *push* does. It
 	then fails with CompareFailed if the keys have changed since the summary. In a full cluster, it warns and goes on without that protection.
 
 	The JSON output has _skipped_ (with _key_, and the _reason_ lease or changed), the numbers _restored_, _overwritten_ and

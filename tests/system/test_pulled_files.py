@@ -5,6 +5,7 @@ import pytest
 from hosts import Host, wait_until
 from singletons import UNITS, follow, on_disk
 
+READERS = ["cron", "logrotate", "openssh-server", "sudo"]
 NAMES = ["a", "b", "c"]
 # After these pushes, "a" has never changed, "b" has changed once, and "c" each time.
 VERSIONS = [["a1", "b1", "c1"], ["a1", "b2", "c2"], ["a1", "b2", "c3"]]
@@ -23,8 +24,7 @@ ExecReload=cp /srv/%N/a /run/%N.read
 def host(work, root, bare_hosts, packages):
     host = Host(work, root, 57)
     host.boot()
-    host.run("apt-get", "-y", "--no-install-recommends", "install", "cron", "logrotate", "openssh-server", "sudo",
-             limit=600)  # fmt: skip
+    host.run("apt-get", "-y", "--no-install-recommends", "install", *READERS, limit=600)
     packages.install(host)
     host.run("raftkvctl", "init")
     yield host
@@ -154,5 +154,5 @@ def test_a_private_directory_in_run_is_private_after_a_reboot(host):
     host.run("install", "-d", "-m", "750", "-g", "daemon", "/run/secrets")
     host.shut_down()
     host.boot()
-    found = wait_until("it is back", lambda: host.run("stat", "-c", "%G %a", "/run/secrets", "/run/secrets/key"))
+    found = wait_until("it is back", lambda: host.run("stat", "-c%G %a", "/run/secrets", "/run/secrets/key"))
     assert found.splitlines() == ["daemon 750", "daemon 640"]

@@ -44,13 +44,23 @@ static int has_existed(struct invocation *invocation, const char *key, bool *ret
 }
 
 /* Programs may be unable to read a foreign key among their own, so revert marks only a folder that
- * is known to hold files. */
+ * is known to hold files, because it or one above it has been pushed. */
 static int was_pushed(struct invocation *invocation, const char *folder, bool *ret) {
-    _cleanup_free_ char *marker = xasprintf("%s" UNFINISHED_PUSH, folder);
-    _cleanup_free_ char *record = rollout_key(folder, ROLLOUT_PUSH);
-    int status = has_existed(invocation, marker, ret);
+    bool found = false;
 
-    return status != 0 || *ret ? status : has_existed(invocation, record, ret);
+    for (const char *slash = strchr(folder, '/'); slash && !found; slash = strchr(slash + 1, '/')) {
+        _cleanup_free_ char *above = xasprintf("%.*s/", (int)(slash - folder), folder);
+        _cleanup_free_ char *marker = xasprintf("%s" UNFINISHED_PUSH, above);
+        _cleanup_free_ char *record = rollout_key(above, ROLLOUT_PUSH);
+        int status = has_existed(invocation, marker, &found);
+
+        if (status == 0 && !found)
+            status = has_existed(invocation, record, &found);
+        if (status != 0)
+            return status;
+    }
+    *ret = found;
+    return 0;
 }
 
 /* `folder` may be NULL. */

@@ -57,7 +57,7 @@ def test_a_second_value_is_warned_of(start):
 
 
 def test_all_of_systemds_syntax_is_accepted(start):
-    lines = ["; a comment", " PREFIX = a#b/\r", "DIRECTORY='/srv/a # b'", "UNIT=nginx", 'PREPARE="a \\"\nb=c"',
+    lines = ["; comment", " PREFIX = a#b/\r", "DIRECTORY='/srv/a # b'", "UNIT=nginx", 'PREPARE="a \\"\nb=c"',
              "COMMAND=reload $UNIT ; \\", "  true # it's for the shell"]  # fmt: skip
     assert start("\n".join(lines), 0) == ""
 

@@ -89,7 +89,7 @@ def test_a_file_is_excluded_by_any_path_that_leads_to_it(site, pattern):
 
 
 @pytest.mark.parametrize(
-    ("pattern", "name"), [(".env", ".env"), (".env*", ".env.old"), ("keys/", "keys/a"), ("d/keys", "d/keys/a")]
+    ("pattern", "name"), [(".env", ".env"), (".env*", ".env.old"), ("keys/", "keys/a"), ("d/e", "d/e/a")]
 )
 def test_a_file_that_a_pattern_misses_in_a_subdirectory_is_named(site, pattern, name):
     files = {"a": "", name: "", f"shop/api/{name}": ""}

@@ -101,18 +101,19 @@ def test_an_interrupted_push_can_be_undone(site):
     middle = revision_of(site)
     site.ctl(*undo_words(errors))
     assert_pulled(site, SMALL)
-    assert "was not finished" in site.ctl("revert", f"--to={middle}", f"--prefix={site.prefix}", "--yes").stderr
+    said = site.ctl("revert", f"--to={middle}", f"--prefix={site.prefix}", "--yes").stderr
+    assert "was not finished" in said
     site.pull(status=INVALID)
 
 
-@pytest.mark.parametrize(("evidence", "options"), [("record", []), ("marker", ["--only-deleted"])])
-def test_an_interrupted_revert_is_rejected_until_it_is_finished(site, evidence, options):
-    if evidence == "record":  # two small pushes need no marker
+@pytest.mark.parametrize(("pushed", "options"), [("in parts", []), ("with its parent", ["--only-deleted"])])
+def test_an_interrupted_revert_is_rejected_until_it_is_finished(site, pushed, options):
+    if pushed == "in parts":  # two small pushes need no marker
         site.push(LARGE, "--exclude=d")
-    else:  # the parent's push has marked this folder, but is recorded for the parent
+        site.push(LARGE)
+    else:
         site.push({f"sub/{name}": value for name, value in LARGE.items()})
         site.prefix += "sub/"
-    site.push(LARGE)
     revert = ["revert", f"--to={revision_of(site)}", f"--prefix={site.prefix}", "--yes", *options]
     site.ctl("delete", f"--prefix={site.prefix}")
     with halted(site, *revert, files_read=len(LARGE)) as resume:
@@ -164,7 +165,8 @@ def test_no_revision_of_competing_pushes_and_reverts_lets_a_pull_take_a_mixture(
     base = {f"{generator.choice(folders)}{n}": "0" for n in range(700)}
     names = list(base)
     versions = [base, dict.fromkeys(names[50:], "1"), dict.fromkeys(names[:100], "0"), base | {"new": "1"}]
-    commands = [["push", write_tree(site.directory / str(n), files), site.prefix] for n, files in enumerate(versions)]
+    sources = [write_tree(site.directory / str(n), files) for n, files in enumerate(versions)]
+    commands = [["push", source, site.prefix] for source in sources]
     site.ctl(*commands[0], "--yes")
     start = revision_of(site)
     commands.append(["revert", f"--to={start}", f"--prefix={site.prefix}"])
