@@ -657,7 +657,8 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 	only keys with a lease counts as empty, if this directory has ever received another key from it.
 
 	Files get the owner, group, mode, ACL and SELinux label of their directory, without the permission to execute. A file or subdirectory that
-	has been made private stays so until you change that, even if some versions lack it. For a directory in memory, such as in /run, *pull*
+	has been made private stays so until you change that, even if some versions lack it. A wider mode of _DIRECTORY_ reaches its files, but not its subdirectories.
+	For a directory in memory, such as in /run, *pull*
 	saves these permissions in _~/.local/state/raftkv/pull_ when it starts, updates and ends, and restores them after a reboot.
 
 	A new

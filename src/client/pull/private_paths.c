@@ -148,6 +148,9 @@ static int scan_entry(void *data, struct walk_entry *entry, struct failure *fail
         return r;
     if (type == S_IFREG) /* only --prepare= decides what is executable */
         own.mode &= S_IFMT | DEFFILEMODE;
+    /* Opening the directory does not open its subdirectories, which may be meant to stay closed. */
+    if (type == S_IFDIR && (parent.mode & ~own.mode & ACCESSPERMS) != 0)
+        former = NULL;
     if (!(known && file_permissions_equal(known, &own)) &&
         (is_inherited(&own, &parent, &scan->top) || (former && is_inherited(&own, former, former))))
         permission_table_remove(&scan->paths->table, entry->path);

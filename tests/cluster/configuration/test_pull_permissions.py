@@ -103,15 +103,15 @@ def test_new_files_get_the_permissions_of_a_private_subdirectory(site):
 
 
 @needs_namespaces
-def test_the_administrator_can_open_the_directory_again(site):
-    site.push({"d/a": "1"})
+def test_opening_the_directory_opens_its_files_but_not_its_subdirectories(site):
+    site.push({"a": "1", "d/a": "1"})
     site.target.chmod(0o700)
     site.pull()
     os.chown(site.target, 0, 4001)
     site.target.chmod(0o750)
     site.pull("--prepare=false", status=1)
     site.pull()
-    assert readers(site.target, "d/a") == {4001}
+    assert (readers(site.target, "a"), readers(site.target, "d/a")) == ({4001}, set())
 
 
 @needs_namespaces
