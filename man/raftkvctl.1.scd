@@ -707,8 +707,8 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 	or the rollout is stopped, and 12 if none is running.
 
 	A machine is *current*, *waiting* for its turn, *updating*, or *stopped* by another's failure. It has *rejected* a version before the
-	exchange, has *failed* after it, or is *denied* access to the keys. It is *absent* once its pull has ended, or has been silent for its
-	*--timeout*= (2 to 20 s).
+	exchange, has *failed* after it, or is *denied* access to the keys. It is *absent* once its pull has ended, or has been
+	silent for its *--timeout*= (2 to 20 s).
 
 	A user who may read the files also sees the last 1,000 bytes of a failed check's output. For other users, the current version is the
 	newest one that was reported. The JSON output has _complete_, and _rollouts_ with _prefix_, _version_, _last\_push_, _stopped\_by_
