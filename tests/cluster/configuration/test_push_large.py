@@ -10,6 +10,7 @@ from contextlib import contextmanager
 import pytest
 
 from lib.cluster import RAFTKVCTL, environment, run
+from lib.ctl import Ctl
 from lib.processes import start_child
 from lib.protocol import raftkv
 from lib.proxy import Proxy
@@ -121,6 +122,18 @@ def test_an_interrupted_revert_is_rejected_until_it_is_finished(site, pushed, op
     site.pull(status=INVALID)
     site.ctl(*revert)
     assert_pulled(site, LARGE)
+
+
+def test_a_large_push_is_undone_over_the_bus(site):
+    """Root on a member takes that route. Over 1,000 keys, the conditions are on ranges."""
+    bus = Ctl(f"--bus={site.cluster.bus.address}", "--node=nodeA")
+    site.push(SMALL)
+    output = site.push({f"d/{n}": "" for n in range(1100)}).stdout
+    for count in (len(SMALL), 1100):
+        output = bus(*undo_words(output)).stdout
+        assert len(site.keys()) == count
+        first = int(re.search(r"--to=(\d+)", output)[1]) + 1
+        assert "unfinished-revert" in site.ctl("list", f"{site.prefix}/", f"--revision={first}").stdout
 
 
 def test_a_revert_adds_no_key_to_a_prefix_that_was_never_pushed(site):
