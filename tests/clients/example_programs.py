@@ -11,6 +11,7 @@ from documents import REPOSITORY
 from lib.certificates import client_context
 from lib.locks import Program
 from lib.machines import set_up, write
+from lib.python_package import VARIABLES
 from lib.waiting import BUILD, wait_until
 from programs import Programs, build_go
 
@@ -30,6 +31,7 @@ class Language:
 # They run in a directory with the Go program and raftkv_pb2.py.
 LANGUAGES = {
     "python": Language(["/usr/bin/python3", "-B", EXAMPLES / "python/demo.py"], {"PYTHONPATH": "."}),
+    "package": Language(["/usr/bin/python3", "-B", REPOSITORY / "tests/clients/package_demo.py"], VARIABLES),
     "go": Language(["./demo"]),
     "node": Language(["node", EXAMPLES / "node/demo.js"]),
     "curl": Language(["bash", EXAMPLES / "curl/demo.sh"]),
