@@ -25,6 +25,7 @@ OnLost = Callable[[], object] | None
 
 REJOIN_SECONDS = 0.5
 POLL_SECONDS = 0.005
+STOP_SECONDS = 1  # for an interrupted block, before the loss is logged
 
 logger = logging.getLogger("raftkv")
 
@@ -76,9 +77,9 @@ class LockHandle(Handle):
         super().end(error)
 
     def lose(self, reason: str) -> None:
-        if self.on_loss and not self.loss:
+        if (on_loss := self.on_loss) and not self.loss:
             self.loss = f"{self.claim} is lost. {reason}"
-            self.on_loss()
+            on_loss()
 
     def take(self, lock: int, state: int) -> None:
         self.key = lib.raftkv_lock_key(lock) or b""
@@ -97,6 +98,11 @@ class LockHandle(Handle):
         state: int = lib.raftkv_lock_get_state(self.pointer)
         self.take(self.pointer, state)
         return state == LOCK_HELD and not self.loss
+
+    def log_if_entered(self) -> None:
+        """The block may be in a long system call, or have caught its interruption."""
+        if self.on_loss:
+            logger.error("%s The with block is still running.", self.loss)
 
     def is_contended(self) -> bool:
         return bool(self.pointer and lib.raftkv_lock_is_contended(self.pointer))
@@ -177,7 +183,8 @@ class BaseLock:
         raise Timeout(f"{self._claim} could not be acquired within {self._timeout:g} s.")
 
     def _abandon(self) -> None:
-        self._driver.post(partial(setattr, self._handle, "on_loss", None))
+        self._handle.on_loss = None
+        self._driver.post(self._handle.leave)  # an interrupted enter() may still be queued
         self._handle.close()
         self._in_use.release()
 
@@ -234,15 +241,15 @@ class Lock(BaseLock):
         """The driver's thread must not wait for the program."""
         block.wanted = self._on_lost is None
         try:
-            threading.Thread(target=self._report, args=[block, self._handle.loss], daemon=True).start()
+            threading.Thread(target=self._report, args=[block, self._handle], daemon=True).start()
         except RuntimeError:  # as when the interpreter exits
-            logger.error("%s", self._handle.loss)
+            self._handle.log_if_entered()
 
-    def _report(self, block: Block, loss: str) -> None:
+    def _report(self, block: Block, handle: LockHandle) -> None:
         if not self._call_on_lost():
             block.interrupt()
-            if not block.signal:  # the thread may be in a long system call
-                logger.error("%s", loss)
+            time.sleep(STOP_SECONDS)
+            handle.log_if_entered()
 
 
 class AsyncLock(BaseLock):
@@ -272,3 +279,4 @@ class AsyncLock(BaseLock):
     def _report(self) -> None:
         if not self._call_on_lost() and self._task:
             self._has_cancelled = self._task.cancel(self._handle.loss)
+            asyncio.get_running_loop().call_later(STOP_SECONDS, self._handle.log_if_entered)

@@ -6,7 +6,7 @@ import signal
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 
 import pytest
 
@@ -83,6 +83,14 @@ def test_a_callback_replaces_the_interruption_unless_it_fails(raftkv, store):
         store.delete_prefix("locks/callback/")
         store.watch("quiet").get()
     assert finished == [True, False]
+
+
+def test_a_block_that_ignores_its_interruption_is_logged(raftkv, store, caplog):
+    with pytest.raises(raftkv.LockLost), store.lock("ignored", ttl=LIMIT):
+        with suppress(BaseException):
+            store.delete_prefix("locks/ignored/")
+            store.watch("quiet").get()
+        wait_until("it is logged", lambda: "locks/ignored is lost" in caplog.text)
 
 
 def test_a_lost_lock_cancels_its_block_but_not_the_task(raftkv, address):
