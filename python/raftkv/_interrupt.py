@@ -7,12 +7,16 @@ threads, so they get the exception before their next bytecode.
 import ctypes
 import os
 import signal
-import sys
 import threading
 import time
-from types import CodeType, FrameType
+from collections.abc import Callable, Iterator
+from functools import partial
+from itertools import chain
+from typing import Any, TypeVar, cast
 
 from ._thread_driver import waiting_threads
+
+Method = TypeVar("Method", bound=Callable[..., None])
 
 RETRY_SECONDS = 0.01
 
@@ -22,16 +26,20 @@ class Interrupted(BaseException):
 
 
 blocks: list["Block"] = []  # that threads are in
+shielded: dict[int, bool] = {}  # the threads that must not be interrupted now
 os.register_at_fork(after_in_child=blocks.clear)
+os.register_at_fork(after_in_child=shielded.clear)
 
 
 def blocks_of(thread: int) -> list["Block"]:
     return [block for block in blocks[:] if block.thread == thread]
 
 
-def on_signal(number: int, frame: FrameType | None) -> None:
-    if any(block.claim(frame) for block in blocks_of(threading.get_ident())):
-        raise Interrupted
+def on_signal(*_: object) -> None:
+    for block in blocks_of(threading.get_ident()):
+        if block.is_due() and block.thread not in shielded:
+            block.raised = True
+            raise Interrupted
 
 
 def reserve_signal() -> int | None:
@@ -47,43 +55,87 @@ def reserve_signal() -> int | None:
 
 
 class Block:
-    """A with block of the current thread. `exit_code`, its __exit__(), is never interrupted."""
+    """A with block of the current thread."""
 
-    def __init__(self, exit_code: CodeType) -> None:
-        self.thread, self.exit_code, self.signal = threading.get_ident(), exit_code, reserve_signal()
+    def __init__(self) -> None:
+        self.thread, self.signal = threading.get_ident(), reserve_signal()
         self.entered = self.wanted = self.raised = False
         blocks.append(self)
 
-    def claim(self, frame: FrameType | None) -> bool:
-        """Whether to raise now. While one exception unwinds, a second would interrupt its clean-up."""
-        if not self.entered or not self.wanted or any(block.raised for block in blocks_of(self.thread)):
-            return False
-        while frame:
-            if frame.f_code is self.exit_code:
-                return False
-            frame = frame.f_back
-        self.raised = True
-        return True
+    def is_due(self) -> bool:
+        """While one exception unwinds, a second would interrupt its clean-up."""
+        return self.entered and self.wanted and not any(block.raised for block in blocks_of(self.thread))
 
     def interrupt(self) -> None:
         """For another thread. Returns when the block has been interrupted or left."""
+        set_exception = ctypes.pythonapi.PyThreadState_SetAsyncExc
+        thread, exception = ctypes.c_ulong(self.thread), ctypes.py_object(Interrupted)
         self.wanted = True
         while self in blocks and not self.raised:
             if self.signal:
                 signal.pthread_kill(self.thread, self.signal)
-            elif self.claim(sys._current_frames().get(self.thread)):
-                thread, exception = ctypes.c_ulong(self.thread), ctypes.py_object(Interrupted)
-                ctypes.pythonapi.PyThreadState_SetAsyncExc(thread, exception)
+            elif self.is_due() and self.entered and self.thread not in shielded:
+                # Without a call since the last two conditions, Python has not switched threads.
+                self.raised = True
+                set_exception(thread, exception)
                 waiting_threads.get(self.thread, lambda: None)()
             time.sleep(RETRY_SECONDS)
 
+    def is_left_within(self, seconds: float) -> bool:
+        end = time.monotonic() + seconds
+        while self.entered and time.monotonic() < end:
+            time.sleep(RETRY_SECONDS)
+        return not self.entered
+
     def leave(self) -> None:
+        self.entered = False
         if self in blocks:
             blocks.remove(self)
 
     def check_outer_blocks(self) -> None:
         """Continues to unwind if an enclosing lock is lost too."""
         for block in blocks_of(self.thread):
-            if block.wanted and not block.raised:
+            if block.wanted:
                 block.raised = True
                 raise Interrupted
+
+
+class CallNext(chain[Any]):
+    """Calling it advances an iterator and calls the element, without any bytecode of its own."""
+
+    __call__ = property(next)
+
+
+class Shield:
+    """An exception at the very start of __exit__() would skip that method, and no try statement covers that
+    point. But a generator can resume within one, so the with statement first resumes begin()."""
+
+    def __init__(self, method: Callable[..., None]) -> None:
+        self.method = method
+
+    def __get__(self, owner: object, kind: object = None) -> object:
+        if owner is None:  # as for ExitStack
+            return self.run
+        generator = self.begin(owner, threading.get_ident())
+        next(generator)
+        return CallNext(generator)
+
+    def begin(self, owner: object, thread: int) -> Iterator[object]:
+        try:
+            yield None
+        except Interrupted:
+            pass  # __exit__() finds the loss by itself
+        shielded[thread] = True
+        yield partial(self.run, owner)
+
+    def run(self, *arguments: object) -> None:
+        thread = threading.get_ident()
+        try:
+            shielded[thread] = True
+            self.method(*arguments)
+        finally:
+            shielded.pop(thread, None)
+
+
+def uninterrupted(method: Method) -> Method:
+    return cast(Method, Shield(method))

@@ -16,7 +16,7 @@ from typing import Any, Self
 from ._calls import release
 from ._driver import Driver, Handle, finish
 from ._errors import Closed, Error, LockLost, NotFound, Timeout, error_of
-from ._interrupt import Block, Interrupted
+from ._interrupt import Block, Interrupted, uninterrupted
 from ._library import LOCK_HELD, NO_CALLBACK, StateCallback, argument, lib
 from ._requests import Condition, CreateRevision
 from ._values import TTL_MAX, Data, c_string, encode, milliseconds, wait_limit
@@ -217,7 +217,7 @@ class Lock(BaseLock):
 
     def __enter__(self) -> Self:
         self._reserve()
-        block = self._block = Block(Lock.__exit__.__code__)
+        block = self._block = Block()
         try:
             finish(self._acquire(partial(self._start_report, block)))
         except BaseException:
@@ -227,6 +227,7 @@ class Lock(BaseLock):
         block.entered = True
         return self
 
+    @uninterrupted
     def __exit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
         block = self._block
         block.leave()
@@ -246,10 +247,15 @@ class Lock(BaseLock):
             self._handle.log_if_entered()
 
     def _report(self, block: Block, handle: LockHandle) -> None:
-        if not self._call_on_lost():
-            block.interrupt()
-            time.sleep(STOP_SECONDS)
+        if self._call_on_lost():
+            return
+        block.interrupt()
+        if not block.is_left_within(STOP_SECONDS):
             handle.log_if_entered()
+        # The exception may have hit a wrapper such as ExitStack, which then never calls __exit__().
+        if not block.is_left_within(self._claim.ttl_ms / 1000):
+            block.leave()
+            handle.close()
 
 
 class AsyncLock(BaseLock):

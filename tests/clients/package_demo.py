@@ -12,7 +12,8 @@ with raftkv.Client() as store:
             store.put(key, value)
         case ["watch", prefix]:
             for event in store.watch(prefix):
-                print(f"delete {event.key}" if event.deleted else f"put {event.key} {event.value}", flush=True)
+                line = f"delete {event.key}" if event.deleted else f"put {event.key} {event.value}"
+                print(line, flush=True)
         case ["lock", name]:
             with store.lock(name, ttl=30) as lock:
                 print(f"locked with token {lock.token}", flush=True)

@@ -86,11 +86,49 @@ def test_a_callback_replaces_the_interruption_unless_it_fails(raftkv, store):
 
 
 def test_a_block_that_ignores_its_interruption_is_logged(raftkv, store, caplog):
-    with pytest.raises(raftkv.LockLost), store.lock("ignored", ttl=LIMIT):
+    with pytest.raises(raftkv.LockLost), ExitStack() as stack:
+        stack.enter_context(store.lock("ignored", ttl=LIMIT))
         with suppress(BaseException):
             store.delete_prefix("locks/ignored/")
             store.watch("quiet").get()
         wait_until("it is logged", lambda: "locks/ignored is lost" in caplog.text)
+
+
+def test_a_loss_may_coincide_with_the_end_of_the_block(address):
+    text = """
+        import logging, random, sys, time
+        from concurrent.futures import ThreadPoolExecutor
+        logging.disable()
+        sys.setswitchinterval(1e-5)
+        store = raftkv.Client(timeout=600)
+        def hold(number):
+            try:
+                with store.lock(f"race-{number}", ttl=600):
+                    store.delete_prefix(f"locks/race-{number}/")
+                    time.sleep(random.Random(number).random() / 100)
+            except raftkv.LockLost:
+                pass
+        list(ThreadPoolExecutor(20).map(hold, range(400)))
+    """
+    assert output_of(text, address) == []
+
+
+def test_an_interruption_does_not_skip_the_release_of_a_lock(raftkv, store):
+    reader, writer = os.pipe()
+    outer = store.lock("loop-outer", ttl=3600)
+
+    def hold():
+        with open(reader, "rb") as lines, outer, store.lock("loop-inner", ttl=3600):
+            for _ in filter(bytes.isdigit, lines):
+                pass
+
+    with ThreadPoolExecutor() as pool, open(writer, "w") as pipe:
+        holder = pool.submit(hold)
+        pipe.write("." * 1_000_000)  # returns only when the thread reads
+        store.delete_prefix("locks/loop-outer/")
+        wait_until("it is interrupted", lambda: outer._block.raised)
+    assert isinstance(holder.exception(), raftkv.LockLost)
+    wait_until("both are released", lambda: not store.list("locks/loop-"))
 
 
 def test_a_lost_lock_cancels_its_block_but_not_the_task(raftkv, address):
