@@ -122,6 +122,9 @@ struct member_disk {
     bool blocks_writes, blocks_reads; /* for so long that requests should go elsewhere */
 };
 void member_set_disk(struct member *member, const struct member_disk *disk);
+/* Call before member_persisted(), with how long the write ran on its lane, and how much longer it
+ * took to get there and back. */
+void member_time_write(struct member *member, uint64_t ran_us, uint64_t waited_us);
 /* Makes the next member_flush() write to the log, if only the unchanged term and vote. */
 void member_probe_disk(struct member *member);
 

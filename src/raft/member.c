@@ -155,7 +155,8 @@ static void note_sender(struct member *member, uint64_t from, const struct raft_
     if (message->type == RAFT_APPEND_ENTRIES_RESULT && result->term == member->raft.current_term)
         send_heard_from(member, from, result,
                         (struct condition){peer->append_entries_result->handicaps,
-                                           peer->append_entries_result->disk_delay_ms});
+                                           peer->append_entries_result->disk_delay_ms,
+                                           peer->append_entries_result->reports_lost_grants});
 }
 
 static void step_message(struct member *member, struct raft_message *message) {
@@ -256,6 +257,29 @@ static void expire_guarded_leader(struct member *member) {
         member->guard.leader_term = 0;
 }
 
+/* Returns false if the message is for libraft. */
+static bool receive_own(struct member *member, uint64_t from, const Raftkv__V1__PeerMessage *peer) {
+    switch (peer->body_case) {
+    case RAFTKV__V1__PEER_MESSAGE__BODY_REMOVED:
+        removing_receive(member, from, peer->removed);
+        return true;
+    case RAFTKV__V1__PEER_MESSAGE__BODY_CONFIRM_TERM:
+        confirm_asked(member, from, peer->confirm_term);
+        return true;
+    case RAFTKV__V1__PEER_MESSAGE__BODY_TERM_CONFIRMED:
+        confirm_answered(member, from, peer->term_confirmed);
+        return true;
+    case RAFTKV__V1__PEER_MESSAGE__BODY_SYNC_TIME_REQUEST:
+        sync_times_asked(member, from, peer->sync_time_request);
+        return true;
+    case RAFTKV__V1__PEER_MESSAGE__BODY_SYNC_TIME_RESPONSE:
+        sync_times_answered(member, from, peer->sync_time_response);
+        return true;
+    default:
+        return false;
+    }
+}
+
 int member_receive(struct member *member, uint64_t from, const Raftkv__V1__PeerMessage *peer,
                    const char **ret_reason) {
     struct raft_message message;
@@ -269,18 +293,8 @@ int member_receive(struct member *member, uint64_t from, const Raftkv__V1__PeerM
         say_dropped(member, from, *ret_reason);
         return verdict == GUARD_CLOSE ? -EBADMSG : 0;
     }
-    if (peer->body_case == RAFTKV__V1__PEER_MESSAGE__BODY_REMOVED) {
-        removing_receive(member, from, peer->removed);
+    if (receive_own(member, from, peer))
         return 0;
-    }
-    if (peer->body_case == RAFTKV__V1__PEER_MESSAGE__BODY_CONFIRM_TERM) {
-        confirm_asked(member, from, peer->confirm_term);
-        return 0;
-    }
-    if (peer->body_case == RAFTKV__V1__PEER_MESSAGE__BODY_TERM_CONFIRMED) {
-        confirm_answered(member, from, peer->term_confirmed);
-        return 0;
-    }
     if (peer->body_case == RAFTKV__V1__PEER_MESSAGE__BODY_INSTALL_SNAPSHOT)
         return snapshot_receive(member, from, peer->install_snapshot, ret_reason);
     result = codec_decode(peer, from, "peer", &message, ret_reason);

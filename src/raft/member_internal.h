@@ -24,6 +24,7 @@ enum {
     APPLY_BYTES_MAX = 256 * 1024, /* little enough to keep in step with a merge */
     HELD_MESSAGES_MAX = 4096,
     CHANGE_POLL_MS = 50,
+    ROUND_TRIP_SAMPLES = 8,
 };
 
 /* Entries that an effect works on: an array for it to read, and the references that keep the data
@@ -93,6 +94,14 @@ struct sender {
     unsigned losses; /* connections that ended with entries in flight, since `stored` last rose */
     bool was_sent_state; /* and goes on from it in the log (snapshot.c) */
     uint64_t unreadable; /* an entry that could not be loaded for it; it gets the state instead */
+    struct voter_syncs {      /* sync_times.c */
+        uint64_t median_us;   /* in the current comparison; 0: it does not count */
+        uint64_t round_trips_us[ROUND_TRIP_SAMPLES], round_trip_count; /* a ring */
+        unsigned responses;         /* in the current comparison, */
+        uint64_t first_us, last_us; /* and how long they took */
+        bool has_won; /* the current comparison */
+        unsigned score;
+    } syncs;
 };
 
 struct proposal_queue {
@@ -140,6 +149,17 @@ struct withdrawal {
     unsigned failures;      /* of transfers, since the last one that succeeded */
     bool election_deferred; /* since it last knew a leader */
     bool entries_lost;      /* a sender's `losses` has risen since the last check */
+    /* Of its transfers to a faster disk: the host time of the last, and the pause after it. */
+    uint64_t yielded_at, yield_pause;
+};
+
+/* How long the writes of the log take (sync_times.c). */
+enum { SYNC_SAMPLES = 63 };
+struct sync_times {
+    uint32_t samples[SYNC_SAMPLES]; /* a ring, in microseconds */
+    uint64_t count, compared;       /* of all samples, and of those before the last comparison */
+    uint64_t compared_at_us, median_us, durable_index; /* of a leader, at that comparison */
+    bool voters_are_linked; /* with each other, in the one before */
 };
 
 /* lag.c */
@@ -198,6 +218,7 @@ struct propose_state {
     struct proposal_queue gathered, in_log;
     struct group_commit group;
     uint64_t gathers_until;   /* host time; 0: no proposals are held back */
+    uint64_t deferred_at, defers_until; /* host times; until 0: a gathered one is not deferrable */
     struct proposal *orphans; /* in the log of a leader that has stepped down */
     size_t orphan_count;
     bool own_barrier_wanted;
@@ -321,6 +342,7 @@ struct member {
     struct replacement replacement;
     struct failover failover;
     struct withdrawal withdrawal;
+    struct sync_times sync_times;
 };
 
 static inline uint64_t member_now(const struct member *member) {
@@ -439,6 +461,16 @@ bool withdrawal_defers_election(struct member *member);
 void withdrawal_note_write(struct member *member, uint64_t took_ms);
 /* A member that only avoids leadership runs at once if it cannot vote for this candidate. */
 void withdrawal_note_candidate(struct member *member, const struct raft_request_vote *request);
+/* Leader: transfers leadership to this voter, unless this is a bad time for it. */
+void withdrawal_for_faster_disk(struct member *member, const struct sender *successor);
+
+/* sync_times.c */
+/* How long a write of the log has recently taken, in microseconds. */
+uint64_t sync_times_usual(const struct member *member);
+void sync_times_asked(struct member *member, uint64_t from,
+                      const Raftkv__V1__SyncTimeRequest *request);
+void sync_times_answered(struct member *member, uint64_t from,
+                         const Raftkv__V1__SyncTimeResponse *response);
 
 /* confirm.c */
 void confirm_advance(struct member *member);

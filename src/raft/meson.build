@@ -29,6 +29,7 @@ lib_raft = static_library(
     'space.c',
     'standing.c',
     'start.c',
+    'sync_times.c',
     'transferring.c',
     'view.c',
     'withdrawal.c',

@@ -13,6 +13,8 @@
  * Leadership=avoid is the mildest impairment. Such a member works well, so it is in no hurry to
  * hand over, and runs for election as soon as a candidate turns out to lack entries.
  *
+ * A disk that is only slower than the others is no impairment. sync_times.c detects it.
+ *
  * This only changes when elections happen, so it cannot affect safety.
  */
 #include <string.h>
@@ -42,6 +44,14 @@ enum { AVOIDER_DOUBLINGS_MAX = 5 };
 /* A successor serves after about this many writes in a row: its own vote, another member's vote,
  * its first entry, and the requests that have waited. */
 enum { TAKEOVER_WRITES = 4 };
+
+/* A load that slows the disk of every leader would move leadership in a circle. So the pause after
+ * a transfer to a faster disk doubles each time, until there has been none for a day. */
+enum {
+    YIELD_PAUSE_MIN_MS = 10 * 1000,
+    YIELD_PAUSE_MAX_MS = 3600 * 1000,
+    YIELD_MEMORY_MS = 24 * 3600 * 1000,
+};
 
 /* After this many connections in a row have delivered no entry, a follower is out of reach. */
 enum { LOSSES_MAX = 2 };
@@ -177,21 +187,27 @@ static void transfer_done(struct change *change, const struct failure *failure, 
     withdrawal->failures++;
 }
 
-static bool start_transfer(struct member *member, uint64_t target) {
-    struct withdrawal *withdrawal = &member->withdrawal;
-    unsigned impairments = impairments_of(member, member->id) & ~IMPAIRMENT_AVOIDS;
-    struct journal_event event = JOURNAL_EVENT(
-        impairments == IMPAIRMENT_NO_SPACE ? MESSAGE_LEADER_STEPS_ASIDE : MESSAGE_LEADER_WITHDRAWS);
-    const char *name = configuration_name_of(&member->committed, target);
+static bool hand_over(struct member *member, uint64_t target) {
+    struct change *transfer = &member->withdrawal.transfer;
 
-    withdrawal->transfer = (struct change){
+    check(member->change != transfer);
+    *transfer = (struct change){
         .kind = CHANGE_TRANSFER,
         .deadline = member_now(member) + TRANSFER_TIMEOUT * member->election_timeout,
         .done = transfer_done,
     };
     /* A named target is not replaced by another, which might be no healthier. */
-    strcpy(withdrawal->transfer.name, name);
-    if (!membership_hand_over(member, &withdrawal->transfer, target))
+    strcpy(transfer->name, configuration_name_of(&member->committed, target));
+    return membership_hand_over(member, transfer, target);
+}
+
+static bool start_transfer(struct member *member, uint64_t target) {
+    unsigned impairments = impairments_of(member, member->id) & ~IMPAIRMENT_AVOIDS;
+    struct journal_event event = JOURNAL_EVENT(
+        impairments == IMPAIRMENT_NO_SPACE ? MESSAGE_LEADER_STEPS_ASIDE : MESSAGE_LEADER_WITHDRAWS);
+    const char *name = configuration_name_of(&member->committed, target);
+
+    if (!hand_over(member, target))
         return false;
     member_event(&event, member, name);
     if (impairments == IMPAIRMENT_NO_SPACE)
@@ -203,6 +219,27 @@ static bool start_transfer(struct member *member, uint64_t target) {
                      withdrawal_describe(impairments));
     member_changed(member);
     return true;
+}
+
+void withdrawal_for_faster_disk(struct member *member, const struct sender *successor) {
+    struct withdrawal *withdrawal = &member->withdrawal;
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_LEADER_WITHDRAWS);
+    uint64_t since = member_now(member) - withdrawal->yielded_at;
+    uint64_t pause = since < YIELD_MEMORY_MS ? withdrawal->yield_pause : 0;
+
+    /* A request that changes the membership could fail if the leader changed. */
+    if (since < pause || member->change || member->promotion.awaiting ||
+        !hand_over(member, successor->id))
+        return;
+    withdrawal->yielded_at = member_now(member);
+    withdrawal->yield_pause = MIN(MAX(2 * pause, YIELD_PAUSE_MIN_MS), YIELD_PAUSE_MAX_MS);
+    member_event(&event, member, withdrawal->transfer.name);
+    journal_with(LOG_WARNING, event.fields,
+                 "This node is transferring leadership to %s: a sync takes %.1f ms here, and "
+                 "%.1f ms there.",
+                 withdrawal->transfer.name, (double)member->sync_times.median_us / 1000,
+                 (double)successor->syncs.median_us / 1000);
+    member_changed(member);
 }
 
 static void step_down(struct member *member) {

@@ -1,6 +1,7 @@
 /* storage: carries out a member's effects: writes and loads on the log lane, applies on the state
  * lane. */
 #include <errno.h>
+#include <sys/param.h>
 
 #include "base/defect.h"
 #include "kv/mvcc/events.h"
@@ -52,6 +53,7 @@ static void run_write(struct job *job) {
 static void write_done(struct job *job) {
     struct storage *storage = container_of(job, struct storage, persist_job);
     struct node *node = storage->node;
+    uint64_t took = node->host->microseconds(node->host) - storage->write_submitted_at;
 
     if (storage->write_result == -ENOSPC) {
         space_seen(node, storage->write_look);
@@ -71,6 +73,8 @@ static void write_done(struct job *job) {
     }
     space_seen(node, storage->write_look);
     histogram_add(&storage->measure.write_latency, storage->write_microseconds);
+    member_time_write(node->member, storage->write_microseconds,
+                      took - MIN(storage->write_microseconds, took));
     member_persisted(node->member);
 }
 
@@ -79,6 +83,7 @@ void storage_persist(void *data, const struct member_write *write) {
     struct storage *storage = node->storage;
 
     storage->write = *write;
+    storage->write_submitted_at = node->host->microseconds(node->host);
     storage->write_committed = saved_commit_take(node);
     storage->write_look.wanted = space_wants_look(node);
     storage->write_put = storage->write_overtaken = false;

@@ -159,7 +159,7 @@ struct storage {
     struct log_position write_committed;
     int write_result;
     struct space_look write_look;
-    uint64_t write_microseconds;
+    uint64_t write_submitted_at, write_microseconds;
     bool write_put;       /* the write is in the log's buffer; only the flush is left */
     bool write_overtaken; /* its entries precede a state that is being installed */
     struct retry write_retry;

@@ -14,6 +14,7 @@ from lib.scraping import fetch, listen
 from lib.secured import reload, says
 from lib.waiting import PATIENT, wait_until
 from lib.watching import Ended, Watch
+from lib.writers import Writers, assert_nothing_is_lost
 
 
 def refusal(node, kind, **fields):
@@ -100,6 +101,24 @@ def test_leadership_leaves_one_slow_disk_but_stays_when_all_are_slow(make_cluste
     finally:
         for switch in switches:
             switch.unlink(missing_ok=True)
+
+
+@needs_preload
+def test_a_leader_whose_syncs_take_longer_hands_over_without_failing_a_write(make_cluster):
+    cluster = make_cluster(3, PATIENT)
+    slow = cluster.nodes[0]
+    delay = restart_with_fault(cluster, slow, "SYNC_DELAY")
+    make_leader(cluster, slow)
+    delay.write_text("200")
+    writers = Writers(cluster.nodes, 6, 10**6).start()
+    try:
+        wait_until("it hands over", lambda: "was transferred" in slow.said().partition("a sync takes")[2])
+    finally:
+        writers.stop()
+    assert cluster.leader() is not slow and not alarms(slow)
+    assert not writers.answered_with and not writers.unknown
+    delay.unlink()
+    assert_nothing_is_lost(cluster, writers)
 
 
 def assert_withdrawn(cluster, node, backups):

@@ -9,6 +9,8 @@
  *
  * With FAILING_DISK_KILLS="N PATH", the process is killed before its Nth sync or rmdir() below
  * PATH. With STOP_AT_FLOOR, it gets one SIGTERM while it syncs log/floor.
+ *
+ * The file that SYNC_DELAY names holds the milliseconds that each sync of the log takes longer.
  */
 #undef _FILE_OFFSET_BITS
 
@@ -48,6 +50,17 @@ static bool is_affected(const char *path, const char *variable, const char *fold
     return switch_on && access(switch_on, F_OK) == 0 && strstr(path, folder);
 }
 
+static void delay_sync(const char *setting) {
+    FILE *file = setting ? fopen(setting, "re") : NULL;
+    char text[16];
+
+    if (!file)
+        return;
+    if (fgets(text, sizeof text, file))
+        usleep(1000 * strtoul(text, NULL, 10));
+    fclose(file);
+}
+
 static int sync_or_fail(const char *name, int fd) {
     int (*next)(int fd) = (int (*)(int))dlsym(RTLD_NEXT, name);
     static int floors;
@@ -63,6 +76,8 @@ static int sync_or_fail(const char *name, int fd) {
         usleep(10000);
     for (int i = 0; i < 300 && is_affected(path, "SLOW_DISK", "/log/"); i++)
         usleep(10000);
+    if (strstr(path, "/log/"))
+        delay_sync(getenv("SYNC_DELAY"));
     if (!is_affected(path, "FAILING_DISK", "/log/"))
         return next(fd);
     errno = EIO;

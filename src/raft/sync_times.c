@@ -1,0 +1,239 @@
+/*
+ * Finds a voter under which writes would be faster, because this leader's disk is slower than those
+ * of a majority (docs/internals/membership.md#a-slower-disk).
+ *
+ * 1. Each member times the writes of its log.
+ * 2. About once a second, the leader starts a comparison: it requests each voter's median since the
+ *    previous one. The response also measures the round trip. The voters pass the request on to
+ *    each other, and respond to those copies too, which tests the links between them.
+ * 3. A voter wins the comparison if it could clearly commit a write before the leader's disk has
+ * it.
+ * 4. A voter that keeps winning is the successor, to which withdrawal.c transfers leadership.
+ *
+ * No write counts in two comparisons, so neither one stall nor noise can win many in a row.
+ */
+#include <limits.h>
+#include <sys/param.h>
+
+#include "base/defect.h"
+#include "raft/member_internal.h"
+
+enum {
+    INTERVAL_US = 700 * 1000, /* between comparisons, at least */
+    GAIN_MIN_US = 1000,
+    SCORE_NEEDED = 12, /* a win adds 1 */
+    LOSS_PENALTY = 4,
+    USUAL_SAMPLES = 5,
+};
+
+static uint64_t now_us(const struct member *member) {
+    return member->host->microseconds(member->host);
+}
+
+static int compare_samples(const void *a, const void *b) {
+    uint32_t first = *(const uint32_t *)a, second = *(const uint32_t *)b;
+
+    return (first > second) - (first < second);
+}
+
+/* Of the newest samples; 0 if there are none. An even count is decided in the leader's favour. */
+static uint32_t median(const struct member *member, uint64_t wanted) {
+    const struct sync_times *times = &member->sync_times;
+    size_t count = MIN(MIN(wanted, times->count), SYNC_SAMPLES);
+    uint32_t sorted[SYNC_SAMPLES];
+
+    if (count == 0)
+        return 0;
+    for (size_t i = 0; i < count; i++)
+        sorted[i] = times->samples[(times->count - 1 - i) % SYNC_SAMPLES];
+    qsort(sorted, count, sizeof *sorted, compare_samples);
+    return sorted[(count - member_is_leader(member)) / 2];
+}
+
+static uint32_t median_since_comparison(const struct member *member) {
+    return median(member, member->sync_times.count - member->sync_times.compared);
+}
+
+uint64_t sync_times_usual(const struct member *member) {
+    return median(member, USUAL_SAMPLES);
+}
+
+static void ask_voters(struct member *member, uint64_t sent_at, uint64_t leader) {
+    Raftkv__V1__SyncTimeRequest request = RAFTKV__V1__SYNC_TIME_REQUEST__INIT;
+
+    request.sent_at = sent_at;
+    for (size_t i = 0; i < member->committed.count; i++) {
+        const struct server *server = &member->committed.servers[i];
+
+        if (server->role == MEMBER_VOTER && server->id != member->id && server->id != leader)
+            member_send(member, server->id,
+                        PEER_MESSAGE_OF(SYNC_TIME_REQUEST, sync_time_request, &request));
+    }
+}
+
+/* ---- a follower ---- */
+
+void sync_times_asked(struct member *member, uint64_t from,
+                      const Raftkv__V1__SyncTimeRequest *request) {
+    Raftkv__V1__SyncTimeResponse response = RAFTKV__V1__SYNC_TIME_RESPONSE__INIT;
+    struct member_view view;
+
+    member_get_view(member, &view);
+    if (view.leader == 0 || view.leader == member->id)
+        return;
+    response.sent_at = request->sent_at;
+    if (from == view.leader) {
+        response.microseconds = median_since_comparison(member);
+        member->sync_times.compared = member->sync_times.count;
+        ask_voters(member, request->sent_at, from);
+    }
+    member_send(member, view.leader,
+                PEER_MESSAGE_OF(SYNC_TIME_RESPONSE, sync_time_response, &response));
+}
+
+/* ---- the leader ---- */
+
+/* The server at this place of the configuration; NULL unless it is another voter. */
+static struct sender *other_voter(const struct member *member, size_t i) {
+    const struct server *server = &member->committed.servers[i];
+
+    return server->role == MEMBER_VOTER ? member_sender(member, server->id) : NULL;
+}
+
+/* A busy process lengthens some round trips, and distance lengthens all. */
+static uint64_t round_trip(const struct sender *voter) {
+    uint64_t shortest = voter->syncs.round_trips_us[0];
+
+    for (size_t i = 1; i < MIN(voter->syncs.round_trip_count, ROUND_TRIP_SAMPLES); i++)
+        shortest = MIN(shortest, voter->syncs.round_trips_us[i]);
+    return DEFECT(DISTANCE_IGNORED) ? 0 : shortest;
+}
+
+/* A pessimistic estimate of how long a write from here would take to be stored by the voter, if the
+ * successor led. The path between those two is taken to be as long as the one through this node. */
+static uint64_t estimate(const struct sender *successor, const struct sender *voter) {
+    uint64_t between = voter == successor ? 0 : round_trip(successor) + round_trip(voter);
+
+    return round_trip(successor) + between + voter->syncs.median_us * 3 / 2;
+}
+
+static bool is_faster(const struct member *member, const struct sender *successor,
+                      const struct sender *voter) {
+    return voter && voter->syncs.median_us > 0 &&
+           estimate(successor, voter) + GAIN_MIN_US < member->sync_times.median_us;
+}
+
+static bool wins(const struct member *member, const struct sender *successor) {
+    size_t faster = 0;
+
+    if (!is_faster(member, successor, successor))
+        return false;
+    for (size_t i = 0; i < member->committed.count; i++)
+        faster += is_faster(member, successor, other_voter(member, i));
+    return faster > configuration_voters(&member->committed) / 2;
+}
+
+static bool may_succeed(const struct member *member, const struct sender *voter) {
+    return voter->syncs.has_won && member->sync_times.voters_are_linked &&
+           (voter->syncs.score == SCORE_NEEDED || DEFECT(NOISE_MOVES_LEADER)) &&
+           !impairments_are_milder(withdrawal_condition(member, member->id).impairments,
+                                   withdrawal_condition(member, voter->id).impairments) &&
+           follower_can_catch_up(member, voter->id) && !DEFECT(SLOW_LEADER_STAYS);
+}
+
+static void update_scores(struct member *member) {
+    const struct sender *best = NULL;
+
+    for (size_t i = 0; i < member->committed.count; i++) {
+        struct sender *voter = other_voter(member, i);
+
+        if (!voter)
+            continue;
+        if (!voter->syncs.has_won && wins(member, voter)) {
+            voter->syncs.has_won = true;
+            voter->syncs.score = MIN(voter->syncs.score + 1, SCORE_NEEDED);
+        }
+        if (may_succeed(member, voter) && (!best || estimate(voter, voter) < estimate(best, best)))
+            best = voter;
+    }
+    if (best)
+        withdrawal_for_faster_disk(member, best);
+}
+
+static void note_response(struct voter_syncs *syncs, uint64_t took_us) {
+    syncs->last_us = took_us;
+    if (syncs->responses++ > 0)
+        return;
+    syncs->first_us = took_us;
+    syncs->round_trips_us[syncs->round_trip_count++ % ROUND_TRIP_SAMPLES] = took_us;
+}
+
+void sync_times_answered(struct member *member, uint64_t from,
+                         const Raftkv__V1__SyncTimeResponse *response) {
+    const struct sync_times *times = &member->sync_times;
+    struct sender *voter = member_sender(member, from);
+
+    if (!member_is_leader(member) || !voter || response->sent_at != times->compared_at_us)
+        return;
+    note_response(&voter->syncs, now_us(member) - response->sent_at);
+    /* Its syncs may be short only because the entries arrive slowly, or in smaller batches. */
+    if (response->microseconds == 0 || voter->stored < times->durable_index)
+        return;
+    voter->syncs.median_us = response->microseconds;
+    update_scores(member);
+}
+
+/* Whether the voters that responded all reach each other, about as soon as estimate() assumes. */
+static bool voters_are_linked(const struct member *member) {
+    uint64_t farthest = 0, detour = 0;
+    unsigned voters = 0, fewest = UINT_MAX;
+
+    for (size_t i = 0; i < member->committed.count; i++) {
+        const struct sender *voter = other_voter(member, i);
+
+        if (!voter || voter->syncs.responses == 0)
+            continue;
+        voters++;
+        fewest = MIN(fewest, voter->syncs.responses);
+        farthest = MAX(farthest, voter->syncs.first_us);
+        detour = MAX(detour, voter->syncs.last_us - voter->syncs.first_us);
+    }
+    return (fewest >= voters && detour <= farthest + member->sync_times.median_us / 4) ||
+           DEFECT(DISTANCE_IGNORED);
+}
+
+static void start_comparison(struct member *member) {
+    struct sync_times *times = &member->sync_times;
+
+    times->voters_are_linked = voters_are_linked(member);
+    times->median_us = median_since_comparison(member);
+    times->compared = times->count;
+    times->compared_at_us = now_us(member);
+    times->durable_index = member->entries.last_index;
+    for (size_t i = 0; i < member->committed.count; i++) {
+        struct sender *voter = other_voter(member, i);
+
+        if (!voter)
+            continue;
+        if (!voter->syncs.has_won)
+            voter->syncs.score -= MIN(voter->syncs.score, LOSS_PENALTY);
+        voter->syncs.has_won = false;
+        voter->syncs.median_us = 0;
+        voter->syncs.responses = 0;
+    }
+    if (times->median_us > GAIN_MIN_US)
+        ask_voters(member, times->compared_at_us, member->id);
+}
+
+void member_time_write(struct member *member, uint64_t ran_us, uint64_t waited_us) {
+    struct sync_times *times = &member->sync_times;
+    bool leads = member_is_leader(member);
+    /* A thread that has waited for a CPU before and after the write has also waited during it. */
+    uint64_t sample = leads ? ran_us - MIN(waited_us, ran_us) : ran_us;
+
+    times->samples[times->count++ % SYNC_SAMPLES] = MAX(MIN(sample, UINT32_MAX), 1);
+    /* After a write that took at least the usual time, a faster voter has its entries already. */
+    if (leads && now_us(member) - times->compared_at_us >= INTERVAL_US &&
+        median(member, 1) >= median_since_comparison(member))
+        start_comparison(member);
+}
