@@ -18,7 +18,7 @@ The endpoints come from *--endpoints*=, _$RAFTKV\_ENDPOINTS_ or *raftkv-client.c
 *verify-leader* and *health* also move on if a node stops responding; see ENDPOINTS in *libraftkv*(3).
 
 *put*, *delete*, *txn*, *import*, *revert* and *push* are retried in the same way. They take effect only once, because each write belongs to a session
-that lets the cluster detect duplicates. Opening the session costs one extra write per invocation, so use *txn* or *import* for many
+that lets the cluster detect duplicates. Each invocation waits for a sync of the disks, so use *txn* or *import* for many
 keys. There is no session over D-Bus, or if the cluster cannot grant one. *put*, *delete* and *txn* then report an unknown outcome
 instead of retrying. Membership changes with an unknown outcome are never retried.
 

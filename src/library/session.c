@@ -5,6 +5,7 @@
 
 #include "base/limits.h"
 #include "library/client.h"
+#include "library/early_session.h"
 #include "library/request.h"
 
 enum { RENEWALS = 3, /* per TTL */ RENEW_AGAIN_MS = 100 };
@@ -17,6 +18,9 @@ struct raftkv_session {
     bool refused;     /* a node has answered the grant with an error */
     bool unconfirmed; /* the grant failed with a message that was about the grant itself */
     unsigned users;   /* references from calls and locks */
+
+    Raftkv__V1__PendingGrant pending; /* term 0: the grant was not answered early */
+    bool replaces_lost;               /* see session_replaces_lost() */
 
     uint64_t ttl_ms;
     uint64_t lease;
@@ -258,6 +262,11 @@ static void take_granted(void *data, Raftkv__V1__Response **response,
         return;
     }
     session->lease = (*response)->grant_lease->lease;
+    session->replaces_lost = (*response)->grant_lease->lost != NULL;
+    if ((*response)->grant_lease->pending) {
+        session->pending.term = (*response)->grant_lease->pending->term;
+        session->pending.index = (*response)->grant_lease->pending->index;
+    }
     note_renewed(session, session->client->sent_at);
     number_writes(session);
 }
@@ -291,6 +300,7 @@ static void revoke_lease(const struct raftkv_session *session) {
     if (!session->lease || session->state == RAFTKV_SESSION_ENDED)
         return;
     body.lease = session->lease;
+    body.deferrable = session_began_early(session);
     call = client_call_new(session->client, REQUEST_OF(REVOKE_LEASE, revoke_lease, &body),
                            session->client->timeout_ms, (struct receiver){.take = call_ignore});
     call->send_on_close = true;
@@ -393,23 +403,60 @@ bool sessions_need_spare(const struct raftkv_client *client) {
 
 /* ---- lifetime ---- */
 
-struct raftkv_session *raftkv_session_new(struct raftkv_client *client, uint64_t ttl_ms,
-                                          raftkv_session_callback callback, void *data) {
-    Raftkv__V1__GrantLeaseRequest body = RAFTKV__V1__GRANT_LEASE_REQUEST__INIT;
+static struct raftkv_session *start(struct raftkv_client *client,
+                                    Raftkv__V1__GrantLeaseRequest *grant) {
     struct raftkv_session *session = xcalloc(1, sizeof *session);
 
     session->client = client;
-    session->ttl_ms = ttl_ms;
-    session->callback = callback;
-    session->data = data;
+    session->ttl_ms = grant->ttl_ms;
+    raftkv__v1__pending_grant__init(&session->pending);
     TAILQ_INIT(&session->waiting);
     LIST_INSERT_HEAD(&client->sessions, session, entry);
-    body.ttl_ms = ttl_ms;
     session->call =
-        client_call_new(client, REQUEST_OF(GRANT_LEASE, grant_lease, &body), client->timeout_ms,
+        client_call_new(client, REQUEST_OF(GRANT_LEASE, grant_lease, grant), client->timeout_ms,
                         (struct receiver){.take = take_granted, .data = session});
     session->call->retry = RETRY_ALWAYS;
     return session;
+}
+
+struct raftkv_session *raftkv_session_new(struct raftkv_client *client, uint64_t ttl_ms,
+                                          raftkv_session_callback callback, void *data) {
+    Raftkv__V1__GrantLeaseRequest grant = RAFTKV__V1__GRANT_LEASE_REQUEST__INIT;
+    struct raftkv_session *session;
+
+    grant.ttl_ms = ttl_ms;
+    session = start(client, &grant);
+    session->callback = callback;
+    session->data = data;
+    return session;
+}
+
+struct raftkv_session *session_new_early(struct raftkv_client *client, uint64_t ttl_ms) {
+    Raftkv__V1__GrantLeaseRequest grant = RAFTKV__V1__GRANT_LEASE_REQUEST__INIT;
+
+    grant.ttl_ms = ttl_ms;
+    grant.early = true;
+    return start(client, &grant);
+}
+
+bool session_began_early(const struct raftkv_session *session) {
+    return session->pending.term != 0;
+}
+
+struct raftkv_session *session_replace(struct raftkv_session *ended) {
+    Raftkv__V1__GrantLeaseRequest grant = RAFTKV__V1__GRANT_LEASE_REQUEST__INIT;
+    struct raftkv_session *session;
+
+    grant.ttl_ms = ended->ttl_ms;
+    grant.replaces = &ended->pending;
+    session = start(ended->client, &grant);
+    ended->lease = 0; /* there is nothing to revoke */
+    raftkv_session_free(ended);
+    return session;
+}
+
+bool session_replaces_lost(const struct raftkv_session *session) {
+    return session->replaces_lost;
 }
 
 void session_set_give_up(struct raftkv_session *session, enum call_give_up give_up) {

@@ -15,6 +15,7 @@
 
 #include "base/journal.h"
 #include "base/cluster/entry.h"
+#include "base/cluster/log_position.h"
 #include "base/error.h"
 #include "base/host.h"
 #include "base/limits.h"
@@ -196,11 +197,19 @@ bool member_progress(const struct member *member, uint64_t id, uint64_t *ret_mat
  */
 enum { BARRIER_SIZE = 8 }; /* as in libraft's own; zero, except for the term id in the first */
 
+/* How long a proposal may wait for another one, so that both share a sync. */
+enum deferral {
+    DEFERRAL_NONE,
+    DEFERRAL_BRIEF,    /* another may follow: for the time of a few syncs */
+    DEFERRAL_EXPECTED, /* another is about to follow */
+};
+
 struct proposal {
     uint8_t *data; /* malloc'd; taken by member_propose() */
     size_t size;
     uint8_t type; /* ENTRY_COMMAND or ENTRY_BARRIER (numbers of raft_entry_type) */
     bool grows;   /* the state grows by it: refused while the disks of a majority have no room */
+    enum deferral deferral;
     void (*done)(struct proposal *proposal, const struct failure *failure, const void *result);
 
     /* The member's. */
@@ -210,6 +219,12 @@ struct proposal {
     size_t growing; /* bytes for which room is taken until it is done */
 };
 void member_propose(struct member *member, struct proposal *proposal);
+/* For a leader that wants to answer before its next proposal is committed: the term of that entry,
+ * and the lowest index that it can have. False if too many entries are in flight, or if a voter runs
+ * a release that could not report the entry's loss. */
+bool member_predict_entry(const struct member *member, struct log_position *ret);
+/* Whether it is certain that no entry of that term, from that index on, is ever committed. */
+bool member_entry_is_lost(const struct member *member, struct log_position predicted);
 
 /*
  * Ends as a barrier does, but writes nothing: when a majority has confirmed, after this was called,

@@ -3,11 +3,17 @@
  * while the last write was under way are one submission; each is one entry, so that its index is
  * the revision of what it writes.
  */
+#include <sys/param.h>
+
+#include "base/defect.h"
 #include "raft/member_internal.h"
 
 enum {
     JOINED_BYTES_MAX = 128 * 1024,
     JOINED_AVERAGE_MAX = 1024, /* larger entries take longer to copy than to free */
+    DEFERRAL_SYNCS = 8,
+    DEFERRAL_MAX_MS = 500,
+    PREDICTED_ENTRIES_MAX = 1024, /* in flight; an answered request counts against no other limit */
 };
 
 static void queue_push(struct proposal_queue *queue, struct proposal *proposal) {
@@ -45,7 +51,28 @@ static void refuse(struct member *member, struct proposal *proposal, enum error_
     proposal->done(proposal, &failure, NULL);
 }
 
+/* The gathered proposals wait only while all of them are deferrable. */
+static void update_deferral(struct member *member, enum deferral deferral) {
+    struct propose_state *propose = &member->propose;
+    uint64_t now, wait = DEFERRAL_MAX_MS;
+
+    if (deferral == DEFERRAL_NONE || DEFECT(DEFERRABLE_SYNCED_ALONE)) {
+        propose->defers_until = 0;
+        return;
+    }
+    now = member_now(member);
+    if (propose->gathered.count == 0)
+        propose->deferred_at = now;
+    else if (propose->defers_until == 0)
+        return;
+    if (deferral == DEFERRAL_BRIEF)
+        wait = DEFERRAL_SYNCS * sync_times_usual(member) / 1000;
+    propose->defers_until =
+        MIN(now + wait, propose->deferred_at + DEFERRAL_MAX_MS);
+}
+
 static void accept_proposal(struct member *member, struct proposal *proposal) {
+    update_deferral(member, proposal->deferral);
     if (proposal->grows)
         proposal->growing = proposal->size;
     member->space.growing += proposal->growing;
@@ -68,6 +95,35 @@ void member_propose(struct member *member, struct proposal *proposal) {
         refuse(member, proposal, ERROR_NO_SPACE, space_explain_refusal(member));
     else
         accept_proposal(member, proposal);
+}
+
+bool member_predict_entry(const struct member *member, struct log_position *ret) {
+    uint64_t index = member->entries.last_index + member->propose.gathered.count + 1;
+
+    if (!member->serving || index - member->applied_index > PREDICTED_ENTRIES_MAX)
+        return false;
+    for (size_t i = 0; i < member->committed.count; i++) {
+        const struct server *server = &member->committed.servers[i];
+        const struct sender *sender = member_sender(member, server->id);
+
+        if (server_is_to_vote(server) && sender && sender->last_contact > 0 &&
+            !sender->condition.reports_lost_grants)
+            return false;
+    }
+    *ret = (struct log_position){.term = member->raft.current_term, .index = index};
+    return true;
+}
+
+/* Terms never fall along the log, so a committed entry of a later term, at or before the index,
+ * proves it. The lineage has the terms of compacted entries too. */
+bool member_entry_is_lost(const struct member *member, struct log_position predicted) {
+    const struct lineage *lineage = &member->divergence.own;
+
+    for (size_t i = 0; i < lineage->count; i++)
+        if (lineage->spans[i].term > predicted.term)
+            return lineage->spans[i].first <= MIN(predicted.index, member->applied_index) ||
+                   DEFECT(ENDED_GRANT_SEEMS_LOST);
+    return false;
 }
 
 /* What is neither committed nor applied is bounded; more waits in `gathered`, which
@@ -187,6 +243,10 @@ void propose_flush(struct member *member) {
         submit_own_barrier(member);
     if (!member_is_leader(member) || member->failed || member->propose.gathered.count == 0)
         return;
+    if (member_now(member) < member->propose.defers_until && !member->door_closed) {
+        member->propose.gathers_until = member->propose.defers_until;
+        return;
+    }
     wait = group_commit_wait(&member->propose.group, member->propose.gathered.count,
                              member->propose.in_log.count,
                              member->host->microseconds(member->host));

@@ -94,6 +94,7 @@ lib_service = static_library(
     'keys/validate_transaction.c',
     'keys/work.c',
     'lease/checkpoints.c',
+    'lease/execute_grant.c',
     'lease/execute_leases.c',
     'lease/expiry.c',
     'lease/holders.c',

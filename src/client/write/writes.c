@@ -1,5 +1,6 @@
 #include "client/write/writes.h"
 
+#include "library/early_session.h"
 #include "library/internal.h"
 
 static uint64_t ttl_of(const struct invocation *invocation) {
@@ -14,16 +15,22 @@ static bool can_do_without(const struct raftkv_session *lease) {
            code != ERROR_TIMEOUT;
 }
 
-/* Starts a session for the request, or sets `plain`. Returns as transport_call() does. */
-static int begin(struct writes *writes, const Request *request, struct failure *failure) {
+/* Starts or replaces the session, or sets `plain`. Returns as transport_call() does. */
+static int begin(struct writes *writes, const Request *request, uint32_t timeout_ms,
+                 struct failure *failure) {
     struct invocation *invocation = writes->invocation;
     struct raftkv_client *client;
     int r = transport_tcp_client(invocation->transport, &client, failure);
 
     if (r < 0)
         return r;
-    raftkv_client_set_timeout(client, invocation->arguments->timeout_ms);
-    writes->lease = raftkv_session_new(client, ttl_of(invocation), NULL, NULL);
+    raftkv_client_set_timeout(client, timeout_ms);
+    if (writes->lease)
+        writes->lease = session_replace(writes->lease);
+    else if (writes->is_single)
+        writes->lease = session_new_early(client, ttl_of(invocation));
+    else
+        writes->lease = raftkv_session_new(client, ttl_of(invocation), NULL, NULL);
     session_set_give_up(writes->lease, GIVE_UP_IF_BUSY);
     r = raftkv_session_wait(writes->lease);
     writes->plain = r > 0 && can_do_without(writes->lease);
@@ -43,6 +50,40 @@ static int call_plainly(struct writes *writes, Request *request, uint64_t deadli
                               : transport_call(transport, request, ret, failure);
 }
 
+static int call(struct writes *writes, Request *request, uint64_t deadline, Response **ret,
+                struct failure *failure) {
+    struct transport *transport = writes->invocation->transport;
+    int r;
+
+    if (writes->plain)
+        return call_plainly(writes, request, deadline, ret, failure);
+    transport_set_deadline(transport, deadline);
+    transport->session = writes->lease;
+    r = transport_call(transport, request, ret, failure);
+    transport->session = NULL;
+    if (r != 0 || response_code(*ret) != ERROR_TOO_LARGE)
+        return r;
+    response_free(ret);
+    return call_plainly(writes, request, deadline, ret, failure);
+}
+
+/* The write has found no session, usually because the early grant was lost with its leader. But the
+ * lease may also have ended after an attempt took effect. Unless that is ruled out, the write keeps
+ * its `result`, with the response or failure. */
+static int call_in_new_session(struct writes *writes, Request *request, uint64_t deadline,
+                               int result, Response **response, struct failure *failure) {
+    bool outcome_unknown =
+        result == 0 ? (*response)->error->outcome_unknown : failure->outcome_unknown;
+    struct failure unstarted = {0};
+    int r = begin(writes, request, (uint32_t)transport_left(deadline) ?: 1, &unstarted);
+
+    if (outcome_unknown && !session_replaces_lost(writes->lease))
+        return result;
+    response_free(response);
+    *failure = unstarted;
+    return r != 0 ? r : call(writes, request, deadline, response, failure);
+}
+
 int writes_try(struct writes *writes, Request *request, Response **ret, struct failure *failure) {
     struct invocation *invocation = writes->invocation;
     uint64_t deadline = transport_now() + invocation->arguments->timeout_ms;
@@ -54,24 +95,19 @@ int writes_try(struct writes *writes, Request *request, Response **ret, struct f
     if (writes->lease && raftkv_session_get_state(writes->lease) != RAFTKV_SESSION_ALIVE)
         writes_end(writes);
     if (!writes->plain && !writes->lease) {
-        r = begin(writes, request, failure);
+        r = begin(writes, request, invocation->arguments->timeout_ms, failure);
         if (r != 0)
             return r;
     }
-    if (writes->plain)
-        return call_plainly(writes, request, deadline, ret, failure);
-    transport_set_deadline(invocation->transport, deadline);
-    invocation->transport->session = writes->lease;
-    r = transport_call(invocation->transport, request, ret, failure);
-    invocation->transport->session = NULL;
-    if (r != 0 || response_code(*ret) != ERROR_TOO_LARGE)
+    r = call(writes, request, deadline, ret, failure);
+    if (writes->plain || !session_began_early(writes->lease) ||
+        (r == 0 ? (int)response_code(*ret) : r) != ERROR_SESSION_ENDED)
         return r;
-    response_free(ret);
-    return call_plainly(writes, request, deadline, ret, failure);
+    return call_in_new_session(writes, request, deadline, r, ret, failure);
 }
 
 int write_once(struct invocation *invocation, Request *request, Response **ret) {
-    _cleanup_(writes_end) struct writes writes = {.invocation = invocation};
+    _cleanup_(writes_end) struct writes writes = {.invocation = invocation, .is_single = true};
     struct failure failure = {0};
     int r = writes_try(&writes, request, ret, &failure);
 

@@ -13,6 +13,7 @@ struct writes {
     bool repeatable;              /* safe to send twice, even without a session */
     struct raftkv_session *lease; /* NULL: not started yet */
     bool plain;                   /* without a session */
+    bool is_single;               /* the session is for one write */
 };
 
 /* Like invocation_call(), for a command's only put, delete or transaction. */

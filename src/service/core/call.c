@@ -154,6 +154,11 @@ void calls_resume_arrived(struct service *service) {
     service->beginning = false;
 }
 
+static bool proves_commit(const Raftkv__V1__Response *response) {
+    return !response->error && !(response->body_case == RAFTKV__V1__RESPONSE__BODY_GRANT_LEASE &&
+                                 response->grant_lease->pending);
+}
+
 void call_answer(struct call *call, Raftkv__V1__Response *response) {
     struct service *service = call->service;
 
@@ -161,7 +166,7 @@ void call_answer(struct call *call, Raftkv__V1__Response *response) {
         return;
     call_hold(call);
     stats_count(call, response);
-    if (call->writes && !response->error)
+    if (call->writes && proves_commit(response))
         failed_writes_reset(&service->failed_writes, call->begun);
     mark_ended(call);
     response->id = call->request->id;

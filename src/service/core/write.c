@@ -110,7 +110,7 @@ static const struct phase phase_proposed = {
     .activity = proposal_activity,
 };
 
-void write_propose(struct call *call, uint8_t *data, size_t size) {
+void write_propose_deferred(struct call *call, uint8_t *data, size_t size, enum deferral deferral) {
     const struct kv_session_write write = {
         .session = call->request->session,
         .number = call->request->number,
@@ -145,6 +145,7 @@ void write_propose(struct call *call, uint8_t *data, size_t size) {
         .size = size,
         .type = ENTRY_COMMAND,
         .grows = call->grows,
+        .deferral = deferral,
         .done = written,
     };
     call->phase = &phase_proposed;
@@ -152,6 +153,10 @@ void write_propose(struct call *call, uint8_t *data, size_t size) {
         write_queue_proposed(call);
     call_hold(call);
     member_propose(call->service->member, &call->proposal);
+}
+
+void write_propose(struct call *call, uint8_t *data, size_t size) {
+    write_propose_deferred(call, data, size, DEFERRAL_NONE);
 }
 
 void write_propose_command(struct call *call, const Raftkv__V1__Command *command) {

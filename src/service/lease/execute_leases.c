@@ -1,4 +1,4 @@
-/* The leader's handlers for leases. Grants and revocations are proposed; renewals and listings are
+/* The leader's handlers for existing leases. Revocations are proposed; renewals and listings are
  * not. See lease.c for the leader's table of leases. */
 #include "base/defect.h"
 #include "base/memory.h"
@@ -34,107 +34,18 @@ static void fail_foreign(struct call *call, unsigned long long lease) {
     refuse_call(call, &failure);
 }
 
-/* ---- grant and revoke ---- */
-
-/* Returns false if the caller may not have another lease; the call has been answered then. */
-static bool within_limit(struct call *call) {
-    const struct service *service = call->service;
-    const struct kv_user *user = rights_find_user(service->access, &call->caller.asker);
-    uint64_t owner = rights_lease_owner(service->access, &call->caller.asker);
-    size_t of_administrators = leases_owned_by(service->leases, 0);
-    size_t of_group = owner == 0 ? of_administrators : service->leases->count - of_administrators;
-    size_t limit = user && user->role_count > 0 ? USER_LEASES_MAX : ROLELESS_LEASES_MAX;
-
-    if (owner > 0 && user && leases_owned_by(service->leases, owner) >= limit) {
-        call_fail_with(call, ERROR_BUSY, "User %s has reached the limit of %zu leases for %s.",
-                       user->stored->user->name, limit,
-                       user->role_count > 0 ? "one user" : "a user without a role");
-        return false;
-    }
-    if (of_group >= LEASES_MAX - LEASES_RESERVED) {
-        call_fail_with(call, ERROR_BUSY, "%s have reached their shared limit of %d leases.",
-                       owner == 0 ? "Administrators" : "Users who are not administrators",
-                       LEASES_MAX - LEASES_RESERVED);
-        return false;
-    }
-    return true;
-}
-
-/* Each run of a node counts from a random start. The IDs are above all revisions, which older
- * releases use as IDs, and below 2^53, so that they are exact as numbers in JSON. */
-static uint64_t generate_id(struct service *service) {
-    const uint64_t lowest = UINT64_C(1) << 52;
-    uint64_t *last = &service->leases->last_id;
-
-    if (*last == 0 && !DEFECT(LEASE_IDS_REPEAT))
-        *last = service->host->random(service->host);
-    *last = lowest + (*last + 1) % lowest;
-    return *last;
-}
-
-uint64_t service_choose_lease_id(struct service *service) {
-    if (service_members_speak(service, PROTOCOL_V8) || !service_members_speak(service, PROTOCOL_V5))
-        return 0;
-    return generate_id(service);
-}
-
-/* Vacancies do not count. A store that has just started again without data is likely to have one,
- * and that is when the clients of the old store come back. */
-static bool may_generate_id(const struct service *service) {
-    return service_members_speak(service, PROTOCOL_V8) ||
-           service->node->present_protocol(service->node->data) >= PROTOCOL_V8;
-}
-
-static void execute_grant_lease(struct call *call) {
-    const Raftkv__V1__GrantLeaseRequest *grant = call->request->grant_lease;
-    uint8_t *data;
-    size_t size;
-
-    if (!call_require_protocol(call, PROTOCOL_V2, "leases"))
-        return;
-    if (!kv_access_is_open(call->service->access) && !(leases_ready(call) && within_limit(call)))
-        return;
-    if (grant->lease == 0 && may_generate_id(call->service)) {
-        /* No older node may fill a vacancy between now and when this is applied. */
-        member_require_protocol(call->service->member, PROTOCOL_V8);
-        kv_encode_generated_lease(grant->ttl_ms, generate_id(call->service), &data, &size);
-    } else {
-        kv_encode_grant_lease(grant->ttl_ms, grant->lease, &data, &size);
-    }
-    write_propose(call, data, size);
-}
-
-static void answer_granted(struct call *call, const struct kv_result *result) {
-    Raftkv__V1__GrantLeaseResponse granted = RAFTKV__V1__GRANT_LEASE_RESPONSE__INIT;
-
-    if (result->code == ERROR_BUSY) {
-        call_fail_with(call, ERROR_BUSY, "The cluster has reached its limit of %d leases.",
-                       LEASES_MAX);
-        return;
-    }
-    if (result->code == ERROR_ALREADY_EXISTS) {
-        call_fail_with(call, ERROR_ALREADY_EXISTS,
-                       "Lease %llu already exists. Choose another ID, or 0 to have one generated.",
-                       (unsigned long long)call->request->grant_lease->lease);
-        return;
-    }
-    if (result->code != ERROR_OK) {
-        write_fail(call, result);
-        return;
-    }
-    granted.lease = result->lease ?: result->revision;
-    granted.revision = result->revision;
-    call_answer(call, RESPONSE_OF(GRANT_LEASE, grant_lease, &granted));
-}
+/* ---- revocations ---- */
 
 static void execute_revoke_lease(struct call *call) {
+    /* Other writes may be queued behind an expensive one. */
+    bool defers = call->request->revoke_lease->deferrable && call->turn.work < KV_SLICE_WORK;
     uint8_t *data;
     size_t size;
 
     if (!call_require_protocol(call, PROTOCOL_V2, "leases"))
         return;
     kv_encode_end_lease(call->request->revoke_lease->lease, 0, &data, &size);
-    write_propose(call, data, size);
+    write_propose_deferred(call, data, size, defers ? DEFERRAL_BRIEF : DEFERRAL_NONE);
 }
 
 static uint64_t work_of_revoke(const Raftkv__V1__Request *request) {
@@ -486,18 +397,6 @@ static const struct reader listing_reader = {
 
 /* ---- handlers ---- */
 
-static int validate_grant_lease(const Raftkv__V1__Request *request, struct failure *failure) {
-    const Raftkv__V1__GrantLeaseRequest *grant = request->grant_lease;
-
-    if (grant->ttl_ms < LEASE_TTL_MIN_MS || grant->ttl_ms > LEASE_TTL_MAX_MS)
-        return failure_set_reason(
-            failure, ERROR_INVALID_ARGUMENT,
-            grant->ttl_ms > LEASE_TTL_MAX_MS ? REASON(TTL_TOO_LARGE) : REASON(NONE),
-            "A TTL of %llu ms is out of range; it must be between %d ms and %llu ms.",
-            (unsigned long long)grant->ttl_ms, LEASE_TTL_MIN_MS, LEASE_TTL_MAX_MS);
-    return 0;
-}
-
 static int validate_renew_leases(const Raftkv__V1__Request *request, struct failure *failure) {
     const Raftkv__V1__RenewLeasesRequest *renew = request->renew_leases;
 
@@ -536,14 +435,6 @@ static int validate_leases(const Raftkv__V1__Request *request, struct failure *f
 }
 
 const struct request_handler lease_handlers[] = {
-    {
-        .body = RAFTKV__V1__REQUEST__BODY_GRANT_LEASE,
-        .needs = NEEDS_USER,
-        .validate = validate_grant_lease,
-        .execute = execute_grant_lease,
-        .applied = answer_granted,
-        .succeeded = holders_granted,
-    },
     {
         .body = RAFTKV__V1__REQUEST__BODY_RENEW_LEASES,
         .state_size = sizeof(struct renewal),

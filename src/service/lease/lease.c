@@ -414,7 +414,7 @@ static void add_statistics(struct service *service, struct statistics *statistic
     statistics_add(statistics, STATISTIC_LEASES_LAPSED, NULL, leases->lapsed);
 }
 
-static const struct request_handler *const handlers[] = {lease_handlers, NULL};
+static const struct request_handler *const handlers[] = {grant_handlers, lease_handlers, NULL};
 
 const struct feature lease_feature = {
     .handlers = handlers,

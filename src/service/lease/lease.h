@@ -10,7 +10,7 @@ extern const struct feature lease_feature;
 
 /* ---- private to this folder ---- */
 
-extern const struct request_handler lease_handlers[];
+extern const struct request_handler grant_handlers[], lease_handlers[];
 
 /* Returns false if not all leases are loaded yet. The call then waits, and is routed again. */
 bool leases_ready(struct call *call);

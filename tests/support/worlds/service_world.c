@@ -189,6 +189,17 @@ void member_propose(struct member *member, struct proposal *proposal) {
     world.proposed[world.proposed_count++] = proposal;
 }
 
+/* Early grants are tested in the simulator. */
+bool member_predict_entry(const struct member *member, struct log_position *ret) {
+    (void)member, (void)ret;
+    return false;
+}
+
+bool member_entry_is_lost(const struct member *member, struct log_position predicted) {
+    (void)member, (void)predicted;
+    return false;
+}
+
 /* In these tests a confirmation is one more barrier. */
 void member_confirm(struct member *member, struct proposal *proposal) {
     proposal->type = ENTRY_BARRIER;

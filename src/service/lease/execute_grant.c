@@ -1,0 +1,188 @@
+/* The leader's handler for grants, including early ones (docs/internals/leases.md#early-grants). */
+#include "base/defect.h"
+#include "proto/reason.h"
+#include "service/auth/rights.h"
+#include "service/core/core.h"
+#include "service/core/protocol.h"
+#include "service/core/read_index.h"
+#include "service/core/route.h"
+#include "service/core/write.h"
+#include "service/lease/holders.h"
+#include "service/lease/lease.h"
+#include "service/lease/table.h"
+
+/* The state of a call. */
+struct grant {
+    bool has_majority; /* one has confirmed the leader's term since the request arrived */
+};
+
+/* Returns false if the caller may not have another lease; the call has been answered then. */
+static bool within_limit(struct call *call) {
+    const struct service *service = call->service;
+    const struct kv_user *user = rights_find_user(service->access, &call->caller.asker);
+    uint64_t owner = rights_lease_owner(service->access, &call->caller.asker);
+    size_t of_administrators = leases_owned_by(service->leases, 0);
+    size_t of_group = owner == 0 ? of_administrators : service->leases->count - of_administrators;
+    size_t limit = user && user->role_count > 0 ? USER_LEASES_MAX : ROLELESS_LEASES_MAX;
+
+    if (owner > 0 && user && leases_owned_by(service->leases, owner) >= limit) {
+        call_fail_with(call, ERROR_BUSY, "User %s has reached the limit of %zu leases for %s.",
+                       user->stored->user->name, limit,
+                       user->role_count > 0 ? "one user" : "a user without a role");
+        return false;
+    }
+    if (of_group >= LEASES_MAX - LEASES_RESERVED) {
+        call_fail_with(call, ERROR_BUSY, "%s have reached their shared limit of %d leases.",
+                       owner == 0 ? "Administrators" : "Users who are not administrators",
+                       LEASES_MAX - LEASES_RESERVED);
+        return false;
+    }
+    return true;
+}
+
+/* Each run of a node counts from a random start. The IDs are above all revisions, which older
+ * releases use as IDs, and below 2^53, so that they are exact as numbers in JSON. */
+static uint64_t generate_id(struct service *service) {
+    const uint64_t lowest = UINT64_C(1) << 52;
+    uint64_t *last = &service->leases->last_id;
+
+    if (*last == 0 && !DEFECT(LEASE_IDS_REPEAT))
+        *last = service->host->random(service->host);
+    *last = lowest + (*last + 1) % lowest;
+    return *last;
+}
+
+uint64_t service_choose_lease_id(struct service *service) {
+    if (service_members_speak(service, PROTOCOL_V8) || !service_members_speak(service, PROTOCOL_V5))
+        return 0;
+    return generate_id(service);
+}
+
+/* Vacancies do not count. A store that has just started again without data is likely to have one,
+ * and that is when the clients of the old store come back. */
+static bool may_generate_id(const struct service *service) {
+    return service_members_speak(service, PROTOCOL_V8) ||
+           service->node->present_protocol(service->node->data) >= PROTOCOL_V8;
+}
+
+/* The state machine would replace an ID that is taken. */
+static bool may_answer_early(const struct call *call, uint64_t id, struct log_position *ret) {
+    const struct service *service = call->service;
+
+    return call->request->grant_lease->early && call->request->session == 0 &&
+           service->leases->known && !leases_find(service, id) &&
+           member_predict_entry(service->member, ret);
+}
+
+static void answer_early(struct call *call, uint64_t id, struct log_position entry) {
+    Raftkv__V1__GrantLeaseResponse granted = RAFTKV__V1__GRANT_LEASE_RESPONSE__INIT;
+    Raftkv__V1__PendingGrant pending = RAFTKV__V1__PENDING_GRANT__INIT;
+
+    pending.term = entry.term;
+    pending.index = entry.index;
+    granted.lease = id;
+    granted.pending = &pending;
+    call_answer(call, RESPONSE_OF(GRANT_LEASE, grant_lease, &granted));
+}
+
+static void note_majority(struct call *call) {
+    ((struct grant *)call->state)->has_majority = true;
+    route_call(call);
+}
+
+static void grant_generated(struct call *call) {
+    const struct grant *grant = call->state;
+    uint64_t id = generate_id(call->service);
+    struct log_position entry;
+    bool early = may_answer_early(call, id, &entry);
+    uint8_t *data;
+    size_t size;
+
+    /* Without a majority, the client is better off if it knows that its write was never sent. */
+    if (early && !grant->has_majority) {
+        read_index_wait(call);
+        return;
+    }
+    /* No older node may fill a vacancy between now and when this is applied. */
+    member_require_protocol(call->service->member, PROTOCOL_V8);
+    kv_encode_generated_lease(call->request->grant_lease->ttl_ms, id, &data, &size);
+    call_hold(call);
+    write_propose_deferred(call, data, size, early ? DEFERRAL_EXPECTED : DEFERRAL_NONE);
+    if (early && !call->ended)
+        answer_early(call, id, entry);
+    call_release(call);
+}
+
+static void execute_grant_lease(struct call *call) {
+    const Raftkv__V1__GrantLeaseRequest *grant = call->request->grant_lease;
+    uint8_t *data;
+    size_t size;
+
+    if (!call_require_protocol(call, PROTOCOL_V2, "leases"))
+        return;
+    if (!kv_access_is_open(call->service->access) && !(leases_ready(call) && within_limit(call)))
+        return;
+    if (grant->lease == 0 && may_generate_id(call->service)) {
+        grant_generated(call);
+        return;
+    }
+    kv_encode_grant_lease(grant->ttl_ms, grant->lease, &data, &size);
+    write_propose(call, data, size);
+}
+
+static void answer_granted(struct call *call, const struct kv_result *result) {
+    Raftkv__V1__PendingGrant *replaced = call->request->grant_lease->replaces;
+    Raftkv__V1__GrantLeaseResponse granted = RAFTKV__V1__GRANT_LEASE_RESPONSE__INIT;
+
+    if (result->code == ERROR_BUSY) {
+        call_fail_with(call, ERROR_BUSY, "The cluster has reached its limit of %d leases.",
+                       LEASES_MAX);
+        return;
+    }
+    if (result->code == ERROR_ALREADY_EXISTS) {
+        call_fail_with(call, ERROR_ALREADY_EXISTS,
+                       "Lease %llu already exists. Choose another ID, or 0 to have one generated.",
+                       (unsigned long long)call->request->grant_lease->lease);
+        return;
+    }
+    if (result->code != ERROR_OK) {
+        write_fail(call, result);
+        return;
+    }
+    granted.lease = result->lease ?: result->revision;
+    granted.revision = result->revision;
+    if (replaced && member_entry_is_lost(
+                        call->service->member,
+                        (struct log_position){.term = replaced->term, .index = replaced->index}))
+        granted.lost = replaced;
+    call_answer(call, RESPONSE_OF(GRANT_LEASE, grant_lease, &granted));
+}
+
+static int validate_grant_lease(const Raftkv__V1__Request *request, struct failure *failure) {
+    const Raftkv__V1__GrantLeaseRequest *grant = request->grant_lease;
+
+    if (grant->ttl_ms < LEASE_TTL_MIN_MS || grant->ttl_ms > LEASE_TTL_MAX_MS)
+        return failure_set_reason(
+            failure, ERROR_INVALID_ARGUMENT,
+            grant->ttl_ms > LEASE_TTL_MAX_MS ? REASON(TTL_TOO_LARGE) : REASON(NONE),
+            "A TTL of %llu ms is out of range; it must be between %d ms and %llu ms.",
+            (unsigned long long)grant->ttl_ms, LEASE_TTL_MIN_MS, LEASE_TTL_MAX_MS);
+    if (grant->early && grant->replaces)
+        return failure_set(failure, ERROR_INVALID_ARGUMENT,
+                           "\"early\" cannot be combined with \"replaces\".");
+    return 0;
+}
+
+const struct request_handler grant_handlers[] = {
+    {
+        .body = RAFTKV__V1__REQUEST__BODY_GRANT_LEASE,
+        .state_size = sizeof(struct grant),
+        .needs = NEEDS_USER,
+        .validate = validate_grant_lease,
+        .execute = execute_grant_lease,
+        .confirmed = note_majority,
+        .applied = answer_granted,
+        .succeeded = holders_granted,
+    },
+    {0},
+};
