@@ -82,8 +82,18 @@ static uint64_t host_now(struct host *host) {
     return machine_clock(machine_of(host));
 }
 
+/* Virtual time stands still within a job, so its clock is ahead once it has used the disk. */
+static struct {
+    uint64_t sync_time, disk_calls;
+} running_job;
+
 static uint64_t host_microseconds(struct host *host) {
-    return host_now(host) * 1000;
+    const struct machine *machine = machine_of(host);
+
+    if (!machine->sync_time)
+        return host_now(host) * 1000;
+    return clock_now(&machine->clock) + machine->host.clock_ahead * MS +
+           (disk_descriptor_calls() != running_job.disk_calls ? running_job.sync_time : 0);
 }
 
 static uint64_t host_wall_clock(struct host *host) {
@@ -219,6 +229,7 @@ static void lane_run(struct happening *happening) {
     const struct lane_timing *lane = timing_of(machine, turn->lane);
     unsigned number = turn->lane;
     bool current = turn->life == machine->life;
+    uint64_t sync_time = 0;
     struct job *job;
 
     if (current && machine_paused(machine)) {
@@ -234,8 +245,13 @@ static void lane_run(struct happening *happening) {
         return;
     job = fake_lane_take(queue_of(machine, number));
     faults_before(machine, job);
+    if (machine->sync_time && job == &machine->node->storage->persist_job)
+        sync_time = machine->sync_time(machine);
+    running_job.sync_time = sync_time;
+    running_job.disk_calls = disk_descriptor_calls();
     if (!attempt(machine, job))
         job->run(job);
+    running_job.sync_time = 0;
     note_disk_trouble(machine);
     if (disk_crashed(machine->disk)) {
         machine_crash(machine,
@@ -244,7 +260,7 @@ static void lane_run(struct happening *happening) {
     }
     if (!machine->second_cluster)
         oracle_ran(machine, job);
-    schedule_lane(machine, number, chance_latency(lane->latency_low, lane->latency_high),
+    schedule_lane(machine, number, sync_time + chance_latency(lane->latency_low, lane->latency_high),
                   lane_done);
 }
 

@@ -37,6 +37,9 @@ struct machine {
     bool ghost;    /* died; what it still does has no effect */
     uint64_t life; /* raised at each start and each death */
     struct lane_timing lanes[LANE_COUNT];
+    /* Draws the microseconds for which a write of the log waits for the disk. The job can measure
+     * them, unlike the lane's latency, which is like a wait for a CPU. NULL: 0. */
+    uint64_t (*sync_time)(const struct machine *machine);
     struct lane_use {
         bool busy;
         uint64_t since; /* on the machine's clock */

@@ -84,7 +84,7 @@ foreach name : [
   'service/lease/permission', 'service/lease/checkpoints', 'service/lease/execute_leases', 'service/lease/lease', 'service/monitor/collect',
   'service/watch/watch_feed', 'service/watch/watch_progress', 'service/watch/watch_slices', 'service/watch/watches',
   'store/log/log', 'store/log/log_open', 'store/lsm/file/pages', 'store/lsm/merge/keys', 'store/scrub/inventory',
-  'store/scrub/scrub_record', 'raft/confirm',
+  'store/scrub/scrub_record', 'raft/confirm', 'raft/propose', 'raft/sync_times', 'service/lease/execute_grant',
   'store/lsm/file/reader', 'store/state/get', 'store/state/loader', 'store/state/stage', 'store/state/transaction', 'store/state/view',
 ]
   defect_sources += files('../../src/@0@.c'.format(name))
@@ -520,12 +520,34 @@ scenarios = {
       'renewal-shared-with-all': [1, 'wrongly allowed to renew'],
     },
   },
+  'single_writes': {
+    'seeds': 6,
+    'hooks': ['raft/propose'],
+    'defects': {
+      # Any grant of an earlier term is reported as lost.
+      'ended-grant-seems-lost': [1, 'has taken effect would be repeated'],
+      # No proposal waits for another.
+      'deferrable-synced-alone': [1, 'waits for more than one sync'],
+    },
+  },
   'slow_follower': {
     'seeds': 1,
     'hooks': ['raft/send'],
     'defects': {
       # Unconfirmed entries are limited only in number.
       'unconfirmed-bytes-unlimited': [1, 'holds too many bytes of entries'],
+    },
+  },
+  'slow_leader': {
+    'seeds': 9,
+    'hooks': ['raft/sync_times'],
+    'defects': {
+      # No voter becomes the successor.
+      'slow-leader-stays': [1, 'a put still takes'],
+      # One comparison decides.
+      'noise-moves-leader': [2, 'although the disks are alike'],
+      # Only the disks are compared.
+      'distance-ignored': [3, 'although the faster disks are far away'],
     },
   },
   'slow_links': {
