@@ -14,6 +14,9 @@ executable('floor', 'floor.c')
 # For the scenario slow-disk of compare; not installed.
 shared_module('slow-disk', 'slow_disk.c', name_prefix: '')
 
+# For the scenarios slow-syncs and slow-leader of compare; not installed.
+executable('slow-sync', 'slow_sync.c', dependencies: dependency('threads'))
+
 # For fleet; not installed.
 if not portable
   executable(

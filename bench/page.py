@@ -10,6 +10,7 @@ import extremes
 import failover
 import objects
 import rates
+import slow_syncs
 import storage
 from contenders import is_rate, ratio
 from measuring import cell, print_head, print_row
@@ -27,6 +28,10 @@ TABLES = {
             "failed puts",
             "snapshots of one node",
         ],
+    },
+    "The median put on slower disks": {
+        "slow-syncs": [*slow_syncs.PUTS, slow_syncs.SCRIPT],
+        "slow-leader": [slow_syncs.HEALTHY, slow_syncs.SLOW_LEADER],
     },
     "Like an API server": {
         "kubernetes": [f"Kubernetes: {row}" for row in ("updates/s", "write to event, p99 ms", "memory, MiB")]

@@ -88,6 +88,14 @@ def test_faults_interrupt_writes(programs):
         assert seconds[silent] > 0.5  # the followers wait for their election timeout
 
 
+@pytest.mark.long
+def test_slower_syncs_delay_puts(programs):
+    result = figures(programs, "--parts=slow-syncs,slow-leader", "--sides=raftkv", *TINY)
+    assert "has failed" not in result.stderr, result.stderr
+    milliseconds = [*column(result, 2).values()]
+    assert len(milliseconds) == 6 and min(milliseconds[:4]) > 5 and min(milliseconds) > 2
+
+
 def test_a_side_that_fails_does_not_end_the_run(programs):
     result = figures(programs, "--parts=latency,floor", "--etcd=/bin/false", *TINY)
     assert result.returncode == 1 and "latency has failed" in result.stderr
