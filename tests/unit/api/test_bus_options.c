@@ -327,6 +327,13 @@ static void keep_only_those_of(const struct mapped_method *method, Raftkv__V1__R
         clear_bytes(&request->invitations->secret_hash);
     if (method->body == RAFTKV__V1__REQUEST__BODY_TRANSACTION)
         request->transaction->long_lists = false; /* for the etcd port; the bus limits its arrays */
+    /* Early grants are for the sessions of raftkvctl, which has none over the bus. */
+    if (method->body == RAFTKV__V1__REQUEST__BODY_GRANT_LEASE) {
+        request->grant_lease->early = false;
+        raftkv__v1__pending_grant__free_unpacked(TAKE(request->grant_lease->replaces), NULL);
+    }
+    if (method->body == RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE)
+        request->revoke_lease->deferrable = false;
     if (method->body != RAFTKV__V1__REQUEST__BODY_DELETE)
         return;
     if (!has_name(method->arguments, "key")) {
