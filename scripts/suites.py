@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import shlex
 import subprocess
 import sys
 import tempfile
@@ -12,6 +13,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 import breadth
+import explore
 import lint
 import short
 import unrun
@@ -245,6 +247,22 @@ def run_fresh(run: Run) -> None:
     run_pytest(run, "fresh", ["-s", LONG_LIMIT], [])
 
 
+def run_commands(run: Run, commands: list[list[str]], **environment: str) -> None:
+    """Each counts as one test, and is printed so that it can be repeated."""
+    for command in commands:
+        print(shlex.join(command), flush=True)
+        if subprocess.run(command, env={**os.environ, **environment}).returncode:
+            run.counts.fail(shlex.join(command))
+        else:
+            run.counts.passed += 1
+
+
+def run_exploration(run: Run) -> None:
+    libraft = build_libraft("libraft-asserts")
+    run_commands(run, explore.simulations(build_for_tests("sim")), LD_LIBRARY_PATH=str(libraft or ""))
+    run_commands(run, explore.fuzz_runs(build("build-fuzz", "fuzz-targets")))
+
+
 def run_long(run: Run) -> None:
     from lib import other_systems
 
@@ -265,6 +283,8 @@ def run_long(run: Run) -> None:
             run_pytest(run, folder, ["-m", "long", LONG_LIMIT], own_network(), RAFTKV_BUILD=str(directory))
     if run.counts == before:
         run.counts.fail("the arguments select no long test")
+    if not run.arguments:
+        run_exploration(run)
 
 
 def build_releases(run: Run) -> None:
@@ -301,5 +321,6 @@ SUITES: dict[str, Callable[[Run], object]] = {
     "system-main": lambda run: run_system(run, selected=[f"--ignore={path}" for path in SYSTEM_GUIDES]),
     "system-guides": lambda run: run_system(run, selected=SYSTEM_GUIDES),
     "fresh": run_fresh,
+    "explore": run_exploration,
     "long": run_long,
 }
