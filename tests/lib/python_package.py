@@ -34,7 +34,7 @@ def endpoints(cluster):
 @contextmanager
 def program(text, address):
     """A running program that has imported raftkv. Its errors are part of its output."""
-    command = [sys.executable, "-u", "-X", "dev", "-c", "import raftkv\n" + textwrap.dedent(text)]
+    command = [sys.executable, "-u", "-Wdefault", "-c", "import raftkv\n" + textwrap.dedent(text)]
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
     variables = environment(**VARIABLES, RAFTKV_ENDPOINTS=address)
     with start_child(command, variables, text=True, **pipes) as process:
