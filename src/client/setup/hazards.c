@@ -113,12 +113,11 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
         "The CA in /etc/raftkv/authority is not shared with nodes.",
         REFUSES(RESTORE, "To give its key to all nodes, name it with --authority=.")),
     ROW(OTHER_BACKUP, "other-backup", ALREADY_EXISTS,
-        "An unfinished run has already restored other data, or for another purpose.",
-        REFUSES(
-            RESTORE,
-            "To finish it, name the same backup, or the same archive with --until={}, and the same "
-            "purpose. To set that "
-            "data aside and start again, delete /etc/raftkv/{node}/unfinished and use --force.")),
+        "An unfinished run has already restored other data, or has made the other choice between a "
+        "replacement and a copy.",
+        REFUSES(RESTORE, "To finish it, keep its choice, and name the same backup, or the same "
+                         "archive with --until={}. To set that data aside and start again, delete "
+                         "/etc/raftkv/{node}/unfinished and use --force.")),
     /* Your certificate is not that of `admin`. */
     ROW(USER_CERTIFICATE, "user-certificate", ALREADY_EXISTS,
         "{} already has a certificate of another user than admin.", REFUSES(INIT, CHOOSE_DIRECTORY),
