@@ -57,14 +57,8 @@ static bool answers(const char *address) {
 
 static struct cluster_ids unless_running(struct cluster_ids clusters, size_t running,
                                          size_t members) {
-    if (clusters.count == 0)
+    if (running <= members / 2)
         return clusters;
-    if (running <= members / 2) {
-        fputs("raftkvd: No majority of the old members answers, so clients of the new cluster will "
-              "refuse theirs. For a copy, start again with --replaces=none.\n",
-              stderr);
-        return clusters;
-    }
     fprintf(stderr,
             "raftkvd: Most of the old members answer, so clients will not refuse their cluster. To "
             "replace it, start again with --replaces=%s.\n",

@@ -2,7 +2,7 @@
  * original: decides which clusters --restore and --recover replace, unless --replaces= says so.
  *
  * If most of the old members answer, the new cluster is probably a copy, whose clients must not
- * refuse the original. Either choice is reported on standard error. Each silent member takes up to
+ * refuse the original. That choice is reported on standard error. Each silent member takes up to
  * four seconds.
  */
 #pragma once

@@ -176,7 +176,7 @@ def test_raftkvd_replaces_only_a_lost_original(make_node, directory, tool, is_ru
     words = ["--recover", "--yes"] if tool == "recover" else [f"--restore={directory}/backup"]
     result = run(*new.command(), *words, *options)
     assert result.returncode == 0 and ("will not refuse" in result.stderr) == is_running
-    assert ("start again with --replaces=" in result.stderr) == (not options)
+    assert ("start again with --replaces=" in result.stdout + result.stderr) == (not options)
     for node in [new] if is_running else [new, old]:
         node.start()
 

@@ -7,8 +7,6 @@ import subprocess
 import sys
 from contextlib import contextmanager
 
-import pytest
-
 from documents import examples
 from lib.cluster import RAFTKVCTL, run
 from lib.machines import add_user, form_cluster, purge, refusal, stop
