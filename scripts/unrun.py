@@ -10,6 +10,8 @@ REPOSITORY = Path(__file__).resolve().parent.parent
 MACHINE_LACKS = ("needs ",)
 # CI installs all that it can, so it may lack only these features of a kernel.
 CI_MAY_LACK: tuple[str, ...] = ("needs btrfs", "needs IPv6", "needs a network namespace with IPv6")
+# Or because it is not their turn in this run.
+LEFT_OUT = "left out: "
 
 
 def is_strict() -> bool:
@@ -47,7 +49,7 @@ def skipped_everywhere(ledger: Path) -> dict[str, list[str]]:
 
 
 def unrun_recorded_tests(ledger: Path, long_folders: list[str]) -> list[str]:
-    accepted = CI_MAY_LACK if is_strict() else MACHINE_LACKS
+    accepted = (LEFT_OUT, *(CI_MAY_LACK if is_strict() else MACHINE_LACKS))
     ran, skipped = read_ledger(ledger, "ran"), read_ledger(ledger, "skipped")
     found = [
         f"{test} ({skipped.get(test, 'never selected')})"
@@ -97,5 +99,5 @@ def unrun(ledger: Path, long_folders: list[str], build: Path) -> list[str]:
     collected = read_ledger(ledger, "found", "long")
     files = test_files() - {REPOSITORY / test.partition("::")[0] for test in collected}
     files -= set((REPOSITORY / "tests/fresh").iterdir())  # only a long run collects them
-    covered, others = files_of_meson_tests(build, set(read_ledger(ledger, "meson")))
+    covered, others = files_of_meson_tests(build, {"left-out", *read_ledger(ledger, "meson")})
     return sorted({*tests, *others, *(str(path.relative_to(REPOSITORY)) for path in files - covered)})

@@ -1,5 +1,6 @@
 """The releases whose programs, data and interfaces must keep working."""
 
+import os
 import subprocess
 from functools import cache
 from pathlib import Path
@@ -27,6 +28,12 @@ WITH_REPAIRS = FROM_0_3[1:]
 EXIT_STATUS_NO_HISTORY = 77
 
 
+def releases_to_build():
+    """The oldest, the latest and one other in turn, unless RAFTKV_ROTATION is "all"."""
+    rotation, others = os.environ.get("RAFTKV_ROTATION", "all"), list(RELEASES)[1:-1]
+    return list(RELEASES) if rotation == "all" else [OLDEST, others[int(rotation) % len(others)], LATEST]
+
+
 def build_command(commit, what="programs"):
     flags = "" if commit == LATEST else "-g0"  # only abidiff reads debug information
     return ["env", f"DEB_CFLAGS_APPEND={flags}", REPOSITORY / "scripts/build-release", commit, what, CACHE]
@@ -34,7 +41,10 @@ def build_command(commit, what="programs"):
 
 @cache
 def build_release(commit, what="programs"):
-    """The directory with the programs or packages of a release. Skips the test in a shallow clone."""
+    """The directory with the programs or packages of a release. Skips the test in a shallow clone, and if
+    this run does not build the release."""
+    if commit not in releases_to_build():
+        pytest.skip("left out: their release is not built in this run")
     result = subprocess.run(build_command(commit, what), capture_output=True, text=True)
     if result.returncode == EXIT_STATUS_NO_HISTORY:
         pytest.skip(f"needs the Git history: {result.stderr.strip()}")

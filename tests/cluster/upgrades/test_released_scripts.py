@@ -15,7 +15,7 @@ import pytest
 
 from lib.cluster import RAFTKVCTL, free_port, run
 from lib.protocol import raftkv
-from lib.releases import RELEASES, build_release
+from lib.releases import RELEASES, build_release, releases_to_build
 from lib.waiting import PATIENT, wait_until
 
 # One for each attempt: the cluster's own writes and a loaded machine can make two runs differ.
@@ -64,7 +64,7 @@ SCRIPTS = list(read_scripts())
 
 @pytest.fixture(scope="module")
 def released():
-    return {release: build_release(release) / "src/client/raftkvctl" for release in RELEASES}
+    return {release: build_release(release) / "src/client/raftkvctl" for release in releases_to_build()}
 
 
 # ---- comparing ----
@@ -127,7 +127,7 @@ class Comparison:
         return result.stdout, (place / "statuses").read_text().split(), result.returncode
 
     def differences(self, script, options):
-        found = dict.fromkeys(script.releases)
+        found = dict.fromkeys(self.released.keys() & script.releases)
         for timeout in TIMEOUTS:
             new = self.output_of(RAFTKVCTL, options, script, timeout)
             assert new[1] or new[2] < 0, f"raftkvctl did not run in: {script.text}"
@@ -229,9 +229,9 @@ def test_access_control(prepare):
 
 
 @pytest.mark.parametrize("release", RELEASES)
-def test_the_scripts_use_every_command_and_option(released, release):
+def test_the_scripts_use_every_command_and_option(release):
     def help_of(*words):
-        return run(released[release], "help", *words).stdout
+        return run(build_release(release) / "src/client/raftkvctl", "help", *words).stdout
 
     commands = re.findall(r"^  ([a-z-]+)", help_of().partition("Options:")[0], re.MULTILINE)
     options = re.findall(r"^ +(--[a-z-]+)", "".join([help_of(), *map(help_of, commands)]), re.MULTILINE)

@@ -17,13 +17,11 @@ from lib.protocol import raftkv
 from lib.real_etcd import RealEtcd
 from lib.releases import FROM_0_3, LAST_0_1, LATEST, OLDEST, RELEASE_0_2, RELEASES, REPOSITORY, build_release
 from lib.waiting import PATIENT, SANITIZED, wait_until
-from lib.watching import Watch, described
+from lib.watching import Watch
 from lib.writers import Writers, assert_nothing_is_lost
 
 SHORT_LOG = ("[Raft]", "SnapshotEntries=100", "TrailingEntries=20")
 HOUR_MS = 3600 * 1000
-CHOSEN_LEASE = 1 << 60
-LOGIN = {"user": "alice", "password": "correct horse"}
 
 
 def daemon_of(release):
@@ -81,115 +79,6 @@ def test_lease_ids_become_unique_as_far_as_older_members_allow(released_cluster)
 
 
 # ---- stored data ----
-
-
-class Data:
-    """Fills a node with everything that its release can store, and checks it later."""
-
-    def __init__(self, node, release):
-        self.has_leases_and_users = RELEASES[release] >= 3
-        self.has_old_versions = RELEASES[release] >= 5
-        self.time = None
-        with node.client() as client:
-            for number in range(300):
-                client.put(b"key/%d" % (number % 200), bytes([number % 256]) * (number * 37))
-            client.put(b"\x00\xff" * 2048, b"large" * 200_000)
-            client.call("snapshot")  # a killed node may have the rest only in its log
-            self.changes = [
-                (client.put(b"key/1", b"changed").revision, b"key/1", b"changed"),
-                (client.delete(b"key/2").revision, b"key/2", None),
-            ]
-            if self.has_old_versions:
-                client.call("compact", revision=self.changes[0][0] - 1)
-                client.call("grant_lease", ttl_ms=HOUR_MS, lease=CHOSEN_LEASE)
-            if RELEASES[release] >= 6:
-                self.time = client.call("revision_time", revision=self.changes[-1][0]).time
-                assert self.time
-            if self.has_leases_and_users:
-                self.add_lease_and_user(client)
-            self.items = client.list_all()
-        assert len(self.items) == 200 + self.has_leases_and_users
-
-    def add_lease_and_user(self, client):
-        self.lease = client.call("grant_lease", ttl_ms=HOUR_MS).lease
-        client.put(b"leased", b"value", lease=self.lease)
-        client.call("set_user", user=raftkv.User(name="alice", roles=["admin"]), password=LOGIN["password"])
-        client.call("authenticate", **LOGIN)
-        everything = raftkv.Permission(range=raftkv.KeyRange(), read=True, write=True)
-        role = raftkv.AccessRole(name="admin", administer=True, permissions=[everything])
-        client.call("set_role", role=role)
-
-    def log_in(self, node):
-        client = node.client()
-        if self.has_leases_and_users:
-            with pytest.raises(Refused, match="UNAUTHENTICATED"):
-                client.get(b"key/1")
-            client.call("authenticate", **LOGIN)
-        return client
-
-    def assert_is_on(self, node):
-        with self.log_in(node) as client:
-            assert client.list_all() == self.items
-            assert client.put(b"new", b"").revision > max(item.modify_revision for item in self.items)
-            if self.has_leases_and_users:
-                (lease,) = client.call("leases", lease=self.lease).leases
-                assert (lease.ttl_ms, list(lease.keys)) == (HOUR_MS, [b"leased"])
-                assert client.call("revoke_lease", lease=self.lease).deleted == 1
-            if self.has_old_versions:
-                assert client.call("leases", lease=CHOSEN_LEASE).leases[0].ttl_ms == HOUR_MS
-
-    def assert_history_is_on(self, node):
-        keys = [key for _, key, _ in self.changes]
-        with Watch(self.log_in(node), keys, from_revision=self.changes[0][0]) as watch:
-            assert described(watch.until(self.changes[-1][0])) == self.changes
-        if self.has_old_versions:
-            with self.log_in(node) as client:
-                assert client.get(b"key/1", revision=self.changes[0][0] - 1) == bytes([201]) * 201 * 37
-                with pytest.raises(Refused, match="COMPACTED"):
-                    client.get(b"key/1", revision=self.changes[0][0] - 2)
-                if self.time:
-                    assert client.call("revision_time", revision=self.changes[-1][0]).time == self.time
-
-
-@pytest.mark.parametrize("ending", ["stop", "kill"])
-@pytest.mark.parametrize("release", RELEASES)
-def test_a_released_data_directory_opens_whole(released_cluster, release, ending):
-    (node,) = released_cluster(release, 1).nodes
-    data = Data(node, release)
-    getattr(node, ending)()
-    node.program = RAFTKVD
-    node.start()
-    data.assert_is_on(node)
-    if data.has_leases_and_users:
-        data.assert_history_is_on(node)
-    node.stop()
-    run(*node.command(), "--verify", check=True)
-
-
-@pytest.mark.parametrize("taken_by", ["released client", "current client"])
-@pytest.mark.parametrize("release", RELEASES)
-def test_a_backup_of_a_released_node_restores_whole(released_cluster, directory, release, taken_by):
-    (node,) = released_cluster(release, 1).nodes
-    data = Data(node, release)
-    backup, password = directory / "backup", directory / "password"
-    password.touch(0o600)
-    password.write_text(LOGIN["password"])
-    login = ["--user=alice", f"--password-file={password}"] if data.has_leases_and_users else []
-    program = client_of(release) if taken_by == "released client" else RAFTKVCTL
-    taken = ctl(node, *login, "backup", backup, program=program)
-    assert taken.returncode == 0, taken.stderr
-    run(RAFTKVCTL, "check", backup, check=True)
-    node.stop()
-    node.wipe()
-    node.program = RAFTKVD
-    run(*node.command(), f"--restore={backup}", check=True)
-    node.start()
-    data.assert_is_on(node)
-    with data.log_in(node) as client:
-        client.call("delete", range=raftkv.KeyRange(prefix=b"key/"))
-        assert ctl(node, *login, "import", "--prefix=key/", backup).stdout == "imported 199 keys\n"
-        saved = {item.key: item.value for item in data.items if item.key.startswith(b"key/")}
-        assert {item.key: item.value for item in client.list_all(b"key/")} == saved
 
 
 @pytest.mark.parametrize("release", RELEASES)
@@ -401,7 +290,7 @@ def test_the_status_of_a_released_node_is_read_over_the_bus(released_cluster):
     assert status["health"]["state"] == "healthy" and status["members"][0]["history_bytes"] > 0
 
 
-@pytest.mark.parametrize("release", [RELEASE_0_2, LATEST])
+@pytest.mark.parametrize("release", [RELEASE_0_2, "fbf9cda7"])
 def test_commands_on_one_user_work_with_a_node_that_can_only_list_all(released_cluster, release):
     (node,) = released_cluster(release, 1).nodes
     bus = [RAFTKVCTL, f"--bus={node.bus.address}", f"--node={node.name}"]
@@ -447,22 +336,31 @@ def messages_of(sources):
     return {m.name: {field.number: field for field in m.field} for file in files for m in file.message_type}
 
 
+def released_messages(release, directory):
+    archive = run("git", f"--git-dir={REPOSITORY}/.git", "archive", release, "proto", text=False)
+    if archive.returncode:
+        pytest.skip("needs the Git history")
+    run("tar", "-xC", directory, input=archive.stdout, text=False, check=True)
+    return messages_of(directory)
+
+
 @pytest.mark.parametrize("release", RELEASES)
-def test_released_protobuf_fields_are_unchanged(release):
+def test_released_protobuf_fields_are_unchanged(release, tmp_path):
     current = messages_of(REPOSITORY)
-    for name, fields in messages_of(build_release(release).parent).items():
+    for name, fields in released_messages(release, tmp_path).items():
         assert {number: current[name].get(number) for number in fields} == fields
 
 
 @pytest.mark.parametrize("release", RELEASES)
-def test_the_table_of_option_versions_matches_the_released_schema(release):
-    table = (REPOSITORY / "proto/versions.c").read_text().partition("/* Since 0.7.0.")[0]
+def test_the_table_of_option_versions_matches_the_released_schema(release, tmp_path):
+    first_unknown = "0.8.0" if release == "16e22f13" else "0.7.0"
+    table = (REPOSITORY / "proto/versions.c").read_text().partition(f"/* Since {first_unknown}.")[0]
     listed = {
         name.title().replace("_", ""): set(range(1, int(last) + 1))
         for name, last, protocol in re.findall(r"\{&raftkv__v1__(\w+)__descriptor, (\d+), (\d+)\}", table)
         if int(protocol) <= RELEASES[release]
     }
-    messages = messages_of(build_release(release).parent)
+    messages = released_messages(release, tmp_path)
     names = ["Request"]
     for name in names:
         inner = {field.type_name.rpartition(".")[2] for field in messages[name].values()}

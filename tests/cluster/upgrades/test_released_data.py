@@ -1,0 +1,48 @@
+"""What the programs of each release have stored opens whole."""
+
+import pytest
+
+from lib.cluster import RAFTKVCTL, RAFTKVD, run
+from lib.protocol import raftkv
+from lib.released_data import ENDINGS, fill_released_node, unpack
+from lib.releases import RELEASES
+
+pytestmark = pytest.mark.parametrize("release", RELEASES)
+
+
+def assert_restores(node, backup, data):
+    run(RAFTKVCTL, "check", backup, check=True)
+    node.wipe()
+    run(*node.command(), f"--restore={backup}", check=True)
+    node.start()
+    data.assert_is_on(node)
+    with data.log_in(node) as client:
+        client.call("delete", range=raftkv.KeyRange(prefix=b"key/"))
+        assert data.ctl(RAFTKVCTL, node, "import", "--prefix=key/", backup) == "imported 199 keys\n"
+        saved = {item.key: item.value for item in data.items if item.key.startswith(b"key/")}
+        assert {item.key: item.value for item in client.list_all(b"key/")} == saved
+
+
+@pytest.mark.parametrize("ending", ENDINGS)
+def test_a_released_data_directory_opens_whole(make_node, directory, release, ending):
+    data = unpack(release, ending, directory)
+    node = make_node(settings=["[Raft]", "HistorySec=infinity"])  # however long ago it was recorded
+    node.start()
+    data.assert_is_on(node)
+    if data.has_leases_and_users:
+        data.assert_history_is_on(node)
+    node.stop()
+    run(*node.command(), "--verify", check=True)
+
+
+def test_a_released_backup_restores_whole(make_node, directory, release):
+    assert_restores(make_node(), directory / "backup", unpack(release, "stop", directory))
+
+
+def test_the_current_client_backs_up_a_released_node(make_node, directory, release):
+    node = make_node(bootstrap=True)
+    data = fill_released_node(node, release)
+    data.ctl(RAFTKVCTL, node, "backup", directory / "backup")
+    node.stop()
+    node.program = RAFTKVD
+    assert_restores(node, directory / "backup", data)
