@@ -9,6 +9,7 @@ import re
 import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
+from functools import cache
 from pathlib import Path
 
 import breadth
@@ -36,34 +37,31 @@ def language(path: Path) -> str:
 
 def new_files() -> dict[str, list[str]]:
     """The files to check, by language; those that git does not know yet, too."""
-    names = subprocess.check_output([REPOSITORY / "scripts/list-sources"], text=True).split("\0")
     exempt = set((REPOSITORY / "scripts/lint-exempt").read_text().split("\n"))
     found: dict[str, list[str]] = {"c": [], "h": [], "sh": [], "py": [], "js": []}
-    for name in sorted(set(names) - exempt - {""}):
+    for name in sorted(breadth.all_files() - exempt):
         if kind := language(REPOSITORY / name):
             found[kind].append(name)
     return found
 
 
-def includers_of(changed: frozenset[str], build: Path) -> set[str]:
-    """The files that the build compiles together with a changed header."""
-    headers = {os.path.relpath(REPOSITORY / name, build) for name in changed if name.endswith(".h")}
-    found: set[str] = set()
-    for target in subprocess.check_output(["ninja", "-C", build, "-t", "deps"], text=True).split("\n\n"):
-        inputs = [os.path.normpath(line.strip()) for line in target.splitlines()[1:]]
-        if headers.intersection(inputs):
-            found.update(os.path.relpath(build / name, REPOSITORY) for name in inputs)
-    return found
+def inputs_of_sources(build: Path) -> dict[str, set[str]]:
+    """Source -> itself and the headers that the build has compiled with it."""
+    relative = cache(lambda name: os.path.relpath(build / name.strip(), REPOSITORY))
+    targets = subprocess.check_output(["ninja", "-C", build, "-t", "deps"], text=True).split("\n\n")
+    inputs = ([relative(line) for line in target.splitlines()[1:]] for target in targets)
+    return {names[0]: set(names) for names in inputs if names}
 
 
-def sources_to_analyze(sources: list[str], build: Path) -> list[str]:
+def sources_to_analyze(sources: list[str], build: Path) -> dict[str, breadth.Check]:
     """clang-tidy is slow, so a whole run gives it only the sources that a change can affect."""
-    changed = breadth.changed_files()
-    if breadth.is_full() or ".clang-tidy" in changed:
-        return sources
-    affected = changed | includers_of(changed, build)
-    chosen = [name for name in sources if name in affected]
-    breadth.report("sources in clang-tidy", chosen, len(sources))
+    inputs, changed = inputs_of_sources(build), breadth.changed_files()
+    checks = {
+        name: breadth.Check(f"{TIDY} {name}", changed & {name, ".clang-tidy", *inputs.get(name, ())})
+        for name in sources
+    }
+    chosen = {name: check for name, check in checks.items() if breadth.is_full() or check.is_due()}
+    breadth.report("sources in clang-tidy", list(chosen), len(sources))
     return chosen
 
 
@@ -75,15 +73,21 @@ def run(command: list[str]) -> str:
     return f"{result.stdout}{result.stderr}{command[0]} ended with status {result.returncode}\n"
 
 
-def clang_tidy(sources: list[str], headers: list[str], build: Path) -> str:
+def clang_tidy(sources: dict[str, breadth.Check], headers: list[str], build: Path) -> str:
     """Headers are checked in the sources that include them. For a source that this build leaves out, such
     as a fuzz target, clang-tidy takes the compiler options of a similar one."""
     pattern = "|".join(re.escape(name) for name in headers) or "none"
     command = [TIDY, "-p", str(build), "--quiet", f"--header-filter=({pattern})$"]
     folders = (REPOSITORY, REPOSITORY / "src", build / "proto", build / "proto/etcd")
     command += [f"--extra-arg=-I{folder}" for folder in folders]
+
+    def analyze(name: str) -> str:
+        if not (complaints := run([*command, name])):
+            sources[name].remember_pass()
+        return complaints
+
     with ThreadPoolExecutor(cores()) as pool:
-        return "".join(pool.map(lambda name: run([*command, name]), sources))
+        return "".join(pool.map(analyze, sources))
 
 
 def lint(build: Path) -> dict[str, str | None]:
