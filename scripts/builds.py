@@ -4,6 +4,7 @@ import fcntl
 import hashlib
 import math
 import os
+import shlex
 import shutil
 import subprocess
 import sys
@@ -24,14 +25,21 @@ from lib.cache import CACHE  # noqa: E402
 
 # -g1 is enough for stack traces, and quicker to build.
 CHECKED = "-Ddebug=false -Doptimization=1 -Db_sanitize=address,undefined -Db_lundef=false -Dfuzz=true".split()
+# With %c, the counters are in a mapped file, so those of a killed node count too. All processes of a program
+# share that file (%m).
+PROFILES = BUILD_ROOT / "build-coverage/profiles"
+PROFILING = shlex.quote(f"-fprofile-instr-generate={PROFILES}/%m%c.profraw")
+COUNTING = f"{PROFILING} -fcoverage-mapping -fprofile-update=atomic -mllvm -runtime-counter-relocation"
 OPTIONS = {
     "build-long": ["--buildtype=release"],
     # Short fuzz runs do not use compared values, and tracing them would slow down all other tests.
     "build-sanitize": [*CHECKED, "-Dc_args=-g1 -fno-sanitize-coverage=trace-cmp,indirect-calls"],
     "build-fuzz": [*CHECKED, "-Dc_args=-g1"],
+    "build-coverage": ["--buildtype=plain", f"-Dc_args=-O1 {COUNTING}", f"-Dc_link_args={PROFILING}"],
     "build-threads": ["-Ddebug=false", "-Doptimization=0", "-Db_sanitize=thread", "-Dc_args=-g1"],
 }
-WITH_CLANG = ("build-sanitize", "build-fuzz")
+WITH_FUZZER = ("build-sanitize", "build-fuzz")
+WITH_CLANG = (*WITH_FUZZER, "build-coverage")
 
 # Variants of libraft, and the settings with which scripts/libraft-asserts builds them.
 LIBRAFTS: dict[str, dict[str, str]] = {
@@ -102,8 +110,8 @@ def settings_of(name: str) -> dict[str, str]:
     settings = {"CC_LD": os.environ.get("CC_LD", "mold")} if shutil.which("mold") else {}
     if name in WITH_CLANG:
         settings["CC"] = "ccache clang" if shutil.which("ccache") else "clang"
-        if libraft := build_libraft("libraft-fuzz"):
-            settings["PKG_CONFIG_PATH"] = str(libraft / "pkgconfig")
+    if name in WITH_FUZZER and (libraft := build_libraft("libraft-fuzz")):
+        settings["PKG_CONFIG_PATH"] = str(libraft / "pkgconfig")
     return settings
 
 

@@ -4,20 +4,23 @@ import json
 import os
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 import tempfile
 import xml.etree.ElementTree as ElementTree
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 import breadth
+import coverage_report
 import explore
 import lint
 import short
 import unrun
-from builds import BUILD_ROOT, REPOSITORY, build, build_for_tests, build_libraft, cores
+from builds import BUILD_ROOT, PROFILES, REPOSITORY, build, build_for_tests, build_libraft, cores
 from lib.rights import refusal_of
 
 LONG_FOLDERS = ["cluster", "etcd", "clients", "system", "fresh"]
@@ -41,11 +44,19 @@ SYSTEM_GUIDES = [
 PYTEST_NOTHING_SELECTED = 5  # its exit status
 
 
+def unit_of(case: ElementTree.Element) -> str:
+    """The file of a JUnit test case from pytest, or the name of one from meson."""
+    if module := re.match(r"tests\.[\w.]*?test_\w+", case.get("classname", "")):
+        return module[0].replace(".", "/") + ".py"
+    return re.split(r"[ :]", case.get("name", ""))[-1]
+
+
 @dataclass
 class Counts:
     passed: int = 0
     failed: int = 0
     skipped: int = 0
+    whole: set[str] = field(default_factory=set)  # pytest's files and meson's tests that had no failure
 
     def fail(self, what: str) -> None:
         print(f"FAILED: {what}", flush=True)
@@ -58,16 +69,19 @@ class Counts:
     def add_report(self, path: Path, what: str, status: int) -> None:
         """Adds the test cases of a JUnit file, which a program that ended with this status has written."""
         cases = list(ElementTree.parse(path).iter("testcase")) if path.exists() else []
-        before = self.failed
+        failed = set()
         for case in cases:
             if case.find("failure") is not None or case.find("error") is not None:
                 self.fail(f"{case.get('classname', '')} {case.get('name')}")
+                failed.add(unit_of(case))
             elif case.find("skipped") is not None:
                 self.skipped += 1
             else:
                 self.passed += 1
-        if not cases or (status != 0 and self.failed == before):
+        if not cases or (status != 0 and not failed):
             self.fail(f"{what} ran no test or ended with status {status}")
+        elif status in (0, 1):  # otherwise it may have ended in the middle of a file
+            self.whole |= set(map(unit_of, cases)) - failed
 
 
 @dataclass
@@ -107,13 +121,13 @@ def run_meson(
     # The time limits in meson.build are those of a machine that has nothing else to do.
     command = [*wrapper, "meson", "test", "-C", str(directory), "--no-rebuild", "--print-errorlogs"]
     command += ["--timeout-multiplier=8", f"--num-processes={cores() + 1}"]
-    command += [f"--logbase={suite}", f"--suite={suite}", *names]
-    report = directory / "meson-logs" / f"{suite}.junit.xml"
+    command += ["--setup=all", f"--logbase={suite}", f"--suite={suite}", *names]
+    report = directory / "meson-logs" / f"{suite}-all.junit.xml"
     report.unlink(missing_ok=True)
     status = subprocess.run(command, env={**os.environ, **environment}).returncode
     if not names:
         unrun.record("meson", suite)
-    record_meson_outcomes(report.with_name(f"{suite}.json"))
+    record_meson_outcomes(report.with_name(f"{suite}-all.json"))
     run.counts.add_report(report, f"the meson suite {suite}", status)
 
 
@@ -160,11 +174,23 @@ def files_of(folder: str) -> list[str]:
     return sorted(str(path.relative_to(REPOSITORY)) for path in paths)
 
 
+@contextmanager
+def chosen_for_sanitizers(run: Run, what: str, paths: dict[str, str]) -> Iterator[list[str]]:
+    """Yields the tests to run, and afterwards remembers those that have passed whole."""
+    checks = breadth.under_sanitizers(what, paths)
+    run.counts.whole.clear()
+    yield list(checks)
+    if not run.arguments:
+        for test in checks.keys() & run.counts.whole:
+            checks[test].remember_pass()
+
+
 def run_sanitized_daemon(run: Run) -> None:
     directory = build("build-sanitize")
     for folder in ("cluster", "etcd"):
         files = {path: path for path in files_of(folder)}
-        run_daemon_tests(run, directory, folder, breadth.under_sanitizers(f"files of tests/{folder}", files))
+        with chosen_for_sanitizers(run, f"files of tests/{folder}", files) as chosen:
+            run_daemon_tests(run, directory, folder, chosen)
 
 
 def run_thread_sanitizer(run: Run) -> None:
@@ -184,7 +210,8 @@ def run_sanitized(run: Run) -> None:
     directory = build("build-sanitize")
     run_meson(run, directory, "unit", meson_tests(directory, "unit", without="without-sanitizers"))
     simulations = dict.fromkeys(meson_tests(directory, "sim", without="without-sanitizers"), "tests/sim/")
-    run_meson(run, directory, "sim", breadth.under_sanitizers("simulator tests", simulations))
+    with chosen_for_sanitizers(run, "simulator tests", simulations) as chosen:
+        run_meson(run, directory, "sim", chosen)
 
 
 def run_sanitized_faults(run: Run) -> None:
@@ -242,6 +269,18 @@ def run_simulator(run: Run) -> None:
     unrun.record("meson", "sim")
 
 
+def run_coverage(run: Run) -> None:
+    """Without the deliberate defects, which reach code that a correct node does not."""
+    directory = build("build-coverage")
+    shutil.rmtree(PROFILES, ignore_errors=True)
+    for suite in ("unit", "failing", "sim"):
+        names = [name for name in meson_tests(directory, suite) if not name.startswith("finds-")]
+        run_meson(run, directory, suite, names)
+    for folder in ("cluster", "etcd"):
+        run_daemon_tests(run, directory, folder)
+    coverage_report.print_report(directory)
+
+
 def run_fresh(run: Run) -> None:
     """These tests keep the network, to install packages."""
     run_pytest(run, "fresh", ["-s", LONG_LIMIT], [])
@@ -288,9 +327,9 @@ def run_long(run: Run) -> None:
 
 
 def build_releases(run: Run) -> None:
-    from lib.releases import EXIT_STATUS_NO_HISTORY, RELEASES, build_command
+    from lib.releases import EXIT_STATUS_NO_HISTORY, build_command, releases_to_build
 
-    for commit in RELEASES:
+    for commit in reversed(releases_to_build()):
         if subprocess.run(build_command(commit)).returncode not in (0, EXIT_STATUS_NO_HISTORY):
             run.counts.fail(f"the build of the release {commit}")
 
@@ -320,6 +359,7 @@ SUITES: dict[str, Callable[[Run], object]] = {
     "system": run_system,
     "system-main": lambda run: run_system(run, selected=[f"--ignore={path}" for path in SYSTEM_GUIDES]),
     "system-guides": lambda run: run_system(run, selected=SYSTEM_GUIDES),
+    "coverage": run_coverage,
     "fresh": run_fresh,
     "explore": run_exploration,
     "long": run_long,

@@ -14,3 +14,14 @@ if cmocka.found()
 endif
 subdir('lib/programs')
 subdir('fuzz')
+
+# A plain `meson test` takes a few minutes. Its last lines name what it leaves out.
+add_test_setup('quick', exclude_suites: ['cost', 'failing', 'fuzz', 'sim'], is_default: true)
+add_test_setup('all', exclude_suites: 'left-out')
+left_out = ['simulator, faults and cost - add --setup=all', 'clusters of real nodes - run scripts/test']
+if not cmocka.found()
+  left_out += 'unit tests - install cmocka'
+endif
+foreach name : left_out
+  test(name, find_program('sh'), args: ['-c', 'exit 77'], suite: 'left-out', priority: -1, is_parallel: false)
+endforeach

@@ -12,6 +12,7 @@ import json
 import os
 import platform
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -51,6 +52,9 @@ def main():
     program, *options = sys.argv[1:]
     recorded = json.loads(FIGURES.read_text())
     here = system()
+    if not shutil.which("valgrind"):
+        print("skipped: needs valgrind")
+        return SKIPPED
     if options != ["--record"] and here not in recorded:
         print(f"skipped: needs recorded figures for {here}")
         return SKIPPED
