@@ -18,7 +18,7 @@ Keys and values may contain any bytes. A key is 1 to 4096 bytes long, and a valu
 One node is the leader, and the others are followers. Any node accepts any request. A follower forwards writes to the
 leader, and serves reads itself after checking with the leader that its data is current.
 
-If the leader fails, the other nodes elect a new one, usually within one or two seconds (see _ElectionTimeoutSec_=).
+If the leader fails, the other nodes elect a new one (see _ElectionTimeoutSec_=).
 Each election increases the _term_.
 
 ## Revisions
@@ -103,9 +103,9 @@ _/etc/raftkv/client.conf_
 _/etc/raftkv/pull/NAME.conf_
 	The settings of _raftkv-pull@NAME.service_. See *pull* in *raftkvctl*(1).
 
-_/usr/share/doc/raftkv_
-	The manual, with the directories _guide_ and _reference_, and an example configuration with all keys and their defaults. Read the guide
-	_upgrades_ before you install a new release.
+_/usr/share/doc/raftkv/docs_
+	The manual. Read _guide/upgrades.md_ before you install a new release. The parent directory has an example configuration with all
+	keys and their defaults.
 
 _/usr/share/raftkv/raftkv.proto_
 	The client protocol, including all errors. _snapshot.proto_ in the same directory defines the contents of a backup. The

@@ -1642,3 +1642,5 @@ alice/tls.crt  user  alice  2027-12-21  raftkv 2026-12-21  -
 # SEE ALSO
 
 *raftkv*(7), *raftkv-client.conf*(5), *raftkvd*(8), *raftkv.conf*(5), *org.raftkv1*(5)
+
+Pages such as _guide/lost-majority.md_ are in _/usr/share/doc/raftkv-client/docs_.

@@ -1,5 +1,6 @@
 """The manual as scripts/site builds it, in Chromium."""
 
+import re
 import shutil
 import threading
 from functools import partial
@@ -14,6 +15,14 @@ from lib.machines import write
 from lib.waiting import wait_until
 
 PARTS = ["Start", "Use", "Operate", "Emergencies", "Instead of etcd", "Reference", "Internals"]
+FIRST_RESULTS = {
+    "add node": "guide/members.html",
+    "protobuf client": "guide/(programs|one-machine).html",
+    "quick start": "guide/one-machine.html",
+    "uninstall": "guide/retire.html",
+    "forward to leader": "guide/one-machine.html|man/raftkv.7.html",
+    "AddVoter": "man/org.raftkv1.5.html",
+}
 
 
 @pytest.fixture
@@ -44,9 +53,20 @@ def test_a_reader_finds_guides_and_manual_pages_without_another_server(url, dire
         assert loaded and all(address.startswith(url) for address in loaded)
         search("majority", "guide/lost-majority.html")
         search("ScrubSec", "#scrubsec")
+        for words, page in FIRST_RESULTS.items():
+            browser.get(f"{url}?q={words}")
+            links = wait_until("there are results", lambda: of_each(".md-search-result__link", "href"))
+            assert re.search(page, links[0]), (words, links)
 
         browser.get(f"{url}guide/undo.html")
         assert f"{url}man/raftkvctl.1.html" in of_each("article a", "href")
+
+        browser.get(f"{url}guide/stolen-laptop.html")
+        wait_until("blocks have buttons", lambda: of_each(".md-clipboard", "title"))
+        browser.execute_script("document.oncopy = event => { window.copied = event.target.value }")
+        browser.find_element("css selector", ".md-clipboard").click()
+        copied = browser.execute_script("return window.copied").splitlines()
+        assert len(copied) > 1 and all(line.startswith("raftkvctl ") for line in copied)
 
 
 @pytest.mark.parametrize(
