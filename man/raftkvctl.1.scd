@@ -1243,7 +1243,7 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 		Revoke the certificate in a file in the same way. If it renews itself, this includes all its renewals.
 
 	*update-crl*
-		Add the cluster's revocations to this member's _ca.crl_. A downgrade needs this; see _guide/upgrades.md_.
+		Add the cluster's revocations to this member's _ca.crl_. A downgrade to 0.6.0 needs this; see _reference/earlier-upgrades.md_.
 
 	*rotate* [_KEY_...]
 		Replace the CA of a cluster from *init*, as root on a member. After a confirmation, all members trust a new CA, users renew

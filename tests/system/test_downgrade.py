@@ -1,4 +1,4 @@
-"""A cluster from the latest release goes up, down and up again by installing packages, while it is in use."""
+"""A cluster from an earlier release goes up, down and up again by installing packages, while it is in use."""
 
 import json
 
@@ -12,7 +12,9 @@ from packages import in_directory
 from singletons import UNITS, Singleton, each, form_cluster
 
 TTL = 30  # seconds; no restart of a node takes that long
-UPDATE_CRL, LINK_SETTINGS, _, DELETE_LINKS = blocks(section("docs/guide/upgrades.md", "## Downgrades"), "sh")
+RELEASE_0_6 = "fbf9cda7"
+PREPARATION = section("docs/reference/earlier-upgrades.md", "## Back to 0.6.0")
+UPDATE_CRL, LINK_SETTINGS, DELETE_LINKS = blocks(PREPARATION, "sh")
 CRL = "/etc/raftkv/authority/ca.crl"
 STOLEN = "/root/stolen"
 
@@ -78,9 +80,10 @@ def assert_is_unchanged(members, web):
 
 
 @pytest.mark.long
-def test_an_upgrade_is_undone_and_repeated_under_writes_with_a_lock_and_a_singleton(machines, packages):
+@pytest.mark.parametrize("old", [LATEST, RELEASE_0_6])
+def test_an_upgrade_is_undone_and_repeated_under_writes_with_a_lock_and_a_singleton(machines, packages, old):
     *members, web = machines
-    first, released = members[0], in_directory(build_release(LATEST, "packages"))
+    first, released = members[0], in_directory(build_release(old, "packages"))
     each(released.install, machines)
     form_cluster(members)
     first.run("raftkvctl", "role", "set", "shop", "read-write:app/", "read-write:locks/job/")
@@ -102,7 +105,8 @@ def test_an_upgrade_is_undone_and_repeated_under_writes_with_a_lock_and_a_single
         token = first.run("raftkvctl", "invite", "--user=alice", "--role=shop")
         web.run("raftkvctl", "join", f"--directory={STOLEN}", "-", input=token)
         members[1].run("raftkvctl", "certificate", "revoke", "user", "alice")
-        prepare_downgrade(members)
+        if old == RELEASE_0_6:
+            prepare_downgrade(members)
         change_release(unit, released)
         assert_is_unchanged(members, web)
         first.run("raftkvctl", "check", "/root/new.backup")
