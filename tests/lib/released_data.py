@@ -129,7 +129,8 @@ def record(release):
         if ending == "stop":
             data.ctl(build_release(release) / "src/client/raftkvctl", node, "backup", place / "backup")
         getattr(node, ending)()
-    run("tar", "-cJf", RECORDED / f"{release}.tar.xz", "-C", directory, *ENDINGS, check=True)
+    files = ["-C", directory, "--exclude=ballast", *ENDINGS]  # that file only reserves space
+    run("tar", "-cJf", RECORDED / f"{release}.tar.xz", *files, check=True)
 
 
 def unpack(release, ending, directory):
