@@ -1136,7 +1136,8 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 
 	_COMMAND_ runs once _FILE_ is saved and verified, and gets it on standard input. It has no time limit, and
 	implies *--require-leader* unless *--stale* is given. If it fails, the exit status is 1, and _FILE_ stays. *status* and the metrics
-	count neither such a backup, nor one that was written to a pipe or a device.
+	do not count such a backup, nor one on a device. One in a pipe counts if the next command has read all of it, and is still running
+	a second later. That is a guess: raftkvctl cannot see a later failure, so prefer _COMMAND_.
 
 	*--keep*=_NUMBER_
 		Treat _FILE_ as a directory, and create it if necessary. The backup is read back, verified, and named

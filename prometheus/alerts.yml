@@ -376,7 +376,7 @@ groups:
           description: >-
             Read "journalctl -u raftkv-backup@NAME" for the cause, and take a backup with "systemctl start
             raftkv-backup@NAME". If none is scheduled, run "systemctl enable --now raftkv-backup@NAME.timer"
-            on at least one member. A backup into a pipe, or whose command has failed, does not count.
+            on at least one member. A backup whose command has failed does not count.
 
       # Only the node that the archiver uses reports the time, and forgets it when it restarts. The lag
       # is used because the timestamp comes from a clock that may be ahead of this one.

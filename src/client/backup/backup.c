@@ -293,6 +293,11 @@ static int deliver(const struct transfer *transfer) {
                       command.words[0], result, path);
 }
 
+static bool has_arrived(const struct transfer *transfer) {
+    return target_is_file(&transfer->target) ||
+           target_wait_for_reader(&transfer->target, transfer->invocation->arguments->timeout_ms);
+}
+
 /* Returns an exit status. */
 static int finish(struct transfer *transfer, uint64_t keep) {
     struct failure failure = {0};
@@ -307,7 +312,7 @@ static int finish(struct transfer *transfer, uint64_t keep) {
     if (r > 0)
         return fail_result(transfer->invocation, r, &failure);
     status = transfer->command ? deliver(transfer) : 0;
-    if (status == 0 && !transfer->header.stale && target_is_file(&transfer->target))
+    if (status == 0 && !transfer->header.stale && has_arrived(transfer))
         record(transfer);
     return status;
 }
@@ -376,8 +381,8 @@ static int back_up(struct invocation *invocation, const struct arguments *argume
         show(invocation, &transfer);
     /* Scripts read the summary from standard error. */
     if (status == 0 && !target_is_file(&transfer.target) && isatty(STDERR_FILENO))
-        warning("this does not count as the last backup, because raftkvctl cannot see whether it "
-                "arrives. Use \"raftkvctl backup FILE -- COMMAND\" instead of a pipe.");
+        warning("a backup in a pipe counts once the next command has read it, even if it is lost "
+                "later. To be sure, use \"raftkvctl backup FILE -- COMMAND\".");
     return status;
 }
 

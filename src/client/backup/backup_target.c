@@ -4,7 +4,9 @@
 #include <inttypes.h>
 #include <libgen.h>
 #include <limits.h>
+#include <poll.h>
 #include <signal.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -13,6 +15,8 @@
 #include "client/output/progress.h"
 
 enum { LINKS_MAX = 40 }; /* followed in a row, as by the kernel */
+enum { READER_POLL_MS = 20 };
+enum { READER_GRACE_MS = 1000 }; /* for the reader of a pipe to fail on the last bytes */
 
 /* The incomplete file, which is removed if a signal ends the program. */
 static char *volatile to_remove;
@@ -144,6 +148,23 @@ bool target_is_file(const struct target *target) {
     struct stat found;
 
     return fstat(target->file.fd, &found) == 0 && S_ISREG(found.st_mode);
+}
+
+bool target_wait_for_reader(const struct target *target, uint32_t timeout_ms) {
+    struct pollfd closed = {.fd = target->file.fd};
+    struct stat found;
+    int unread;
+
+    if (fstat(closed.fd, &found) < 0 || !(S_ISFIFO(found.st_mode) || S_ISSOCK(found.st_mode)))
+        return false;
+    for (uint64_t waited_ms = 0; waited_ms <= timeout_ms; waited_ms += READER_POLL_MS) {
+        if (ioctl(closed.fd, S_ISFIFO(found.st_mode) ? FIONREAD : TIOCOUTQ, &unread) < 0 ||
+            poll(&closed, 1, unread > 0 ? READER_POLL_MS : READER_GRACE_MS) > 0)
+            return false;
+        if (unread == 0)
+            return true;
+    }
+    return false;
 }
 
 int target_finish(struct target *target) {

@@ -581,7 +581,7 @@ const struct command commands[] = {
      "to the whole backup. To restore it, use \"init --restore\". With --keep, a leader is "
      "required, and the oldest backups are removed after the new one has been verified.\n\n"
      "COMMAND gets the verified backup on standard input, to send it elsewhere. \"status\" counts "
-     "the backup only if COMMAND succeeds, and never counts one in a pipe.",
+     "the backup only if COMMAND succeeds, which is safer than a pipe.",
      OPTIONS(OPTION_KEEP, OPTION_REQUIRE_LEADER, OPTION_STALE), 1, INT_MAX, run_backup,
      GROUP_BACKUP,
      .examples = "raftkvctl backup saved.raftkv\n"

@@ -1,4 +1,4 @@
-"""A backup counts only if it is known to have arrived."""
+"""A backup counts unless it has failed on its way."""
 
 from lib.cluster import RAFTKVCTL, run
 from lib.processes import start_child
@@ -16,7 +16,11 @@ WAYS = [
     ("--keep=1 kept -- dd of=copy", 0, True),
     ("- > /dev/null", 0, False),
     ("- > /dev/full", 1, False),
-    ("- | sh -c 'cat > /dev/null; exit 255'", 255, False),
+    ("- | cat > copy", 0, True),
+    ("- | sh -c 'sleep 1.5; cat > copy'", 0, True),
+    ("- | sh -c 'sleep 1.5; exit 255'", 255, False),
+    ("- | head -c 1 > part", 0, False),
+    ("- | cat > /dev/full", 1, False),
     ("file -- sh -c 'cat > /dev/null; exit 255'", 1, False),
     ("file -- sh -c 'kill -KILL $$'", 1, False),
     ("file -- no-such-command", 1, False),
@@ -49,7 +53,7 @@ def test_a_backup_counts_if_it_has_arrived(make_cluster, directory):
         assert (result.returncode, copy.exists(), counted(node) > before) == (status, arrives, arrives), words
         assert not arrives or run(RAFTKVCTL, "check", copy).returncode == 0
     with Terminal(*backup(node, directory, "- | cat > copy")) as terminal:
-        assert "does not count" in terminal.wait()
+        assert "even if it is lost" in terminal.wait()
 
 
 def test_a_backup_counts_although_the_node_restarts_while_it_is_sent(make_cluster, directory):
