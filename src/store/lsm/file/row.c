@@ -93,6 +93,8 @@ bool row_decode(const struct row_key *key, struct bytes payload, struct row *ret
         ret->record.value_size = payload.size;
         return true;
     }
+    if (key->space != SPACE_KEYS || ret->deleted)
+        return false;
     if (!varint_take(&payload, &ret->value_id) || !varint_take(&payload, &size))
         return false;
     ret->record.value_size = size;
