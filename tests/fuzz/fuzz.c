@@ -55,6 +55,23 @@ void fuzz_trace(const char *format, ...) {
     fputc('\n', stderr);
 }
 
+static struct {
+    FILE *original;
+    char *text;
+    size_t size;
+} capture;
+
+void fuzz_capture_stderr(void) {
+    capture.original = stderr;
+    stderr = open_memstream(&capture.text, &capture.size);
+}
+
+char *fuzz_restore_stderr(void) {
+    fclose(stderr);
+    stderr = capture.original;
+    return TAKE(capture.text);
+}
+
 size_t fuzz_allocated(void) {
     return __sanitizer_get_current_allocated_bytes();
 }

@@ -33,6 +33,10 @@ char *take_text(struct input *input, size_t size);
 /* Prints to standard error, when $RAFTKV_FUZZ_TRACE is set: to see how an input went wrong. */
 void fuzz_trace(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
+/* The second returns what was printed to stderr since the first, malloc'd. */
+void fuzz_capture_stderr(void);
+char *fuzz_restore_stderr(void);
+
 /* Bytes that are allocated at present. */
 size_t fuzz_allocated(void);
 

@@ -1,8 +1,10 @@
 /*
  * A transaction as JSON and as protobuf. The end of a JSON object does not depend on how the input
  * is split, what was decoded survives a round trip through JSON, and the fast decoder agrees with
- * protobuf-c.
+ * protobuf-c. A valid one is translated into a complete native transaction.
  */
+#include "api/etcd/kv/requests.h"
+#include "api/etcd/kv/validate.h"
 #include "api/rpc/json.h"
 #include "api/rpc/limits.h"
 #include "fuzz.h"
@@ -18,6 +20,17 @@ static void check_equal(const ProtobufCMessage *a, const ProtobufCMessage *b) {
     check(bytes_compare((struct bytes){a_data, a_size}, (struct bytes){b_data, b_size}) == 0);
 }
 
+static void check_translation(const Etcd__TxnRequest *txn, struct arena *arena) {
+    enum { TXN_OPERATIONS = 128 };
+    Raftkv__V1__TransactionRequest *native;
+
+    if (etcd_validate_txn(txn, TXN_OPERATIONS))
+        return;
+    native = etcd_native_txn(arena, txn);
+    etcd_defer_ranges(txn, native);
+    check(protobuf_c_message_check(&native->base));
+}
+
 static void check_round_trip(const ProtobufCMessage *message, struct arena *arena) {
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
     ProtobufCMessage *again;
@@ -25,6 +38,7 @@ static void check_round_trip(const ProtobufCMessage *message, struct arena *aren
     json_put_message(&text, message);
     check(json_to_message(type, buffer_bytes(&text), arena, &again, NULL) == 0);
     check_equal(message, again);
+    check_translation((const Etcd__TxnRequest *)message, arena);
 }
 
 static struct bytes scan_bytewise(struct bytes all) {

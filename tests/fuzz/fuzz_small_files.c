@@ -11,6 +11,8 @@
 
 #include "base/address.h"
 #include "fuzz.h"
+#include "node/forming/formation_file.h"
+#include "node/parts.h"
 #include "store/fs/directory.h"
 #include "store/fs/last_address.h"
 #include "store/log/log_synced.h"
@@ -138,6 +140,29 @@ static void take_address(const char *where) {
     check(!address[0] || address_valid(address));
 }
 
+static void take_formation(const char *where) {
+    struct formation formation, again;
+
+    if (formation_file_read(where, &formation) < 0)
+        return;
+    check(formation_file_write(where, &formation) == 0 && formation_file_read(where, &again) == 0);
+    check(again.promised == formation.promised && again.size == formation.size &&
+          memcmp(again.configuration, formation.configuration, again.size) == 0);
+}
+
+static void take_peers(const char *where) {
+    _cleanup_free_ char *path = xstrdup(where);
+    struct peers peers = {.relocation.hint_count = 1};
+    struct node node = {.directory.path = path, .peers = &peers};
+
+    incarnations_load(&node);
+    relocation_load(&node);
+    check(peers.incarnations.count <= MEMBERS_MAX && peers.relocation.count <= MEMBERS_MAX);
+    for (size_t i = 0; i < peers.relocation.count; i++)
+        check(address_valid(peers.relocation.redirections[i].configured));
+    free(peers.incarnations.text);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     static const struct {
         const char *name;
@@ -149,7 +174,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
                  {REPAIR_WANTED_FILE, take_wanted_repair},
                  {REPAIR_LAST_FILE, take_last_repair},
                  {SCRUB_RECORD_NAME, take_scrub},
-                 {"peer-address", take_address}};
+                 {"peer-address", take_address},
+                 {FORMATION_FILE, take_formation},
+                 {"runs", take_peers},
+                 {"addresses", take_peers}};
     struct input input = {data, size};
     uint8_t first = take_byte(&input);
     size_t which = (first & 0x7f) % (sizeof files / sizeof *files);

@@ -7,7 +7,11 @@
 #include <ctype.h>
 #include <errno.h>
 
+#include "backup/archive/skew.h"
+#include "backup/format/bcrypt_password.h"
 #include "base/address.h"
+#include "base/base64.h"
+#include "base/cluster/cluster_ids.h"
 #include "base/limits.h"
 #include "base/moment.h"
 #include "proto/dbus/text.h"
@@ -142,6 +146,32 @@ static void take_point(const char *text) {
     }
 }
 
+static void take_encoded(struct bytes text) {
+    _cleanup_free_ uint8_t *strict = xmalloc(base64_decoded_max(text.size));
+    _cleanup_free_ uint8_t *lenient = xmalloc(base64_decoded_max(text.size));
+    size_t strict_size, size;
+    bool is_strict = base64_decode_strict(text, strict, &strict_size);
+    struct bcrypt_hash hash;
+
+    if (base64_decode(text, lenient, &size) && is_strict)
+        check(size == strict_size && memcmp(strict, lenient, size) == 0);
+    if (bcrypt_parse(text, &hash))
+        check(hash.cost >= BCRYPT_COST_MIN && hash.cost <= BCRYPT_COST_MAX);
+}
+
+static void take_names(const char *text) {
+    char address[ADDRESS_MAX + 1];
+    struct cluster_ids ids, again;
+    struct archive_skew skew;
+
+    if (cluster_ids_parse(text, &ids))
+        check(cluster_ids_parse(cluster_ids_format(&ids).text, &again) && again.count == ids.count);
+    check(!archive_skew_parse(text, &skew) || !strchr(text, '/'));
+    check(!url_valid(text) || !strpbrk(text, " \n"));
+    while (address_list_next(&text, address))
+        check(!strchr(address, ','));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct input input = {data, size};
     _cleanup_free_ char *text = take_text(&input, size);
@@ -149,6 +179,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     take_address(text);
     take_values(text);
     take_point(text);
+    take_names(text);
+    take_encoded((struct bytes){data, size});
     check(!member_name_valid(text) ||
           (strlen(text) <= MEMBER_NAME_MAX && *text != '.' && !strpbrk(text, "/ ")));
     take_bus_text(text, data, size);

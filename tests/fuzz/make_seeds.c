@@ -44,7 +44,7 @@ void write_with(const char *target, const void *first, size_t first_size, const 
     buffer_deinit(&buffer);
 }
 
-static void write_text(const char *target, uint8_t first, const char *text) {
+void write_text(const char *target, uint8_t first, const char *text) {
     write_with(target, &first, 1, text, strlen(text));
 }
 
@@ -480,6 +480,11 @@ static void small_files(void) {
                "finished=9\nkind=1\nnumber=2\noffset=3\nlog-offset=4\nlog-sequence=5\n"
                "damaged-0=log/floor\nerror-0=74\n");
     write_text("small_files", 0x87, "address=[::1]:4712\n");
+    write_text("small_files", 0x88,
+               "list=1\npromised=2\naccepted=2\nproposed=3\nfirst=1\nexisting=0\ntoken=4\n"
+               "configuration=AQID\n");
+    write_text("small_files", 0x89, "a1=3 f00d 9\nb2=1 beef\n");
+    write_text("small_files", 0x8a, "a1=old:1 [::1]:2\nb2=old:2 \n");
 }
 
 static void commands(void) {
@@ -531,6 +536,11 @@ static void texts(void) {
         "Sun Mar  1 14:30:00 UTC 2026",
         "01/Mar/2026:14:30:00 +0100",
         "2026-10-25 02:30 Europe/Berlin",
+        "0123456789abcdef,fedcba9876543210",
+        "$2a$10$abcdefghijklmnopqrstuuABCDEFGHIJKLMNOPQRSTUVWXYZ01232",
+        "1-1800000000+30.skew",
+        "https://[::1]:2379",
+        "YWJj ZA==",
         "yes",
         "off",
         "18446744073709551615",
@@ -628,6 +638,8 @@ int main(int count, char **arguments) {
     client_frames();
     seeds_of_http();
     seeds_of_invitations();
+    seeds_of_clients();
+    seeds_of_state_files();
     links();
     formation();
     configurations();

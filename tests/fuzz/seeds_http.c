@@ -1,4 +1,4 @@
-/* Seeds of the targets http and rpc_message. */
+/* Seeds of the targets http, grpc_client and rpc_message. */
 #include "base/memory.h"
 #include "seeds.h"
 
@@ -41,7 +41,23 @@ static void http2(void) {
     write_with("http", LITERAL("\x11"), seed.data, seed.size);
 }
 
+static void grpc_responses(void) {
+    _cleanup_(buffer_deinit) struct buffer seed = BUFFER_NULL;
+
+    add_frame(&seed, SETTINGS, 0, 0, LITERAL(""));
+    for (uint8_t stream = 1; stream <= 3; stream += 2) {
+        add_frame(&seed, HEADERS, END_HEADERS, stream, LITERAL("\x88"));
+        add_frame(&seed, DATA, 0, stream, LITERAL("\0\0\0\0\17" TRANSACTION));
+        add_frame(&seed, HEADERS, END_HEADERS | END_STREAM, stream,
+                  LITERAL("\0\13grpc-status\0010\0\14grpc-message\2no"));
+    }
+    add_frame(&seed, RST_STREAM, 0, 3, LITERAL("\0\0\0\7"));
+    write_with("grpc_client", LITERAL("\x11"), seed.data, seed.size);
+    write_with("grpc_client", LITERAL("\0"), seed.data, seed.size);
+}
+
 void seeds_of_http(void) {
+    grpc_responses();
     http2();
     write_seed(
         "http",
