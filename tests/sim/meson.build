@@ -143,7 +143,7 @@ test('replay', find_program('test_replay.sh'), args: raftkv_sim, suite: ['sim', 
 
 # Each defect has the first seed of its search, its symptom, and options such as the faults that it needs. The symptom is a
 # regular expression for the message of the check that must find it. To save time, a search starts at the seed that last found
-# the defect. A change of the code may shift what each seed does, so choose options with which one seed in 100 finds it.
+# the defect. A change of the code may shift what each seed does, so give a rare defect options or a scenario that favour it.
 search_seeds = 3000
 search_options = {'suite': ['sim', 'without-sanitizers'], 'timeout': 300}
 defects = {
@@ -156,17 +156,17 @@ defects = {
   # The leader reads without asking a majority.
   'stale-read': [4, 'stale answer', '--faults=pause,block'],
   # The leader gives another member a read index without asking a majority.
-  'read-index-without-round': [3, 'stale answer', '--seconds=20', '--faults=split,drift'],
+  'read-index-without-round': [4, 'stale answer', '--seconds=20', '--faults=split,drift'],
   # Entries are applied up to the commit index, even if not yet durable.
   'apply-above-durable': [1, 'but its disk has term'],
   # A CHANGE among other entries (L1).
   'change-in-the-middle': [1, 'libraft takes entry .* for a configuration'],
   # The space after the end of the log is not zeroed.
-  'torn-tail-accepted': [1, 'the record at .* is from an earlier run', '--faults=tear'],
+  'torn-tail-accepted': [9, 'the record at .* is from an earlier run', '--faults=tear'],
   # Frame checksums are not verified.
   'damage-accepted': [1, 'a damaged message is taken for a whole one'],
   # A forwarded write is sent again when the link breaks.
-  'write-sent-twice': [2, 'took effect twice'],
+  'write-sent-twice': [11, 'took effect twice'],
   # The log is compacted before the state is flushed.
   'cut-before-flush': [4, 'the state ends with entry .* but the log was compacted'],
   # The manifest names files that are not synced.
@@ -176,13 +176,13 @@ defects = {
   # A start ignores the findings of the last incarnation.
   'damage-forgotten': [1, 'has forgotten the damage'],
   # A member that could not read its files never tries them again.
-  'failed-start-is-final': [11, 'does not recover from read errors'],
+  'failed-start-is-final': [27, 'does not recover from read errors'],
   # The scrub does not read a file again that has failed.
   'failed-read-is-final': [3, 'an alarm outlasts the read errors'],
   # The old state is removed before current names the new one.
   'switch-not-atomic': [43, 'does not start: .*/state/.* No such file', '--faults=crash,lag'],
   # A restart after installing a snapshot keeps the old log.
-  'log-not-reset': [3, 'starts with entr.* applied', '--faults=crash,lag'],
+  'log-not-reset': [37, 'starts with entr.* applied', '--faults=crash,lag'],
   # A view includes changes made while it is read.
   'view-sees-later-writes': [2, 'at revision .* has another k', '--faults=slow,lag'],
   # A view lacks the revisions that only a pin retains.
@@ -196,7 +196,7 @@ defects = {
   # No entry is dropped from memory.
   'cache-without-limit': [1, 'bytes of entries that are applied'],
   # Snapshot chunks are sent without waiting for acknowledgements.
-  'window-without-limit': [3, 'keeps 17 .*chunks', '--faults=lag'],
+  'window-without-limit': [8, 'keeps 17 .*chunks', '--faults=lag'],
   # A node on a copy of a member's disk links to the others, and they let it in.
   'copy-takes-part': [7, 'not on the disks of a majority', '--faults=copy'],
   # A node with Bootstrap=yes and an empty disk ignores its former peers.
@@ -210,13 +210,13 @@ defects = {
   # A restarted member forgets the latest incarnations of the others.
   'runs-forgotten': [5, 'takes part with the disk of an earlier run', '--faults=old'],
   # A follower makes up a heartbeat from a part of a message.
-  'heartbeat-made-up': [9, 'its term has another leader', '--images'],
+  'heartbeat-made-up': [12, 'its term has another leader', '--images'],
   # A restored member ignores a later member list.
   'later-membership-ignored': [39, 'it is in a second cluster', '--images'],
   # A leader never lowers a match index (L41).
-  'reverted-follower-stuck': [45, 'does not serve under .* catching up', '--images'],
+  'reverted-follower-stuck': [64, 'does not serve under .* catching up', '--images'],
   # A leader grants a repair without comparing the damaged files with its log.
-  'writes-lost-silently': [15, 'has silently given up revision', '--images'],
+  'writes-lost-silently': [16, 'has silently given up revision', '--images'],
   # After a crash, a member knows only its flushed writes to be committed.
   'commit-not-saved': [5, 'a voter with an intact log was outvoted', '--images'],
   # Metrics wait for the log and state lanes without a limit.
@@ -256,7 +256,7 @@ defects = {
   # A watch becomes live before it has caught up.
   'watch-skips-at-the-switch': [1, 'was not sent what revision'],
   # A watch uses a slice of the history that has only some of its keys.
-  'shared-slice-lacks-keys': [3, 'was not sent what revision'],
+  'shared-slice-lacks-keys': [7, 'was not sent what revision'],
   # A node that loses its leader sends its watches nothing.
   'watch-silent-without-leader': [18, 'does not tell watch .* that it has no leader'],
   # A new leader treats the leases that it inherits as expired.
@@ -272,9 +272,9 @@ defects = {
   # The time of a leader whose clock is behind is accepted.
   'time-runs-backwards': [27, 'has the time'],
   # A time before the history gets its first revision.
-  'time-before-history': [11, 'includes the later change'],
+  'time-before-history': [17, 'includes the later change'],
   # A watch from before the history goes on although a key was deleted.
-  'gap-hides-deletes': [21, 'was not sent what revision'],
+  'gap-hides-deletes': [29, 'was not sent what revision'],
   # Changes are read without a read index.
   'changes-read-stale': [7, 'the archive is complete at revision'],
   # Keys of a deleted range end at the revision that removes them.
@@ -418,7 +418,7 @@ scenarios = {
       # Entries that replace others are not written.
       'lost-truncate': [2, 'starts with entry .* but that of term .* was committed'],
       # A stopping node reports that it received no requests.
-      'farewell-to-all': [1, 'took effect twice'],
+      'farewell-to-all': [3, 'took effect twice'],
     },
   },
   'remaining_voters': {
