@@ -32,7 +32,8 @@ def simulations(directory: Path) -> list[list[str]]:
 
 
 def fuzz_runs(directory: Path) -> list[list[str]]:
-    places = ["env", f"RAFTKV_FUZZ_CORPUS={CACHE}/fuzz-corpus", f"RAFTKV_FUZZ_FINDINGS={LOGS}"]
+    places = ["env", f"--chdir={directory}"]
+    places += [f"RAFTKV_FUZZ_CORPUS={CACHE}/fuzz-corpus", f"RAFTKV_FUZZ_FINDINGS={LOGS}"]
     targets = commands_of(directory, "fuzz")
     limit = f"-max_total_time={max(seconds() // len(targets), 1)}"
     return [[*places, *start, "-1", longest, limit, "-verbosity=0"] for *start, _, longest in targets]
