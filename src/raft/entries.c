@@ -149,12 +149,10 @@ void entries_cut(struct entries *entries, uint64_t first_index) {
     if (first_index <= entries->first_index)
         return;
     entries->previous_term = entries_term(entries, first_index - 1);
-    while (entries->cached_first < first_index && entries->cached_first <= entries->last_index) {
+    while (entries->cached_first < first_index) {
         drop_slot(entries, entries->cached_first);
         entries->cached_first++;
     }
-    if (entries->cached_first < first_index)
-        entries->cached_first = first_index;
     entries->first_index = first_index;
 
     while (runs + 1 < entries->run_count && entries->runs[runs + 1].first_index <= first_index)

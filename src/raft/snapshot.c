@@ -82,8 +82,7 @@ uint64_t member_compacted(struct member *member, const struct log_mark *mark,
 }
 
 void member_log_cut(struct member *member, uint64_t first_index) {
-    if (first_index > member->entries.first_index)
-        entries_cut(&member->entries, first_index);
+    entries_cut(&member->entries, first_index);
     member_changed(member);
 }
 

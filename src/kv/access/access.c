@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/persistent_tree.h"
@@ -488,12 +489,11 @@ static bool reach(const struct kv_user *user, enum kv_right right, struct bytes 
     return found;
 }
 
-/* The end of the permitted keys that start at `key`, across adjacent permissions. */
+/* The end of the permitted keys from `key`, which is one of them, across adjacent permissions. */
 static struct bytes reach_on(const struct kv_user *user, enum kv_right right, struct bytes key) {
     struct bytes end = {0}, next;
 
-    if (!reach(user, right, key, &end))
-        return key;
+    check(reach(user, right, key, &end));
     while (end.size > 0 && reach(user, right, end, &next))
         end = next;
     return end;

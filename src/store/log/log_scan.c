@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/cluster/repair.h"
 #include "base/limits.h"
 #include "base/without_const.h"
@@ -249,8 +250,7 @@ int log_scan_all(struct log_store *log, const struct log_files *files, struct lo
     DB_LOGC *cursor;
     int error, r;
 
-    if (files->begun == 0)
-        return 0;
+    check(files->begun > 0);
     error = log->environment->log_cursor(log->environment, &cursor, 0);
     if (error != 0)
         return failure_set(failure, ERROR_INTERNAL, "%s: the log can't be read (%s).",
