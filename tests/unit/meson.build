@@ -68,7 +68,7 @@ unit_tests = [
 
   {
     'folder': 'kv',
-    'names': ['kv', 'kv_access', 'kv_change_page', 'kv_events', 'kv_history', 'kv_invitations', 'kv_lease_model', 'kv_leases', 'kv_range_deletes', 'kv_reader', 'kv_rules', 'kv_transactions'],
+    'names': ['kv', 'kv_access', 'kv_change_page', 'kv_events', 'kv_gaps', 'kv_history', 'kv_invitations', 'kv_lease_model', 'kv_leases', 'kv_range_deletes', 'kv_reader', 'kv_rules', 'kv_transactions'],
     'link': [support['kv'], lib_kv, store_libraries],
   },
   {'folder': 'kv', 'names': ['kv_interests'], 'link': [lib_kv, lib_base]},
@@ -154,11 +154,11 @@ unit_tests = [
   },
   {'folder': 'service', 'names': ['watch-index'], 'link': [lib_service, lib_base]},
 
-  {'folder': 'store', 'names': ['directory', 'log', 'log_cut', 'log_cut_damage', 'log_damage', 'log_full'], 'link': [lib_store, lib_base]},
+  {'folder': 'store', 'names': ['directory', 'log', 'log_cut', 'log_cut_damage', 'log_damage', 'log_full'], 'link': store_libraries},
   {
     'folder': 'store',
     'names': [
-      'backup', 'backup_verify', 'ballast', 'snapshot', 'snapshot_chunk', 'snapshot_stage', 'snapshot_walk', 'state',
+      'backup', 'backup_verify', 'ballast', 'set_aside', 'snapshot', 'snapshot_chunk', 'snapshot_stage', 'snapshot_walk', 'state',
       'state_damage', 'state_merge', 'state_model', 'state_pages', 'state_salvage', 'state_shared', 'state_values', 'state_views',
     ],
     'whole': support['system_calls'],

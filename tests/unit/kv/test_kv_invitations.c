@@ -52,16 +52,21 @@ static uint64_t invite(struct kv_fixture *fixture, unsigned node) {
     return apply(fixture, &command) == -ERROR_BUSY ? 0 : fixture->next - 1;
 }
 
-static int use(struct kv_fixture *fixture, uint64_t id) {
+static int advance(struct kv_fixture *fixture, uint64_t id, bool joined) {
     Raftkv__V1__UpdateInvitationRequest update;
     Raftkv__V1__InvitationCommand command = RAFTKV__V1__INVITATION_COMMAND__INIT;
 
     raftkv__v1__update_invitation_request__init(&update);
     update.id = id;
     update.key = "key";
+    update.joined = joined;
     command.change_case = RAFTKV__V1__INVITATION_COMMAND__CHANGE_UPDATE;
     command.update = &update;
     return apply(fixture, &command);
+}
+
+static int use(struct kv_fixture *fixture, uint64_t id) {
+    return advance(fixture, id, false);
 }
 
 static size_t count(struct kv_fixture *fixture) {
@@ -115,6 +120,16 @@ static void only_open_invitations_can_fill_the_table(void **state) {
     assert_int_equal(count(*state), 1);
 }
 
+static void only_a_used_invitation_can_be_completed_and_then_admits_nobody(void **state) {
+    uint64_t revoked = invite(*state, 1), id = invite(*state, 1);
+
+    assert_int_equal(advance(*state, revoked, true), INVITATION_STATE(REVOKED));
+    assert_int_equal(advance(*state, id, true), INVITATION_STATE(OPEN));
+    assert_int_equal(use(*state, id), INVITATION_STATE(USED));
+    assert_int_equal(advance(*state, id, true), INVITATION_STATE(JOINED));
+    assert_int_equal(use(*state, id), INVITATION_STATE(JOINED));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, kv_teardown)
 
 int main(void) {
@@ -123,6 +138,7 @@ int main(void) {
         TEST(a_new_invitation_of_a_node_revokes_its_earlier_ones),
         TEST(a_recovered_cluster_ignores_and_then_drops_the_invitations),
         TEST(only_open_invitations_can_fill_the_table),
+        TEST(only_a_used_invitation_can_be_completed_and_then_admits_nobody),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

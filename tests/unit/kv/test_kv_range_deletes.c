@@ -259,6 +259,92 @@ static void there_are_not_too_many_at_once(void **state) {
     go_on_to_the_end(fixture);
 }
 
+/* A new leader may propose a step although an entry of the former one finishes the delete. */
+static void a_step_of_a_finished_delete_removes_nothing(void **state) {
+    struct kv_fixture *fixture = *state;
+    uint64_t lease = new_lease(fixture), revision;
+    struct command command;
+    struct kv_result result;
+
+    fill(fixture, 0);
+    revision = delete_whole(fixture);
+    go_on_to_the_end(fixture);
+    fill(fixture, lease);
+    kv_encode_continue_delete(revision, &step, &command.data, &command.size);
+    result = apply(fixture, command);
+    assert_int_equal(result.code, ERROR_OK);
+    assert_false(result.keys_left);
+    assert_int_equal(count_keys_of(fixture, lease), KEYS);
+}
+
+/* One transaction. A word that ends with "*" deletes a prefix, and any other puts a key. */
+static struct kv_result transact(struct kv_fixture *fixture, const char *first,
+                                 const char *second) {
+    Raftkv__V1__TransactionRequest request = RAFTKV__V1__TRANSACTION_REQUEST__INIT;
+    Raftkv__V1__TransactionOperation operations[2], *pointers[] = {operations, operations + 1};
+    Raftkv__V1__DeleteRequest deletes[2];
+    Raftkv__V1__PutRequest puts[2];
+    Raftkv__V1__KeyRange ranges[2];
+    struct command command;
+
+    for (size_t i = 0; i < 2; i++) {
+        const char *word = i == 0 ? first : second;
+
+        raftkv__v1__transaction_operation__init(&operations[i]);
+        raftkv__v1__delete_request__init(&deletes[i]);
+        raftkv__v1__put_request__init(&puts[i]);
+        raftkv__v1__key_range__init(&ranges[i]);
+        puts[i].key = ranges[i].prefix = bytes_field(word, strcspn(word, "*"));
+        deletes[i].range = &ranges[i];
+        if (strchr(word, '*')) {
+            operations[i].body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE;
+            operations[i].delete_ = &deletes[i];
+        } else {
+            operations[i].body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT;
+            operations[i].put = &puts[i];
+        }
+    }
+    request.operations = pointers;
+    request.n_operations = 2;
+    kv_encode_transaction(&request, &command.data, &command.size);
+    kv_encode_rules(PROTOCOL_V5, 0, &command.data, &command.size);
+    kv_encode_whole_ranges(&command.data, &command.size);
+    return apply(fixture, command);
+}
+
+static bool count_key(void *count, const uint8_t *key, size_t size,
+                      const struct state_record *record) {
+    (void)key, (void)size, (void)record;
+    ++*(size_t *)count;
+    return true;
+}
+
+static size_t count_stored_keys(struct kv_fixture *fixture) {
+    size_t count = 0;
+
+    assert_int_equal(state_walk(fixture->state, NULL, 0, count_key, &count), 0);
+    return count;
+}
+
+static void a_transaction_with_a_large_range_applies_entirely_or_not_at_all(void **state) {
+    enum { MANY = RANGE_DELETE_KEYS_MAX + KEYS };
+    struct kv_fixture *fixture = *state;
+
+    for (unsigned i = 0; i < MANY; i++) {
+        put(fixture, 100000 + i, 0);
+        put(fixture, 200000 + i, 0);
+    }
+    assert_int_equal(transact(fixture, "key110005", "key1*").code, ERROR_TOO_LARGE);
+    assert_int_equal(transact(fixture, "key1*", "key2*").code, ERROR_TOO_LARGE);
+    assert_int_equal(count_stored_keys(fixture), 2 * MANY);
+    assert_int_equal(transact(fixture, "other", "key2*").code, ERROR_OK);
+    go_on_to_the_end(fixture);
+    assert_int_equal(count_stored_keys(fixture), MANY + 1);
+    assert_int_equal(transact(fixture, "key1*", "key110005").code, ERROR_OK);
+    go_on_to_the_end(fixture);
+    assert_int_equal(count_stored_keys(fixture), 2);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, kv_setup, kv_teardown)
 
 int main(void) {
@@ -270,6 +356,8 @@ int main(void) {
         TEST(each_entry_tells_those_who_watch_what_it_removes),
         TEST(a_session_is_told_the_whole_number_when_its_delete_comes_again),
         TEST(there_are_not_too_many_at_once),
+        TEST(a_step_of_a_finished_delete_removes_nothing),
+        TEST(a_transaction_with_a_large_range_applies_entirely_or_not_at_all),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

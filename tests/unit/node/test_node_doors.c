@@ -235,6 +235,56 @@ static void only_members_vouch_for_those_who_ask(void **state) {
     assert_int_equal(forward_snapshot_for_root(removed), 1);
 }
 
+/* A certificate proves only the name, but votes and acknowledgements count by the id. */
+static void a_member_cannot_take_the_id_of_another(void **state) {
+    struct identity from = *node_identity(world_node(3));
+    struct failure failure;
+
+    (void)state;
+    assert_int_equal(node_check_welcome(world_node(1), &from, from.member_id, &failure), 0);
+    assert_int_equal(
+        node_check_welcome(world_node(1), node_identity(world_node(4)), from.member_id, &failure),
+        ERROR_NOT_FOUND);
+    strcpy(from.name, "n4");
+    assert_int_equal(admitted(1, &from), ERROR_INVALID_ARGUMENT);
+    assert_int_equal(admitted(2, &from), ERROR_INVALID_ARGUMENT);
+}
+
+static void a_follower_refuses_a_node_that_has_not_joined(void **state) {
+    struct identity from = *node_identity(world_node(3));
+
+    (void)state;
+    strcpy(from.name, "n5");
+    from.member_id++;
+    from.cluster_id = 0;
+    assert_int_equal(admitted(2, &from), ERROR_NOT_FOUND);
+}
+
+static void assert_repair_is_refused(const struct identity *from, const char *reason) {
+    struct announce_reply reply;
+
+    node_announced(world_node(1), from, &reply);
+    assert_int_equal(reply.said.code, ERROR_INVALID_ARGUMENT);
+    assert_non_null(strstr(reply.said.message, reason));
+}
+
+static void a_repair_needs_the_directory_and_address_of_the_member(void **state) {
+    struct identity from = *node_identity(world_node(3));
+
+    (void)state;
+    world_kill(3);
+    from.repair =
+        (struct repair_request){.damage = DAMAGE_MEMBER, .stands_in = true, .by_name = true};
+    from.certified = true;
+    from.cluster_id = 0;
+    from.member_id++;
+    from.repair.member_id = node_identity(world_node(4))->member_id;
+    assert_repair_is_refused(&from, "belongs to member n4");
+    from.repair.member_id = 0;
+    strcpy(from.peer_address, "192.0.2.1:1");
+    assert_repair_is_refused(&from, "Start it there");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_replaced_member_is_let_in_by_who_has_not_heard_of_it,
@@ -253,6 +303,12 @@ int main(void) {
         cmocka_unit_test_setup_teardown(
             a_leader_that_stops_does_not_wait_for_a_successor_that_nobody_can_elect, start_four,
             world_teardown),
+        cmocka_unit_test_setup_teardown(a_member_cannot_take_the_id_of_another,
+                                        start_four, world_teardown),
+        cmocka_unit_test_setup_teardown(a_follower_refuses_a_node_that_has_not_joined,
+                                        start_four, world_teardown),
+        cmocka_unit_test_setup_teardown(a_repair_needs_the_directory_and_address_of_the_member,
+                                        start_four, world_teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

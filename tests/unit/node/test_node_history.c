@@ -474,6 +474,18 @@ static void a_large_delete_stays_for_the_default_time_if_nothing_expires(void **
     delete_more_than_the_default_size(UINT64_C(36500) * DAY, HISTORY_MS_DEFAULT);
 }
 
+/* Otherwise the history would be discarded before its time. Each revision equals its time here. */
+static void a_full_timeline_makes_no_change_older_than_it_is(void **state) {
+    enum { COUNT = TIMELINE_MARKS_MAX + 100 };
+    static struct timeline timeline;
+
+    (void)state;
+    for (int64_t time = 1; time <= COUNT; time++)
+        timeline_add(&timeline, (struct timeline_mark){(uint64_t)time, time}, 0);
+    for (int64_t time = 1; time <= COUNT; time++)
+        assert_in_range(timeline_revision_at(&timeline, time), time - 1, time);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(an_idle_cluster_compacts_once_and_then_writes_nothing,
@@ -507,6 +519,7 @@ int main(void) {
             members_that_trimmed_alone_agree_before_a_transaction_reads_the_past, world_teardown),
         cmocka_unit_test_teardown(
             a_quiet_cluster_reads_the_past_in_transactions_while_a_member_is_down, world_teardown),
+        cmocka_unit_test(a_full_timeline_makes_no_change_older_than_it_is),
     };
 
     journal_set_level(LOG_EMERG);

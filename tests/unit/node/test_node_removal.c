@@ -179,6 +179,21 @@ static void a_node_that_is_added_while_it_asks_for_a_repair_keeps_running(void *
     assert_int_equal(node_identity(world_node(4))->repair.damage, DAMAGE_NONE);
 }
 
+/* The leader's tables have a fixed size, so the rows of removed members must be reused. */
+static void one_leader_outlasts_any_number_of_members(void **state) {
+    (void)state;
+    world_start(1);
+    for (unsigned i = 0; i < 2 * MEMBERS_MAX + 2; i++) {
+        if (!world_node(2))
+            world_boot(2);
+        assert_int_equal(world_add_voter(1, 2), ERROR_OK);
+        world_fill(i, 1, 10);
+        assert_true(world_run(world_agrees, 10000));
+        assert_int_equal(world_remove(1, 2), ERROR_OK);
+        world_wipe(2);
+    }
+}
+
 #define TEST(test) cmocka_unit_test_setup_teardown(test, remove_4, world_teardown)
 
 int main(void) {
@@ -191,6 +206,7 @@ int main(void) {
         TEST(a_leader_that_is_cut_off_says_nothing),
         TEST(who_is_being_added_is_not_told),
         TEST(a_node_that_is_added_while_it_asks_for_a_repair_keeps_running),
+        cmocka_unit_test_teardown(one_leader_outlasts_any_number_of_members, world_teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -4,6 +4,7 @@
  */
 #include "tests/support/worlds/node_world.h"
 
+#include "store/fs/sync.h"
 #include "store/log/log_internal.h"
 
 enum { KEYS = 60 };
@@ -181,6 +182,109 @@ static void a_joiner_with_a_full_disk_joins_when_there_is_space(void **state) {
     }
 }
 
+/* ---- installs ---- */
+
+static bool is_installing(void) {
+    return world_node(3)->storage->install.under_way;
+}
+
+static bool install_waits(void) {
+    return retry_waits(&world_node(3)->storage->install.retry);
+}
+
+static void fill_before_the_switch(void) {
+    world_leave_behind(3, 0, KEYS);
+    assert_true(world_run(is_installing, 10000));
+    world_fill_disk(3, "state/", 0);
+    assert_true(world_run(install_waits, 1000));
+    assert_false(world_node(3)->storage->install.switched);
+}
+
+/* Installs states until the record that resets the log needs a new file. */
+static void fill_before_the_reset(void) {
+    while (world_node(3)->log->end.offset + 400 < 64 * 1024)
+        world_fill(0, 1, 100);
+    for (unsigned i = 0; i < 10 && !install_waits(); i++) {
+        world_empty_disk(3);
+        world_leave_behind(3, 0, KEYS);
+        assert_true(world_run(is_installing, 10000));
+        world_fill_disk(3, "log/", 0);
+        world_run(install_waits, 1000);
+    }
+    assert_true(install_waits() && world_node(3)->storage->install.switched);
+}
+
+static void assert_install_completes(bool is_killed) {
+    world_fill(KEYS, 5, 100);
+    world_pass(5000);
+    assert_nobody_ended();
+    if (is_killed)
+        world_kill(3);
+    world_empty_disk(3);
+    if (is_killed)
+        world_boot(3);
+    assert_true(world_run(world_agrees, 60000));
+    assert_true(world_run(no_alarm, 10000));
+    assert_nobody_ended();
+    world_kill(3);
+    world_boot(3);
+    assert_true(world_run(world_agrees, 10000));
+}
+
+static void an_install_waits_for_space_to_switch_the_state(void **state) {
+    (void)state;
+    fill_before_the_switch();
+    assert_install_completes(false);
+    fill_before_the_switch();
+    assert_install_completes(true);
+}
+
+static void an_install_waits_for_space_to_reset_the_log(void **state) {
+    (void)state;
+    fill_before_the_reset();
+    assert_install_completes(false);
+    fill_before_the_reset();
+    assert_install_completes(true);
+}
+
+/* As on a node that has just joined, the entries wait behind the cluster id. */
+static void entries_that_wait_for_space_are_overtaken_by_an_install(void **state) {
+    struct fake_lane *lane = &world.nodes[3].host.lanes[LANE_LOG];
+
+    (void)state;
+    world_node(3)->peers->cluster_unwritten = true;
+    world_fill_disk(3, "identity", 0);
+    world_disks[3].looks_free = true;
+    world_fill(0, KEYS, 3000);
+    assert_true(retry_waits(&world_node(3)->storage->write_retry));
+    lane->held = true;
+    world_leave_behind(3, 0, KEYS);
+    assert_true(world_run(is_installing, 60000));
+    while (!retry_waits(&world_node(3)->storage->write_retry))
+        assert_true(world_run_job(3, LANE_LOG));
+    world_empty_disk(3);
+    lane->held = false;
+    assert_install_completes(false);
+}
+
+/* ---- small files ---- */
+
+static void a_write_that_found_no_space_does_not_replace_a_later_one(void **state) {
+    static const struct node_record record = {.file = "example", .lane = LANE_LOG};
+    _cleanup_free_ char *text = NULL;
+
+    (void)state;
+    world_fill_disk(1, "example", 0);
+    records_write_text(world_node(1), &record, "value=old\n");
+    world_settle();
+    assert_true(is_full());
+    world_empty_disk(1);
+    records_write_text(world_node(1), &record, "value=new\n");
+    world_pass(60000);
+    assert_int_equal(store_read_file(world.nodes[1].directory, record.file, &text), 0);
+    assert_string_equal(text, "value=new\n");
+}
+
 #define WITH(test) cmocka_unit_test_setup_teardown(test, start_three, world_teardown)
 #define ALONE(test) cmocka_unit_test_setup_teardown(test, start_one, world_teardown)
 
@@ -193,6 +297,10 @@ int main(int argc, char **argv) {
         ALONE(a_compaction_finds_no_space_in_the_log),
         ALONE(an_idle_node_gets_over_a_mark_that_found_no_space),
         ALONE(a_joiner_with_a_full_disk_joins_when_there_is_space),
+        WITH(an_install_waits_for_space_to_switch_the_state),
+        WITH(an_install_waits_for_space_to_reset_the_log),
+        WITH(entries_that_wait_for_space_are_overtaken_by_an_install),
+        ALONE(a_write_that_found_no_space_does_not_replace_a_later_one),
     };
 
     if (argc > 1)

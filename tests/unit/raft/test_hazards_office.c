@@ -250,6 +250,21 @@ static void L35_a_leader_of_an_earlier_term_is_refused_at_the_log_s_beginning_to
     (void)state;
 }
 
+static void a_member_without_a_state_does_not_take_over_leadership(void **state) {
+    struct driver d;
+
+    (void)state;
+    driver_start_usual(&d);
+    driver_assert_follows(&d, 2, 4);
+    d.guard.lacks_state = true;
+    assert_int_equal(driver_timeout_now(&d, 2, 4, 6, 4), GUARD_DROP);
+    assert_int_equal(d.raft.state, RAFT_FOLLOWER);
+    d.guard.lacks_state = false;
+    assert_int_equal(driver_timeout_now(&d, 2, 4, 6, 4), GUARD_PASS);
+    assert_int_equal(d.raft.state, RAFT_CANDIDATE);
+    driver_stop(&d);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(L2_a_leader_does_not_vote_in_the_term_that_it_leads),
@@ -265,6 +280,7 @@ int main(void) {
         cmocka_unit_test(L31_a_removed_server_does_not_make_the_leader_step_down),
         cmocka_unit_test(L32_only_the_leader_of_the_term_hands_leadership_over),
         cmocka_unit_test(L35_a_leader_of_an_earlier_term_is_refused_at_the_log_s_beginning_too),
+        cmocka_unit_test(a_member_without_a_state_does_not_take_over_leadership),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -875,6 +875,51 @@ static void a_heartbeat_that_overtakes_entries_is_not_refused(void **state) {
     assert_true(proposals[0].applied);
 }
 
+/* Delivers one entry at `index` from the leader of `term`. */
+static void receive_entry(struct member *member, uint64_t from, uint64_t term, uint64_t index) {
+    Raftkv__V1__AppendEntries append = RAFTKV__V1__APPEND_ENTRIES__INIT;
+    Raftkv__V1__Entry entry = RAFTKV__V1__ENTRY__INIT, *entries[] = {&entry};
+    const char *reason;
+
+    entry.term = append.term = term;
+    entry.type = RAFTKV__V1__ENTRY_TYPE__ENTRY_TYPE_COMMAND;
+    entry.data = (ProtobufCBinaryData){sizeof term, (uint8_t *)&term};
+    append.prev_log_index = index - 1;
+    append.prev_log_term = entries_term(&member->entries, index - 1);
+    append.entries = entries;
+    append.n_entries = 1;
+    assert_int_equal(member_receive(member, from,
+                                    PEER_MESSAGE_OF(APPEND_ENTRIES, append_entries, &append),
+                                    &reason),
+                     0);
+    member_flush(member);
+}
+
+/* Of three entries, the first is being written and the others wait for the next write. */
+static void entries_that_are_replaced_before_their_write_do_not_reach_the_disk(void **state) {
+    uint64_t leader = world_leader(), term = term_of(leader);
+    struct world_node *node = world_node(world_other_than(leader));
+
+    (void)state;
+    world_pass(500);
+    node->cut = true;
+    for (uint64_t kept = 0; kept < 3; kept++, term++) {
+        const uint64_t first = node->last + 1;
+
+        node->hold_writes = true;
+        for (uint64_t i = 0; i < 3; i++)
+            receive_entry(node->member, leader, term, first + i);
+        assert_int_equal(node->member->write.gathering.batch.count, 2);
+        receive_entry(node->member, leader, term + 1, first + kept);
+        node->hold_writes = false;
+        world_settle();
+        assert_int_equal(node->last, first + kept);
+        assert_int_equal(node->member->durable_index, node->last);
+        for (uint64_t i = 0; i <= kept; i++)
+            assert_int_equal(node->log[first + i].term, term + (i == kept));
+    }
+}
+
 #define THREE(test) cmocka_unit_test_setup_teardown(test, world_setup_three, world_teardown)
 #define OWN(test) cmocka_unit_test_teardown(test, world_teardown)
 
@@ -921,6 +966,7 @@ int main(void) {
         THREE(L23_a_cut_off_candidate_does_not_raise_its_term_again_and_again),
         THREE(L37_who_refuses_a_pre_vote_says_its_higher_term),
         THREE(a_heartbeat_that_overtakes_entries_is_not_refused),
+        THREE(entries_that_are_replaced_before_their_write_do_not_reach_the_disk),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

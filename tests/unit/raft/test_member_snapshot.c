@@ -314,6 +314,77 @@ static void a_restarted_leader_of_a_cut_log_serves(void **state) {
         assert_int_equal(world_node(id)->applied, world_node(leader)->applied);
 }
 
+/* Installing it would discard later entries, which the leader has counted as stored. */
+static void a_state_that_the_log_already_covers_is_not_installed(void **state) {
+    Raftkv__V1__InstallSnapshot install = RAFTKV__V1__INSTALL_SNAPSHOT__INIT;
+    uint64_t leader = world_leader(), id = world_other_than(leader), last;
+    struct world_node *node = world_node(id);
+    struct log_mark mark;
+    const char *reason;
+
+    (void)state;
+    world_pass(500);
+    node->hold_writes = true; /* so it applies nothing */
+    propose_many(1);
+    world_pass(100);
+    mark = stage(id);
+    propose_many(1);
+    world_pass(100);
+    last = node->member->entries.last_index;
+    assert_in_range(mark.index, node->applied + 1, last - 1);
+    install.term = install.last_term = mark.term;
+    install.last_index = mark.index;
+    install.configuration_index = mark.configuration_index;
+    install.configuration = (ProtobufCBinaryData){mark.configuration_size, mark.configuration};
+    assert_int_equal(member_receive(node->member, leader,
+                                    PEER_MESSAGE_OF(INSTALL_SNAPSHOT, install_snapshot, &install),
+                                    &reason),
+                     0);
+    assert_int_equal(node->member->snapshot.staged.index, 0);
+    assert_int_equal(node->member->entries.last_index, last);
+    node->hold_writes = false;
+    world_pass(500);
+    assert_int_equal(node->applied, last);
+    log_mark_deinit(&mark);
+}
+
+static bool leader_loads(void) {
+    return world_node(world_leader())->loads[0].used;
+}
+
+static void a_follower_gets_the_state_if_the_leader_cannot_read_its_entries(void **state) {
+    uint64_t away = world_other_than(world_leader());
+    struct world_node *leader;
+    struct world_load *load;
+    struct log_mark mark;
+
+    (void)state;
+    world_node(away)->cut = true;
+    propose_many(2);
+    world_pass(500);
+    for (uint64_t id = 1; id <= 3; id++) { /* the entries leave the memory */
+        world_crash(id);
+        world_restart(id);
+    }
+    assert_true(world_run(world_has_leader, 10000));
+    leader = world_node(world_leader());
+    leader->hold_loads = true;
+    world_node(away)->cut = false;
+    assert_true(world_run(leader_loads, 5000));
+    load = &leader->loads[0];
+    load->used = false;
+    /* The state cannot replace an entry that is not applied. */
+    assert_false(member_load_failed(leader->member, load->cookie, leader->applied + 1));
+    assert_true(member_load_failed(leader->member, load->cookie, load->first_index));
+    assert_true(world_run(wanted, 5000));
+    mark = stage(away);
+    assert_true(member_send_install(leader->member, away, &mark));
+    propose_many(1);
+    world_pass(3000);
+    assert_int_equal(world_node(away)->applied, leader->applied);
+    log_mark_deinit(&mark);
+}
+
 #define THREE(test) cmocka_unit_test_setup_teardown(test, world_setup_three, world_teardown)
 
 int main(void) {
@@ -331,6 +402,8 @@ int main(void) {
         THREE(what_a_stream_still_wants_stays_in_the_log),
         THREE(the_log_stays_for_a_follower_that_goes_on_from_a_state),
         THREE(a_restarted_leader_of_a_cut_log_serves),
+        THREE(a_state_that_the_log_already_covers_is_not_installed),
+        THREE(a_follower_gets_the_state_if_the_leader_cannot_read_its_entries),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

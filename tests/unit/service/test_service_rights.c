@@ -11,6 +11,7 @@
 #include "kv/access/access_write.h"
 #include "proto/bytes.h"
 #include "proto/requests.h"
+#include "service/auth/rights.h"
 #include "service/auth/ticket.h"
 #include "service/auth/verified.h"
 #include "service/feature_list.h"
@@ -629,6 +630,42 @@ static void a_ticket_is_bound_to_its_cluster_and_time(void **state) {
     }
     world.now += 1000;
     assert_false(is_valid(bound));
+}
+
+/* Anybody can compute the secret that follows from an empty hash. */
+static void no_ticket_is_valid_for_a_user_without_a_password(void **state) {
+    Raftkv__V1__PasswordHash *password = new_message(&raftkv__v1__password_hash__descriptor);
+    struct ticket_secret secret = ticket_secret_of_old_password(password);
+    char ticket[TICKET_MAX + 1];
+
+    (void)state;
+    have_users(10, "writes-a", WRITER);
+    ticket_issue(world.service, "writer", &secret, ticket);
+    assert_false(is_valid(ticket));
+    give_writer_password(password);
+    assert_false(is_valid(ticket));
+    password->hash = bytes_field_of(xstrdup("hash")); /* as stored before protocol 5 */
+    assert_false(is_valid(ticket));
+    secret = ticket_secret_of_old_password(password);
+    ticket_issue(world.service, "writer", &secret, ticket);
+    assert_true(is_valid(ticket));
+}
+
+static void unknown_keys_and_unknown_users_are_refused(void **state) {
+    const struct asker reader = {.user = "reader"}, removed = {.user = "removed"};
+    const struct request_handler without_keys = {.needs = NEEDS_KEYS};
+    const Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    struct kv_access *access;
+    struct failure failure;
+
+    (void)state;
+    have_users(10, "writes-a", WRITER);
+    assert_int_equal(kv_get_access(world.state, &access), 0);
+    assert_int_equal(rights_check(access, &reader, &without_keys, &request, &failure),
+                     ERROR_PERMISSION_DENIED);
+    assert_true(rights_may_read(access, &reader, bytes_field_of("a/x")));
+    assert_false(rights_may_read(access, &removed, bytes_field_of("a/x")));
+    kv_access_unref(access);
 }
 
 static void the_tickets_of_a_fleet_last_while_they_are_used(void **state) {
@@ -1314,6 +1351,8 @@ int main(void) {
                                         world_setup, world_teardown),
         IN_A_WORLD(the_leader_checks_an_unbound_ticket_too),
         IN_A_WORLD(a_ticket_is_bound_to_its_cluster_and_time),
+        IN_A_WORLD(no_ticket_is_valid_for_a_user_without_a_password),
+        IN_A_WORLD(unknown_keys_and_unknown_users_are_refused),
         IN_A_WORLD(the_tickets_of_a_fleet_last_while_they_are_used),
         IN_A_WORLD(the_verified_passwords_of_all_users_are_remembered),
         cmocka_unit_test(no_user_can_take_all_leases),

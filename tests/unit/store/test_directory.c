@@ -19,6 +19,7 @@
 #include "base/memory.h"
 #include "store/fs/directory.h"
 #include "store/fs/sync.h"
+#include "store/repair/repair.h"
 
 enum { MEMBER = 12345 };
 
@@ -306,6 +307,38 @@ static void what_the_file_system_refuses_is_said_with_its_reason(void **state) {
     assert_non_null(strstr(test->failure.message, "Is a directory"));
 }
 
+static bool may_be_repaired(struct test *test, uint64_t cluster_id) {
+    struct repair_request request = {.damage = DAMAGE_STATE, .cluster_id = cluster_id};
+
+    directory_deinit(&test->directory);
+    return repair_examine(&test->directory, test->path, "nodeA", &request);
+}
+
+/* A repair would replace data that may exist nowhere else, or bring back a removed member. */
+static void only_a_current_member_may_be_repaired(void **state) {
+    enum { CLUSTER = 7, COPY = 0, SECOND, REMOVED, RECOVERING, RECOVERED, CASES };
+    struct test *test = *state;
+    struct directory *directory = &test->directory;
+
+    for (int kind = 0; kind < CASES; kind++) {
+        snprintf(test->path, sizeof test->path, "%s/%d", test->parent, kind);
+        assert_int_equal(open_as(test, "nodeA"), 0);
+        assert_int_equal(directory_set_cluster(directory, CLUSTER, false), 0);
+        assert_true(may_be_repaired(test, CLUSTER));
+        if (kind == COPY)
+            assert_int_equal(directory_set_copy(directory), 0);
+        else if (kind == SECOND)
+            assert_int_equal(directory_set_second_cluster(directory, CLUSTER + 1), 0);
+        else if (kind == REMOVED)
+            assert_int_equal(directory_set_removed(directory, 5), 0);
+        else
+            assert_int_equal(directory_begin_recovery(directory, CLUSTER + 1), 0);
+        if (kind == RECOVERED)
+            assert_int_equal(directory_finish(directory), 0);
+        assert_false(may_be_repaired(test, kind == RECOVERED ? CLUSTER : 0));
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -320,6 +353,7 @@ int main(void) {
         TEST(an_identity_without_its_log_is_refused),
         TEST(a_directory_in_use_is_refused),
         TEST(what_the_file_system_refuses_is_said_with_its_reason),
+        TEST(only_a_current_member_may_be_repaired),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -6,6 +6,8 @@
 #include <sys/stat.h>
 #include <sys/wait.h>
 
+#include "store/log/log_internal.h"
+
 static void a_new_log_is_empty(void **state) {
     struct test_log *test = *state;
 
@@ -313,6 +315,48 @@ static void files_are_for_their_owner_only(void **state) {
     }
 }
 
+static void one_read_across_a_replaced_end_returns_the_new_entries(void **state) {
+    struct test_log *test = *state;
+
+    test_log_open(test);
+    test_write(test, 1, 5, 1, 10);
+    test_write(test, 4, 3, 2, 10);
+    for (int run = 0; run < 2; run++) {
+        struct log_entry *entries;
+        size_t count;
+
+        assert_int_equal(log_store_read(test->log, 1, 6, 1024, &entries, &count), 0);
+        assert_int_equal(count, 6);
+        for (size_t i = 0; i < count; i++)
+            assert_int_equal(entries[i].term, i < 3 ? 1 : 2);
+        free(entries);
+        test_log_open(test);
+    }
+}
+
+static void an_intact_record_of_an_earlier_run_is_refused(void **state) {
+    struct test_log *test = *state;
+
+    test->options.incarnation = 5;
+    test_log_open(test);
+    test_write(test, 1, 1, 1, 10);
+    test->log->run--;
+    test_write(test, 2, 1, 1, 10);
+    assert_int_equal(test_log_try_open(test), ERROR_INTERNAL);
+    assert_non_null(strstr(test->failure.message, "from an earlier run"));
+}
+
+static void an_intact_record_that_skips_entries_is_refused(void **state) {
+    struct test_log *test = *state;
+
+    test_log_open(test);
+    test_write(test, 1, 1, 1, 10);
+    log_index_reset(&test->log->content.index, 3);
+    test_write(test, 3, 1, 1, 10);
+    assert_int_equal(test_log_try_open(test), ERROR_INTERNAL);
+    assert_non_null(strstr(test->failure.message, "inconsistent with the previous records"));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, test_log_setup, test_log_teardown)
@@ -332,6 +376,9 @@ int main(void) {
         TEST(a_killed_process_loses_nothing_that_was_flushed),
         TEST(a_log_below_an_installed_snapshot_begins_anew_behind_it),
         TEST(files_are_for_their_owner_only),
+        TEST(one_read_across_a_replaced_end_returns_the_new_entries),
+        TEST(an_intact_record_of_an_earlier_run_is_refused),
+        TEST(an_intact_record_that_skips_entries_is_refused),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -13,6 +13,8 @@
 
 #include "base/memory.h"
 #include "store/fs/sync.h"
+#include "store/lsm/manifest.h"
+#include "store/state/damaged.h"
 #include "store/state/history.h"
 #include "store/state/maintenance.h"
 
@@ -448,6 +450,59 @@ static void an_abandoned_state_comes_back_at_the_end_of_a_batch(void **fixture) 
     state_close(state);
 }
 
+/* Returns the directory of the closed state's files. */
+static char *make_state_of(const char *directory, size_t batches) {
+    struct state *state = open_state(directory, 0);
+
+    assert_int_equal(model_apply(state, batches, VALUE_SIZE), 0);
+    state_close(state);
+    return find_file(directory, "state-*");
+}
+
+/* Its checksum is correct, as after a fault in a merge. */
+static void a_manifest_that_contradicts_the_files_is_found(void **fixture) {
+    static const size_t fields[] = {
+        offsetof(struct lsm_header, installed_index), offsetof(struct lsm_header, keys),
+        offsetof(struct lsm_header, live_bytes), offsetof(struct lsm_header, history_bytes)};
+    _cleanup_free_ char *path = make_state_of(*fixture, 10);
+    struct layout *layout;
+
+    assert_state_is_sound(*fixture);
+    assert_int_equal(manifest_read(path, &layout), 0);
+    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
+        uint64_t *field = (uint64_t *)((char *)&layout->header + fields[i]);
+        struct state_summary summary;
+        struct failure failure;
+
+        *field += 1000;
+        assert_int_equal(manifest_write(path, layout), 0);
+        assert_int_equal(state_verify(*fixture, NULL, NULL, &summary, &failure), ERROR_INTERNAL);
+        assert_non_null(strstr(failure.message, "manifest is damaged"));
+        *field -= 1000;
+    }
+    layout_unref(layout);
+}
+
+static void without_current_the_newest_state_is_salvaged(void **fixture) {
+    static const size_t batches[] = {2, 5, 3};
+    struct damaged_state *damaged;
+    struct failure failure;
+    struct gaps gaps = {0};
+
+    for (size_t i = 0; i < 3; i++) {
+        char *other = make_directory_in_memory();
+        _cleanup_free_ char *from = make_state_of(other, batches[i]);
+        _cleanup_free_ char *to = xasprintf("%s/state-%zu", (char *)*fixture, i + 1);
+
+        assert_int_equal(rename(from, to), 0);
+        remove_directory(other);
+    }
+    assert_int_equal(damaged_state_open(&damaged, *fixture, &gaps, &failure), 0);
+    assert_int_equal(gaps.count, 0);
+    assert_int_equal(model_verify(damaged_state_get(damaged), VALUE_SIZE), 5 * MODEL_BATCH);
+    damaged_state_close(damaged);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(after_a_crash_the_state_stands_at_the_end_of_a_batch, setup,
@@ -478,6 +533,10 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_file_of_another_state_is_found, setup,
                                         directory_teardown),
         cmocka_unit_test_setup_teardown(an_earlier_format_is_reported_and_left_alone, setup,
+                                        directory_teardown),
+        cmocka_unit_test_setup_teardown(a_manifest_that_contradicts_the_files_is_found, setup,
+                                        directory_teardown),
+        cmocka_unit_test_setup_teardown(without_current_the_newest_state_is_salvaged, setup,
                                         directory_teardown),
     };
 

@@ -2,12 +2,14 @@
  * compared with a list of all versions. The argument is the number of seeds. */
 #include "tests/support/store/state_fixture.h"
 
+#include <errno.h>
 #include <stdio.h>
 
 #include "base/limits.h"
 #include "store/state/loader.h"
 #include "store/state/maintenance.h"
 #include "store/state/view.h"
+#include "tests/support/store/system_calls.h"
 
 enum { KEYS = 120, NAMES = 8, ROUNDS = 500, VERSIONS_MAX = 8192, VALUE_MAX = 700 };
 enum { FORMAT_6_FROM = 300 }; /* a revision */
@@ -284,6 +286,31 @@ static void advance_step(void) {
     test.phase = (test.phase + 1) % 3;
 }
 
+static int refuse_writes(const struct system_call *call) {
+    return system_call_writes(call) ? ENOSPC : SYSTEM_CALL_IS_MADE;
+}
+
+/* A flush finds no space, the floor rises, and both tables are flushed in one step. */
+static void flush_after_a_full_disk(void) {
+    while (test.phase != IDLE)
+        advance_step();
+    transact();
+    system_call_hook = refuse_writes;
+    assert_int_equal(state_flush(test.state), -ENOSPC);
+    transact();
+    test.now.floor += 1 + below(test.now.applied - test.now.floor);
+    assert_int_equal(state_begin(test.state), 0);
+    assert_int_equal(state_set_floor(test.state, test.now.floor), 0);
+    write_revision(++test.now.applied);
+    assert_int_equal(state_commit(test.state, test.now.applied, 1), 0);
+    assert_int_equal(state_flush_without_expired(test.state), -ENOSPC);
+    system_call_hook = NULL;
+    check_reads(test.state, &test.now, test.pinned);
+    assert_int_equal(state_flush_without_expired(test.state), 0);
+    check_reads(test.state, &test.now, test.pinned);
+    copy_model(&test.durable, &test.now);
+}
+
 static void crash(void) {
     test.state = state_abandon(test.state);
     test.view = state_view_close(test.view);
@@ -353,6 +380,10 @@ static void play_round(void) {
         check_reads(test.view, &test.viewed, test.view_pinned);
     } else if (event < 120) {
         check_reads(test.state, &test.now, test.pinned);
+    } else if (event < 122) {
+        flush_after_a_full_disk();
+        if (below(2))
+            crash();
     }
 }
 

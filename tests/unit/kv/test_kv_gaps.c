@@ -1,0 +1,118 @@
+/* A watch that starts before the history is never told that it has missed nothing if it has. */
+#include "tests/support/store/kv_fixture.h"
+
+#include <stdio.h>
+
+#include "kv/mvcc/compacted_deletes.h"
+#include "kv/mvcc/gaps.h"
+
+/* More keys than the summary of deletes has ranges, and some longer than its bounds. */
+enum { KEYS = 300, KEY_MAX = 128, ROUNDS = 20, WRITES = 60 };
+
+static struct {
+    uint64_t revision; /* of the last change; also the value */
+    bool exists;
+} model[KEYS];
+
+/* In key order. Groups of three differ only in their last byte. */
+static struct bytes key_of(unsigned key) {
+    static const size_t sizes[] = {5, 95, 96, 97, KEY_MAX};
+    static uint8_t names[KEYS + 1][KEY_MAX];
+    unsigned group = key / 3;
+    size_t size = sizes[group % 5];
+
+    snprintf((char *)names[key], KEY_MAX, "%03u", group);
+    memset(names[key] + 3, group % 2 ? 0xff : 'x', size - 3);
+    names[key][size - 1] = (uint8_t)(key % 3);
+    return (struct bytes){names[key], size};
+}
+
+static void apply(struct kv_fixture *fixture, struct command command) {
+    struct kv_result result;
+
+    kv_encode_time(1000 + fixture->next, false, &command.data, &command.size);
+    result = kv_fixture_apply(fixture, command);
+    assert_int_equal(result.code, ERROR_OK);
+    kv_result_deinit(&result);
+}
+
+static void put_or_delete(struct kv_fixture *fixture, unsigned key) {
+    const struct bytes name = key_of(key);
+    struct command command;
+
+    model[key].revision = fixture->next;
+    model[key].exists = !model[key].exists;
+    if (model[key].exists)
+        kv_encode_put(name.data, name.size, (const uint8_t *)&fixture->next, sizeof fixture->next,
+                      &command.data, &command.size);
+    else
+        kv_encode_delete(name.data, name.size, &command.data, &command.size);
+    apply(fixture, command);
+}
+
+static void compact(struct kv_fixture *fixture) {
+    Raftkv__V1__CompactCommand body = RAFTKV__V1__COMPACT_COMMAND__INIT;
+    uint64_t floor = fixture->next - 1;
+    struct command command;
+
+    body.deletes = kv_summarize_deletes(fixture->state, &floor);
+    body.revision = floor + 1;
+    kv_encode_compact(&body, &command.data, &command.size);
+    kv_compacted_deletes_free(&body.deletes);
+    apply(fixture, command);
+}
+
+static struct kv_gap gap_of(struct kv_fixture *fixture, unsigned key, uint64_t from,
+                            bool rebuilds_first) {
+    const struct kv_interest interest = {.first = key_of(key), .end = key_of(key + 1)};
+    struct kv_gap gap = {
+        .from = from, .interests = &interest, .count = 1, .rebuilds_first = rebuilds_first};
+
+    assert_int_equal(kv_check_gaps(fixture->state, &gap, 1).checked, 1);
+    gap.interests = NULL;
+    return gap;
+}
+
+/* Returns whether the key's last change could be rebuilt. */
+static bool check_last_change(struct kv_fixture *fixture, unsigned key) {
+    const uint64_t revision = model[key].revision;
+    struct kv_gap gap = gap_of(fixture, key, revision, true);
+
+    assert_false(gap_of(fixture, key, revision, false).empty);
+    if (gap.empty) {
+        const struct kv_event *event = gap.events.events;
+
+        assert_int_equal(gap.events.count, 1);
+        assert_int_equal(bytes_compare(event->change.key, key_of(key)), 0);
+        assert_int_equal(event->change.deleted, !model[key].exists);
+        assert_int_equal(event->value.size, model[key].exists ? sizeof revision : 0);
+        if (model[key].exists)
+            assert_memory_equal(event->value.data, &revision, sizeof revision);
+    }
+    kv_changes_deinit(&gap.events);
+    return gap.empty;
+}
+
+static void a_compacted_change_is_rebuilt_or_reported_as_missed(void **state) {
+    struct kv_fixture *fixture = *state;
+    unsigned rebuilt = 0;
+
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        for (unsigned i = 0; i < WRITES; i++)
+            put_or_delete(fixture, kv_fixture_random(fixture, KEYS));
+        compact(fixture);
+        for (unsigned key = 0; key < KEYS; key++)
+            if (model[key].revision > 0)
+                rebuilt += check_last_change(fixture, key);
+    }
+    assert_true(rebuilt > KEYS);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_compacted_change_is_rebuilt_or_reported_as_missed,
+                                        kv_setup, kv_teardown),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
