@@ -127,8 +127,9 @@ static void report_start(const struct revision_choice *start, const struct tool_
 
 static void say_what_next(const struct tool_options *options, const struct identity *identity) {
     if (!options->replaces && identity->replaces.count > 0)
-        printf("No majority of the old members answers, so clients of the new cluster will refuse "
-               "theirs.\nFor a copy, start again with --replaces=none.\n");
+        fputs("raftkvd: No majority of the old members answers, so clients will refuse their "
+              "cluster. For a copy, start again with --replaces=none.\n",
+              stderr);
     printf("%s is the only member of the new cluster %016" PRIx64 ".\n"
            "Start it, then add the others, each with an empty data directory:\n"
            "  raftkvctl --endpoints=%s add-voter NAME ADDRESS\n",
