@@ -137,6 +137,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_ALL_READS_ADMITTED] = "all-reads-admitted",
     [DEFECT_TOKEN_WORKS_TWICE] = "token-works-twice",
     [DEFECT_REVOCATION_OVERWRITTEN] = "revocation-overwritten",
+    [DEFECT_CLONE_REVOKES_ORIGINAL] = "clone-revokes-original",
     [DEFECT_LEASE_SHARED_WITH_ALL] = "lease-shared-with-all",
     [DEFECT_ATTEMPT_READS_FILE] = "attempt-reads-file",
     [DEFECT_RENEWAL_SHARED_WITH_ALL] = "renewal-shared-with-all",

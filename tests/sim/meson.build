@@ -79,7 +79,7 @@ foreach name : [
   'service/core/read_queue', 'service/core/flow_control', 'service/core/forward', 'service/core/known_roles', 'service/core/pinning',
   'service/condition', 'service/core/data_limit', 'service/core/read_batch', 'service/core/reader_lanes',
   'service/core/read_index', 'service/core/stream', 'service/core/write_queue', 'service/inspect/hash',
-  'service/auth/user_record',
+  'service/auth/execute_certificates', 'service/auth/user_record',
   'service/cluster/execute_status', 'service/history/clock', 'service/history/execute_changes', 'service/keys/totals',
   'service/lease/permission', 'service/lease/checkpoints', 'service/lease/execute_leases', 'service/lease/lease', 'service/monitor/collect',
   'service/watch/watch_feed', 'service/watch/watch_progress', 'service/watch/watch_slices', 'service/watch/watches',
@@ -605,7 +605,9 @@ if cmocka.found()
     executable(
       'test_invitations',
       ['revocations.c', 'test_invitations.c'],
-      objects: lib_defects.extract_objects('../../src/kv/invitation_records.c', '../../src/service/auth/user_record.c'),
+      objects: lib_defects.extract_objects(
+        '../../src/kv/invitation_records.c', '../../src/service/auth/execute_certificates.c', '../../src/service/auth/user_record.c',
+      ),
       c_args: ['-DRAFTKV_DEFECTS'],
       link_whole: lib_sim,
       link_args: sim_link_args,

@@ -21,6 +21,7 @@ static struct certificate {
     unsigned refusals;
     struct happening revoking, next_use;
 } certificates[CERTIFICATES], *const last = &certificates[CERTIFICATES - 1];
+static struct certificate *const cloned = &certificates[0];
 
 /* Without a certificate, root asks. told() gets NULL if the member crashes. */
 static void ask(const struct certificate_id *id, const Raftkv__V1__Request *request,
@@ -48,6 +49,19 @@ static void set_user(const struct certificate_id *id, service_reply told, void *
     user.name = HOLDER;
     body.user = &user;
     ask(id, REQUEST_OF(SET_USER, set_user, &body), told, data);
+}
+
+static void update(const struct certificate_id *asker, const struct certificate *certificate,
+                   char *host, bool revokes, service_reply told, void *data) {
+    Raftkv__V1__UserCertificate one = user_certificate_of(&certificate->id);
+    Raftkv__V1__UpdateCertificatesRequest body;
+
+    raftkv__v1__update_certificates_request__init(&body);
+    body.user = HOLDER;
+    body.certificate = &one;
+    one.host = host;
+    one.revoked = revokes;
+    ask(asker, REQUEST_OF(UPDATE_CERTIFICATES, update_certificates, &body), told, data);
 }
 
 static bool are_checked(size_t count) {
@@ -86,6 +100,9 @@ static void use(struct happening *happening) {
     Raftkv__V1__AccessRequest body = access_request_for_all();
 
     certificate->must_fail = certificate->confirmed;
+    /* A clone of the holder's machine leaves, which must not lock out the original. */
+    if (certificate == cloned && chance_one_in(4))
+        update(&cloned->id, cloned, "clone", true, service_ignore_reply, NULL);
     if (chance_one_in(4))
         set_user(&certificate->id, used, certificate);
     else
@@ -141,7 +158,7 @@ static void request_revocation(struct happening *happening) {
 }
 
 static void prepared(void *data, const Raftkv__V1__Response *response) {
-    must(response && !response->error, "the user or a role was not created");
+    must(response && !response->error, "the user, a role or a certificate was not recorded");
     ++*(unsigned *)data;
 }
 
@@ -165,6 +182,11 @@ void revocations_start(uint64_t duration) {
             .first_issued = FAKE_HOST_EPOCH / 1000,
             .serial = {(uint8_t)i},
         };
+    }
+    update(NULL, cloned, "original", false, prepared, &done);
+    while (done < 4)
+        must(world_step(), "nothing is left to happen");
+    for (unsigned i = 0; i < CERTIFICATES; i++) {
         world_after(chance_below(SECOND), &certificates[i].next_use, use);
         world_after(chance_below(duration), &certificates[i].revoking, request_revocation);
     }

@@ -338,15 +338,24 @@ static void a_token_that_works_twice_is_found(void **fixture) {
     defect_chosen = NO_DEFECT;
 }
 
-static void an_overwritten_revocation_is_found(void **fixture) {
+static void assert_found(enum defect defect, const char *symptom) {
     char output[BUFSIZ];
 
-    (void)fixture;
-    defect_chosen = DEFECT_REVOCATION_OVERWRITTEN;
+    defect_chosen = defect;
     for (uint64_t seed = 1; passes(seed, output); seed++)
         assert_true(seed < 10);
-    assert_non_null(strstr(output, "worked after its revocation"));
+    assert_non_null(strstr(output, symptom));
     defect_chosen = NO_DEFECT;
+}
+
+static void an_overwritten_revocation_is_found(void **fixture) {
+    (void)fixture;
+    assert_found(DEFECT_REVOCATION_OVERWRITTEN, "worked after its revocation");
+}
+
+static void a_revocation_by_a_clone_is_found(void **fixture) {
+    (void)fixture;
+    assert_found(DEFECT_CLONE_REVOKES_ORIGINAL, "certificate 0 was refused");
 }
 
 int main(int argc, char **argv) {
@@ -354,6 +363,7 @@ int main(int argc, char **argv) {
         cmocka_unit_test(exactly_one_key_wins_each_token),
         cmocka_unit_test(a_token_that_works_twice_is_found),
         cmocka_unit_test(an_overwritten_revocation_is_found),
+        cmocka_unit_test(a_revocation_by_a_clone_is_found),
     };
 
     world_fix_addresses(argv);

@@ -3,6 +3,7 @@
 #include <sys/param.h>
 
 #include "base/check.h"
+#include "base/defect.h"
 #include "proto/user_certificates.h"
 #include "service/auth/audit.h"
 #include "service/auth/auth.h"
@@ -147,7 +148,7 @@ static bool require_same_host(struct call *call, const Raftkv__V1__User *user) {
         gives_up_own(call) ? user_certificate_find(user, requested) : NULL;
 
     if (!recorded || !*recorded->host || !*requested->host ||
-        strcmp(recorded->host, requested->host) == 0)
+        strcmp(recorded->host, requested->host) == 0 || DEFECT(CLONE_REVOKES_ORIGINAL))
         return true;
     call_fail_with(call, ERROR_COMPARE_FAILED, "It was issued to the host %s, not to %s.",
                    recorded->host, requested->host);
