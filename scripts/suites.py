@@ -39,7 +39,8 @@ THREAD_TARGETS = ["src/daemon/raftkvd", "tests/lib/programs/failing-disk.so", "t
 THREAD_CLIENTS = ["src/client/raftkvctl", "bench/raftkv-bench"]  # those of build-test serve
 # These system tests boot their own hosts, so a whole run has them beside the others.
 SYSTEM_GUIDES = [
-    f"tests/system/test_{name}.py" for name in ("dependents", "emergencies", "front_page", "install", "month")
+    f"tests/system/test_{name}.py"
+    for name in ("dependents", "emergencies", "front_page", "install", "month", "recipes", "rollouts")
 ]
 PYTEST_NOTHING_SELECTED = 5  # its exit status
 
