@@ -148,7 +148,7 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
         "{node} does not answer. Its cluster may be running without it, or may have no other copy "
         "of the data.",
         NEEDS_FORCE(LEAVE, "Start it, or run \"raftkvctl member remove {node}\" on another node "
-                           "and use --force here."),
+                           "and use --force here. On a cloned machine, use only --force."),
         NEEDS_FORCE(RECOVER, "Start the node, or use --force.")),
     /* The cluster has a leader, and lists this node. */
     ROW(LEADER, "leader", ALREADY_EXISTS,

@@ -106,6 +106,18 @@ static bool was_removed(struct new_node *node) {
     return new_node_examine_data(node) == 0 && node->survey.data == DATA_OF_REMOVED;
 }
 
+/* On a cloned machine, its own node has the loopback port of the one that was copied. */
+static bool another_node_answers(struct leaving *leaving) {
+    Raftkv__V1__StatusRequest body = RAFTKV__V1__STATUS_REQUEST__INIT;
+    _cleanup_(response_free) Response *response = NULL;
+    struct new_node *node = &leaving->node;
+    int r =
+        new_node_call(node, leaving->own_directory, REQUEST_OF(STATUS, status, &body), &response);
+
+    return r == 0 && response->status->self &&
+           strcmp(response->status->self->name, node->task->name) != 0;
+}
+
 static void ask_node(struct leaving *leaving) {
     Raftkv__V1__MembersRequest body = RAFTKV__V1__MEMBERS_REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
@@ -121,6 +133,8 @@ static void ask_node(struct leaving *leaving) {
         (void)new_node_examine_data(node); /* it may just have learnt of its removal */
         return;
     }
+    if (another_node_answers(leaving))
+        return;
     for (size_t i = 0; i < response->members->n_members; i++) {
         const Raftkv__V1__Member *member = response->members->members[i];
 
@@ -395,7 +409,7 @@ static int leave_as_node(struct task *task, struct leaving *leaving) {
     if (r == 0 && (leaving->removal_failed || (leaving->node.plan.hazards & STAYS_LISTED)))
         task_report(task,
                     "If the cluster still lists %s, run \"raftkvctl member remove %s\" on another "
-                    "node.",
+                    "node. Skip that if this machine is a clone.",
                     task->name, task->name);
     return r;
 }

@@ -143,6 +143,21 @@ def test_a_stopped_member_needs_force_even_if_it_was_once_removed(network, first
     first.ok("member", "remove", machine.name)
 
 
+def test_deleting_the_copied_node_of_a_clone_does_not_remove_the_original(network, first):
+    """The clone's own node answers at the loopback address of the copied one."""
+    original, clone = (join(first, network.add(with_bus=False)) for _ in range(2))
+    name = original.name
+    original.stop(name)
+    run("cp", "-a", original.etc / name, original.etc / f"{name}.conf", clone.etc, check=True)
+    run("cp", "-a", original.data / name, clone.data, check=True)
+    original.launch(name)
+    assert "On a cloned machine" in refusal(clone, f"--name={name}")
+    clone.ok("leave", f"--name={name}", "--yes", "--force")
+    assert name in names(original) and not (clone.etc / f"{name}.conf").exists()
+    for machine in clone, original:
+        machine.ok("leave", "--yes")
+
+
 def test_a_node_that_has_lost_its_configuration_file_is_found(network, first):
     machine = join(first, network.add(with_bus=False))
     first.ok("demote-voter", machine.name)

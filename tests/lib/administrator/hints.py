@@ -68,6 +68,7 @@ TESTED = {
         'End the rehearsal first, with "raftkvctl leave --name=* --force"',
     ],
     "test_restore_and_join_say_which_cluster_the_clients_will_use": ["restore again with --replace --force"],
+    "test_deleting_the_copied_node_of_a_clone_does_not_remove_the_original": ["use only --force"],
     "test_a_wrong_guess_can_be_corrected": ["restore again with --copy --force"],
     "test_replace_overrules_a_member_that_hangs": ["If they are gone, add --replace"],
     "test_the_list_of_a_restored_cluster_says_how_to_revoke_what_it_lacks": [
