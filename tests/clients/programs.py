@@ -4,6 +4,7 @@ import os
 import subprocess
 from pathlib import Path
 
+from advice import check_advice
 from lib.cache import CACHE
 from lib.processes import start_process
 from lib.waiting import LIMIT, wait_until
@@ -67,13 +68,15 @@ class Programs:
         self.started.append(Program(log, command, self.environment))
         return self.started[-1]
 
-    def run(self, *command, succeeds=True, stdin="", limit=LIMIT, **variables):
+    def run(self, *command, succeeds=True, stdin="", limit=LIMIT, from_guide=False, **variables):
         """Returns standard output, or standard error if the command is expected to fail."""
         result = subprocess.run(
             [str(word) for word in command], input=stdin, capture_output=True, text=True, timeout=limit,
             cwd=self.directory, env={**self.environment, **variables},
         )  # fmt: skip
         assert (result.returncode == 0) == succeeds, f"{command}: {result.stdout}{result.stderr}"
+        if from_guide:
+            check_advice(" ".join(result.args), result.stderr)
         return result.stdout if succeeds else result.stderr
 
     def close(self):

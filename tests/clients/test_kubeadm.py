@@ -37,7 +37,7 @@ def hosts(programs):
 
 def shell(host, script):
     command = ["bash", "-e", "-o", "pipefail", "-c", SHELL_SETTINGS + script]
-    return host.run(*command, ETCDCTL_DIAL_TIMEOUT=f"{LIMIT}s")
+    return host.run(*command, from_guide=True, ETCDCTL_DIAL_TIMEOUT=f"{LIMIT}s")
 
 
 def follow(hosts, text):

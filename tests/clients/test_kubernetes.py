@@ -9,6 +9,7 @@ import pytest
 import yaml
 
 import kubernetes_programs
+from advice import check_advice
 from control_plane import CONFIG_MAPS, DEPLOYMENTS, NAMESPACE, PATHS, ControlPlane, WatchExpired, version_of
 from documents import blocks, commands, section
 from lib.cluster import RAFTKVCTL, RAFTKVD
@@ -122,7 +123,9 @@ def test_the_guide_sets_up_mutual_tls_and_access_control(plane, programs, secure
     secured.start(3)
     lines = ("user set alice admin", "user token alice", "role set admin administer")
     for words in [*map(str.split, lines), guide_commands("## Access control")[0][1:]]:
-        assert ask(cluster.leader(), secured.user, *words).returncode == 0
+        result = ask(cluster.leader(), secured.user, *words)
+        assert result.returncode == 0
+    check_advice(shlex.join(words), result.stderr)  # only the last command is the guide's
 
     text = local(section(GUIDE, "## Configure the API server"))
     options = blocks(text, "sh")[0].split()
@@ -202,10 +205,11 @@ def delete_and_revert_the_namespace(plane, programs, cluster):
         return status["replicas"] == len(pods) and contents_of_namespace(plane)
 
     def follow_the_guide():
-        marked = re.search(r"(?m)^(\d+) +put +2$", programs.run(RAFTKVCTL, *history[1:], **variables))[1]
+        changes = programs.run(RAFTKVCTL, *history[1:], from_guide=True, **variables)
+        marked = re.search(r"(?m)^(\d+) +put +2$", changes)[1]
         for revert in reverts:
             words = [re.sub(r"^--to=\d+", f"--to={int(marked) - 1}", word) for word in revert[1:]]
-            programs.run(RAFTKVCTL, *words, "--yes", **variables)
+            programs.run(RAFTKVCTL, *words, "--yes", from_guide=True, **variables)
         assert plane.kubectl(*check[1:]) == "Active"
 
     title = "# Bring back a Kubernetes namespace"
@@ -257,7 +261,7 @@ def test_a_control_plane_moves_from_etcd_with_its_resource_versions(plane, progr
         tools = {"raftkvctl": [RAFTKVCTL], "raftkvd": [RAFTKVD, f"--config={first.configuration}"]}
         for _, command, _ in commands(block):
             name, *words = command.replace("http://192.0.2.1:2379", etcd.url).split()
-            programs.run(*tools[name], *words, RAFTKV_TLS="no")
+            programs.run(*tools[name], *words, from_guide=True, RAFTKV_TLS="no")
 
     first.start()
     cluster.outsiders.remove(first)

@@ -2,12 +2,14 @@
 
 import gzip
 import json
+import os
 import shutil
 from types import SimpleNamespace
 
 import pytest
 
 from admin_client import etcdctl
+from advice import check_advice
 from documents import blocks, commands, section
 from etcd_client import Grpc, fill
 from lib.cluster import RAFTKVCTL, run
@@ -142,6 +144,16 @@ def test_revisions_can_continue_just_above_those_of_etcd(old, members, connect, 
     assert f"continue after {last + 1}." in raftkvd(node, f"--restore={old.file}", "--continue-revisions")
     node.start()
     assert last < connect(node).call("Put", key=b"new").header.revision < last + 100
+
+
+def test_the_guides_move_prints_no_advice(old, directory):
+    script = "".join(blocks(section("docs/guide/move-from-etcd.md", "## Move with a snapshot"), "sh"))
+    script = script.replace("etcdctl snapshot save", 'cp "$0"').replace("/var/lib/", "")
+    shutil.copytree(old.database.parents[1], directory / "etcd/member")
+    path = f"{RAFTKVCTL.parent}:{RAFTKV_ETCD.parent}:{os.environ['PATH']}"
+    result = run("bash", "-ec", script, old.file, cwd=directory, variables={"PATH": path})
+    assert result.returncode == 0 and "Restored" in result.stdout, result.stderr
+    check_advice(script, result.stderr)
 
 
 def test_etcd_starts_only_after_the_move_is_undone(old, members, connect, directory):

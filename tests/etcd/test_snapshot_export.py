@@ -3,6 +3,7 @@
 import json
 import os
 import random
+import re
 import shlex
 import struct
 import time
@@ -11,6 +12,7 @@ from contextlib import contextmanager
 import pytest
 
 from admin_client import READ, READWRITE, WRITE, etcdctl
+from advice import check_advice
 from documents import blocks, section
 from etcd_client import error_of, fill
 from lib import figures
@@ -85,6 +87,7 @@ def test_the_guide_leads_back_with_revisions_and_leases(make_cluster, connect, p
     script = script.replace("/var/lib/etcd", "etcd").split(" --name=")[0]
     result = run("bash", "-ec", script, cwd=place)
     assert result.returncode == 0 and "--max-request-bytes" in result.stderr, result.stderr
+    check_advice(script, re.sub(".*--max-request-bytes.*", "", result.stderr))  # caused by the large key
     revision = revision_of_snapshot(place)
     assert revision >= last and f"revision {revision} " in result.stdout
     assert (place / "etcd.db").stat().st_mode & 0o777 == 0o600

@@ -9,6 +9,7 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from advice import check_advice
 from documents import blocks, document
 
 from application import AS_SHOP, SHOP, Load
@@ -31,12 +32,24 @@ def site(work, root, bare_hosts, packages):
         host.scrap()
 
 
+def check_commands(directory):
+    results = [json.loads(file.read_text()) for file in directory.iterdir()]
+    succeeded = [result for result in results if result.get("rc") == 0]
+    assert succeeded
+    for result in succeeded:
+        check_advice(result["invocation"]["module_args"]["_raw_params"], result["stderr"])
+
+
 def play(site, directory, *options):
-    """Returns the number of changes. Ansible's modules enter the hosts in place of SSH."""
-    lines = []
+    """Returns the number of changes. Ansible's modules enter the hosts in place of SSH.
+    Their results are saved on the way, because no_log hides them."""
+    lines, results = [], directory / "results"
+    results.mkdir(exist_ok=True)
+    save = f'tee "$(mktemp -p {shlex.quote(str(results))})"'
     for name, host in site.items():
         python = directory / name
-        python.write_text(f'#!/bin/sh\nexec {shlex.join(host.enter("python3"))} "$@"\n')
+        enter = shlex.join(host.enter("python3"))
+        python.write_text(f'#!/bin/bash\nset -o pipefail\n{enter} "$@" | {save}\n')
         python.chmod(0o755)
         lines += ["[shop]" if name == "web" else "[raftkv]", f"{name} ansible_python_interpreter={python}"]
     (directory / "inventory").write_text("\n".join(lines))
@@ -49,6 +62,7 @@ def play(site, directory, *options):
         timeout=3 * LIMIT,
     )  # fmt: skip
     assert result.returncode == 0, result.stdout + result.stderr
+    check_commands(results)
     return sum(map(int, re.findall(r"changed=(\d+)", result.stdout)))
 
 

@@ -9,6 +9,7 @@ import time
 
 import pytest
 
+from advice import check_advice
 from documents import blocks, section
 from lib.archiver import Archiver, end_of
 from lib.cluster import RAFTKVCTL, run
@@ -122,6 +123,7 @@ def test_a_copy_is_valid_while_the_archiver_runs_and_outlives_the_archive(make_c
                 assert run_from_guide("rsync", directory) == 0
                 result, spans = check(vault)
                 assert result.returncode == 0 and len(spans) == 1 and spans[0][1] >= archived, result.stderr
+                check_advice("raftkvctl check", result.stderr)
             wait_until("there is a second base", lambda: len(archiver.files("base")) > 1)
             assert run_from_guide("rsync", directory) == 0
         finally:

@@ -5,6 +5,7 @@ import re
 import shlex
 import time
 
+from advice import check_advice
 from documents import blocks, commands, form, section
 from lib.archiver import Archiver
 from lib.cluster import RAFTKVCTL, run
@@ -166,6 +167,7 @@ def test_the_examples_of_the_guide_work(make_cluster, directory):
                 for _, command, shown in commands(block):
                     result = run(RAFTKVCTL, *shlex.split(adapted(command))[1:], variables=endpoints)
                     assert forms((result.stderr + result.stdout).splitlines()) == forms(shown), command
+                    check_advice(command, result.stderr)
         assert values(node) == {b"app/colour": b"blue", b"later": b"write"}
 
         cluster.kill_all_at_once()

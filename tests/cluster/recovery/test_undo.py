@@ -14,6 +14,7 @@ from contextlib import suppress
 
 import pytest
 
+from advice import check_advice
 from documents import blocks, commands, document
 from lib import figures
 from lib.backup_file import make_backup
@@ -204,7 +205,7 @@ def test_the_guides_patterns_select_only_the_objects_of_one_namespace(cluster, c
             client.delete(key)
         for command in reverts:
             words = shlex.split(command.replace("shop", name).replace("5200", str(point)))
-            over_tcp(cluster.leader())(*words[1:], "--yes")
+            check_advice(command, over_tcp(cluster.leader())(*words[1:], "--yes").stderr)
         restored = set(cluster.leader().contents(b"/registry/"))
         assert restored == set(keys[: len(own.split())])
         for key in restored:
