@@ -58,6 +58,18 @@ def test_a_majority_forms_it_a_late_node_joins_and_an_emptied_one_must_be_added_
     assert is_member(cluster, late)
 
 
+def test_a_node_that_cannot_read_what_it_has_promised_helps_to_form_no_cluster(make_cluster):
+    cluster = make_cluster(0)
+    node, *_ = nodes = [cluster.make_node() for _ in range(3)]
+    configure(node, nodes)
+    node.launch()
+    node.wait_until_it_answers()
+    node.stop()
+    (node.data / "founding").write_text("damaged")
+    status, said = node.fails_to_start()
+    assert status == 1 and "founding can't be read" in said
+
+
 def test_lines_that_differ_form_nothing_until_they_are_corrected(make_cluster):
     cluster = make_cluster(0)
     first, second, absent = (cluster.make_node() for _ in range(3))

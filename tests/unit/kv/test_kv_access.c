@@ -2,6 +2,7 @@
 #include "tests/support/store/latest.h"
 #include "tests/support/store/kv_fixture.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -625,6 +626,67 @@ static void changed_users_and_roles_equal_those_that_are_loaded(void **data) {
     }
 }
 
+/* Skipping the only role would turn access control off, and skipping a user its revocations. */
+static void a_role_or_user_that_cannot_be_decoded_is_an_error(void **data) {
+    static const uint8_t names[][2] = {{SHARED_ROLE, 'x'}, {SHARED_USER, 'x'}};
+
+    (void)data;
+    for (size_t i = 0; i < 2; i++) {
+        _cleanup_(kv_fixture_deinit) struct kv_fixture fixture = {0};
+        struct kv_access *access;
+
+        kv_fixture_init(&fixture);
+        assert_int_equal(state_begin(fixture.state), 0);
+        assert_int_equal(
+            state_put_shared(fixture.state, (struct bytes){names[i], 2}, text_bytes("\xff")), 0);
+        assert_int_equal(state_commit(fixture.state, 1, 1), 0);
+        assert_int_equal(kv_get_access(fixture.state, &access), -EIO);
+    }
+}
+
+/* A list, or a get of the key, as the first write of a session. */
+static enum error_code read_in_session(struct kv_fixture *fixture, uint64_t session,
+                                       const char *prefix, bool gets) {
+    Raftkv__V1__TransactionRequest request = RAFTKV__V1__TRANSACTION_REQUEST__INIT;
+    Raftkv__V1__TransactionOperation operation = RAFTKV__V1__TRANSACTION_OPERATION__INIT,
+                                     *operations[] = {&operation};
+    Raftkv__V1__ListRequest list = RAFTKV__V1__LIST_REQUEST__INIT;
+    Raftkv__V1__GetRequest get = RAFTKV__V1__GET_REQUEST__INIT;
+    uint8_t *data;
+    size_t size;
+
+    list.prefix = get.key = bytes_field_of(prefix);
+    if (gets) {
+        operation.body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_GET;
+        operation.get = &get;
+    } else {
+        operation.body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_LIST;
+        operation.list = &list;
+    }
+    request.operations = operations;
+    request.n_operations = 1;
+    kv_encode_transaction(&request, &data, &size);
+    kv_encode_session(&(struct kv_session_write){.session = session, .number = 1}, &data, &size);
+    return apply_data(fixture, data, size);
+}
+
+/* The permissions are checked against the request, not against the stored answer. */
+static void a_repeated_write_gets_no_keys_that_it_does_not_ask_for(void **state) {
+    struct kv_fixture *fixture = *state;
+    const uint64_t session = fixture->next;
+    uint8_t *data;
+    size_t size;
+
+    kv_encode_grant_lease(5000, 0, &data, &size);
+    assert_int_equal(apply_data(fixture, data, size), ERROR_OK);
+    kv_encode_put((const uint8_t *)"a/x", 3, NULL, 0, &data, &size);
+    assert_int_equal(apply_data(fixture, data, size), ERROR_OK);
+    assert_int_equal(read_in_session(fixture, session, "a/", false), ERROR_OK);
+    assert_int_equal(read_in_session(fixture, session, "b/", false), ERROR_INVALID_ARGUMENT);
+    assert_int_equal(read_in_session(fixture, session, "b/", true), ERROR_INVALID_ARGUMENT);
+    assert_int_equal(read_in_session(fixture, session, "a/", false), ERROR_OK);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(the_first_role_needs_somebody_who_can_administer, kv_setup,
@@ -654,6 +716,9 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_change_touches_few_of_many_users, kv_setup, kv_teardown),
         cmocka_unit_test(a_duplicate_id_finds_the_same_user_after_any_order_of_changes),
         cmocka_unit_test_setup_teardown(changed_users_and_roles_equal_those_that_are_loaded,
+                                        kv_setup, kv_teardown),
+        cmocka_unit_test(a_role_or_user_that_cannot_be_decoded_is_an_error),
+        cmocka_unit_test_setup_teardown(a_repeated_write_gets_no_keys_that_it_does_not_ask_for,
                                         kv_setup, kv_teardown),
     };
 

@@ -9,6 +9,7 @@
 #include "base/memory.h"
 #include "kv/mvcc/events.h"
 #include "kv/mvcc/history.h"
+#include "kv/salvage.h"
 #include "proto/bytes.h"
 
 enum { KEYS = 10, STEP = 3 };
@@ -345,6 +346,32 @@ static void a_transaction_with_a_large_range_applies_entirely_or_not_at_all(void
     assert_int_equal(count_stored_keys(fixture), 2);
 }
 
+static bool salvage_shared(void *salvage, struct bytes name, struct bytes data) {
+    return kv_salvage_add_shared(salvage, name, data, true);
+}
+
+static bool is_salvaged(struct kv_fixture *fixture, const char *key) {
+    _cleanup_(kv_salvage_deinit) struct kv_salvage salvage = {0};
+    struct state_record record;
+
+    assert_int_equal(state_walk_shared(fixture->state, (struct bytes){0}, salvage_shared, &salvage),
+                     0);
+    assert_int_equal(state_get_at(fixture->state, text_bytes(key), 0, true, &record), 0);
+    return !kv_salvage_is_deleted(&salvage, text_bytes(key), &record);
+}
+
+static void a_salvage_in_the_middle_omits_only_the_deleted_keys(void **state) {
+    struct kv_fixture *fixture = *state;
+
+    fill(fixture, 0);
+    transact(fixture, "before", "other");
+    delete_whole(fixture);
+    put(fixture, 8, 0);
+    assert_false(is_salvaged(fixture, "key9"));
+    assert_true(is_salvaged(fixture, "key8"));
+    assert_true(is_salvaged(fixture, "before") && is_salvaged(fixture, "other"));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, kv_setup, kv_teardown)
 
 int main(void) {
@@ -358,6 +385,7 @@ int main(void) {
         TEST(there_are_not_too_many_at_once),
         TEST(a_step_of_a_finished_delete_removes_nothing),
         TEST(a_transaction_with_a_large_range_applies_entirely_or_not_at_all),
+        TEST(a_salvage_in_the_middle_omits_only_the_deleted_keys),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
