@@ -10,7 +10,7 @@ import socket
 import ssl
 import threading
 import time
-from contextlib import closing, contextmanager, suppress
+from contextlib import AbstractContextManager, closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any, Callable, Iterator, Optional, Union
 
@@ -94,7 +94,7 @@ class Connection:
             raise Error(f"{self.endpoint}: {error}", outcome_unknown=True) from error
 
 
-class Client:
+class Client(AbstractContextManager["Client"]):
     """`directory` has the files from "raftkvctl join". Without TLS, pass only endpoints="HOST:PORT,...".
     Calls try one node after another for `timeout` seconds."""
 
@@ -102,11 +102,8 @@ class Client:
         self.directory = None if directory is None else Path(directory)
         self.timeout, self.endpoints = timeout, endpoints
         self._idle: dict[int, Connection] = {}  # by process ID, so that a fork shares no connection
-        self._node = 0
+        self._node, self._node_count = 0, 1
         self._tls_failures: set[int] = set()  # the nodes with one since the last response
-
-    def __enter__(self) -> "Client":
-        return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
@@ -115,17 +112,15 @@ class Client:
         if connection := self._idle.pop(os.getpid(), None):
             connection.close()
 
-    def _read_settings(self) -> tuple[list[str], Optional[Path]]:
-        """For each connection, because members are replaced. Returns the endpoints and the TLS directory."""
+    def _connect(self, timeout: float = ATTEMPT_TIMEOUT) -> Connection:
+        """Reads client.conf each time, because members are replaced."""
         settings = configparser.ConfigParser(strict=False, interpolation=None)
         if self.directory and not self.endpoints:
             settings.read_string((self.directory / "client.conf").read_text())
-        endpoints = self.endpoints or settings.get("Client", "Endpoints", fallback="127.0.0.1:4711")
-        has_tls = settings.get("Client", "TLS", fallback="") != "no"
-        return endpoints.replace(",", " ").split(), self.directory if has_tls else None
-
-    def _connect(self, timeout: float) -> Connection:
-        endpoints, directory = self._read_settings()
+        text = self.endpoints or settings.get("Client", "Endpoints", fallback="127.0.0.1:4711")
+        directory = None if settings.get("Client", "TLS", fallback="") == "no" else self.directory
+        endpoints = text.replace(",", " ").split()
+        self._node_count = len(endpoints)
         return Connection(endpoints[self._node % len(endpoints)], directory, timeout)
 
     def _leave_node(self, node: int, error: Error) -> None:
@@ -134,13 +129,12 @@ class Client:
             raise error
         self._node = node + 1
         if type(error.__cause__) in (ssl.SSLError, ssl.SSLCertVerificationError):
-            count = len(self._read_settings()[0])
-            self._tls_failures.add(node % count)
-            if len(self._tls_failures) > count / 2:
+            self._tls_failures.add(node % self._node_count)
+            if len(self._tls_failures) > self._node_count / 2:
                 raise Error(str(error), raftkv.ERROR_CODE_UNAUTHENTICATED, error.outcome_unknown) from None
         time.sleep(PAUSE)
 
-    def _attempt(self, kind: str, fields: dict, timeout: float) -> Any:
+    def _attempt(self, kind: str, fields: dict, timeout: float = ATTEMPT_TIMEOUT) -> Any:
         connection = self._idle.pop(os.getpid(), None) or self._connect(timeout)
         is_reusable = False  # or the next call could receive this call's response
         try:
@@ -161,9 +155,9 @@ class Client:
             node, is_sent = self._node, False
             try:
                 if kind in ("put", "delete", "transaction") and not repeatable:
-                    self._attempt("members", {}, ATTEMPT_TIMEOUT)  # send it only to a node that serves
+                    self._attempt("members", {})  # send it only to a node that serves
                 is_sent = True
-                return self._attempt(kind, fields, ATTEMPT_TIMEOUT)
+                return self._attempt(kind, fields)
             except Error as error:
                 # A condition may fail just because an earlier attempt took effect.
                 outcome_unknown |= is_sent and error.outcome_unknown
@@ -191,7 +185,7 @@ class Client:
             fields = {"ranges": [{"prefix": prefix.encode()}], "from_revision": from_revision}
             node, events = self._node, []
             try:
-                with closing(self._connect(ATTEMPT_TIMEOUT)) as connection:
+                with closing(self._connect()) as connection:
                     for response in connection.request("watch", fields, WATCH_SILENCE):
                         self._tls_failures.clear()
                         events.extend(response.events)
@@ -225,6 +219,7 @@ class Client:
                     return
 
     def _wait_in_queue(self, prefix: bytes, lease: "_Lease") -> Optional[int]:
+        """Returns the token once this lease has the oldest key, or None if it has lost its place."""
         key = b"%s%d" % (prefix, lease.id)
         self.call("put", key=key, value=socket.gethostname().encode(), lease=lease.id, repeatable=True)
         while lease.is_alive():
@@ -232,11 +227,9 @@ class Client:
                 queue = self.call("list", prefix=prefix, repeatable=True)
                 if queue.continuation:
                     raise Error(f"The queue {prefix!r} is too long.", raftkv.ERROR_CODE_TOO_LARGE)
-                if key not in (item.key for item in queue.items):
-                    break
-                holder = min(queue.items, key=lambda item: item.create_revision)
-                if holder.key == key:
-                    return holder.create_revision
+                tokens = {item.key: item.create_revision for item in queue.items}
+                if key not in tokens or tokens[key] == min(tokens.values()):
+                    return tokens.get(key)
                 next(self.watch(prefix.decode(), queue.revision + 1))
             except Error as error:
                 if error.code not in TEMPORARY_ERRORS | {raftkv.ERROR_CODE_COMPACTED}:
@@ -269,20 +262,19 @@ class _Lease(threading.Thread):
 
     def guard(self, on_lost: Callable[[], None]) -> bool:
         """Waits for a recent renewal, or returns False. Later, calls `on_lost` before the lease expires."""
-
-        def wait_for_loss() -> None:
-            while self.is_alive() and (left := self.renewed_at + self.ttl * 5 / 6 - time.monotonic()) > 0:
-                self.join(left)
-            if not self.done.is_set():
-                self.done.set()
-                on_lost()
-
         while self.is_alive():
             if time.monotonic() < self.renewed_at + self.ttl / 3:
-                threading.Thread(target=wait_for_loss, daemon=True).start()
+                threading.Thread(target=self._report_loss, args=[on_lost], daemon=True).start()
                 return True
             self.join(self.ttl / 30)
         return False
+
+    def _report_loss(self, on_lost: Callable[[], None]) -> None:
+        while self.is_alive() and (left := self.renewed_at + self.ttl * 5 / 6 - time.monotonic()) > 0:
+            self.join(left)
+        if not self.done.is_set():
+            self.done.set()
+            on_lost()
 
     def close(self) -> None:
         self.done.set()
