@@ -18,6 +18,14 @@ def encode(data: Data, what: str) -> bytes:
     raise TypeError(f"{what} must be str or bytes, not {type(data).__name__}")
 
 
+def decode(data: bytes, key: str) -> str:
+    try:
+        return data.decode()
+    except UnicodeDecodeError as error:
+        error.reason += f" in the value of {key!r}"
+        raise
+
+
 def c_string(text: Data, what: str) -> bytes:
     encoded = encode(text, what)
     if not encoded or b"\0" in encoded:
@@ -59,7 +67,7 @@ class Item(NamedTuple):
     @property
     def value(self) -> str:
         """`data` as text. Raises UnicodeDecodeError if it is not UTF-8."""
-        return self.data.decode()
+        return decode(self.data, self.key)
 
 
 class Items(list[Item]):
@@ -83,7 +91,7 @@ class Event(NamedTuple):
     @property
     def value(self) -> str | None:
         """`data` as text."""
-        return None if self.data is None else self.data.decode()
+        return None if self.data is None else decode(self.data, self.key)
 
 
 def item_of(pointer: Any) -> Item | None:

@@ -32,6 +32,14 @@ def test_the_examples_of_the_guide_work(address):
     ]
 
 
+def test_the_error_for_a_value_that_is_not_text_names_its_key(store):
+    revision = store.put("binary/logo", b"\xff")
+    with store.mirror("binary/") as mirror, store.watch("binary/", from_revision=revision) as watch:
+        for read in mirror.copy, lambda: watch.get().value, lambda: store.get("binary/logo"):
+            with pytest.raises(UnicodeDecodeError, match="binary/logo"):
+                read()
+
+
 def test_keys_and_values_are_text_or_bytes(store):
     revision = store.put("data/ä", "größe")
     assert store.get_item("data/ä") == ("data/ä", "größe".encode(), revision, revision, 1, 0)
