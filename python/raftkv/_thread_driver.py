@@ -53,6 +53,8 @@ class ThreadDriver(Driver):
         self.jobs: deque[Callable[[], object]] = deque()
         self.token: SimpleQueue[None] = SimpleQueue()  # empty while a thread uses the library
         try:
+            if not hasattr(select, "epoll"):
+                raise RuntimeError("raftkv needs select.epoll and real threads, so it cannot run on gevent.")
             self.epoll = select.epoll()
             self.epoll.register(self.descriptor, select.EPOLLIN)
             self.mute = partial(self.epoll.modify, self.descriptor, 0)

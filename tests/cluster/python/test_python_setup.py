@@ -87,6 +87,12 @@ def test_without_the_library_the_import_names_what_to_install(directory, command
     assert re.match("ImportError: .* Install the package libraftkv0", result.stderr.splitlines()[-1])
 
 
+def test_a_program_that_gevent_has_patched_is_told_so(raftkv, monkeypatch):
+    monkeypatch.delattr("select.epoll")  # as gevent.monkey.patch_all() does
+    with pytest.raises(RuntimeError, match="gevent"):
+        raftkv.Client(f"127.0.0.1:{free_port()}")
+
+
 # ---- the configuration ----
 
 
