@@ -32,6 +32,7 @@ static const char *const keys[] = {
     "RAFTKV_CERT",
     "RAFTKV_CONFIG",
     "RAFTKV_ENDPOINTS",
+    "RAFTKV_KEY",
     "RAFTKV_KEY_FILE",
     "RAFTKV_MEMBERS_FILE",
     "RAFTKV_PASSWORD_FILE",

@@ -52,6 +52,10 @@ def test_a_wrong_value_is_refused(start, key, value):
     assert f"unit.conf:2: {key}= " in start(f"{key}={value}", USAGE, **{key: value})
 
 
+def test_both_names_of_the_private_key_are_known(start):
+    assert "unknown key" not in start("RAFTKV_KEY=/a\nRAFTKV_KEY_FILE=/a", 0)
+
+
 def test_a_second_value_is_warned_of(start):
     assert "unit.conf:3: PREPARE= is set again" in start("PREPARE=a\nPREPARE=b", 0)
 
