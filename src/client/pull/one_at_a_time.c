@@ -124,11 +124,15 @@ static enum machine_state install(struct attempt *attempt) {
     bool runs_command;
 
     attempt->update.guard = (struct update_guard){before_prepare, before_switch, attempt};
+    attempt->update.is_trial = true;
     if (pull_update_run(&attempt->update, &attempt->failure) != 0)
         return MACHINE_REJECTED;
     pull_report_update(&pull->report, &attempt->update, NULL);
     runs_command = target->command_due;
     if (runs_command && pull_try_command(pull, &attempt->outcome, &attempt->failure) != 0)
+        return MACHINE_FAILED;
+    if (pull->version.key_count > 0 &&
+        key_files_note_pushed(attempt->update.keys, &attempt->failure) != 0)
         return MACHINE_FAILED;
     if (confirm(attempt) != 0)
         return MACHINE_FAILED;

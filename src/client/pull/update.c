@@ -100,7 +100,7 @@ static int run_steps(struct pull_candidate *candidate, struct pull_update *updat
                      struct failure *failure) {
     const struct update_guard *guard = &update->guard;
     struct pull_target *target = update->target;
-    bool is_pushed = key_files_are_pushed(update->keys);
+    bool notes_pushed = !update->is_trial && key_files_are_pushed(update->keys);
     int r = write_candidate(candidate, update->keys, failure);
 
     if (r != 0)
@@ -117,7 +117,7 @@ static int run_steps(struct pull_candidate *candidate, struct pull_update *updat
     r = pull_target_examine(target, &candidate->old_files, failure);
     if (r != 0)
         return r;
-    r = is_pushed ? key_files_note_pushed(update->keys, failure) : 0;
+    r = notes_pushed ? key_files_note_pushed(update->keys, failure) : 0;
     if (r != 0)
         return r;
     update->files = candidate->files.count;

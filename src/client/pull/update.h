@@ -13,13 +13,14 @@ struct update_guard {
     void *data;
 };
 
-/* Set the first five members, and zero the rest. */
+/* Set the first six members, and zero the rest. */
 struct pull_update {
     struct pull_target *target;
     const struct pull_hooks *hooks;
     struct key_files keys; /* checked */
     uint64_t revision;
     struct update_guard guard;
+    bool is_trial; /* it may be undone, so key_files_note_pushed() is left to the caller */
 
     bool changed;
     size_t files;
