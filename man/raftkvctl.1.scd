@@ -399,7 +399,7 @@ Put "--" before an argument that starts with "-", unless it is a number.
 
 	*--match*=_PATTERN_
 		Select only keys that match one of these *glob*(7) patterns, in which \* also matches a slash. Without *--prefix*=, all keys
-		with the common start of the patterns are read. May be repeated.
+		with the common start of the patterns are read. If there is none, the records in _.rollouts/_ are left out. May be repeated.
 
 	*--exclude*=_PATTERN_
 		Leave out the keys that match this pattern. May be repeated.

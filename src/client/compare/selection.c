@@ -2,6 +2,7 @@
 
 #include <fnmatch.h>
 
+#include "client/compare/rollout_root.h"
 #include "client/compare/unfinished.h"
 #include "client/output/text.h"
 
@@ -47,11 +48,20 @@ static bool matches_any(const struct word_list *patterns, const char *key) {
     return false;
 }
 
+static bool is_rollout_record(struct bytes key) {
+    return key.size > strlen(ROLLOUT_ROOT) &&
+           memcmp(key.data, ROLLOUT_ROOT, strlen(ROLLOUT_ROOT)) == 0 &&
+           memmem(key.data, key.size, "//", 2);
+}
+
 bool selection_contains(const struct arguments *arguments, struct bytes key) {
     _cleanup_free_ char *text = NULL;
 
     if (selection_key(arguments))
         return key.size == strlen(selection_key(arguments));
+    /* A revert of all keys must not end a stop, or bring back the machines' old reports. */
+    if (is_rollout_record(key) && selection_prefix(arguments).size == 0)
+        return false;
     if (arguments->match.count + arguments->exclude.count == 0)
         return true;
     key.size = unfinished_folder_size(key) ?: key.size; /* a marker goes with its folder */

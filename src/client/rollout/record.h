@@ -5,9 +5,8 @@
  */
 #pragma once
 
+#include "client/compare/rollout_root.h"
 #include "client/rollout/version.h"
-
-#define ROLLOUT_ROOT ".rollouts/"
 
 #define ROLLOUT_RUNNING "running/" /* the report of each pull, with its lease */
 #define ROLLOUT_LAST "last/"       /* the same without a lease, so that it stays listed */

@@ -293,6 +293,29 @@ def test_a_bad_backend_reaches_one_machine_and_its_stop_ends_when_it_leaves(flee
     assert all((machine.directory / "backends/good").exists() for machine in machines)
 
 
+def test_a_failed_first_push_among_backends_can_be_undone(fleet):
+    fleet.register("web")
+    fleet.add("a", IN_TURN)
+    fleet.wait_for_states(a="current")
+    fleet.undo(fleet.deploy("bad", "--wait", status=INCOMPLETE))
+    wait_until("it has judged the revert", lambda: fleet.states()["a"] in ("current", "rejected"))
+    assert fleet.states() == {"a": "current"}
+    fleet.undo(fleet.deploy("good", "--wait"))
+    fleet.wait_for_states(a="rejected")
+
+
+def test_a_revert_of_all_keys_leaves_the_records_alone(own_fleet):
+    fleet = own_fleet
+    fleet.start("ab", IN_TURN)
+    before = fleet.ctl.json("put", "other", "1")["revision"]
+    fleet.deploy("bad", "--wait", status=INCOMPLETE)
+    revert = ["revert", f"--to={before}"]
+    assert ".rollouts/" in fleet.ctl(*revert, "--match=.rollouts/*", "--dry-run").stdout
+    assert ".rollouts/" not in fleet.ctl(*revert, "--match=*", "--dry-run").stdout
+    fleet.ctl(*revert, "--match=*", f"--exclude={fleet.prefix}*", "--yes")
+    assert fleet.records("trial/") and len(fleet.takers("bad")) == 1
+
+
 def test_a_daemon_that_the_command_starts_can_still_print(fleet):
     daemon = f"until [ -e {fleet.directory}/released-daemon ]; do sleep 0.05; done; echo still here"
     (fleet.directory / "restart").write_text(f"timeout 300 sh -c '{daemon}' &")

@@ -1,0 +1,4 @@
+/* Where push and pull keep their records; see rollout/record.h. */
+#pragma once
+
+#define ROLLOUT_ROOT ".rollouts/"
