@@ -1,9 +1,10 @@
 /*
  * What raftkvctl may use of the library beyond raftkv.h: calls with protobuf messages, and the
- * helpers included below, which know nothing of a client. libraftkv.so exports none of it.
+ * headers included below. libraftkv.so exports none of it.
  */
 #pragma once
 
+#include "library/early_session.h"
 #include "library/lookup.h"
 #include "library/loop.h"
 #include "library/ordered.h"

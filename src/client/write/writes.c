@@ -1,6 +1,5 @@
 #include "client/write/writes.h"
 
-#include "library/early_session.h"
 #include "library/internal.h"
 
 static uint64_t ttl_of(const struct invocation *invocation) {
