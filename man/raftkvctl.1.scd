@@ -645,7 +645,8 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 
 	*--wait*
 		Then wait until each running machine has this version or is stuck, and end as *rollout* does; its JSON output is a second line.
-		Also fails if a machine vanishes during its update, or if the keys change again. Only an explicit *--timeout*= limits the wait.
+		Also fails if a machine vanishes during its update, or if the keys change again. Only an explicit *--timeout*= limits the wait,
+		even in an outage. A machine that becomes absent has 5 s to return.
 
 *pull* _PREFIX_ _DIRECTORY_ [*--* _COMMAND_...]
 	Replaces _DIRECTORY_, in one step, with a file for each key below _PREFIX_, and prints the revision. The JSON output has

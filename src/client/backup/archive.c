@@ -12,6 +12,7 @@
 #include "backup/archive/read.h"
 #include "backup/archive/skew.h"
 #include "backup/archive/write.h"
+#include "client/transport/outage.h"
 #include "base/limits.h"
 #include "base/moment.h"
 #include "base/released_phrases.h"
@@ -424,12 +425,6 @@ static void reload_password(struct archiver *archiver) {
     login->password = password;
     reconnect(archiver);
     service_log(LOG_INFO, NULL, "Using the new password from %s.", archiver->route.password_file);
-}
-
-/* Each restart of a node and each election causes one of these. */
-static bool is_outage(int r) {
-    return r < 0 || r == ERROR_UNAVAILABLE || r == ERROR_NO_LEADER || r == ERROR_NOT_LEADER ||
-           r == ERROR_TIMEOUT;
 }
 
 static void report(struct archiver *archiver, int r, const struct failure *failure) {

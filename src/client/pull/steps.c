@@ -18,7 +18,8 @@ void pull_schedule(struct pull *pull, enum pull_step step, bool has_failed) {
 /* A failure that repeats itself changes nothing, even if its output has the time. */
 void pull_describe(const struct pull *pull, struct rollout_report *report, enum machine_state state,
                    const char *reason, const struct job_outcome *outcome) {
-    size_t size = outcome ? MIN(outcome->output_size, REPORT_OUTPUT_MAX) : 0;
+    size_t size =
+        outcome && outcome->wait_status != 0 ? MIN(outcome->output_size, REPORT_OUTPUT_MAX) : 0;
     _cleanup_free_ char *output = NULL;
     char line[sizeof report->reason] = "";
 

@@ -10,10 +10,13 @@
 #include "client/output/json.h"
 #include "client/rollout/scan.h"
 #include "client/rollout/show.h"
+#include "client/transport/outage.h"
 
 enum { POLL_MIN_MS = 50, POLL_MAX_MS = 500 };
 /* Outside a terminal, each report of progress is a line. */
 enum { PROGRESS_LINE_MS = 2000 };
+/* A pull that has lost its lease, as in an outage, looks absent until it reports again. */
+enum { RETURN_MS = 5000 };
 
 static int judge(const struct fleet *fleet) {
     struct invocation *invocation = fleet->invocation;
@@ -172,21 +175,50 @@ static void record_push(struct invocation *invocation, const char *prefix, uint6
     (void)transport_call_checked(invocation->transport, REQUEST_OF(PUT, put, &put), NULL, &ignored);
 }
 
+static bool is_overdue(const struct fleet *fleet, uint64_t start) {
+    const struct arguments *arguments = fleet->invocation->arguments;
+
+    return arguments->given[OPTION_TIMEOUT] && transport_now() - start >= arguments->timeout_ms;
+}
+
+static int read_despite_outage(struct fleet *fleet, uint64_t start) {
+    struct command_failure *failure = &fleet->invocation->failure;
+
+    for (bool is_first = true;; is_first = false) {
+        int status = fleet_read(fleet);
+
+        if (status == 0 || !(failure->unreachable || is_outage((int)failure->code)) ||
+            is_overdue(fleet, start))
+            return status;
+        if (is_first)
+            notice("waiting: The keys are pushed, but the reports cannot be read: %s",
+                   failure->message);
+        free(failure->message);
+        *failure = (struct command_failure){.advice = failure->advice};
+        poll(NULL, 0, POLL_MAX_MS);
+    }
+}
+
 /* It polls, because one list is cheaper than the events of a large fleet's turns. */
 static int wait_for_machines(struct fleet *fleet) {
-    const struct arguments *arguments = fleet->invocation->arguments;
-    uint64_t start = transport_now(), told_at = start;
-    size_t told = SIZE_MAX;
+    uint64_t start = transport_now(), told_at = start, return_by = 0;
+    size_t told = SIZE_MAX, most_running = 0;
 
     for (;;) {
-        int status = fleet_read(fleet);
+        size_t were_running = fleet->running;
+        int status = read_despite_outage(fleet, start);
         uint64_t now = transport_now();
+        bool is_late = is_overdue(fleet, start), may_return;
 
         if (status != 0)
             return status;
-        if (fleet->pending == 0 || fleet->is_stopped || fleet->is_superseded)
+        if (fleet->running < were_running)
+            return_by = now + RETURN_MS;
+        most_running = MAX(most_running, fleet->running);
+        may_return = fleet->running < most_running && now < return_by && !is_late;
+        if ((fleet->pending == 0 && !may_return) || fleet->is_stopped || fleet->is_superseded)
             break;
-        if (arguments->given[OPTION_TIMEOUT] && now - start >= arguments->timeout_ms) {
+        if (is_late) {
             show(fleet);
             return fail_code(fleet->invocation, ERROR_TIMEOUT,
                              "%zu of %zu machines are current after --timeout=. The rollout "

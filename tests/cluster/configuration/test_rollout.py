@@ -3,18 +3,22 @@
 import base64
 import json
 import re
+import signal
 import socket
+import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 
 import pytest
 
+from lib.cluster import RAFTKVCTL, environment
 from lib.ctl import Ctl
+from lib.processes import start_child
 from lib.protocol import raftkv
 from lib.proxy import Proxy
 from lib.pulling import write_tree
 from lib.rollouts import INCOMPLETE, NOT_FOUND, Fleet
-from lib.waiting import wait_until
+from lib.waiting import LIMIT, wait_until
 
 DENIED, TIMEOUT = 10 + raftkv.ERROR_CODE_PERMISSION_DENIED, 10 + raftkv.ERROR_CODE_TIMEOUT
 HOST, IN_TURN = socket.gethostname(), "--one-at-a-time"
@@ -34,6 +38,19 @@ def own_fleet(make_cluster, directory):
 
 def first_taker(fleet, version):
     return wait_until(f"a machine takes {version}", lambda: fleet.takers(version))[0]
+
+
+@contextmanager
+def waiting_push(fleet, version):
+    """Yields the process once it has read the reports, and a function that returns its output."""
+    source, output = write_tree(fleet.source, {"version": f"{version}\n"}), fleet.directory / "push.output"
+    command = [RAFTKVCTL, *fleet.ctl.where, "push", source, fleet.prefix, "--yes", "--wait"]
+    with output.open("w") as file, start_child(command, env=environment(), stdout=file, stderr=file) as push:
+        try:
+            wait_until("the push waits", lambda: "waiting: 0 of" in output.read_text())
+            yield push, output.read_text
+        finally:
+            push.kill()
 
 
 # ---- reports ----
@@ -80,6 +97,39 @@ def test_a_wait_fails_if_its_version_cannot_arrive_any_more(fleet, event):
             fleet.ctl("put", f"{fleet.prefix}version", "other")
         fleet.release("slow")
         assert event in push.result().stdout + push.result().stderr
+
+
+def test_a_wait_outlasts_an_outage(own_fleet):
+    own_fleet.start("a")
+    (node,) = own_fleet.cluster.nodes
+    with waiting_push(own_fleet, "slow") as (push, said):
+        node.kill()
+        wait_until("it notices", lambda: "cannot be read" in said() or push.poll() is not None)
+        node.start()
+        own_fleet.release("slow")
+        assert push.wait(LIMIT) == 0, said()
+        assert said().count("cannot be read") == 1 and "hint" not in said()
+
+
+def test_a_wait_gives_a_machine_that_has_lost_its_lease_time_to_return(fleet):
+    machines = fleet.start("ab", IN_TURN)
+    with waiting_push(fleet, "slow") as (push, said):
+        (other,) = set(machines) - {first_taker(fleet, "slow")}
+        other.process.send_signal(signal.SIGSTOP)
+        start = time.monotonic()
+        other.expire()
+        fleet.release("slow")
+        assert push.wait(LIMIT) == 0 and "absent" in said()
+        assert time.monotonic() - start > 4
+
+
+def test_the_output_of_a_successful_check_is_not_shown_as_a_reason(fleet):
+    fleet.deploy("first")
+    machine = fleet.add("a", IN_TURN, "--prepare=echo syntax is ok")
+    fleet.wait_for_states(a="current")
+    (machine.directory / "foreign").touch()
+    shown = fleet.deploy("second", "--wait", status=INCOMPLETE).stdout
+    assert "would delete: foreign" in shown and "syntax is ok" not in shown
 
 
 def test_an_absent_machine_blocks_nobody_and_is_listed_until_it_is_forgotten(fleet):

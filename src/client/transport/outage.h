@@ -1,0 +1,12 @@
+/* Which results of transport_call_checked() are worth waiting out. */
+#pragma once
+
+#include <stdbool.h>
+
+#include "base/error.h"
+
+/* Each restart of a node and each election causes one of these. */
+static inline bool is_outage(int r) {
+    return r < 0 || r == ERROR_UNAVAILABLE || r == ERROR_NO_LEADER || r == ERROR_NOT_LEADER ||
+           r == ERROR_TIMEOUT;
+}
