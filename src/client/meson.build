@@ -106,6 +106,7 @@ lib_client = static_library(
     'pull/steps.c',
     'pull/target.c',
     'pull/tree_listing.c',
+    'pull/tree_modes.c',
     'pull/unit_settings.c',
     'pull/update.c',
     'rollout/fleet.c',

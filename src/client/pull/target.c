@@ -19,6 +19,7 @@
 #include "base/cleanup.h"
 #include "client/input/walk.h"
 #include "client/pull/manifest.h"
+#include "client/pull/tree_modes.h"
 
 /* The entries of the work directory. */
 #define NEXT "next"
@@ -418,6 +419,26 @@ static bool has_files_of(int at, const char *name, const struct pull_manifest *m
            tree_listing_digests_equal(files.digest, manifest->digest);
 }
 
+/* The manifest covers the modes. It is written only if they change, because the disk may be full.
+ */
+static int restrict_previous(const struct pull_target *target, const struct pull_manifest *previous,
+                             struct failure *failure) {
+    _cleanup_(tree_listing_deinit) struct tree_listing files = {0};
+    _cleanup_close_ int old = open_directory_at(target->work, CANDIDATE);
+    _cleanup_close_ int current = open_directory_at(target->parent, target->name);
+    int r;
+
+    if (current < 0)
+        return 0;
+    r = tree_modes_restrict(old, current, target->path, failure);
+    if (r == 0)
+        r = tree_listing_read(&files, old, target->path, failure);
+    if (r != 0 || tree_listing_digests_equal(files.digest, previous->digest))
+        return r;
+    r = pull_manifest_save(target->work, PREVIOUS, previous->revision, &files);
+    return r < 0 ? fail_in_work(target, r, PREVIOUS, failure) : 0;
+}
+
 int pull_target_restore_previous(struct pull_target *target, struct failure *failure) {
     _cleanup_(pull_manifest_deinit) struct pull_manifest previous = {0};
     int r;
@@ -431,6 +452,9 @@ int pull_target_restore_previous(struct pull_target *target, struct failure *fai
                            "The previous files in %s/" CANDIDATE " have been changed or deleted.",
                            target->work_path);
     }
+    r = restrict_previous(target, &previous, failure);
+    if (r != 0)
+        return r;
     r = linkat(target->work, PREVIOUS, target->work, NEXT, 0) < 0 ? -errno : 0;
     r = switch_to_next(target, r, previous.revision, failure);
     if (r == 0)

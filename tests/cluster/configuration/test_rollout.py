@@ -132,6 +132,21 @@ def test_the_output_of_a_successful_check_is_not_shown_as_a_reason(fleet):
     assert "would delete: foreign" in shown and "syntax is ok" not in shown
 
 
+def test_a_rollback_opens_nothing_that_was_closed_during_the_turn(fleet):
+    (machine,) = fleet.start("a", IN_TURN)
+    fleet.push({"version": "good\n", "keys/old": "secret"}, "--wait")
+    fleet.push({"version": "slow\n", "keys/new": "secret"})
+    first_taker(fleet, "slow")
+    machine.kill()
+    modes = {".": 0o750, "keys": 0o700, "version": 0o600}
+    for name, mode in modes.items():
+        (machine.directory / name).chmod(mode)
+    machine.start()
+    wait_until("the previous files are back", lambda: machine.starts()[-1] == "good")
+    assert {name: (machine.directory / name).stat().st_mode & 0o777 for name in modes} == modes
+    fleet.deploy("next", "--wait")
+
+
 def test_an_absent_machine_blocks_nobody_and_is_listed_until_it_is_forgotten(fleet):
     a, _ = fleet.start("ab", IN_TURN)
     assert "still running" in fleet.ctl("rollout", fleet.prefix, f"--forget={HOST}", status=1).stderr

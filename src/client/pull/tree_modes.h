@@ -1,0 +1,8 @@
+/* Keeps a rollback from opening what has been closed since the exchange. */
+#pragma once
+
+#include "base/error.h"
+
+/* Removes from each path of `tree` the rights of group and others that the same path of `limit`
+ * lacks. `top` names the tree in messages. Returns as directory_walk() does. */
+int tree_modes_restrict(int tree, int limit, const char *top, struct failure *failure);
