@@ -668,6 +668,22 @@ static void unknown_keys_and_unknown_users_are_refused(void **state) {
     kv_access_unref(access);
 }
 
+/* The limit protects a buffer, and applies to callers who have not logged in. */
+static void a_password_that_is_too_long_is_not_hashed(void **state) {
+    static const char *const starts[] = {"authenticate user=u", "set_user user.name=u"};
+    struct caller caller = {0};
+
+    (void)state;
+    become_leader();
+    for (size_t i = 0; i < 2; i++) {
+        _cleanup_free_ char *text = xasprintf("%s password=%0*d", starts[i], PASSWORD_MAX + 1, 0);
+
+        ask_as(&caller, &(struct asker){0}, make_request(text));
+        assert_error(&caller, ERROR_TOO_LARGE);
+        caller_clear(&caller);
+    }
+}
+
 static void the_tickets_of_a_fleet_last_while_they_are_used(void **state) {
     enum { AGENTS = 10000, LIFETIME_MS = 300 * 1000 };
     static char tickets[AGENTS][TICKET_MAX + 1];
@@ -1353,6 +1369,7 @@ int main(void) {
         IN_A_WORLD(a_ticket_is_bound_to_its_cluster_and_time),
         IN_A_WORLD(no_ticket_is_valid_for_a_user_without_a_password),
         IN_A_WORLD(unknown_keys_and_unknown_users_are_refused),
+        IN_A_WORLD(a_password_that_is_too_long_is_not_hashed),
         IN_A_WORLD(the_tickets_of_a_fleet_last_while_they_are_used),
         IN_A_WORLD(the_verified_passwords_of_all_users_are_remembered),
         cmocka_unit_test(no_user_can_take_all_leases),
