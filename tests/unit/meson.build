@@ -68,7 +68,7 @@ unit_tests = [
 
   {
     'folder': 'kv',
-    'names': ['kv', 'kv_access', 'kv_change_page', 'kv_events', 'kv_gaps', 'kv_history', 'kv_invitations', 'kv_lease_model', 'kv_leases', 'kv_range_deletes', 'kv_reader', 'kv_rules', 'kv_transactions'],
+    'names': ['kv', 'kv_access', 'kv_change_page', 'kv_events', 'kv_gaps', 'kv_history', 'kv_invitations', 'kv_lease_model', 'kv_leases', 'kv_range_deletes', 'kv_reader', 'kv_rules', 'kv_salvage', 'kv_transactions'],
     'link': [support['kv'], lib_kv, store_libraries],
   },
   {'folder': 'kv', 'names': ['kv_interests'], 'link': [lib_kv, lib_base]},
@@ -147,8 +147,8 @@ unit_tests = [
   },
   {
     'folder': 'service',
-    'names': ['service_rights'],
-    'sources': documented['rights'],
+    'names': ['service_access', 'service_rights'],
+    'sources': ['service/text_request.c', documented['rights']],
     'link': [support['fake_signer'], service_libraries],
     'link_args': service_wraps,
   },

@@ -5,6 +5,7 @@
 
 #include "kv/mvcc/compacted_deletes.h"
 #include "kv/mvcc/gaps.h"
+#include "proto/bytes.h"
 
 /* More keys than the summary of deletes has ranges, and some longer than its bounds. */
 enum { KEYS = 300, KEY_MAX = 128, ROUNDS = 20, WRITES = 60 };
@@ -108,9 +109,59 @@ static void a_compacted_change_is_rebuilt_or_reported_as_missed(void **state) {
     assert_true(rebuilt > KEYS);
 }
 
+enum { BATCH = 50 };
+
+/* In one revision. */
+static void put_or_delete_batch(struct kv_fixture *fixture, bool deleting) {
+    Raftkv__V1__TransactionRequest request = RAFTKV__V1__TRANSACTION_REQUEST__INIT;
+    Raftkv__V1__TransactionOperation operations[BATCH], *pointers[BATCH];
+    Raftkv__V1__DeleteRequest deletes[BATCH];
+    Raftkv__V1__PutRequest puts[BATCH];
+    struct command command;
+    uint8_t keys[BATCH];
+
+    for (size_t i = 0; i < BATCH; i++) {
+        raftkv__v1__transaction_operation__init(&operations[i]);
+        raftkv__v1__delete_request__init(&deletes[i]);
+        raftkv__v1__put_request__init(&puts[i]);
+        keys[i] = (uint8_t)('A' + i);
+        puts[i].key = deletes[i].key = bytes_field(&keys[i], 1);
+        pointers[i] = &operations[i];
+        if (deleting) {
+            operations[i].body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_DELETE;
+            operations[i].delete_ = &deletes[i];
+        } else {
+            operations[i].body_case = RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT;
+            operations[i].put = &puts[i];
+        }
+    }
+    request.operations = pointers;
+    request.n_operations = BATCH;
+    kv_encode_transaction(&request, &command.data, &command.size);
+    apply(fixture, command);
+}
+
+static void a_long_history_is_compacted_only_as_far_as_it_is_summarized(void **state) {
+    enum { REVISIONS = 1200 };
+    _cleanup_(kv_compacted_deletes_free) Raftkv__V1__CompactedDeletes *deletes = NULL;
+    struct kv_fixture *fixture = *state;
+    uint64_t floor = REVISIONS;
+
+    while (fixture->next <= REVISIONS)
+        put_or_delete_batch(fixture, fixture->next % 2 == 0);
+    deletes = kv_summarize_deletes(fixture->state, &floor);
+    assert_in_range(floor, 1, REVISIONS - 1);
+    assert_int_equal(deletes->through, floor);
+    assert_int_equal(deletes->n_ranges, BATCH);
+    for (size_t i = 0; i < BATCH; i++)
+        assert_int_equal(deletes->ranges[i]->revision, floor - floor % 2);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_compacted_change_is_rebuilt_or_reported_as_missed,
+                                        kv_setup, kv_teardown),
+        cmocka_unit_test_setup_teardown(a_long_history_is_compacted_only_as_far_as_it_is_summarized,
                                         kv_setup, kv_teardown),
     };
 

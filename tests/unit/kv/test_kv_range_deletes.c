@@ -372,6 +372,98 @@ static void a_salvage_in_the_middle_omits_only_the_deleted_keys(void **state) {
     assert_true(is_salvaged(fixture, "before") && is_salvaged(fixture, "other"));
 }
 
+static bool is_absent_since(struct kv_fixture *fixture, const char *key, uint64_t revision) {
+    Raftkv__V1__TransactionRequest request = RAFTKV__V1__TRANSACTION_REQUEST__INIT;
+    Raftkv__V1__Compare compare = RAFTKV__V1__COMPARE__INIT, *compares[] = {&compare};
+    _cleanup_(kv_result_deinit) struct kv_result result = {0};
+    struct command command;
+
+    compare.key = bytes_field_of(key);
+    compare.target_case = RAFTKV__V1__COMPARE__TARGET_ABSENT_SINCE;
+    compare.absent_since = revision;
+    request.compares = compares;
+    request.n_compares = 1;
+    kv_encode_transaction(&request, &command.data, &command.size);
+    kv_encode_rules(PROTOCOL_MAX, 0, &command.data, &command.size);
+    result = kv_fixture_apply(fixture, command);
+    assert_int_equal(result.code, ERROR_OK);
+    return result.transaction->succeeded;
+}
+
+static void a_key_is_absent_since_its_delete_even_before_it_is_removed(void **state) {
+    Raftkv__V1__CompactCommand compact = RAFTKV__V1__COMPACT_COMMAND__INIT;
+    struct kv_fixture *fixture = *state;
+    struct command command;
+    uint64_t revision;
+
+    compact.revision = 1; /* the members must agree on the start of the history */
+    kv_encode_compact(&compact, &command.data, &command.size);
+    assert_int_equal(apply(fixture, command).code, ERROR_OK);
+    fill(fixture, 0);
+    revision = delete_whole(fixture);
+    put(fixture, 8, 0);
+    for (int round = 0; round < 2; round++) {
+        if (round > 0)
+            go_on_to_the_end(fixture);
+        assert_true(is_absent_since(fixture, "key9", revision));
+        assert_false(is_absent_since(fixture, "key9", revision - 1));
+        assert_false(is_absent_since(fixture, "key8", revision));
+    }
+}
+
+enum { FIRST_KEY = 100000, LARGE_RANGE = 9000 };
+
+/* A revision takes several slices, which together delete every `interval`th key once, in order. */
+static void assert_read_in_slices(struct kv_fixture *fixture, uint64_t revision,
+                                  struct kv_interests interests, unsigned interval) {
+    struct kv_event_slice previous = {.next.revision = revision};
+    unsigned number = FIRST_KEY, slices = 0;
+
+    for (; previous.next.revision == revision; slices++) {
+        struct kv_event_slice slice = {.size = 1, .splits_early = true};
+
+        assert_int_equal(
+            kv_read_events(fixture->state, previous.next, interests.items, interests.count, &slice),
+            0);
+        for (size_t i = 0; i < slice.events.count; i++, number += interval) {
+            const struct kv_change *change = &slice.events.events[i].change;
+            _cleanup_free_ char *key = xasprintf("key%u", number);
+
+            assert_true(change->deleted && change->revision == revision);
+            assert_int_equal(bytes_compare(change->key, text_bytes(key)), 0);
+        }
+        kv_changes_deinit(&previous.events);
+        previous = slice;
+    }
+    kv_changes_deinit(&previous.events);
+    assert_int_equal(number, FIRST_KEY + LARGE_RANGE);
+    assert_true(slices > 1);
+}
+
+static void the_events_of_a_large_range_continue_where_a_slice_has_ended(void **state) {
+    enum { WATCHED = 300, INTERVAL = LARGE_RANGE / WATCHED };
+    struct kv_interest all = {0}, single[WATCHED] = {0};
+    struct kv_fixture *fixture = *state;
+    char keys[WATCHED][16];
+    uint64_t revision;
+
+    for (unsigned i = 0; i < LARGE_RANGE; i++)
+        put(fixture, FIRST_KEY + i, 0);
+    for (unsigned i = 0; i < WATCHED; i++) {
+        snprintf(keys[i], sizeof keys[i], "key%u", FIRST_KEY + i * INTERVAL);
+        single[i].first = single[i].end = text_bytes(keys[i]);
+        single[i].end.size++;
+    }
+    revision = delete_whole(fixture);
+    assert_read_in_slices(fixture, revision, (struct kv_interests){&all, 1}, 1);
+    assert_read_in_slices(fixture, revision, (struct kv_interests){single, WATCHED}, INTERVAL);
+
+    /* A second delete has few events, among many keys that the first has yet to remove. */
+    for (unsigned i = 0; i < LARGE_RANGE; i += 100)
+        put(fixture, FIRST_KEY + i, 0);
+    assert_read_in_slices(fixture, delete_whole(fixture), (struct kv_interests){&all, 1}, 100);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, kv_setup, kv_teardown)
 
 int main(void) {
@@ -386,6 +478,8 @@ int main(void) {
         TEST(a_step_of_a_finished_delete_removes_nothing),
         TEST(a_transaction_with_a_large_range_applies_entirely_or_not_at_all),
         TEST(a_salvage_in_the_middle_omits_only_the_deleted_keys),
+        TEST(a_key_is_absent_since_its_delete_even_before_it_is_removed),
+        TEST(the_events_of_a_large_range_continue_where_a_slice_has_ended),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,8 @@
 /* Two nodes with one identity: clones of machines, and images of them that were restored. */
 #include "tests/support/worlds/node_world.h"
 
+#include "raft/member_internal.h"
+
 static int start_three(void **state) {
     (void)state;
     world_start(3);
@@ -291,6 +293,108 @@ static void a_member_that_is_added_after_many_others_gets_a_farewell(void **stat
     assert_true(has_farewell);
 }
 
+/* Node 3 learns that a voter has committed entries of this term, from index 100 on. */
+static void meet_with_later_writes(unsigned number, uint8_t term) {
+    const uint8_t lineage[] = {0, term, 2, 100, 100};
+    struct identity voter = *node_identity(world_node(number));
+
+    voter.standing.last_term = term;
+    voter.standing.last_index = voter.standing.commit_index = 110;
+    voter.standing.lineage_size = sizeof lineage;
+    memcpy(voter.standing.lineage, lineage, sizeof lineage);
+    node_meet(world_node(3), &voter);
+}
+
+static void a_member_waits_for_later_writes_unless_another_voter_contradicts_them(void **state) {
+    const struct witnesses *witnesses = &world_node(3)->peers->witnesses;
+
+    (void)state;
+    meet_with_later_writes(1, 99);
+    meet_with_later_writes(2, 99);
+    assert_int_not_equal(witnesses->awaited, 0);
+    meet_with_later_writes(2, 98);
+    assert_int_equal(witnesses->awaited, 0);
+}
+
+/* The files that were moved before the crash are missing, so the rest shows no lost write. */
+static void a_resumed_repair_keeps_lost_writes_in_the_same_place(void **state) {
+    const struct announce_reply grant = {.outdated = true, .fork_index = 50};
+    struct repair repair = {.wanted = {.granted_at = 8, .diverged_at = 7}};
+    struct node node = {.host = world_node(3)->host, .repair = &repair};
+
+    (void)state;
+    lost_writes_judge(&node, &grant);
+    assert_int_equal(repair.wanted.diverged_at, 7);
+    repair.holdings.last_write = UINT64_MAX;
+    lost_writes_judge(&node, &grant);
+    assert_int_equal(repair.wanted.diverged_at, 7);
+
+    repair = (struct repair){.wanted.diverged_at = 7}; /* no file has been moved */
+    lost_writes_judge(&node, &grant);
+    assert_int_equal(repair.wanted.diverged_at, 0);
+}
+
+static void demote(unsigned number) {
+    Raftkv__V1__DemoteVoterRequest body;
+    Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+
+    raftkv__v1__demote_voter_request__init(&body);
+    body.name = world.nodes[number].name;
+    request.body_case = RAFTKV__V1__REQUEST__BODY_DEMOTE_VOTER;
+    request.demote_voter = &body;
+    assert_int_equal(world_ask(1, &request), ERROR_OK);
+    assert_true(world_run(world_agrees, 10000));
+}
+
+static unsigned count_voters_in_log(unsigned number) {
+    const struct raft_configuration *newest = &node_member(world_node(number))->raft.configuration;
+    unsigned voters = 0;
+
+    for (unsigned i = 0; i < newest->n; i++)
+        voters += newest->servers[i].role == RAFT_VOTER;
+    return voters;
+}
+
+static bool hide_promotion(unsigned from, unsigned to, Raftkv__V1__PeerMessage *message) {
+    (void)from, (void)message;
+    return to != 2 || (world_node(1) && count_voters_in_log(1) == 1);
+}
+
+/* Node 2 is a non-voter that misses a promotion. Then node 1, the only voter that it knows, is
+ * restored from an image, and node 3 is down. */
+static void restore_after_promoting(unsigned promoted) {
+    demote(3);
+    demote(2);
+    world.filter = hide_promotion;
+    (void)world_add_voter(1, promoted); /* that of node 2 cannot be committed */
+    assert_int_equal(count_voters_in_log(1), 2);
+    world_kill(3);
+    world_kill(1);
+    world_copy(1, 4);
+    world_boot(1);
+    world_pass(3000);
+    world_kill(1);
+    world_copy(4, 1);
+    world_boot(1);
+    world.filter = NULL;
+    assert_int_equal(count_voters_in_log(2), 1);
+    assert_int_equal(admitted(2, node_identity(world_node(1))), ERROR_ALREADY_EXISTS);
+    world_pass(10000);
+}
+
+static void a_member_that_missed_its_promotion_votes_for_a_restored_voter(void **state) {
+    (void)state;
+    restore_after_promoting(2);
+    assert_int_equal(world_leader(), 1);
+    assert_int_equal(world_put(2, "key", 10), ERROR_OK);
+}
+
+static void a_non_voter_refuses_a_restored_voter_while_another_is_missing(void **state) {
+    (void)state;
+    restore_after_promoting(3);
+    assert_int_equal(admitted(2, node_identity(world_node(1))), ERROR_ALREADY_EXISTS);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, start_three, world_teardown)
 
 int main(void) {
@@ -309,6 +413,10 @@ int main(void) {
         TEST(a_disk_that_was_set_back_within_one_incarnation_is_noticed),
         TEST(a_copy_elects_nobody_before_a_leader_has_moved_it),
         TEST(members_of_the_version_before_are_told_apart_by_their_incarnation),
+        TEST(a_member_waits_for_later_writes_unless_another_voter_contradicts_them),
+        TEST(a_resumed_repair_keeps_lost_writes_in_the_same_place),
+        TEST(a_member_that_missed_its_promotion_votes_for_a_restored_voter),
+        TEST(a_non_voter_refuses_a_restored_voter_while_another_is_missing),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

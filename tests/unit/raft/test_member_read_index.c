@@ -224,6 +224,26 @@ static void parts_from_a_dead_leader_do_not_delay_the_election(void **state) {
     assert_true(world_has_leader());
 }
 
+static void answers_of_many_former_members_neither_confirm_nor_block_a_round(void **state) {
+    Raftkv__V1__TermConfirmed answer = RAFTKV__V1__TERM_CONFIRMED__INIT;
+    struct world_node *leader;
+
+    (void)state;
+    start(3);
+    leader = world_node(world_leader());
+    leader->cut = true;
+    member_confirm(leader->member, &confirmation);
+    answer.term = confirmation.term;
+    answer.round = leader->member->confirmation.round;
+    for (uint64_t i = 0; i < MEMBERS_MAX; i++)
+        confirm_answered(leader->member, 100 + i, &answer);
+    world_pass(1);
+    assert_int_equal(confirmed, 0);
+    leader->cut = false;
+    world_pass(HEARTBEAT_MS);
+    assert_int_equal(confirmed, 1);
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, world_teardown)
 
 int main(void) {
@@ -239,6 +259,7 @@ int main(void) {
         TEST(followers_learn_of_a_commit_without_a_heartbeat),
         TEST(a_busy_leader_holds_a_small_submission_back_for_a_moment),
         TEST(a_follower_that_asks_need_not_wait_for_the_next_heartbeat),
+        TEST(answers_of_many_former_members_neither_confirm_nor_block_a_round),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -18,91 +18,7 @@
 #include "service/core/known_roles.h"
 #include "service/watch/watcher.h"
 #include "tests/support/fake_signer.h"
-
-/* ---- requests from text ---- */
-
-static void *new_message(const ProtobufCMessageDescriptor *type) {
-    ProtobufCMessage *message = xmalloc(type->sizeof_message);
-
-    protobuf_c_message_init(type, message);
-    return message;
-}
-
-/* Appends an element to a repeated field, and returns its address. */
-static void *append_element(const ProtobufCFieldDescriptor *field, char *message, size_t size) {
-    size_t *count = (size_t *)(message + field->quantifier_offset);
-    char **elements = (char **)(message + field->offset);
-
-    *elements = xrealloc(*elements, (*count + 1) * size);
-    memset(*elements + *count * size, 0, size);
-    return *elements + (*count)++ * size;
-}
-
-/* "lease=7", "range.prefix=a/": sets one field. A repeated one gets one more element; with ":" it
- * is the last one. */
-static void set_field(ProtobufCMessage *message, const char *word) {
-    size_t length = strcspn(word, ".:=");
-    _cleanup_free_ char *name = xmemdup(word, length + 1);
-    const char *rest = word + length + 1;
-    const ProtobufCFieldDescriptor *field;
-    void *at;
-
-    name[length] = 0;
-    field = protobuf_c_message_descriptor_get_field_by_name(message->descriptor, name);
-    assert_non_null(field);
-    at = (char *)message + field->offset;
-    if (word[length] == ':')
-        at = *(void ***)at + *(size_t *)((char *)message + field->quantifier_offset) - 1;
-    else if (field->label == PROTOBUF_C_LABEL_REPEATED)
-        at = append_element(field, (char *)message,
-                            field->type == PROTOBUF_C_TYPE_BYTES    ? sizeof(ProtobufCBinaryData)
-                            : field->type == PROTOBUF_C_TYPE_UINT64 ? sizeof(uint64_t)
-                                                                    : sizeof(void *));
-    else if (field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF)
-        *(uint32_t *)((char *)message + field->quantifier_offset) = field->id;
-    switch (field->type) {
-    case PROTOBUF_C_TYPE_MESSAGE:
-        if (!*(void **)at)
-            *(void **)at = new_message(field->descriptor);
-        set_field(*(void **)at, rest);
-        break;
-    case PROTOBUF_C_TYPE_STRING:
-        *(char **)at = xstrdup(rest);
-        break;
-    case PROTOBUF_C_TYPE_BYTES:
-        *(ProtobufCBinaryData *)at = bytes_field(xstrdup(rest), strlen(rest));
-        break;
-    case PROTOBUF_C_TYPE_BOOL:
-        *(protobuf_c_boolean *)at = atoi(rest);
-        break;
-    case PROTOBUF_C_TYPE_ENUM:
-        *(int *)at = atoi(rest);
-        break;
-    case PROTOBUF_C_TYPE_UINT32:
-        *(uint32_t *)at = (uint32_t)atoi(rest);
-        break;
-    default:
-        *(uint64_t *)at = strtoull(rest, NULL, 10);
-        break;
-    }
-}
-
-/* "put key=a value=b". */
-static Raftkv__V1__Request *make_request(const char *text) {
-    Raftkv__V1__Request *request = new_message(&raftkv__v1__request__descriptor);
-    _cleanup_free_ char *words = xstrdup(text);
-    char *rest = words, *word = strsep(&rest, " ");
-    const ProtobufCFieldDescriptor *body =
-        protobuf_c_message_descriptor_get_field_by_name(&raftkv__v1__request__descriptor, word);
-
-    assert_non_null(body);
-    request->id = 42;
-    request->body_case = (Raftkv__V1__Request__BodyCase)body->id;
-    request->put = new_message(body->descriptor);
-    while ((word = strsep(&rest, " ")))
-        set_field(&request->put->base, word);
-    return request;
-}
+#include "tests/unit/service/text_request.h"
 
 /* ---- callers ---- */
 
@@ -605,6 +521,11 @@ static void a_ticket_is_bound_to_its_cluster_and_time(void **state) {
         snprintf(forged + start + 2 * i, 3, "%02x", password->ticket_hash.data[i]);
     memset(forged + time, '0', 16);
     assert_false(is_valid(forged));
+    for (size_t i = 0; bound[i]; i++) {
+        strcpy(forged, bound);
+        forged[i] = 'z';
+        assert_false(is_valid(forged));
+    }
     strcpy(forged, bound);
     forged[time] = '1';
     assert_false(is_valid(forged));
@@ -747,6 +668,22 @@ static void a_continuation_leads_to_no_other_keys(void **state) {
     become_leader();
     assert_refused(DOOR_ACCOUNT, READER, "list from=a/ to=a/9 continuation=Z", "from \"a/\"");
     assert_int_equal(world.reads, 0);
+}
+
+static void a_range_that_starts_after_its_prefix_needs_that_prefix_and_is_empty(void **state) {
+    struct caller caller = {0};
+
+    (void)state;
+    have_value("b/x", 1);
+    have_users(10, "writes-a", WRITER);
+    become_leader();
+    assert_refused(DOOR_ACCOUNT, READER, "list prefix=b/ from=c", "may not read");
+    ask_as(&caller, &(struct asker){.account = READER},
+           make_request("list prefix=a/ from=b stale=1"));
+    let_read();
+    assert_body(&caller, RAFTKV__V1__RESPONSE__BODY_LIST);
+    assert_int_equal(caller.response->list->n_items, 0);
+    caller_clear(&caller);
 }
 
 /* ---- revoked rights ---- */
@@ -1404,6 +1341,7 @@ int main(void) {
         IN_A_WORLD(a_request_above_the_quota_waits_for_an_earlier_one),
         IN_A_WORLD(without_roles_there_are_no_quotas),
         IN_A_WORLD(the_watches_of_a_user_count_over_all_connections),
+        IN_A_WORLD(a_range_that_starts_after_its_prefix_needs_that_prefix_and_is_empty),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
