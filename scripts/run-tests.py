@@ -22,11 +22,13 @@ from builds import BUILD_ROOT, LOGS, test_flags, use_compiler_cache
 # A whole run has four queues of suites, each with its niceness, which run side by side. The first three often
 # wait for timers and disks. The last one computes at a lower priority, and so uses the idle time.
 QUEUES = [
-    (0, ["short-build", "system-main"]),
-    (0, ["build", "cluster", "sanitize-daemon", "sanitize-threads"]),
+    (0, ["system-main"]),
+    (0, ["cluster", "sanitize-daemon", "sanitize-threads"]),
     (0, ["build-releases", "etcd", "clients", "system-guides"]),
     (7, ["build-sanitize", "sanitize", "sanitize-faults", "fuzz", "unit", "faults", "cost", "sim", "lint"]),
 ]
+# These come first. Beside dozens of test processes, they would take ten times as long, while the hosts wait.
+FIRST_QUEUES = [(0, ["short-build", "build-packages"]), (0, ["build"])]
 SHORT_QUEUES = [(0, ["short-cluster", "short-etcd"]), (7, ["unit", "short-sim"])]
 PROGRESS_SECONDS = 20
 # As pytest, ninja and meson print it.
@@ -118,6 +120,7 @@ class Scheduler:
         done = ["unit"] if short.has_run() else []
         with tempfile.TemporaryDirectory(prefix="raftkv-packages-") as packages:
             self.variables["RAFTKV_PACKAGES"] = packages
+            self.run_side_by_side(FIRST_QUEUES)
             self.run_side_by_side([(nice, [n for n in names if n not in done]) for nice, names in QUEUES])
         declaring = BUILD_ROOT / "build-sanitize"  # its suite has failed if it is not set up
         if not self.arguments and (declaring / "options").exists():

@@ -243,6 +243,16 @@ def run_system(run: Run, marks: str = "not long", selected: Sequence[str] = ()) 
     run_pytest(run, "system", ["-m", marks, *([LONG_LIMIT] if marks == "long" else []), *selected], wrapper)
 
 
+def build_packages(run: Run) -> None:
+    """For the system tests, if they can run."""
+    sys.path.insert(0, str(REPOSITORY / "tests/system"))
+    import isolation
+    import packages
+
+    if not isolation.why_not():
+        packages.build_once(Path(os.environ["RAFTKV_PACKAGES"]))
+
+
 def run_lint(run: Run) -> None:
     """Each tool counts as one test."""
     for tool, complaints in lint.lint(build("build-test")).items():
@@ -343,6 +353,7 @@ SUITES: dict[str, Callable[[Run], object]] = {
     "short-sim": run_short_simulations,
     "build-sanitize": lambda run: build("build-sanitize"),
     "build-fuzz": lambda run: build("build-fuzz", "fuzz-targets"),
+    "build-packages": build_packages,
     "build-releases": build_releases,
     "lint": run_lint,
     "cost": lambda run: run_meson(run, build("build-test"), "cost"),
