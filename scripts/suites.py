@@ -42,6 +42,9 @@ SYSTEM_GUIDES = [
     f"tests/system/test_{name}.py"
     for name in ("dependents", "emergencies", "front_page", "install", "month", "recipes", "rollouts")
 ]
+# meson starts each test in a new session. With autogroups, that gets a full share of the processors whatever
+# its niceness; see sched(7).
+KEEP_NICENESS = ["sh", "-c", 'nice 2> /dev/null > /proc/self/autogroup; exec "$@"', "sh"]
 PYTEST_NOTHING_SELECTED = 5  # its exit status
 
 
@@ -122,13 +125,14 @@ def run_meson(
     # The time limits in meson.build are those of a machine that has nothing else to do.
     command = [*wrapper, "meson", "test", "-C", str(directory), "--no-rebuild", "--print-errorlogs"]
     command += ["--timeout-multiplier=8", f"--num-processes={cores() + 1}"]
+    command += [f"--wrapper={shlex.join(KEEP_NICENESS)}"]
     command += ["--setup=all", f"--logbase={suite}", f"--suite={suite}", *names]
-    report = directory / "meson-logs" / f"{suite}-all.junit.xml"
+    report = directory / "meson-logs" / f"{suite}-sh.junit.xml"  # named after the wrapper
     report.unlink(missing_ok=True)
     status = subprocess.run(command, env={**os.environ, **environment}).returncode
     if not names:
         unrun.record("meson", suite)
-    record_meson_outcomes(report.with_name(f"{suite}-all.json"))
+    record_meson_outcomes(report.with_name(f"{suite}-sh.json"))
     run.counts.add_report(report, f"the meson suite {suite}", status)
 
 
