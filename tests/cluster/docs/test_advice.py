@@ -9,7 +9,7 @@ from documents import document, section
 from lib.guide_reader import GuideReader, first_steps, steps
 from lib.machines import add_user, purge, stop
 
-ADD_SECOND = section("docs/guide/members.md", "## Add a machine").replace("db-4", "db-2")
+ADD_SECOND = section("docs/guide/members.md", "## Add a node").replace("db-4", "db-2")
 
 
 class Administrator(GuideReader):

@@ -67,7 +67,7 @@ def test_the_data_outlasts_a_mistake_a_machine_a_majority_and_the_cluster(networ
     stop(second, third, fourth)
     purge(first)
     reader.follow(local(first_steps("restore")))
-    reader.follow(section("docs/guide/members.md", "## Add a machine"))
+    reader.follow(section("docs/guide/members.md", "## Add a node"))
     assert fourth.ok("get", "app/colour")["value"] == "blue"
 
 

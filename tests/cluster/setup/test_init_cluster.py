@@ -40,7 +40,7 @@ def follow(block, **machines):
 
 
 def add_and_check(member, empty):
-    [block] = blocks(section("docs/guide/members.md", "## Add a machine"), "console")
+    [block] = blocks(section("docs/guide/members.md", "## Add a node"), "console")
     follow(block.replace("db-1", "nodeA").replace("db-4", "nodeC"), nodeA=member, nodeC=empty)
     assert empty.ok("get", "greeting")["value"] == "hello"
     roles = {each["name"]: each["role"] for each in empty.ok("member", "list")["members"]}
