@@ -97,7 +97,7 @@ def test_large_data_shows_progress_on_a_terminal_and_nothing_in_a_pipe(make_clus
             RAFTKVD, f"--config={restored.configuration}", f"--restore={file}", restored.name
         )
         if show is on_a_terminal:
-            assert re.search(r"\r\d+ %", said) and said.endswith("\r\033[K")
+            assert re.search(r"\r\d+ %", said) and "\r\033[Kraftkvd: No majority" in said
         else:
             assert said.returncode == 0 and re.fullmatch(r"raftkvd: No majority .*=none\.\n", said.stderr)
     file.unlink()
