@@ -214,8 +214,8 @@ struct raftkv_client {
     struct loop loop;
     pid_t process;          /* that created the client or last ran its loop */
     clockid_t thread_clock; /* of the thread that last ran its loop */
+    char *local_endpoint;   /* from raftkv_client_configure(), or NULL */
     bool has_default_endpoint;
-    char *local_endpoint;    /* from raftkv_client_configure(), or NULL */
     bool inherits_endpoints; /* from $RAFTKV_ENDPOINTS */
     bool follow_members;
     TAILQ_HEAD(, endpoint) endpoints; /* the given ones come first */
