@@ -5,8 +5,10 @@ Each line of the file that RAFTKV_LEDGER names is a JSON array: the event, the t
 import json
 import os
 
+LEDGER = os.environ.get("RAFTKV_LEDGER")  # some tests clear the environment
+
 
 def record(event, test, reason=""):
-    if path := os.environ.get("RAFTKV_LEDGER"):
-        with open(path, "a") as file:
+    if LEDGER:
+        with open(LEDGER, "a") as file:
             file.write(json.dumps([event, test, reason]) + "\n")
