@@ -4,6 +4,7 @@
 
 #include "base/defect.h"
 #include "service/core/core.h"
+#include "service/core/write.h"
 
 /* More than a slice of stored data. One such write is in flight at a time. */
 #define WORK_LARGE (WORK_UNKNOWN - 1)
@@ -120,20 +121,15 @@ static uint64_t estimate(const struct call *call) {
     return work > LIGHT_WORK_MAX ? work : 0;
 }
 
-/* While it is deferred, it must not take the one place for a large write. */
-static bool is_always_measured(const Raftkv__V1__Request *request) {
-    return request->body_case == RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE &&
-           request->revoke_lease->deferrable;
-}
-
-/* Without competition, a write of unknown work is not measured, but counts as large. */
+/* Without competition, a write of unknown work is not measured, but counts as large. A deferrable
+ * one is always measured, so that it does not wait in the one place for a large write. */
 bool write_queue_delays(struct call *call) {
     struct write_queue *queue = &call->service->write_queue;
 
     if (call->turn.has_come || queue->term == 0 || (call->kind->flags & REQUEST_OPERATION))
         return false;
     call->turn.work = estimate(call);
-    if (queue->count == 0 ? fits(queue, call) && !is_always_measured(call->request)
+    if (queue->count == 0 ? fits(queue, call) && !write_is_deferrable(call->request)
                           : call->turn.work == 0 && (call->unordered || *ordered_writes(call) == 0))
         return false;
     enter_queue(queue, call);

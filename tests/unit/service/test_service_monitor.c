@@ -311,6 +311,22 @@ static void a_request_whose_client_gave_up_is_logged(void **state) {
     assert_contains(logged, "outcome Cancelled: 600 ms waiting for a leader.");
 }
 
+static void a_revocation_that_offers_to_wait_is_not_slow(void **state) {
+    Raftkv__V1__RevokeLeaseRequest revoke = RAFTKV__V1__REVOKE_LEASE_REQUEST__INIT;
+
+    (void)state;
+    revoke.lease = 1;
+    for (int deferrable = 0; deferrable <= 1; deferrable++) {
+        struct caller caller = {0};
+
+        revoke.deferrable = deferrable;
+        ask(&caller, new_request(RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE, &revoke.base));
+        pass_gradually(600);
+        service_cancel(world.service, caller.call);
+        assert_int_equal(log_count, 1);
+    }
+}
+
 static void slow_requests_are_all_counted_but_not_all_logged(void **state) {
     (void)state;
     become_leader();
@@ -345,6 +361,7 @@ int main(void) {
         TEST(load_is_remembered_for_a_minute_however_many_users_follow),
         TEST(an_unverified_name_is_not_blamed),
         TEST(a_slow_write_shows_where_its_time_went),
+        TEST(a_revocation_that_offers_to_wait_is_not_slow),
         TEST(a_request_whose_client_gave_up_is_logged),
         TEST(slow_requests_are_all_counted_but_not_all_logged),
     };
