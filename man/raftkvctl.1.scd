@@ -19,7 +19,7 @@ The endpoints come from *--endpoints*=, _$RAFTKV\_ENDPOINTS_ or *raftkv-client.c
 
 *put*, *delete*, *txn*, *import*, *revert* and *push* are retried in the same way. They take effect only once, because each write belongs to a session
 that lets the cluster detect duplicates. Each invocation waits for a sync of the disks, so use *txn* or *import* for many
-keys. There is no session over D-Bus, or if the cluster cannot grant one. *put*, *delete* and *txn* then report an unknown outcome
+keys. There is no session over D-Bus, for a response above 64 KiB, or if the cluster cannot grant one. *put*, *delete* and *txn* then report an unknown outcome
 instead of retrying. Membership changes with an unknown outcome are never retried.
 
 If standard error is a terminal, a command that takes more than two seconds shows a progress line there: how far it is, who holds

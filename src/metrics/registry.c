@@ -64,10 +64,9 @@ const struct metric metric_registry[STATISTIC_COUNT] = {
     COUNTER(RAFT_ELECTIONS_WON, NONE, "raft.elections_won", "raftkv_elections_won_total",
             "Elections won by this node"),
     COUNTER(RAFT_TRANSFERS, NONE, "raft.transfers", "raftkv_leadership_transfers_total",
-            "Requested leadership transfers that succeeded"),
+            "Leadership transfers that succeeded"),
     COUNTER(RAFT_TRANSFERS_FAILED, NONE, "raft.transfers_failed",
-            "raftkv_leadership_transfers_failed_total",
-            "Requested leadership transfers that failed"),
+            "raftkv_leadership_transfers_failed_total", "Leadership transfers that failed"),
 
     /* ---- Log ---- */
     GAUGE(LOG_ENTRIES, NONE, "log.entries", "raftkv_log_entries", "Entries in the log"),
