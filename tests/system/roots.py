@@ -6,6 +6,7 @@ tests install from that archive are downloaded into apt's cache beforehand."""
 import fcntl
 import hashlib
 import os
+import re
 import shlex
 import shutil
 import subprocess
@@ -33,6 +34,9 @@ SERVERS = ["cockpit-ws", "man-db", "postgresql", "redis-server"]
 FOR_SINGLETONS = ["needrestart", "nginx"]
 # Programs that read pulled directories, and those that copy backups to another host.
 FOR_RECIPES = ["age", "cron", "curl", "logrotate", "openssh-server", "sudo"]
+# With this file, apt knows only the packages that are installed or in its cache. Without it, each call spends
+# seconds on the index of the whole archive.
+SHORT_INDEX = "/etc/apt/apt.conf.d/short-index"
 
 
 def codename():
@@ -59,6 +63,17 @@ def _run(*command, **options):
         raise subprocess.CalledProcessError(result.returncode, command)
 
 
+def _shorten_index(root):
+    names = set(re.findall(r"^Package: (.*)", (root / "var/lib/dpkg/status").read_text(), re.MULTILINE))
+    names |= {file.name.partition("_")[0] for file in (root / "var/cache/apt/archives").glob("*.deb")}
+    lists = shutil.copytree(root / "var/lib/apt/lists", root / "var/lib/apt/short-lists")
+    for index in lists.glob("*_Packages"):
+        entries = index.read_text().strip().split("\n\n")
+        index.write_text("".join(f"{entry}\n\n" for entry in entries if entry.split(maxsplit=2)[1] in names))
+    settings = 'Dir::State::Lists "short-lists";\nDir::Cache { pkgcache ""; srcpkgcache ""; };\n'
+    Path(f"{root}{SHORT_INDEX}").write_text(settings)
+
+
 def _create_root(suite, root):
     """Hosts of a later release only follow the guide, and need nothing for other tests."""
     included, downloaded = INCLUDED, DEPENDENCIES
@@ -77,6 +92,7 @@ def _create_root(suite, root):
     )  # fmt: skip
     (root / "etc/apt/apt.conf.d/no-retries").write_text('Acquire::Retries "0";\n')
     _run("chroot", root, "apt-cache", "gencaches")  # or each host spends a second on that
+    _shorten_index(root)
     for name in ("resolv.conf", "hosts", "hostname", "machine-id"):
         (root / "etc" / name).write_text("")
 

@@ -6,7 +6,7 @@ import pytest
 
 from hosts import Host
 from packages import REPOSITORY
-from roots import SERVERS, pristine_root, suites
+from roots import SERVERS, SHORT_INDEX, pristine_root, suites
 
 POLICY = "/usr/sbin/policy-rc.d"
 OWN_POLICY = "#!/bin/sh\nexit 0\n"
@@ -55,6 +55,7 @@ def test_all_jobs_can_be_installed_and_building_needs_no_server(host):
         deps(host, *jobs)
         return set(re.findall(r"' (\S+?)_", host.run("cat", "/root/listed")))
 
+    host.run("rm", SHORT_INDEX)
     host.write("/usr/local/bin/apt-get", LISTING_APT)
     host.run("chmod", "+x", "/usr/local/bin/apt-get")
     servers = {"cockpit-ws", "etcd-server", "patroni", "postgresql", "prometheus", "redis-server"}

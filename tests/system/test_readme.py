@@ -6,7 +6,7 @@ from documents import STATUS_ON_TERMINAL, blocks, commands, form, section
 
 from cluster import Node
 from hosts import Host, wait_until
-from roots import pristine_root, suites
+from roots import SHORT_INDEX, pristine_root, suites
 from singletons import type_command
 
 
@@ -42,6 +42,7 @@ def as_shown(said, shown):
 def host(request, work, bare_hosts, packages):
     host = Host(work, pristine_root(request.param), 8)
     host.boot()
+    host.run("rm", SHORT_INDEX)
     install(host, packages)
     yield host
     host.scrap()
