@@ -26,11 +26,12 @@ QUEUES = [
     (0, ["system-main"]),
     (4, ["cluster", "sanitize-daemon", "sanitize-threads"]),
     (2, ["build-releases", "etcd", "clients", "system-guides"]),
-    (9, ["build-sanitize", "sanitize", "sanitize-faults", "fuzz", "unit", "faults", "cost", "sim", "lint"]),
+    # Those that cannot use all processors come first.
+    (9, ["lint", "cost", "faults", "sanitize-faults", "fuzz", "sanitize", "unit", "sim"]),
 ]
 # These come first. Beside dozens of test processes, they would take ten times as long, while the hosts wait.
-FIRST_QUEUES = [(0, ["short-build", "build-packages"]), (0, ["build"])]
-SHORT_QUEUES = [(0, ["short-cluster", "short-etcd"]), (7, ["unit", "short-sim"])]
+FIRST_QUEUES = [(0, ["short-build", "build-packages"]), (0, ["build", "build-sanitize"])]
+SHORT_QUEUES = [(0, ["short-cluster"]), (7, ["unit", "short-sim"]), (0, ["short-etcd"])]
 PROGRESS_SECONDS = 20
 # As pytest, ninja and meson print it.
 PROGRESS = re.compile(r"\[ *(\d+%)\]|^\[(\d+/\d+)\]|^ *(\d+/\d+) ", re.MULTILINE)
@@ -156,6 +157,7 @@ def main(names: list[str], arguments: list[str]) -> int:
     os.environ.setdefault("RAFTKV_LEDGER", ledger.name)  # the suites of a run share it
     os.environ.setdefault("RAFTKV_ROTATION", breadth.rotation_of_commit() if names == ["all"] else "all")
     os.environ["PATH"] += ":/usr/sbin"  # an ordinary user's lacks it
+    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # or each of pytest's workers compiles all tests
     use_compiler_cache()
     for name in ["all", "long"] if names == ["long"] and not arguments else names:
         with timed("the whole run" if name in RUNS else name):

@@ -48,11 +48,16 @@ KEEP_NICENESS = ["sh", "-c", 'nice 2> /dev/null > /proc/self/autogroup; exec "$@
 PYTEST_NOTHING_SELECTED = 5  # its exit status
 
 
+def meson_name(title: str) -> str:
+    """Reports put the project and the suites before the name of a test."""
+    return re.split(r"[ :]", title)[-1]
+
+
 def unit_of(case: ElementTree.Element) -> str:
     """The file of a JUnit test case from pytest, or the name of one from meson."""
     if module := re.match(r"tests\.[\w.]*?test_\w+", case.get("classname", "")):
         return module[0].replace(".", "/") + ".py"
-    return re.split(r"[ :]", case.get("name", ""))[-1]
+    return meson_name(case.get("name", ""))
 
 
 @dataclass
@@ -104,7 +109,7 @@ def meson_tests(directory: Path, suite: str, without: str = "") -> list[str]:
 def record_meson_outcomes(log: Path) -> None:
     """A program that skips all of its tests, or some, prints "skipped: REASON"."""
     for test in map(json.loads, log.read_text().splitlines() if log.exists() else []):
-        name = re.split(r"[ :]", test["name"])[-1]
+        name = meson_name(test["name"])
         if reason := re.search(r"^skipped: (.*)", test.get("stdout") or "", re.MULTILINE):
             unrun.record_skip(name, reason[1])
         elif test["result"] == "SKIP" or "[  SKIPPED ]" in f"{test.get('stdout')}{test.get('stderr')}":
@@ -219,11 +224,16 @@ def run_sanitized(run: Run) -> None:
         run_meson(run, directory, "sim", chosen)
 
 
+def run_faults(run: Run, name: str = "build-test") -> None:
+    """Each fault forks two processes, which would resolve the same symbols again."""
+    run_meson(run, build(name), "failing", LD_BIND_NOW="1")
+
+
 def run_sanitized_faults(run: Run) -> None:
     """The tests read RAFTKV_ROTATION themselves."""
     if not breadth.is_full():
         unrun.record("left out", "22 of 23 injected faults under ASan")
-    run_meson(run, build("build-sanitize"), "failing")
+    run_faults(run, "build-sanitize")
 
 
 def run_clients(run: Run) -> None:
@@ -363,7 +373,7 @@ SUITES: dict[str, Callable[[Run], object]] = {
     "cost": lambda run: run_meson(run, build("build-test"), "cost"),
     "unit": lambda run: run_meson(run, build_for_tests("unit"), "unit"),
     "sim": run_simulator,
-    "faults": lambda run: run_meson(run, build("build-test"), "failing"),
+    "faults": run_faults,
     "cluster": lambda run: run_folder(run, "cluster"),
     "etcd": lambda run: run_folder(run, "etcd"),
     "clients": run_clients,

@@ -37,6 +37,7 @@ zle -N zle-line-init
 class Completer:
     def __init__(self, node, directory):
         self.directory = directory
+        self.shared = node.data.parent  # by all tests, so that zsh reads its completions once
         self.variables = environment(
             PATH=f"{RAFTKVCTL.parent}:{RAFTKV_ETCD.parent}:{os.environ['PATH']}",
             RAFTKV_ENDPOINTS=node.client_address,
@@ -70,7 +71,7 @@ class Zsh(Completer):
     def offers(self, *words):
         line = " ".join(words)
         script, answer = self.directory / "complete.zsh", self.directory / "answer"
-        dump, folder = self.directory / "dump", COMPLETIONS[words[0]]
+        dump, folder = self.shared / f"{words[0]}.zcompdump", COMPLETIONS[words[0]]
         values = dict(completions=folder, dump=dump, line=line, answer=answer)
         script.write_text(ZSH.format(**{name: shlex.quote(str(value)) for name, value in values.items()}))
         # The leak check stops its process, and waits forever if a SIGCONT from the shell cancels that.
