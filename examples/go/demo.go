@@ -170,15 +170,20 @@ func (s store) follow(prefix string, next *int64) error {
 				return err
 			}
 			silence.Reset(2 * attemptTimeout)
+			reached := response.Header.Revision
 			for _, event := range response.Events {
+				// After reconnecting, some versions of the client repeat the last revision.
+				if reached = event.Kv.ModRevision; reached < *next {
+					continue
+				}
 				if event.Type == clientv3.EventTypeDelete {
 					fmt.Printf("delete %s\n", event.Kv.Key)
 				} else {
 					fmt.Printf("put %s %s\n", event.Kv.Key, event.Kv.Value)
 				}
 			}
-			if response.Header.Revision >= *next {
-				*next = response.Header.Revision + 1
+			if reached >= *next {
+				*next = reached + 1
 			}
 		}
 	}

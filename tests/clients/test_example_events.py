@@ -15,6 +15,7 @@ from example_programs import DEMOS, TTL, Site, Workload, build_examples, is_work
 from lib.certificates import Authority
 from lib.cluster import make_directory
 from lib.machines import stop
+from lib.proxy import Proxy
 from lib.small_disks import needs_mounts
 from lib.waiting import wait_until
 
@@ -224,3 +225,19 @@ def built():
 def test_the_examples_are_safe_and_go_on(network, built, event, has_tls):
     with Site(network, built, has_tls) as site:
         event(site, Workload(site))
+
+
+def test_the_go_watch_repeats_nothing_after_a_report_of_progress(programs, make_cluster, built):
+    [node] = make_cluster(1).nodes
+    with Proxy(int(node.etcd_address.split(":")[1])) as proxy, node.client() as client:
+        programs.environment["ETCD_ENDPOINTS"] = f"http://{proxy.address}"
+        watch = programs.start("watch", built / "demo", "watch", "app/")
+        watch.wait_until("it watches", lambda: client.put(b"app/ready", b"") and "ready" in watch.output())
+        client.put(b"app/first", b"")
+        watch.wait_for_output("app/first")
+        began = time.monotonic()
+        wait_until("its interval for reports has passed", lambda: time.monotonic() > began + 6)
+        proxy.cut()
+        client.put(b"app/second", b"")
+        watch.wait_for_output("app/second")
+    assert watch.output().count("app/first") == 1
