@@ -110,11 +110,6 @@ static const struct phase phase_proposed = {
     .activity = proposal_activity,
 };
 
-bool write_is_deferrable(const Raftkv__V1__Request *request) {
-    return request->body_case == RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE &&
-           request->revoke_lease->deferrable;
-}
-
 void write_propose_deferred(struct call *call, uint8_t *data, size_t size, enum deferral deferral) {
     const struct kv_session_write write = {
         .session = call->request->session,
