@@ -14,7 +14,7 @@ enum { VOTERS = 3, LARGE_VALUE = 8000, NOTICE_SECONDS = 6, SLOW_BYTES_PER_SECOND
 
 static struct {
     struct machine *follower; /* NULL: all members are well */
-    bool is_watched;
+    bool is_watched, was_unready;
     bool has_ended[VOTERS + 1];
     uint64_t puts;
 } story;
@@ -28,6 +28,7 @@ static bool all_are_ready(void) {
 }
 
 void scenario_check(void) {
+    story.was_unready |= story.follower && !is_ready(story.follower);
     for (unsigned i = 1; i <= VOTERS && story.is_watched; i++) {
         if (&machines[i] == story.follower)
             continue;
@@ -94,6 +95,7 @@ static void form_cluster(void) {
 void scenario_run(void) {
     bool lacks_space = chance_one_in(2);
     struct machine *follower;
+    unsigned long installs;
 
     form_cluster();
     follower = &machines[oracle_leader()->number % VOTERS + 1];
@@ -105,11 +107,14 @@ void scenario_run(void) {
     write_for(NOTICE_SECONDS, 20);
 
     story.follower = follower;
+    installs = oracle_figures()->installs;
     if (!lacks_space)
         network_narrow(oracle_leader()->number, follower->number, SLOW_BYTES_PER_SECOND, 0);
     write_for(NOTICE_SECONDS, LARGE_VALUE);
     must(story.has_ended[follower->number], "%s stays behind, but keeps its watch", follower->name);
-    must(!is_ready(follower), "%s stays behind, but is ready", follower->name);
+    /* The leader's state may have brought it up to date again. */
+    must(!is_ready(follower) || (story.was_unready && oracle_figures()->installs > installs),
+         "%s stays behind, but is ready", follower->name);
 
     network_widen_all();
     if (lacks_space)

@@ -18,6 +18,7 @@ enum { VOTERS = 3, USERS = 3, KEYS = 6, VALUE_SIZE = 24, STEPS = 400, TTL_MS = 3
 enum { LEASES_IN_USE = 3 }; /* requests name only the newest ones */
 
 struct question {
+    const struct machine *asked;
     unsigned user;
     uint64_t lease;
     uint64_t operation; /* of a put */
@@ -157,6 +158,8 @@ static void check_write(const struct question *question, const Raftkv__V1__Respo
 static void answered(void *data, const Raftkv__V1__Response *response) {
     const struct question *question = data;
 
+    if (question->asked->ghost)
+        return; /* no client receives what a crashed node sends while it is freed */
     remark("%s, lease %" PRIu64 ": %s", names[question->user], question->lease,
            response->error ? response->error->message : "done");
     if (response->body_case == RAFTKV__V1__RESPONSE__BODY_RENEW_LEASES)
@@ -176,6 +179,7 @@ static void ask_as_user(void) {
 
     if (!machine)
         return;
+    question->asked = machine;
     question->user = (unsigned)chance_between(1, USERS);
     question->begun = model_last();
     if (story.lease_count >= LEASES_IN_USE)
