@@ -141,6 +141,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_LEASE_SHARED_WITH_ALL] = "lease-shared-with-all",
     [DEFECT_ATTEMPT_READS_FILE] = "attempt-reads-file",
     [DEFECT_RENEWAL_SHARED_WITH_ALL] = "renewal-shared-with-all",
+    [DEFECT_RENEWAL_TRUSTS_OLD_MARK] = "renewal-trusts-old-mark",
     [DEFECT_LAST_ENTRY_AS_LAST_CHANGE] = "last-entry-as-last-change",
     [DEFECT_VOTE_AFTER_LOST_LOG] = "vote-after-lost-log",
     [DEFECT_REPAIR_WITHOUT_MAJORITY] = "repair-without-majority",

@@ -518,6 +518,8 @@ scenarios = {
       'lease-shared-with-all': [1, 'wrongly allowed to (attach|revoke)'],
       # They are not checked for a renewal.
       'renewal-shared-with-all': [1, 'wrongly allowed to renew'],
+      # After a change of roles, an owner renews a lease that the leader has yet to check.
+      'renewal-trusts-old-mark': [1, 'wrongly allowed to renew'],
     },
   },
   'single_writes': {

@@ -170,20 +170,33 @@ static void answered(void *data, const Raftkv__V1__Response *response) {
 
 /* ---- requests ---- */
 
+static struct question *new_question(unsigned user) {
+    struct question *question = &story.questions[story.question_count++];
+
+    question->user = user;
+    question->begun = model_last();
+    if (story.lease_count >= LEASES_IN_USE)
+        question->lease = story.leases[story.lease_count - chance_between(1, LEASES_IN_USE)].id;
+    return question;
+}
+
+static void ask(struct machine *machine, struct question *question, Raftkv__V1__Request *request) {
+    struct service_caller caller = {.door = "", .reply = answered, .data = question};
+
+    question->asked = machine;
+    strcpy(caller.asker.user, names[question->user]);
+    service_handle_for(node_service(machine->node), request, &caller);
+    machine_turn(machine);
+}
+
 static void ask_as_user(void) {
     struct machine *machine = admin_any_member();
-    struct question *question = &story.questions[story.question_count++];
-    struct service_caller caller = {.door = "", .reply = answered, .data = question};
+    struct question *question = new_question((unsigned)chance_between(1, USERS));
     uint64_t kind = chance_below(12);
     Raftkv__V1__Request *request;
 
     if (!machine)
         return;
-    question->asked = machine;
-    question->user = (unsigned)chance_between(1, USERS);
-    question->begun = model_last();
-    if (story.lease_count >= LEASES_IN_USE)
-        question->lease = story.leases[story.lease_count - chance_between(1, LEASES_IN_USE)].id;
     if (question->lease == 0 || kind == 0) {
         request = requests_grant_lease(TTL_MS, 0);
     } else if (kind == 1) {
@@ -195,9 +208,7 @@ static void ask_as_user(void) {
         request = requests_put(question->operation, (unsigned)chance_below(KEYS), VALUE_SIZE);
         requests_add_lease(request, question->lease);
     }
-    strcpy(caller.asker.user, names[question->user]);
-    service_handle_for(node_service(machine->node), request, &caller);
-    machine_turn(machine);
+    ask(machine, question, request);
 }
 
 static void note_success(void *data, const Raftkv__V1__Response *response) {
@@ -235,6 +246,22 @@ static void set_role(unsigned user) {
     ask_as_administrator(&request);
 }
 
+/* The renewal arrives while the leader is still checking the leases against the new role. */
+static void set_role_and_renew(unsigned user) {
+    struct question *question;
+
+    set_role(user);
+    for (unsigned i = 0; i < 200 && !story.is_set_up; i++)
+        scenario_pass(MS);
+    question = new_question(user);
+    for (size_t i = 0; i < story.lease_count; i++)
+        if (story.leases[i].owner == user && model_lease(story.leases[i].id)->ended == 0 &&
+            !may_write_all(user, story.leases[i].id, question->begun))
+            question->lease = story.leases[i].id;
+    if (question->lease > 0 && oracle_leader())
+        ask(oracle_leader(), question, requests_renew_lease(question->lease));
+}
+
 static void create_user(unsigned number) {
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
     Raftkv__V1__SetUserRequest set;
@@ -269,6 +296,8 @@ static void form_cluster(void) {
         machines[i].snapshot_entries = chance_between(5, 50);
         machines[i].trailing_entries = chance_between(1, 10);
         machines[i].etcd_access_rules = !differ || chance_one_in(2);
+        if (chance_one_in(2))
+            machines[i].lanes[LANE_STATE].latency_high = 50 * MS;
         story.sharing_members += machines[i].etcd_access_rules;
     }
     scenario_start_those_due();
@@ -291,7 +320,7 @@ void scenario_run(void) {
         if (chance_one_in(50))
             scenario_inject_fault();
         if (chance_one_in(12))
-            set_role((unsigned)chance_between(1, USERS));
+            set_role_and_renew((unsigned)chance_between(1, USERS));
         else
             ask_as_user();
         scenario_pass(chance_latency(MS / 10, 300 * MS));

@@ -35,15 +35,22 @@ int lease_check_keys(struct state *state, const struct kv_access *access, uint64
 
 /* ---- renewals ---- */
 
+static bool may_be_unrenewable(const struct leases *leases, const struct lease *lease) {
+    bool marks_are_old = (leases->page || leases->outdated) && !DEFECT(RENEWAL_TRUSTS_OLD_MARK);
+
+    return lease->unrenewable || (marks_are_old && lease->user > 0);
+}
+
 static const struct lease *find_lease_to_check(const struct call *call, uint64_t id) {
     const struct lease *lease = leases_find(call->service, id);
+    bool in_doubt = lease && may_be_unrenewable(call->service->leases, lease);
     uint64_t user;
 
-    if (!lease || !(lease->unrenewable || call->service->etcd_access_rules))
+    if (!lease || !(in_doubt || call->service->etcd_access_rules))
         return NULL;
     user = rights_lease_owner(call->service->access, &call->caller.asker);
     if (lease->user == user)
-        return lease->unrenewable ? lease : NULL;
+        return in_doubt ? lease : NULL;
     return user > 0 && call->service->etcd_access_rules ? lease : NULL;
 }
 
@@ -70,7 +77,7 @@ struct checked_lease {
 
 struct permission_read {
     struct checked_lease *leases;
-    size_t count;
+    size_t count, checked;
 };
 
 static void prepare(struct read *read) {
@@ -84,19 +91,20 @@ static void prepare(struct read *read) {
 
         if (lease)
             found->leases[found->count++] =
-                (struct checked_lease){lease->id, lease->granted, user, .unrenewable = true};
+                (struct checked_lease){.id = lease->id, .granted = lease->granted, .user = user};
     }
 }
 
-/* Looks at about as many keys as one lease can have. Further leases stay unrenewable. */
+/* Looks at about as many keys as one lease can have. Further leases keep their mark, and
+ * are not shared. */
 static int step(struct read *read, size_t *bytes) {
     struct permission_read *found = read->data;
     size_t keys = 0;
     int r = 0;
 
     (void)bytes;
-    for (size_t i = 0; r == 0 && i < found->count && keys < LEASE_KEYS_V5_MAX; i++) {
-        struct checked_lease *lease = &found->leases[i];
+    while (r == 0 && found->checked < found->count && keys < LEASE_KEYS_V5_MAX) {
+        struct checked_lease *lease = &found->leases[found->checked++];
 
         r = lease_check_keys(read->state, read->access, lease->id, lease->user, &keys,
                              &lease->unrenewable);
@@ -114,13 +122,13 @@ static void answer(struct read *read) {
     free(renewal->shared);
     renewal->shared = xmalloc(found->count * sizeof *renewal->shared);
     renewal->shared_count = 0;
-    for (size_t i = 0; i < found->count; i++) {
+    for (size_t i = 0; i < found->checked; i++) {
         struct lease *lease = leases_find(call->service, found->leases[i].id);
 
         if (!lease || lease->granted != found->leases[i].granted)
             continue;
         if (lease->user == found->leases[i].user)
-            lease->unrenewable &= found->leases[i].unrenewable;
+            lease->unrenewable = found->leases[i].unrenewable;
         else if (!found->leases[i].unrenewable || DEFECT(RENEWAL_SHARED_WITH_ALL))
             renewal->shared[renewal->shared_count++] = lease->id;
     }
