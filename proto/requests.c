@@ -188,6 +188,10 @@ bool request_awaits(const Raftkv__V1__Request *request) {
            request->operation->action == RAFTKV__V1__OPERATION_ACTION__OPERATION_ACTION_AWAIT;
 }
 
+bool request_is_deferrable(const Raftkv__V1__Request *request) {
+    return request->body_case == REQUEST(REVOKE_LEASE) && request->revoke_lease->deferrable;
+}
+
 static bool events_fit(Raftkv__V1__Event *const *events, size_t count) {
     for (size_t i = 0; i < count; i++)
         if (!events[i]->item)

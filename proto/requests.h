@@ -90,6 +90,8 @@ bool request_may_repeat(const Raftkv__V1__Request *request);
 bool request_may_move(const Raftkv__V1__Request *request);
 /* Whether it awaits an operation, so that the response must hold that operation's result. */
 bool request_awaits(const Raftkv__V1__Request *request);
+/* Whether the client allows its response to wait for another write. */
+bool request_is_deferrable(const Raftkv__V1__Request *request);
 
 /* Whether a successful response has the right body for the request, with all required parts. */
 bool response_fits(Raftkv__V1__Request__BodyCase request, bool awaits,

@@ -8,7 +8,6 @@
 #include "base/memory.h"
 #include "service/core/core.h"
 #include "service/core/stream.h"
-#include "service/core/write.h"
 
 enum {
     SAMPLES_PER_THRESHOLD = 20,
@@ -42,7 +41,7 @@ static bool is_expected_to_be_slow(const struct call *call) {
     return !call->kind || (call->kind->flags & REQUEST_OPERATION) ||
            request_awaits(call->request) || request_has_password(call->request) ||
            is_own_status_request(call) || stream_has_begun(call->stream) ||
-           write_is_deferrable(call->request);
+           request_is_deferrable(call->request);
 }
 
 static struct call_profile *profile_of(struct call *call) {

@@ -9,12 +9,6 @@
                             .body_case = RAFTKV__V1__COMMAND__BODY_##KIND,                     \
                             .member = (body)})
 
-/* Whether the client allows its response to wait for another write. */
-static inline bool write_is_deferrable(const Raftkv__V1__Request *request) {
-    return request->body_case == RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE &&
-           request->revoke_lease->deferrable;
-}
-
 /* Takes over an encoded command. The handler's applied() receives the result. */
 void write_propose(struct call *call, uint8_t *data, size_t size);
 /* The same, but the command may wait for another write. */

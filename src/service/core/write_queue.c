@@ -4,7 +4,6 @@
 
 #include "base/defect.h"
 #include "service/core/core.h"
-#include "service/core/write.h"
 
 /* More than a slice of stored data. One such write is in flight at a time. */
 #define WORK_LARGE (WORK_UNKNOWN - 1)
@@ -129,7 +128,7 @@ bool write_queue_delays(struct call *call) {
     if (call->turn.has_come || queue->term == 0 || (call->kind->flags & REQUEST_OPERATION))
         return false;
     call->turn.work = estimate(call);
-    if (queue->count == 0 ? fits(queue, call) && !write_is_deferrable(call->request)
+    if (queue->count == 0 ? fits(queue, call) && !request_is_deferrable(call->request)
                           : call->turn.work == 0 && (call->unordered || *ordered_writes(call) == 0))
         return false;
     enter_queue(queue, call);

@@ -38,7 +38,7 @@ static void fail_foreign(struct call *call, unsigned long long lease) {
 
 static void execute_revoke_lease(struct call *call) {
     /* Other writes may be queued behind an expensive one. */
-    bool defers = call->request->revoke_lease->deferrable && call->turn.work < KV_SLICE_WORK;
+    bool defers = request_is_deferrable(call->request) && call->turn.work < KV_SLICE_WORK;
     uint8_t *data;
     size_t size;
 
