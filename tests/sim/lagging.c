@@ -95,7 +95,7 @@ static void form_cluster(void) {
 void scenario_run(void) {
     bool lacks_space = chance_one_in(2);
     struct machine *follower;
-    unsigned long installs;
+    uint64_t installs;
 
     form_cluster();
     follower = &machines[oracle_leader()->number % VOTERS + 1];
@@ -107,13 +107,13 @@ void scenario_run(void) {
     write_for(NOTICE_SECONDS, 20);
 
     story.follower = follower;
-    installs = oracle_figures()->installs;
+    installs = follower->installs;
     if (!lacks_space)
         network_narrow(oracle_leader()->number, follower->number, SLOW_BYTES_PER_SECOND, 0);
     write_for(NOTICE_SECONDS, LARGE_VALUE);
     must(story.has_ended[follower->number], "%s stays behind, but keeps its watch", follower->name);
     /* The leader's state may have brought it up to date again. */
-    must(!is_ready(follower) || (story.was_unready && oracle_figures()->installs > installs),
+    must(!is_ready(follower) || (story.was_unready && follower->installs > installs),
          "%s stays behind, but is ready", follower->name);
 
     network_widen_all();

@@ -605,6 +605,7 @@ static void look_at_install(struct machine *machine) {
          machine->name, index);
     record("%s installs %" PRIu64, machine->name, index);
     oracle.figures.installs++;
+    machine->installs++;
     look_at_state(machine);
     model_history_check_versions(machine);
     model_times_check(machine);
