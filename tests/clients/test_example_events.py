@@ -227,6 +227,9 @@ def test_the_examples_are_safe_and_go_on(network, built, event, has_tls):
         event(site, Workload(site))
 
 
+TO_ALL_WATCHES = b"\x10" + b"\xff" * 9 + b"\x01"  # a WatchResponse's watch_id of -1
+
+
 def test_the_go_watch_repeats_nothing_after_a_report_of_progress(programs, make_cluster, built):
     [node] = make_cluster(1).nodes
     with Proxy(int(node.etcd_address.split(":")[1])) as proxy, node.client() as client:
@@ -235,8 +238,9 @@ def test_the_go_watch_repeats_nothing_after_a_report_of_progress(programs, make_
         watch.wait_until("it watches", lambda: client.put(b"app/ready", b"") and "ready" in watch.output())
         client.put(b"app/first", b"")
         watch.wait_for_output("app/first")
-        began = time.monotonic()
-        wait_until("its interval for reports has passed", lambda: time.monotonic() > began + 6)
+        passed = bytearray()
+        proxy.on_passed = passed.extend
+        wait_until("it has received a report of progress", lambda: TO_ALL_WATCHES in passed)
         proxy.cut()
         client.put(b"app/second", b"")
         watch.wait_for_output("app/second")

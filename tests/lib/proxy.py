@@ -14,6 +14,7 @@ class Proxy:
         self.allowance = math.inf  # bytes after which `passes` is cleared
         self.swallows = 0  # further connections that lead nowhere, as to the hung backends of a load balancer
         self.connections = 0  # accepted so far
+        self.on_passed = lambda data: None  # called for what has been passed on, in either direction
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.address = "127.0.0.1:%d" % self.listener.getsockname()[1]
         self.lock = threading.Lock()
@@ -83,6 +84,7 @@ class Proxy:
                 for event in events:
                     event.wait()
                 sink.sendall(data)
+                self.on_passed(data)
         except OSError:
             pass
         for one in (source, sink):
