@@ -8,7 +8,9 @@
 
 #include "admin.h"
 #include "base/memory.h"
+#include "model.h"
 #include "oracle.h"
+#include "proto/bytes.h"
 #include "proto/copy.h"
 #include "requests.h"
 #include "scenario.h"
@@ -61,7 +63,9 @@ static void start_list(void) {
         .door = "", .asker.machine = true, .reply = on_list, .data = list};
     Raftkv__V1__ListRequest body = RAFTKV__V1__LIST_REQUEST__INIT;
     Raftkv__V1__Request request = RAFTKV__V1__REQUEST__INIT;
+    char to[8];
 
+    body.to = bytes_field(to, model_key(KEYS, to, sizeof to));
     body.limit = 1;
     body.sort = RAFTKV__V1__SORT_TARGET__SORT_TARGET_VALUE;
     request.timeout_ms = story.states_timeout ? TIMEOUT_MS : 0;
@@ -93,8 +97,9 @@ static void offer(uint64_t lists_per_phase, unsigned settle_seconds) {
             story.completed = story.failed = 0;
         start_list();
         machine_turn(machine);
-        if (i % 16 == 0)
-            ask(requests_put(++story.small_requests, (unsigned)chance_below(KEYS), 1000));
+        if (i % 16 == 0) /* beyond the listed keys, whose cost must stay as it was measured */
+            ask(requests_put(++story.small_requests,
+                             (unsigned)chance_between(KEYS, MODEL_KEYS_MAX - 1), 1000));
         if (i % 16 == 8)
             ask(requests_get(++story.small_requests, (unsigned)chance_below(KEYS)));
         scenario_pass(interval);
