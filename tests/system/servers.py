@@ -44,7 +44,7 @@ def fetch(web, port=8080):
         connection.request("GET", "/")
         response = connection.getresponse()
         return response.read().decode().strip() if response.status == 200 else response.status
-    except ConnectionRefusedError:
+    except (ConnectionRefusedError, ConnectionResetError):  # "nginx -t" listens on free ports for a moment
         return None
     finally:
         connection.close()
