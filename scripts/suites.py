@@ -163,10 +163,11 @@ def own_network() -> list[str]:
 
 
 def run_daemon_tests(run: Run, directory: Path, folder: str, selected: Sequence[str] = ()) -> None:
+    """With OpenSSL's built-in settings, because a machine's own can triple the cost of a handshake. The
+    system tests have Debian's."""
     arguments = ["-n", str(WORKERS[folder]), "--dist", "loadfile", "-rfEs", *selected]
-    run_pytest(
-        run, folder, arguments, [] if folder == "cluster" else own_network(), RAFTKV_BUILD=str(directory)
-    )
+    wrapper = [] if folder == "cluster" else own_network()
+    run_pytest(run, folder, arguments, wrapper, RAFTKV_BUILD=str(directory), OPENSSL_CONF=os.devnull)
 
 
 def run_short_files(run: Run, folder: str) -> None:
