@@ -42,8 +42,9 @@ class Failed(AssertionError):
 
 
 def wait_until(what, condition, limit=LIMIT):
-    """Returns the first true value of condition(); a command that fails counts as "not yet"."""
-    end = time.monotonic() + limit
+    """Returns the first true value of condition(); a command that fails counts as "not yet". Most conditions start
+    processes, so the pauses grow with the wait."""
+    began = time.monotonic()
     reason = "the condition stayed false"
     while True:
         try:
@@ -52,9 +53,10 @@ def wait_until(what, condition, limit=LIMIT):
                 return value
         except (Failed, subprocess.TimeoutExpired) as error:
             reason = str(error)
-        if time.monotonic() >= end:
+        waited = time.monotonic() - began
+        if waited >= limit:
             raise AssertionError(f"waited {limit} s in vain until {what}: {reason}")
-        time.sleep(0.1)
+        time.sleep(min(max(waited / 10, 0.1), 0.4))
 
 
 def make_network():
