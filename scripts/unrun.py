@@ -32,10 +32,16 @@ def record_skip(what: str, reason: str) -> None:
     record("skipped", what, reason)
 
 
+def is_accepted(reason: str) -> bool:
+    return reason.startswith((LEFT_OUT, *(CI_MAY_LACK if is_strict() else MACHINE_LACKS)))
+
+
 def read_ledger(path: Path, *events: str) -> dict[str, str]:
-    """Test -> reason, for the tests with one of these events (tests/lib/outcomes.py)."""
-    lines = map(json.loads, path.read_text().splitlines())
-    return {test: reason for event, test, reason in lines if event in events}
+    """Test -> reason, for the tests with one of these events (tests/lib/outcomes.py). Suites can skip a test
+    for different reasons. One that is accepted has priority, and then one that names what is missing."""
+    lines = [line for line in map(json.loads, path.read_text().splitlines()) if line[0] in events]
+    lines.sort(key=lambda line: (is_accepted(line[2]), line[2].startswith(MACHINE_LACKS)))
+    return {test: reason for _, test, reason in lines}
 
 
 def skipped_everywhere(ledger: Path) -> dict[str, list[str]]:
@@ -49,12 +55,11 @@ def skipped_everywhere(ledger: Path) -> dict[str, list[str]]:
 
 
 def unrun_recorded_tests(ledger: Path, long_folders: list[str]) -> list[str]:
-    accepted = (LEFT_OUT, *(CI_MAY_LACK if is_strict() else MACHINE_LACKS))
     ran, skipped = read_ledger(ledger, "ran"), read_ledger(ledger, "skipped")
     found = [
         f"{test} ({skipped.get(test, 'never selected')})"
         for test in read_ledger(ledger, "found")
-        if test not in ran and not skipped.get(test, "").startswith(accepted)
+        if test not in ran and not is_accepted(skipped.get(test, ""))
     ]
     long = [test for test in read_ledger(ledger, "long") if Path(test).parts[1] not in long_folders]
     return found + [f"{test} (the suite long does not run its folder)" for test in long]

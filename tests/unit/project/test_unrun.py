@@ -4,6 +4,7 @@
 Usage: test_unrun.py REPOSITORY BUILD
 """
 
+import itertools
 import json
 import os
 import runpy
@@ -26,17 +27,28 @@ EVENTS = [
 ]
 
 
-def main():
-    repository, build = map(Path, sys.argv[1:])
-    unrun = runpy.run_path(repository / "scripts/unrun.py")["unrun"]
-    with tempfile.NamedTemporaryFile("w") as ledger:
-        print(*map(json.dumps, EVENTS), sep="\n", file=ledger, flush=True)
+def write(ledger, events):
+    ledger.write_text("".join(f"{json.dumps(event)}\n" for event in events))
 
-        def find(strict):
-            os.environ["RAFTKV_STRICT"] = strict
-            return [line.split()[0] for line in unrun(Path(ledger.name), ["cluster"], build)]
 
-        found, in_ci = find(""), find("yes")
+def check_that_the_order_of_suites_does_not_matter(module, ledger):
+    os.environ["RAFTKV_STRICT"] = "yes"
+    for reason, accepted in ("left out: not its turn", True), ("needs IPv6", True), ("needs root", False):
+        events = [("found", "a", ""), ("skipped", "a", reason), ("skipped", "a", "not under sanitizers")]
+        for order in itertools.permutations(events):
+            write(ledger, order)
+            found = module["unrun_recorded_tests"](ledger, [])
+            assert found == ([] if accepted else [f"a ({reason})"]), order
+            assert module["skipped_everywhere"](ledger) == {reason: ["a"]}, order
+
+
+def check_findings(module, ledger, build):
+    def find(strict):
+        os.environ["RAFTKV_STRICT"] = strict
+        return [line.split()[0] for line in module["unrun"](ledger, ["cluster"], build)]
+
+    write(ledger, EVENTS)
+    found, in_ci = find(""), find("yes")
     assert set(in_ci) ^ set(found) == {"tests/cluster/test_a.py::lacks_root"}, in_ci
     assert [test for test in found if "::" in test] == [
         "tests/cluster/test_a.py::always_skipped",
@@ -46,6 +58,14 @@ def main():
     assert {"replay", "tests/sim/test_replay.sh", "tests/cluster/keys/test_reads.py"} <= set(found), found
     for test in ("unrun", "tests/unit/project/test_unrun.py", "tests/unit/raft/test_member.c"):
         assert test not in found, found
+
+
+def main():
+    repository, build = map(Path, sys.argv[1:])
+    module = runpy.run_path(repository / "scripts/unrun.py")
+    with tempfile.NamedTemporaryFile() as ledger:
+        check_that_the_order_of_suites_does_not_matter(module, Path(ledger.name))
+        check_findings(module, Path(ledger.name), build)
 
 
 if __name__ == "__main__":
