@@ -8,7 +8,7 @@ import pytest
 from documents import blocks, document, form, section
 from lib.cluster import RAFTKVCTL, Node, run
 from lib.locks import Program, queue, waits_for
-from lib.waiting import LIMIT, wait_until
+from lib.waiting import LIMIT, PATIENT, wait_until
 
 PAGE = "docs/reference/etcdctl.md"
 KEYS = ["app", "app/a", "app/b", "app/c", *(f"app/d{number}" for number in range(9)), "once", "ttl"]
@@ -248,12 +248,19 @@ def test_both_change_the_members(make_cluster, tmp_path, tool):
     def wait_for_role(role):
         wait_until(f"its role is {role}", lambda: cluster.member_roles().get(node.name) == role)
 
+    def is_promoted():
+        """Only raftkvctl waits until the member has caught up."""
+        refusal = "learner member which is in sync with leader"
+        output = tools.run(promote, statuses=(0, 1) if promote.startswith("etcdctl") else (0,))
+        assert refusal in output or "Error" not in output, output
+        return refusal not in output
+
     add, add_learner, promote, remove = (row[tool].replace("https:", "http:") for row in MEMBER_ROWS)
-    cluster = make_cluster(1)
+    cluster = make_cluster(1, PATIENT)
     tools = Tools(cluster, tmp_path)
     for command, role in (add, "voter"), (add_learner, "nonvoter"):
         node = cluster.make_node()
-        node.settings = [f"Join={cluster.nodes[0].peer_address}"]
+        node.settings = [f"Join={cluster.nodes[0].peer_address}", *node.settings]
         node.write_configuration()
         tools.words |= {"NAME": (node.name,) * 2, "ADDRESS": (node.peer_address,) * 2}
         if command.startswith("etcdctl"):
@@ -264,9 +271,10 @@ def test_both_change_the_members(make_cluster, tmp_path, tool):
             tools.run(command)
         wait_for_role(role)
     tools.choose_member(node)
-    for command, role in (promote, "voter"), (remove, None):
-        tools.run(command)
-        wait_for_role(role)
+    wait_until("the promotion is accepted", is_promoted)
+    wait_for_role("voter")
+    tools.run(remove)
+    wait_for_role(None)
     node.wait_until_it_has_left()
 
 
