@@ -731,7 +731,8 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 		Create a lease with this time to live (1 s to 285 years) and print its ID.
 
 	*renew* _ID_
-		Restart the time to live. Fails with NotFound if the lease no longer exists.
+		Restart the time to live. Fails with NotFound if the lease no longer exists, or if you
+		may not renew it.
 
 	*revoke* _ID_
 		Delete the lease and its keys, and print the number of keys.

@@ -185,7 +185,12 @@ static void take_renewal(struct raftkv_session *session, const Raftkv__V1__Respo
         note_renewed(session, sent_at);
         return;
     }
-    failure_set(&ended, ERROR_SESSION_ENDED, "The session's lease no longer exists.");
+    if (response->renew_leases->n_refused > 0)
+        failure_set(&ended, ERROR_SESSION_ENDED,
+                    "The session's lease was not renewed: it has a key that you may not write, or "
+                    "belongs to another user.");
+    else
+        failure_set(&ended, ERROR_SESSION_ENDED, "The session's lease no longer exists.");
     end(session, &ended);
 }
 

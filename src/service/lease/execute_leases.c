@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "proto/bytes.h"
 #include "proto/reason.h"
+#include "service/auth/audit.h"
 #include "service/auth/rights.h"
 #include "service/core/core.h"
 #include "service/core/protocol.h"
@@ -64,6 +65,16 @@ static int measure_revoke(struct kv_slice *slice, const Raftkv__V1__Request *req
     return r;
 }
 
+static void fail_unwritable(struct call *call, unsigned long long lease) {
+    struct failure failure;
+
+    failure_set(&failure, ERROR_PERMISSION_DENIED,
+                "Cannot revoke lease %llu: its owner may not write one of its keys. "
+                "The lease will expire within its TTL.",
+                lease);
+    refuse_call(call, &failure);
+}
+
 static void fail_revoke(struct call *call, const struct kv_result *result) {
     unsigned long long lease = call->request->revoke_lease->lease;
 
@@ -72,10 +83,7 @@ static void fail_revoke(struct call *call, const struct kv_result *result) {
     else if (result->code == ERROR_NOT_FOUND)
         fail_missing(call, lease);
     else if (result->code == ERROR_PERMISSION_DENIED)
-        call_fail_with(call, ERROR_PERMISSION_DENIED,
-                       "Cannot revoke lease %llu: its owner may not write one of its keys. "
-                       "The lease will expire within its TTL.",
-                       lease);
+        fail_unwritable(call, lease);
     else
         write_fail(call, result);
 }
@@ -166,6 +174,8 @@ static void answer_renewed(struct call *call) {
         if (renew->with_ttl)
             renewed.ttl_ms[renewed.n_ttl_ms++] = lease ? lease->ttl_ms : 0;
     }
+    if (renewed.n_refused > 0)
+        audit_refusal(service, &call->caller.asker, call->kind->name, ERROR_PERMISSION_DENIED);
     member_get_view(service->member, &view);
     renewed.revision = view.applied_index;
     service->leases->renewed += renew->n_leases - renewed.n_ended;

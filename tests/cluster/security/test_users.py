@@ -1,6 +1,7 @@
 """Users, roles and passwords: real nodes, and raftkvctl as its manual describes it."""
 
 import os
+import re
 from pathlib import Path
 from typing import Any
 
@@ -9,6 +10,7 @@ import pytest
 from documents import blocks, commands, section
 from lib.client import Client, Refused
 from lib.cluster import RAFTKVCTL, RAFTKVD, Cluster, Node, run
+from lib.locks import Program
 from lib.protocol import raftkv
 from lib.terminal import Terminal
 from lib.waiting import wait_until
@@ -232,6 +234,49 @@ def test_a_lease_is_not_renewed_while_it_has_a_key_of_others(make_cluster: Any) 
         admin.call("transaction", operations=puts)
         wait_until("both leases are unrenewable", lambda: ended() == leases)
         assert worker.call("renew_leases", leases=leases).refused == leases
+
+
+def test_each_refused_use_of_a_lease_is_logged(make_cluster: Any) -> None:
+    node = make_cluster(1).leader()
+    with enable_roles(node) as admin, node.client() as owner, node.client() as other:
+        users = {"owner": owner, "other": other}
+        set_role(admin, "work", b"work/")
+        for name, client in users.items():
+            admin.call("set_user", user={"name": name, "roles": ["work"]}, password=TOKEN)
+            client.call("authenticate", user=name, password=TOKEN)
+        lease = owner.call("grant_lease", ttl_ms=3_600_000).lease
+        assert admin.call("renew_leases", leases=[lease, lease + 1000]).ended == [lease + 1000]
+        admin.put(b"secret", b"", lease=lease)
+        for client in users.values():
+            assert client.call("renew_leases", leases=[lease]).refused == [lease]
+            refusal(client, "revoke_lease", lease=lease)
+        refusal(other, "leases", lease=lease)
+        refusal(other, "put", key=b"work/1", lease=lease)
+    wait_until("the last refusal is logged", lambda: "Refused request put" in node.said())
+    assert re.findall(r"Refused request (\S+ by \w+) from 127.0.0.1: PermissionDenied", node.said()) == [
+        "renew-leases by owner",
+        "revoke-lease by owner",
+        "renew-leases by other",
+        "revoke-lease by other",
+        "leases by other",
+        "put by other",
+    ]
+
+
+def test_a_lock_that_is_lost_with_a_permission_names_that_cause(make_cluster: Any, directory: Path) -> None:
+    node = make_cluster(1).leader()
+    (directory / "password").write_text(TOKEN)
+    login = [RAFTKVCTL, f"--endpoints={node.client_address}", "--user=worker", "--password-file=password"]
+    command = ["sh", "-c", "echo running; exec sleep infinity"]
+    with enable_roles(node) as admin:
+        set_role(admin, "work", b"locks/")
+        admin.call("set_user", user={"name": "worker", "roles": ["work"]}, password=TOKEN)
+        with Program(directory, "holder", *login, "lock", "job", "--ttl=30", "--", *command) as holder:
+            wait_until("it has the lock", lambda: "running" in holder.said())
+            read_only = [{"range": {"prefix": b"locks/"}, "read": True}]
+            admin.call("set_role", role={"name": "work", "permissions": read_only})
+            assert holder.wait() == 4
+    assert "a key that you may not write" in holder.said()
 
 
 def test_health_needs_no_user_and_a_failed_login_is_logged_with_its_address(make_cluster: Any) -> None:
