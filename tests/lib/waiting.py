@@ -36,11 +36,9 @@ def readable(sockets):
     return [each for each in sockets if each.fileno() in ready]
 
 
-def wait_until(what, condition, limit=LIMIT, interval=None):
-    """Returns the first true value of condition(). A node that can't be reached or that refuses an
-    answer counts as "not yet". Without an interval, the pauses grow with the wait, from 10 to 100 ms."""
-    from lib.client import Refused
-
+def poll_until(what, condition, limit, not_yet, shortest, longest):
+    """Returns the first true value of condition(). The exceptions in not_yet count as false. The pauses
+    grow with the wait, from the shortest to the longest."""
     began = time.monotonic()
     reason = "the condition stayed false"
     while True:
@@ -48,9 +46,17 @@ def wait_until(what, condition, limit=LIMIT, interval=None):
             value = condition()
             if value:
                 return value
-        except (OSError, EOFError, Refused) as error:
-            reason = repr(error)
+        except not_yet as error:
+            reason = f"{type(error).__name__}: {error}"
         waited = time.monotonic() - began
         if waited >= limit:
             raise GaveUp(f"waited {limit} s in vain until {what}: {reason}")
-        time.sleep(interval or min(max(waited / 10, 0.01), 0.1))
+        time.sleep(min(max(waited / 10, shortest), longest))
+
+
+def wait_until(what, condition, limit=LIMIT, interval=None):
+    """A node that can't be reached or that refuses an answer counts as "not yet"."""
+    from lib.client import Refused
+
+    not_yet = (OSError, EOFError, Refused)
+    return poll_until(what, condition, limit, not_yet, interval or 0.01, interval or 0.1)

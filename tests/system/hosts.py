@@ -6,11 +6,11 @@ import shlex
 import shutil
 import signal
 import subprocess
-import time
 from pathlib import Path
 
 from isolation import CGROUPS, make_cgroup
 from lib.crashes import record_crash
+from lib.waiting import poll_until
 
 BRIDGE = "raftkv0"
 NETWORK = "10.77.0"
@@ -42,21 +42,8 @@ class Failed(AssertionError):
 
 
 def wait_until(what, condition, limit=LIMIT):
-    """Returns the first true value of condition(); a command that fails counts as "not yet". Most conditions start
-    processes, so the pauses grow with the wait."""
-    began = time.monotonic()
-    reason = "the condition stayed false"
-    while True:
-        try:
-            value = condition()
-            if value:
-                return value
-        except (Failed, subprocess.TimeoutExpired) as error:
-            reason = str(error)
-        waited = time.monotonic() - began
-        if waited >= limit:
-            raise AssertionError(f"waited {limit} s in vain until {what}: {reason}")
-        time.sleep(min(max(waited / 10, 0.1), 0.4))
+    """A command that fails counts as "not yet". Most conditions start processes, so the pauses are long."""
+    return poll_until(what, condition, limit, (Failed, subprocess.TimeoutExpired), 0.1, 0.4)
 
 
 def make_network():
