@@ -165,11 +165,13 @@ def small_follower(make_cluster):
 
 
 def test_the_history_is_shortened_before_a_followers_disk_refuses_a_write(small_follower):
-    cluster, _, _ = small_follower
+    cluster, follower, _ = small_follower
     with cluster.leader().client() as client:
         first = client.put(b"key", b"first").revision
         for number in range(2000):
-            client.put(b"key/%d" % (number % 10), bytes(MIB // 8))
+            revision = client.put(b"key/%d" % (number % 10), bytes(MIB // 8)).revision
+            if number % 100 == 0:  # entries that wait to be applied would fill the disk, too
+                wait_until("the follower has applied it", lambda: follower.status().applied_index >= revision)
         with pytest.raises(Refused, match="COMPACTED"):
             client.get(b"key", revision=first)
 
