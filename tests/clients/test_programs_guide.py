@@ -10,12 +10,12 @@ import pytest
 
 from documents import REPOSITORY, blocks, document, form, section
 from example_programs import wait_for
-from lib.cluster import EXIT_STATUS_REMOVED, RAFTKVCTL, make_directory
+from lib.cluster import RAFTKVCTL, make_directory
 from lib.guide_reader import GuideReader, steps
 from lib.locks import Program
 from lib.machines import Network, form_cluster, write
 from lib.small_disks import needs_mounts
-from lib.waiting import LIMIT, wait_until
+from lib.waiting import wait_until
 from programs import Programs, build_go
 
 pytestmark = needs_mounts
@@ -177,7 +177,7 @@ def test_members_are_changed_on_dbus_as_shown(developer):
     write(new.etc / "db-4.conf", "[Node]", "ListenPeers=192.0.2.14:4712", "ListenClients=192.0.2.14:4711")
     new.launch(new.name)
     follow_on_dbus(developer, "## Members")
-    assert new.nodes[new.name].wait(LIMIT) == EXIT_STATUS_REMOVED
+    new.wait_until_it_has_left()
 
 
 def test_a_watch_on_dbus_gives_text_and_keeps_other_values(developer):

@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from lib.bus import Bus
 from lib.client import Client
-from lib.cluster import RAFTKVCTL, RAFTKVD, assert_no_complaint, environment, run
+from lib.cluster import EXIT_STATUS_REMOVED, RAFTKVCTL, RAFTKVD, assert_no_complaint, environment, run
 from lib.processes import start_child, start_process
 from lib.rights import require_namespaces
 from lib.terminal import Terminal
@@ -121,6 +121,10 @@ class Machine(Namespaces):
         assert self.nodes[name].poll() is None, journal.read_text()
         if self.bus:
             wait_until("it is on the bus", lambda: f"org.raftkv1.{name}" in self.bus.busctl("list").stdout)
+
+    def wait_until_it_has_left(self):
+        """A node learns of its removal after "member remove" has returned. It records that, and exits."""
+        assert self.nodes[self.name].wait(LIMIT) == EXIT_STATUS_REMOVED
 
     def stop(self, name):
         node = self.nodes.pop(name)

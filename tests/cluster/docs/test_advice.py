@@ -56,6 +56,7 @@ def rehearse(admin):
 def remove_a_member(admin):
     admin.follow(ADD_SECOND + section("docs/guide/verify.md", "## Compare the members"))
     admin.type("db-1", "raftkvctl member remove db-2")
+    admin.second.wait_until_it_has_left()
     with admin.obeying("a removed member has secrets", "leave"):
         stop(admin.second)
         admin.type("db-2", "raftkvctl leave --yes")

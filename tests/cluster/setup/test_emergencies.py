@@ -125,7 +125,7 @@ def test_recover_notices_a_majority_that_returns_while_it_asks(network):
 def test_a_removed_node_does_not_recover_beside_its_cluster(network):
     first, second = form_cluster(network, 2)
     first.ok("member", "remove", second.name)
-    second.nodes[second.name].wait(LIMIT)
+    second.wait_until_it_has_left()
     second.launch(second.name)
     assert "was removed" in refusal(second.ctl("recover", "--yes"), UNAVAILABLE)
     assert not list(second.etc.rglob("unfinished"))

@@ -12,7 +12,7 @@ from documents import REPOSITORY
 from lib.cluster import run, with_wrong_clock
 from lib.machines import form_cluster, killed_at, purge, refusal, set_up, stop, write
 from lib.small_disks import needs_mounts
-from lib.waiting import LIMIT, wait_until
+from lib.waiting import wait_until
 
 pytestmark = needs_mounts
 
@@ -220,7 +220,7 @@ def test_the_last_key_of_the_ca_is_deleted_only_by_force(network):
     assert refused(first, "leave", "--yes", status=COMPARE_FAILED) == {"last-ca-key"}
 
     second.ok("member", "remove", first.name)
-    first.nodes[first.name].wait(LIMIT)
+    first.wait_until_it_has_left()
     write(first.data / first.name / "former/old/identity")
     assert refused(first, "leave", "--yes", status=COMPARE_FAILED) == {"last-ca-key", "former-data"}
     assert warned(first, "leave", "--yes", "--force") == {"last-ca-key", "former-data"}
@@ -229,7 +229,7 @@ def test_the_last_key_of_the_ca_is_deleted_only_by_force(network):
 def test_a_removed_node_that_reaches_nobody_keeps_a_copy_of_the_key(network):
     first, second = form_cluster(network, 2)
     first.ok("member", "remove", second.name)
-    second.nodes[second.name].wait(LIMIT)
+    second.wait_until_it_has_left()
     stop(first)
     assert killed_at(second, "wait4", 3, "leave", "--yes")
     assert [path.name for path in second.etc.glob("authority.*")] == ["authority.former-incomplete"]

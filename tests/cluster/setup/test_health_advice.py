@@ -2,7 +2,6 @@
 
 from lib.machines import form_cluster, stop
 from lib.small_disks import needs_mounts
-from lib.waiting import LIMIT
 
 pytestmark = needs_mounts
 
@@ -10,7 +9,7 @@ pytestmark = needs_mounts
 def test_health_names_a_removal_and_missing_data(network):
     first, removed = form_cluster(network, 2)
     first.ok("member", "remove", removed.name)
-    removed.nodes[removed.name].wait(LIMIT)
+    removed.wait_until_it_has_left()
     said = removed.ctl("--output=table", "health").stderr
     assert "was removed" in said and '"raftkvctl leave"' in said and "is running" not in said
 

@@ -11,7 +11,7 @@ import pytest
 from lib.cluster import make_directory, run
 from lib.machines import Network, write
 from lib.small_disks import needs_mounts
-from lib.waiting import LIMIT, wait_until
+from lib.waiting import wait_until
 
 pytestmark = needs_mounts
 
@@ -49,10 +49,6 @@ def remains(machine):
     """All files but the drop-in that the tests have written."""
     found = [path for place in (machine.etc, machine.data, machine.home) for path in place.rglob("*")]
     return sorted(path.name for path in found if path.is_file() and path.name != "patient.conf")
-
-
-def wait_for_exit(machine):
-    assert machine.nodes[machine.name].wait(LIMIT) == 3
 
 
 def refusal(machine, *options):
@@ -112,7 +108,7 @@ def test_member_remove_says_what_remains_and_leave_ends_that(network, first):
     machine.ok("join", first.ok("invite", "--user=admin")["token"])
     advice = first.ctl("member", "remove", machine.name).stderr
     assert "CA's key or the certificate of admin" in advice and "raftkvctl leave" in advice
-    wait_for_exit(machine)
+    machine.wait_until_it_has_left()
     assert "raftkvctl leave" in (machine.directory / f"{machine.name}.journal").read_text()
     assert machine.ok("whoami")["administers"]
 
@@ -131,7 +127,7 @@ def test_a_stopped_member_needs_force_even_if_it_was_once_removed(network, first
     machine = join(first, network.add())
     (address,) = [each["peer_address"] for each in first.ok("members", machine.name)["members"]]
     first.ok("member", "remove", machine.name)
-    wait_for_exit(machine)
+    machine.wait_until_it_has_left()
     machine.launch(machine.name)
     first.ok("member", "add", "--nonvoter", machine.name, address)
     identity = machine.data / machine.name / "identity"

@@ -40,7 +40,7 @@ def steps_of_a_lifetime(network, programs, backup):
     run(spare, "init", f"--restore={backup}")
 
     first.ok("member", "remove", third.name)
-    third.nodes[third.name].wait(LIMIT)
+    third.wait_until_it_has_left()
     for machine in first, second:
         machine.stop(machine.name)
     run(third, "leave", "--yes")
