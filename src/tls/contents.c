@@ -73,6 +73,16 @@ static int read_crls(const char *path, STACK_OF(X509_CRL) * *crls, struct failur
     return in_file(path, crls_parse_file(buffer_bytes(&text), crls, failure), failure);
 }
 
+static int read_found_crls(const char *path, STACK_OF(X509_CRL) * *crls, struct failure *failure) {
+    struct failure own;
+    struct stat ignored;
+
+    /* A dangling symbolic link remains an error. */
+    if (read_crls(path, crls, &own) == 0 || (lstat(path, &ignored) < 0 && errno == ENOENT))
+        return 0;
+    return failure_set(failure, own.code, "%s", own.message);
+}
+
 /* The key of the CA is discarded, so it can sign nothing else. */
 static int generate(struct tls_contents *contents, struct failure *failure) {
     char name[] = "raftkv", authority_name[] = "raftkv CA", addresses[] = "localhost";
@@ -140,13 +150,20 @@ static int read_authorities(const struct tls_files *files, struct trust *trust,
     return 0;
 }
 
+/* A rotation removes a CA before its CRLs. Reading the CRLs first never yields the CA alone. */
+static int read_trust(const struct tls_files *files, struct trust *trust, struct failure *failure) {
+    int r = files->crl ? read_crls(files->crl, &trust->crls, failure) : 0;
+
+    for (size_t i = 0; r == 0 && i < TLS_FOUND_CRLS_MAX; i++)
+        if (files->found_crls[i])
+            r = read_found_crls(files->found_crls[i], &trust->crls, failure);
+    return r != 0 ? r : read_authorities(files, trust, failure);
+}
+
 int tls_contents_read(struct tls_contents *contents, const struct tls_files *files,
                       struct failure *failure) {
-    int r = read_authorities(files, &contents->trust, failure);
+    int r = read_trust(files, &contents->trust, failure);
 
-    for (size_t i = 0; r == 0 && i < TLS_CRL_FILES_MAX; i++)
-        if (files->crls[i])
-            r = read_crls(files->crls[i], &contents->trust.crls, failure);
     if (r == 0 && files->policy && files->policy->self_signed)
         return files->previous ? keep_certificate(contents, files->previous)
                                : generate(contents, failure);

@@ -7,7 +7,7 @@
 
 enum {
     TLS_NAME_MAX = 64, /* characters of a common name (RFC 5280) */
-    TLS_CRL_FILES_MAX = 4,
+    TLS_FOUND_CRLS_MAX = 4,
 };
 
 enum tls_version { TLS_VERSION_1_2, TLS_VERSION_1_3 };
@@ -35,9 +35,12 @@ struct tls_credentials;
 struct tls_files {
     const char *certificate; /* followed by its intermediate CAs; NULL: none, and no key */
     const char *key;
-    const char *authority;               /* one or more CAs, and optionally CRLs */
-    const char *crls[TLS_CRL_FILES_MAX]; /* each may be NULL */
-    const struct tls_policy *policy;     /* NULL: raftkv's rules */
+    const char *authority; /* one or more CAs, and optionally CRLs */
+    const char *crl;       /* may be NULL */
+    /* CRLs in default places; each may be NULL. A rotation may have deleted one since it was found,
+     * which is no error. */
+    const char *found_crls[TLS_FOUND_CRLS_MAX];
+    const struct tls_policy *policy; /* NULL: raftkv's rules */
     /* Only with a policy, and may be NULL. Its CAs are kept, and so is a generated certificate. */
     const struct tls_credentials *previous;
 };

@@ -21,7 +21,8 @@ static int load(const char *directory, struct tls_credentials **ret, struct fail
     _cleanup_free_ char *certificate = xasprintf("%s/tls.crt", directory);
     _cleanup_free_ char *key = xasprintf("%s/tls.key", directory);
     _cleanup_free_ char *crl = xasprintf("%s/ca.crl", directory);
-    struct tls_files files = {.authority = authority, .crls = {path_exists(crl) ? crl : NULL}};
+    struct tls_files files = {.authority = authority,
+                              .found_crls = {path_exists(crl) ? crl : NULL}};
 
     /* A key without a certificate is still waiting to be signed, and is ignored. */
     if (path_exists(certificate)) {

@@ -128,7 +128,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     write_file(certificate, 1, PEM_STRING_X509, input);
     write_file(key, 2, PEM_STRING_PKCS8INF, input);
     if (write_file(crl, 3, PEM_STRING_X509_CRL, input))
-        files.crls[0] = crl;
+        files.crl = crl;
     if (tls_credentials_load(&credentials, &files, &failure) == 0 &&
         tls_validate(credentials, "nodeA", &failure) == TLS_VALID)
         check_connection(credentials);

@@ -84,7 +84,7 @@ static int load_credentials(const struct new_node *node, const struct authority 
     }
     /* A revoked member must not get the key of a new CA. */
     if (node->task->command == SETUP_ROTATE && path_exists(crl))
-        files.crls[0] = crl;
+        files.found_crls[0] = crl;
     r = tls_contents_read(&contents, &files, failure);
     if (r == 0 && signer)
         r = add_certificate(&contents, signer, failure);

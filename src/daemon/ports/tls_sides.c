@@ -26,7 +26,7 @@ static struct tls_files files_of(const struct options *o, enum tls_side side) {
         .certificate = path_or_null(certificates[side]),
         .key = path_or_null(keys[side]),
         .authority = path_or_null(of_clients ? o->etcd_authority : o->tls_authority),
-        .crls = {path_or_null(of_clients ? o->etcd_revocation_list : o->tls_revocation_list)},
+        .crl = path_or_null(of_clients ? o->etcd_revocation_list : o->tls_revocation_list),
     };
 }
 
@@ -111,17 +111,17 @@ static const char *find_crl(struct search *search, const char *directory) {
 
 /* All that exist apply. A credential must not hide a file, as only a file changes at a reload. */
 static void find_crls(struct search *search, const struct options *options,
-                      const char *crls[static TLS_CRL_FILES_MAX]) {
+                      struct tls_files *files) {
     _cleanup_free_ char *authority = xstrdup(options->tls_authority);
-    const char *configured = path_or_null(options->tls_revocation_list);
-    const char *usual = find_crl(search, search->directory);
+    const char *usual = find_crl(search, search->directory), *first;
+    const char **found = files->found_crls;
 
-    if (!configured && authority[0])
-        configured = find_crl(search, dirname(authority));
-    crls[0] = configured;
-    crls[1] = find_crl(search, search->credentials);
-    crls[2] = configured && usual && strcmp(configured, usual) == 0 ? NULL : usual;
-    crls[3] = find_crl(search, path_or_null(options->signing_directory));
+    files->crl = path_or_null(options->tls_revocation_list);
+    found[0] = !files->crl && authority[0] ? find_crl(search, dirname(authority)) : NULL;
+    first = files->crl ?: found[0];
+    found[1] = find_crl(search, search->credentials);
+    found[2] = first && usual && strcmp(first, usual) == 0 ? NULL : usual;
+    found[3] = find_crl(search, path_or_null(options->signing_directory));
 }
 
 /* Completes `files`. Their certificate is NULL afterwards if the side has no TLS, and so is their
@@ -139,7 +139,7 @@ static int find_files(const struct options *options, const char *file, bool of_n
     /* The drop-in credentials.conf gives a key to a node that has no certificate yet. */
     bool ignores_key = of_node && key == AS_CREDENTIAL;
 
-    find_crls(&search, options, files->crls);
+    find_crls(&search, options, files);
     if (!search.missing)
         return 0;
     if (of_node && options->tls_required)
@@ -233,8 +233,9 @@ uint32_t tls_side_stamp(const struct options *options, const char *file, enum tl
     stamp = stamp_file(stamp_file(0, files.certificate), files.key);
     if (!options->etcd_rules)
         stamp = stamp_file(stamp, files.authority);
-    for (size_t i = 0; i < TLS_CRL_FILES_MAX; i++)
-        stamp = stamp_file(stamp, files.crls[i]);
+    stamp = stamp_file(stamp, files.crl);
+    for (size_t i = 0; i < TLS_FOUND_CRLS_MAX; i++)
+        stamp = stamp_file(stamp, files.found_crls[i]);
     owner_act_as_root(false);
     return stamp;
 }

@@ -84,12 +84,11 @@ int certificate_key_load(const char *directory, EVP_PKEY **ret, struct failure *
 int crls_load(const char *directory, STACK_OF(X509_CRL) * *list, struct failure *failure) {
     _cleanup_free_ char *path = certificate_path(directory, FILE_CRLS);
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
-    int r;
+    int r = certificate_file_read(path, &text, NULL);
 
-    if (access(path, F_OK) < 0 && errno == ENOENT)
-        return 0;
-    r = certificate_file_read(path, &text, failure);
-    return r != 0 ? r : in_file(path, crls_parse_file(buffer_bytes(&text), list, failure), failure);
+    if (r < 0)
+        return r == -ENOENT ? 0 : say_errno(path, -r, failure);
+    return in_file(path, crls_parse_file(buffer_bytes(&text), list, failure), failure);
 }
 
 int authority_read(const char *directory, struct authority *ret, struct failure *failure) {

@@ -512,6 +512,25 @@ def test_a_crl_that_was_never_loaded_is_found_before_anything_changes(network):
     assert_locked_out(shop, first)
 
 
+def test_a_crl_may_be_deleted_while_a_command_looks_for_it(network):
+    """A rotation deletes it. Here only access() still finds the file."""
+
+    def losing(path):
+        fault = "--inject=openat,%lstat,%fstat:error=ENOENT"
+        strace = ["strace", "-qq", "--output=/dev/null", f"--trace-path={path}", fault]
+        return {"wrapper": strace, "ASAN_OPTIONS": "detect_leaks=0"}
+
+    first, second = form_cluster(network, 2)
+    shop = add_user(network, first, "shop")
+    revoke_only_in_crl(second, "user", "shop")
+    result = second.ctl(*ROTATE, **losing("/etc/raftkv/authority/ca.crl"))
+    assert "[different-crls]" in refusal(result, COMPARE_FAILED)
+
+    [trusted] = shop.directory.rglob("ca.crt")
+    shutil.copy(second.etc / "authority/ca.crl", trusted.parent)
+    assert shop.ok("whoami", **losing(trusted.with_name("ca.crl")))["user"] == "shop"
+
+
 def test_a_member_whose_crl_cannot_be_compared_stops_the_command(network):
     first, second = form_cluster(network, 2)
     for reason, cause in (

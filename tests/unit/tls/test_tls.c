@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -246,6 +247,30 @@ static void a_certificate_is_required_allowed_or_not_asked_for(void **state) {
     remove_directory(directory);
 }
 
+static void only_a_crl_that_was_found_by_default_may_be_gone(void **state) {
+    char *directory = make_directory();
+    _cleanup_free_ char *crl = xasprintf("%s/ca.crl", directory);
+    struct tls_files files = files_of(directory);
+    const struct tls_files found = {.authority = files.authority, .found_crls = {NULL, crl}};
+    const struct tls_files named = {.authority = files.authority, .crl = crl};
+    struct tls_credentials *credentials = NULL;
+    struct failure failure;
+
+    (void)state;
+    authority_sign(ours, directory, &user);
+    assert_int_equal(tls_credentials_load(&credentials, &found, &failure), 0);
+    credentials = tls_credentials_free(credentials);
+    assert_int_equal(tls_credentials_load(&credentials, &named, &failure), ERROR_INVALID_ARGUMENT);
+    assert_non_null(strstr(failure.message, "ca.crl: No such file"));
+
+    failure = (struct failure){0};
+    assert_int_equal(symlink("nowhere", crl), 0);
+    assert_int_equal(tls_credentials_load(&credentials, &found, &failure), ERROR_INVALID_ARGUMENT);
+    assert_non_null(strstr(failure.message, "ca.crl: No such file"));
+    files_free(&files);
+    remove_directory(directory);
+}
+
 static void what_is_not_tls_is_refused(void **state) {
     static const struct {
         const char *bytes, *reason;
@@ -440,6 +465,7 @@ int main(void) {
         cmocka_unit_test(certificates_are_refused_with_a_reason),
         cmocka_unit_test(a_client_looks_at_the_host),
         cmocka_unit_test(a_certificate_is_required_allowed_or_not_asked_for),
+        cmocka_unit_test(only_a_crl_that_was_found_by_default_may_be_gone),
         cmocka_unit_test(what_is_not_tls_is_refused),
         cmocka_unit_test(files_that_are_wrong_are_named),
         cmocka_unit_test(the_warning_period_is_a_tenth_of_the_lifetime),
