@@ -97,8 +97,10 @@ def test_join_continues_if_its_node_was_added_but_has_stored_nothing(network):
     token = member.ok("invite", new.name)["token"]
     new.ok("join", token)
     new.launch(new.name)
+    new.stop(new.name)
     data = new.data / new.name
     empty = shutil.copytree(data, new.directory / "empty")
+    new.launch(new.name)
     member.ok("member", "add", new.name, "192.0.2.12:4712", "--nonvoter")
     new.stop(new.name)
     shutil.rmtree(data)
