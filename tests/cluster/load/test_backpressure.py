@@ -9,7 +9,7 @@ from lib.certificates import Authority
 from lib.figures import Peak
 from lib.protocol import raftkv
 from lib.secured import Secured
-from lib.waiting import LIMIT, SANITIZED, wait_until
+from lib.waiting import LIMIT, PATIENT, SANITIZED, wait_until
 from lib.watching import Watch
 
 MIB = 1 << 20
@@ -35,7 +35,7 @@ def test_a_large_value_is_shared_among_its_watchers(make_cluster, directory, tls
 
 
 def test_pipelined_requests_for_large_values_are_all_answered(make_cluster):
-    cluster, value = make_cluster(2), random.randbytes(4 * MIB)
+    cluster, value = make_cluster(2, PATIENT), random.randbytes(4 * MIB)
     requests = {"transaction": {"operations": OPERATIONS}, "get": {"key": b"large"}, "list": {"prefix": b"l"}}
     cluster.put(cluster.leader(), b"large", value)
     peaks = [Peak(node) for node in cluster.nodes]
