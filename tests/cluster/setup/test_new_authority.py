@@ -579,7 +579,8 @@ def test_requests_make_a_node_parse_its_files_once_for_each_change(network):
                 change()
                 for _ in range(3):
                     assert ("cannot load" in client.call("rotate_authority").obstacle) == os.path.lexists(crl)
-                assert calls.read_text().count("db-1/ca.crt") == count
+                # An attempt ends at a bad CRL, or else goes on to ca.crt.
+                assert sum(map(calls.read_text().count, ["authority/ca.crl", "db-1/ca.crt"])) == count
 
 
 def test_a_node_serves_while_its_tls_files_hang(network):
