@@ -8,6 +8,7 @@ import pytest
 from lib.cluster import RAFTKVCTL, run, with_wrong_clock
 from lib.machines import add_user, form_cluster, refusal, set_up, write
 from lib.small_disks import needs_mounts
+from lib.waiting import wait_until
 
 pytestmark = needs_mounts
 
@@ -97,11 +98,11 @@ def test_join_continues_if_its_node_was_added_but_has_stored_nothing(network):
     token = member.ok("invite", new.name)["token"]
     new.ok("join", token)
     new.launch(new.name)
-    new.stop(new.name)
     data = new.data / new.name
-    empty = shutil.copytree(data, new.directory / "empty")
-    new.launch(new.name)
+    # The node keeps running, because the copy would be outdated after a restart.
+    empty = shutil.copytree(data, new.directory / "empty", ignore=shutil.ignore_patterns("*.new"))
     member.ok("member", "add", new.name, "192.0.2.12:4712", "--nonvoter")
+    wait_until("it has met the leader", lambda: new.ctl("status").returncode == 0)
     new.stop(new.name)
     shutil.rmtree(data)
     empty.rename(data)
