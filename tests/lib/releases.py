@@ -21,6 +21,7 @@ RELEASES = {
     "8426d4df": 8,
     "fbf9cda7": 8,
     "16e22f13": 8,
+    "32cdb90d": 8,
 }
 OLDEST, LAST_0_1, RELEASE_0_2, *FROM_0_3 = RELEASES
 LATEST = FROM_0_3[-1]
