@@ -9,6 +9,7 @@
 
 #include "base/calendar.h"
 #include "base/memory.h"
+#include "base/starts_with.h"
 #include "base/time_unit.h"
 
 /* ---- time spans ---- */
@@ -32,7 +33,7 @@ double seconds_parse(const char *text) {
             return 0;
         seconds += number * unit;
         text += strspn(text, " ");
-        if (strncmp(text, "and ", 4) == 0 || strncmp(text, ", ", 2) == 0)
+        if (starts_with(text, "and ") || starts_with(text, ", "))
             text = strchr(text, ' ');
     } while (*text);
     return seconds;

@@ -8,6 +8,7 @@
 #include "base/address.h"
 #include "base/environment.h"
 #include "base/file.h"
+#include "base/starts_with.h"
 #include "base/text_join.h"
 
 #define ENDPOINTS_FIRST_LINE "# Created by \"raftkvctl join\".\n"
@@ -89,7 +90,7 @@ char *endpoint_list_spread(const char *earlier, const char *members) {
 static bool has_first_line(const char *text, const char *line) {
     size_t length = strlen(line) - strlen("\n");
 
-    if (strncmp(text, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0)
+    if (starts_with(text, BYTE_ORDER_MARK))
         text += strlen(BYTE_ORDER_MARK);
     return strncmp(text, line, length) == 0 &&
            text[length + strspn(text + length, BLANKS "\r")] == '\n';
@@ -116,7 +117,7 @@ static const char *find_last(const char *text, const char *key) {
     for (const char *line = text; line && (line = strchr(line, '\n')); line++) {
         const char *at = line + 1 + strspn(line + 1, BLANKS);
 
-        if (strncmp(at, key, strlen(key)) != 0)
+        if (!starts_with(at, key))
             continue;
         at += strlen(key);
         at += strspn(at, BLANKS);

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/starts_with.h"
+
 size_t utf8_decode(const uint8_t *data, size_t size, uint32_t *ret_character) {
     static const uint32_t smallest[] = {[2] = 0x80, [3] = 0x800, [4] = 0x10000};
     uint32_t character = data[0];
@@ -39,5 +41,5 @@ bool utf8_is_text(const uint8_t *data, size_t size) {
 }
 
 const char *utf8_skip_bom(const char *text) {
-    return strncmp(text, UTF8_BOM, strlen(UTF8_BOM)) == 0 ? text + strlen(UTF8_BOM) : text;
+    return starts_with(text, UTF8_BOM) ? text + strlen(UTF8_BOM) : text;
 }

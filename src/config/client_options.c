@@ -11,6 +11,7 @@
 #include "base/environment.h"
 #include "base/error.h"
 #include "base/memory.h"
+#include "base/starts_with.h"
 #include "base/token.h"
 #include "config/local_nodes.h"
 #include "config/parser.h"
@@ -202,8 +203,7 @@ void client_options_deinit(struct client_options *options) {
 static bool credentials_override(char *const *environment, const char *tls, const char *file) {
     const char *directory = tls_directory_of_unit(environment);
 
-    return directory && strcmp(tls, TLS_OF_NOBODY) != 0 &&
-           (!file || strncmp(file, directory, strlen(directory)) == 0);
+    return directory && strcmp(tls, TLS_OF_NOBODY) != 0 && (!file || starts_with(file, directory));
 }
 
 const char *client_options_tls(const struct client_options *options, char *const *environment,

@@ -12,6 +12,7 @@
 #include "base/environment.h"
 #include "base/file.h"
 #include "base/memory.h"
+#include "base/starts_with.h"
 #include "base/store_text.h"
 #include "config/options.h"
 #include "config/parser.h"
@@ -24,8 +25,8 @@ static void note_node_key(void *data, const struct option_key *key, const struct
     bool *has_node_key = data;
 
     (void)options, (void)line;
-    *has_node_key |= file && strcmp(key->section, "Node") == 0 &&
-                     strncmp(file, CONFIG_COMMON_DIRECTORY, strlen(CONFIG_COMMON_DIRECTORY)) != 0;
+    *has_node_key |=
+        file && strcmp(key->section, "Node") == 0 && !starts_with(file, CONFIG_COMMON_DIRECTORY);
 }
 
 bool local_node_is_named_client(void) {

@@ -5,6 +5,7 @@
 
 #include "base/address.h"
 #include "base/memory.h"
+#include "base/starts_with.h"
 #include "config/options.h"
 #include "config/parser.h"
 #include "tls/tls.h"
@@ -35,7 +36,7 @@ static void note_conflict(void *data, const struct option_key *key, const struct
 
 static void find_endpoint(const struct options *options, char ret[static ADDRESS_MAX + 1]) {
     for (const char *rest = options->listen_clients; address_list_next(&rest, ret);)
-        if (strncmp(ret, "127.0.0.1:", strlen("127.0.0.1:")) == 0)
+        if (starts_with(ret, "127.0.0.1:"))
             return;
     strcpy(ret, options->advertise_clients);
 }

@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "base/data_files.h"
 #include "base/journal.h"
+#include "base/starts_with.h"
 #include "store/fs/directory.h"
 #include "store/fs/files.h"
 #include "store/fs/initial_state.h"
@@ -220,8 +221,8 @@ static int refuse_old_data(void *data, const char *name) {
     const struct search *search = data;
     _cleanup_free_ char *path = xasprintf("%s/%s", search->top, name);
     _cleanup_free_ char *member = xasprintf("%s/member", path);
-    bool is_of_node = strncmp(name, "raftkv", strlen("raftkv")) == 0 &&
-                      strcmp(name, "raftkv") != 0 && is_directory_of_node(path);
+    bool is_of_node =
+        starts_with(name, "raftkv") && strcmp(name, "raftkv") != 0 && is_directory_of_node(path);
 
     if (!is_of_node && !has_database(path) && !has_database(member))
         return 0;

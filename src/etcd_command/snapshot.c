@@ -5,6 +5,7 @@
 
 #include "base/command_line.h"
 #include "base/escape.h"
+#include "base/starts_with.h"
 #include "daemon/arguments.h"
 #include "etcd_command/substitute.h"
 #include "offline/revision.h"
@@ -125,7 +126,7 @@ static int wrong(const char *text) {
 
 /* Returns the "=" in a word that gives a value to an option without one, or NULL. */
 static char *find_boolean_value(char *word) {
-    for (size_t i = 0; i < OPTIONS_COUNT && strncmp(word, "--", 2) == 0; i++) {
+    for (size_t i = 0; i < OPTIONS_COUNT && starts_with(word, "--"); i++) {
         size_t length = strlen(options[i].name);
 
         if (!options[i].argument && strncmp(word + 2, options[i].name, length) == 0 &&

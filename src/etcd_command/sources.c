@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/spelling.h"
+#include "base/starts_with.h"
 
 /* ---- flags ---- */
 
@@ -117,7 +118,7 @@ static int take_variable(struct settings *settings, const char *assignment,
     const struct setting_value *earlier;
     bool is_twin;
 
-    if (strncmp(variable, PREFIX, strlen(PREFIX)) != 0 || !value || !value[1])
+    if (!starts_with(variable, PREFIX) || !value || !value[1])
         return 0;
     *value++ = 0;
     name = flag_of(variable);
@@ -136,7 +137,7 @@ static int take_variable(struct settings *settings, const char *assignment,
 
 static const char *find_variable(char *const *environment, const char *start) {
     for (; *environment; environment++)
-        if (strncmp(*environment, start, strlen(start)) == 0)
+        if (starts_with(*environment, start))
             return *environment + strlen(start);
     return "";
 }

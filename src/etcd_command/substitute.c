@@ -8,6 +8,7 @@
 
 #include "base/address.h"
 #include "base/crc32c.h"
+#include "base/starts_with.h"
 #include "etcd_command/translation.h"
 
 /* Calls rewrite() for each entry of a list. It returns the new entry, malloc'd, or NULL for none.
@@ -112,7 +113,7 @@ static char *rewrite_url(char *entry, void *data) {
 
     for (char *c = scheme; isalpha((unsigned char)*c); c++)
         *c = (char)tolower((unsigned char)*c);
-    if (strncmp(entry, "unix", strlen("unix")) == 0 && scheme == entry) {
+    if (starts_with(entry, "unix") && scheme == entry) {
         rewrite->has_unix = true;
         return NULL;
     }

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/starts_with.h"
+
 #define OWN_FILES "raftkv manages its files by itself"
 #define OWN_CHECKS "raftkv verifies its files and compares its members by itself"
 #define LEASES "raftkv always keeps the remaining time of leases"
@@ -209,7 +211,7 @@ _Static_assert(sizeof setting_table / sizeof *setting_table <= SETTINGS_MAX, "th
 
 const struct setting *setting_find(const char *name, bool *ret_is_twin) {
     static const char prefix[] = "experimental-";
-    const char *rest = strncmp(name, prefix, strlen(prefix)) == 0 ? name + strlen(prefix) : NULL;
+    const char *rest = starts_with(name, prefix) ? name + strlen(prefix) : NULL;
 
     for (size_t i = 0; i < setting_count; i++) {
         const struct setting *setting = &setting_table[i];

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/starts_with.h"
 #include "config/option_values.h"
 #include "etcd_command/translation.h"
 #include "etcd_command/values.h"
@@ -149,8 +150,8 @@ static int translate_token(struct settings *settings, struct translation *transl
     if (strcmp(kind, "jwt") != 0)
         return settings_refuse(settings, name, failure, "expected simple or jwt.");
     for (const char *option; (option = list_next(&rest));) {
-        signs |= strncmp(option, "priv-key=", strlen("priv-key=")) == 0;
-        if (strncmp(option, "ttl=", 4) == 0 && go_duration_parse(option + 4, &ns) && ns > 0)
+        signs |= starts_with(option, "priv-key=");
+        if (starts_with(option, "ttl=") && go_duration_parse(option + 4, &ns) && ns > 0)
             lifetime = ns;
     }
     if (!signs)

@@ -1,6 +1,7 @@
 /* The ports, and their TLS. As in etcd, the scheme of a URL decides whether it uses TLS. */
 #include "base/address.h"
 #include "base/environment.h"
+#include "base/starts_with.h"
 #include "etcd_command/translation.h"
 #include "etcd_command/urls.h"
 
@@ -185,7 +186,7 @@ static bool is_cipher_suite(const char *name) {
             return true;
     for (size_t i = 0; i < sizeof exchanges / sizeof *exchanges; i++)
         for (size_t k = 0; k < sizeof ciphers / sizeof *ciphers; k++)
-            if (strncmp(name, exchanges[i], strlen(exchanges[i])) == 0 &&
+            if (starts_with(name, exchanges[i]) &&
                 strcmp(name + strlen(exchanges[i]), ciphers[k]) == 0)
                 return true;
     return false;

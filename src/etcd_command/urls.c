@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/address.h"
+#include "base/starts_with.h"
 
 const char *url_scheme(const struct url *url) {
     return url->is_https ? "https://" : "http://";
@@ -10,13 +11,13 @@ const char *url_scheme(const struct url *url) {
 
 int url_parse(const struct settings *settings, const char *name, const char *text, struct url *ret,
               struct failure *failure) {
-    struct url url = {.is_https = strncmp(text, "https://", strlen("https://")) == 0};
+    struct url url = {.is_https = starts_with(text, "https://")};
     const char *scheme = url_scheme(&url);
 
-    if (strncmp(text, "unix", strlen("unix")) == 0)
+    if (starts_with(text, "unix"))
         return settings_refuse(settings, name, failure,
                                "%.100s is not supported: raftkv does not use Unix sockets.", text);
-    if (strncmp(text, scheme, strlen(scheme)) != 0 || strlen(text) > ADDRESS_MAX ||
+    if (!starts_with(text, scheme) || strlen(text) > ADDRESS_MAX ||
         !address_valid(text + strlen(scheme)))
         return settings_refuse(settings, name, failure,
                                "\"%.100s\" is invalid; expected http://HOST:PORT or "

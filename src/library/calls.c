@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "base/released_phrases.h"
+#include "base/starts_with.h"
 #include "library/client.h"
 
 enum {
@@ -389,7 +390,7 @@ static bool fits(const struct raftkv_pending *call, const Raftkv__V1__Response *
  * latter. Only the text distinguishes that from the other uses of the error code. */
 static void explain_unknown_request(const struct raftkv_pending *call, Raftkv__V1__Error *error) {
     if ((int)error->code != ERROR_UNSUPPORTED || !request_kind(call->kind) ||
-        strncmp(error->message, REQUEST_HAS_NO_BODY, strlen(REQUEST_HAS_NO_BODY)) != 0)
+        !starts_with(error->message, REQUEST_HAS_NO_BODY))
         return;
     /* The parts of a response are in an arena, and are not freed one by one. */
     error->message = too_old_message(call->needs_leader);

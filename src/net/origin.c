@@ -3,6 +3,7 @@
 #include <netinet/in.h>
 
 #include "base/address.h"
+#include "base/starts_with.h"
 #include "net/lookup.h"
 #include "tls/tls.h"
 
@@ -43,7 +44,7 @@ static bool has_name(const struct origin_check *origin, const char *found) {
     char name[ADDRESS_MAX + 1];
 
     for (const char *rest = origin->names; found[0] && address_list_next(&rest, name);) {
-        bool is_wildcard = strncmp(name, "*.", 2) == 0 && strlen(found) >= strlen(name + 1);
+        bool is_wildcard = starts_with(name, "*.") && strlen(found) >= strlen(name + 1);
 
         if (is_wildcard ? strcmp(found + strlen(found) - strlen(name + 1), name + 1) == 0
                         : strcmp(found, name) == 0)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/memory.h"
+#include "base/starts_with.h"
 
 static void names_free(GENERAL_NAMES **names) {
     GENERAL_NAMES_free(*names);
@@ -58,7 +59,7 @@ static bool is_host(const ASN1_IA5STRING *name, const char *host) {
     const char *pattern = text;
     size_t length;
 
-    if (strncmp(pattern, "*.", 2) == 0 && host[0] != '.') {
+    if (starts_with(pattern, "*.") && host[0] != '.') {
         pattern++;
         host = strchrnul(host, '.');
     }

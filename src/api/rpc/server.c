@@ -1,6 +1,7 @@
 /* Finds the method and the encoding of a request, and keeps browsers out. */
 #include "api/rpc/limits.h"
 #include "api/rpc/private.h"
+#include "base/starts_with.h"
 
 struct rpc_route {
     const char *path;
@@ -28,7 +29,7 @@ static const struct rpc_route *find_route(const struct rpc_routes *routes, const
 }
 
 static const char *after_prefix(const char *text, const char *prefix) {
-    return text && strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
+    return text && starts_with(text, prefix) ? text + strlen(prefix) : NULL;
 }
 
 static bool is_grpc(const struct http_stream *stream) {

@@ -8,6 +8,7 @@
 #include "backup/archive/skew.h"
 #include "base/cleanup.h"
 #include "base/released_phrases.h"
+#include "base/starts_with.h"
 
 /* One attempt, on one route. */
 struct replay {
@@ -119,7 +120,7 @@ static bool is_clock_step(const struct archive *archive, struct archive_file *fi
     struct failure failure;
 
     return file->kind == ARCHIVE_GAP && archive_read_gap(archive, file, &reason, &failure) == 0 &&
-           strncmp(reason.text, CLOCK_WAS_SET, strlen(CLOCK_WAS_SET)) == 0;
+           starts_with(reason.text, CLOCK_WAS_SET);
 }
 
 /* If the clock was set after the base: the time with which it continued after the last step, or

@@ -12,6 +12,7 @@
 #include "backup/format/backup_read.h"
 #include "base/address.h"
 #include "base/check.h"
+#include "base/starts_with.h"
 #include "client/backup/backup.h"
 #include "client/backup/backup_target.h"
 #include "client/etcd/accounts.h"
@@ -315,7 +316,7 @@ static int log_in_and_save(struct invocation *invocation, struct remote *remote)
 static const char *parse_arguments(const struct arguments *arguments, char **ret_address,
                                    bool *ret_secure) {
     const char *url = arguments->positional[0];
-    bool http = strncmp(url, "http://", 7) == 0, https = strncmp(url, "https://", 8) == 0;
+    bool http = starts_with(url, "http://"), https = starts_with(url, "https://");
     char *address = xstrdup(http || https ? strchr(url, '/') + 2 : url),
          *slash = strchr(address, '/');
 

@@ -3,6 +3,7 @@
 #include <time.h>
 
 #include "base/memory.h"
+#include "base/starts_with.h"
 #include "client/commands/commands.h"
 #include "client/core/hints.h"
 #include "client/output/json.h"
@@ -102,7 +103,7 @@ void report_health(const struct invocation *invocation, const Raftkv__V1__Health
     for (size_t i = 0; i < health->n_warnings; i++) {
         _cleanup_free_ char *text = text_cell(health->warnings[i]);
 
-        if (strncmp(text, HEALTH_SETTINGS_DIFFER, strlen(HEALTH_SETTINGS_DIFFER)) == 0)
+        if (starts_with(text, HEALTH_SETTINGS_DIFFER))
             warning("%s.", text);
     }
 }

@@ -8,6 +8,7 @@
 #include "base/cluster/invitation_token.h"
 #include "base/escape.h"
 #include "base/memory.h"
+#include "base/starts_with.h"
 #include "base/token.h"
 
 /* A shorter match may be an ordinary word, or the prefix of all tokens. */
@@ -59,7 +60,7 @@ static void conceal(char **message, const char *secret) {
 static void conceal_value(char **message, const char *word, const char *prefix) {
     const char *equals = strchr(word, '=');
 
-    if (equals && strncmp(word, prefix, strlen(prefix)) == 0)
+    if (equals && starts_with(word, prefix))
         conceal(message, equals + 1);
 }
 

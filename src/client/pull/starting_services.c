@@ -7,6 +7,7 @@
 #include <systemd/sd-login.h>
 #include <unistd.h>
 
+#include "base/starts_with.h"
 #include "client/dbus/systemd.h"
 #include "client/output/notice.h"
 #include "library/internal.h"
@@ -31,7 +32,7 @@ static int read_start_time(sd_bus *bus, const char *path, uint64_t *ret) {
 
 /* Not "auto-restart", which is also a state of an activating service. */
 static bool is_starting(const char *sub_state) {
-    return strncmp(sub_state, "start", strlen("start")) == 0;
+    return starts_with(sub_state, "start");
 }
 
 /* ---- which ones count ---- */

@@ -11,6 +11,7 @@
 #include "base/file.h"
 #include "base/limits.h"
 #include "base/spelling.h"
+#include "base/starts_with.h"
 #include "config/option_values.h"
 
 #define BLANKS " \t\r"
@@ -142,7 +143,7 @@ static const char *check_value(struct settings_file *file, const char *start, in
 
 /* Returns the end of the line, or of its continuation. */
 static const char *check_line(struct settings_file *file, const char *start) {
-    const char *word = strncmp(start, "export ", 7) == 0 ? start + 7 : start;
+    const char *word = starts_with(start, "export ") ? start + 7 : start;
     _cleanup_free_ char *name = xasprintf("%.*s", (int)strcspn(word, BLANKS "=\n"), word);
     const char *sign = word + strlen(name) + strspn(word + strlen(name), BLANKS);
     int key = closest_key(name);

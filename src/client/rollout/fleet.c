@@ -2,11 +2,8 @@
 
 #include <sys/param.h>
 
+#include "base/starts_with.h"
 #include "client/rollout/scan.h"
-
-static bool starts_with(const char *text, const char *start) {
-    return strncmp(text, start, strlen(start)) == 0;
-}
 
 /* ---- reading ---- */
 

@@ -1,6 +1,7 @@
 #include "client/rollout/record.h"
 
 #include "base/escape.h"
+#include "base/starts_with.h"
 #include "client/output/json.h"
 
 enum { RECORD_SIZE_MAX = 16384, TIME_BITS = 40 };
@@ -10,7 +11,7 @@ char *rollout_key(const char *prefix, const char *name) {
 }
 
 bool rollout_is_own_prefix(const char *prefix) {
-    return strncmp(prefix, ROLLOUT_ROOT, strlen(ROLLOUT_ROOT)) == 0;
+    return starts_with(prefix, ROLLOUT_ROOT);
 }
 
 const char *trial_key_name(enum trial_kind kind) {

@@ -6,6 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/starts_with.h"
 #include "client/dbus/systemd.h"
 #include "client/singleton/run_files.h"
 
@@ -25,10 +26,6 @@ void string_list_deinit(struct string_list *list) {
         free(list->of[i]);
     free(list->of);
     *list = (struct string_list){0};
-}
-
-static bool has_prefix(const char *text, const char *prefix) {
-    return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
 /* Returns the reply at its value, or at the first element of an array. NULL on failure. */
@@ -62,7 +59,7 @@ bool client_unit_knows_holder(sd_bus *bus, const char *unit) {
     const char *text;
 
     return reply && sd_bus_message_read(reply, "s", &text) > 0 &&
-           (has_prefix(text, "standby; active on ") || has_prefix(text, "active here"));
+           (starts_with(text, "standby; active on ") || starts_with(text, "active here"));
 }
 
 /* ---- the units ---- */
@@ -99,9 +96,9 @@ void client_units_list(sd_bus *bus, struct string_list *ours, struct string_list
         return;
     while (sd_bus_message_read(reply, "(ssssssouso)", &name, NULL, NULL, NULL, NULL, NULL, NULL,
                                NULL, NULL, NULL) > 0)
-        if (has_prefix(name, SINGLETON_PREFIX) || has_prefix(name, PULL_PREFIX))
+        if (starts_with(name, SINGLETON_PREFIX) || starts_with(name, PULL_PREFIX))
             string_list_add(ours, name);
-        else if (!has_prefix(name, "raftkv-") && runs_raftkvctl(bus, name))
+        else if (!starts_with(name, "raftkv-") && runs_raftkvctl(bus, name))
             string_list_add(foreign, name);
 }
 

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "base/cleanup.h"
+#include "base/starts_with.h"
 #include "base/text_join.h"
 #include "client/dbus/systemd.h"
 #include "client/settings/unit_route.h"
@@ -97,7 +98,7 @@ void dependents_describe(const struct task *task) {
 static void list_covered(sd_bus *bus, const char *dependent, struct string_list *units) {
     _cleanup_free_ char *instance = NULL, *unit = NULL;
 
-    if (strncmp(dependent, SINGLETON_PREFIX, strlen(SINGLETON_PREFIX)) != 0)
+    if (!starts_with(dependent, SINGLETON_PREFIX))
         return;
     instance = xstrdup(dependent + strlen(SINGLETON_PREFIX));
     instance[strlen(instance) - strlen(".service")] = '\0';

@@ -17,6 +17,7 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/resolver.h"
+#include "base/starts_with.h"
 #include "client/transport/transport.h"
 #include "tls/tls.h"
 
@@ -71,7 +72,7 @@ static bool is_usable(const struct ifaddrs *entry, const char *text) {
     if (!(entry->ifa_flags & IFF_UP) || host_is_loopback(text))
         return false;
     if (entry->ifa_addr->sa_family == AF_INET)
-        return strncmp(text, "169.254.", 8) != 0;
+        return !starts_with(text, "169.254.");
     return !IN6_IS_ADDR_LINKLOCAL(&ipv6->sin6_addr) && !is_short_lived(&ipv6->sin6_addr);
 }
 

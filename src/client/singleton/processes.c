@@ -6,6 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/starts_with.h"
 #include "client/singleton/run_files.h"
 
 #define CGROUPS "/sys/fs/cgroup"
@@ -68,7 +69,7 @@ static const char *environment_get(const struct environment *environment, const 
     const char *end = environment->text + environment->size;
 
     for (const char *at = environment->text; at < end; at += strlen(at) + 1)
-        if (strncmp(at, name, strlen(name)) == 0)
+        if (starts_with(at, name))
             return at + strlen(name);
     return NULL;
 }
@@ -195,7 +196,7 @@ static bool is_in_session_of_unknown_service(pid_t pid) {
         return false;
     environment_read(pid, &environment);
     return !environment_get(&environment, "INVOCATION_ID=") &&
-           (strncmp(service, "su", 2) == 0 || strncmp(service, "runuser", 7) == 0);
+           (starts_with(service, "su") || starts_with(service, "runuser"));
 }
 
 bool processes_have_session(const struct manager *manager, uint64_t from, uint64_t to) {

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/starts_with.h"
 #include "base/without_const.h"
 #include "client/compare/key_stream.h"
 #include "client/compare/selection.h"
@@ -41,7 +42,7 @@ static void exclude_tree(struct exclusions *exclusions, const char *literal, con
 }
 
 static const char *without_dot(const char *path) {
-    return strncmp(path, "./", 2) == 0 ? path + 2 : path;
+    return starts_with(path, "./") ? path + 2 : path;
 }
 
 /* The rest of a path that leads through the directory `top` by any name, or NULL. */
@@ -68,7 +69,7 @@ static void add_pattern(struct exclusions *exclusions, int top, const char *patt
     const char *prefix = exclusions->prefix;
     const char *path = without_dot(pattern), *rest = path_below(top, path);
     size_t fixed = strcspn(pattern, "*?[\\");
-    bool has_prefix = strncmp(pattern, prefix, strlen(prefix)) == 0;
+    bool has_prefix = starts_with(pattern, prefix);
 
     if (has_prefix || (pattern[fixed] && strncmp(pattern, prefix, fixed) == 0))
         exclude_tree(exclusions, "", pattern);

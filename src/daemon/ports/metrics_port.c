@@ -9,6 +9,7 @@
 #include "base/address.h"
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/starts_with.h"
 #include "service/cluster/leader_probe.h"
 #include "service/condition.h"
 #include "service/monitor/probes.h"
@@ -44,7 +45,7 @@ static bool asks_for_one_check(const struct http_stream *stream) {
 static bool asks_for(const struct http_stream *stream, const struct check *check) {
     const char *path = http_request_path(stream);
 
-    return strncmp(check->path, path, strlen(path)) == 0 &&
+    return starts_with(check->path, path) &&
            (asks_for_one_check(stream) || !http_query_has(stream, "exclude", name_of(check)));
 }
 

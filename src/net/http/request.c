@@ -1,6 +1,7 @@
 /* The life of a stream, and its request. */
 #include <strings.h>
 
+#include "base/starts_with.h"
 #include "net/http/private.h"
 
 enum {
@@ -122,7 +123,7 @@ const char *http_request_path(const struct http_stream *stream) {
 }
 
 static bool is_word(const char *text, const char *delimiters, const char *word) {
-    return strcspn(text, delimiters) == strlen(word) && strncmp(text, word, strlen(word)) == 0;
+    return strcspn(text, delimiters) == strlen(word) && starts_with(text, word);
 }
 
 bool http_query_has(const struct http_stream *stream, const char *name, const char *value) {

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 
 #include "base/base64.h"
+#include "base/starts_with.h"
 #include "node/storage/storage.h"
 #include "store/fs/sync.h"
 
@@ -36,7 +37,7 @@ int lineage_file_read(const char *directory, uint64_t cluster_id, uint64_t membe
         return r;
     header = format_header(cluster_id ?: stored_id(text, "cluster"),
                            member_id ?: stored_id(text, "member"));
-    if (strncmp(text, header, strlen(header)) != 0)
+    if (!starts_with(text, header))
         return -ENOENT;
     encoded = text_bytes(text + strlen(header));
     if (base64_decode_strict(encoded, buffer_reserve(ret, base64_decoded_max(encoded.size)),

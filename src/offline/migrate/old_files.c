@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
+#include "base/starts_with.h"
 #include "offline/migrate/overlay.h"
 #include "store/fs/files.h"
 #include "store/fs/sync.h"
@@ -13,7 +14,7 @@
 enum { OLD_CURRENT_FORMAT = 1 };
 
 static bool is_numbered(const char *name, const char *prefix) {
-    if (strncmp(name, prefix, strlen(prefix)) != 0)
+    if (!starts_with(name, prefix))
         return false;
     name += strlen(prefix);
     return name[0] && !name[strspn(name, "0123456789")];

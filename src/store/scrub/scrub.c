@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/journal.h"
+#include "base/starts_with.h"
 #include "store/fs/files.h"
 #include "store/fs/guard.h"
 #include "store/fs/sync.h"
@@ -319,7 +320,7 @@ void scrub_step(struct scrub *scrub, const struct scrub_options *options) {
 }
 
 static bool is_in_state(const struct finding *finding) {
-    return strncmp(finding->name, "state/", strlen("state/")) == 0;
+    return starts_with(finding->name, "state/");
 }
 
 static enum damage damage_of(const struct finding *finding) {

@@ -9,6 +9,7 @@
 
 #include "base/cleanup.h"
 #include "base/journal.h"
+#include "base/starts_with.h"
 #include "store/fs/files.h"
 #include "store/fs/sync.h"
 #include "store/lsm/manifest.h"
@@ -159,7 +160,7 @@ struct leftovers {
 static int remove_leftover(void *data, const char *name) {
     const struct leftovers *leftovers = data;
     _cleanup_free_ char *path = NULL;
-    bool aside = strncmp(name, ASIDE_PREFIX, strlen(ASIDE_PREFIX)) == 0;
+    bool aside = starts_with(name, ASIDE_PREFIX);
 
     if (!aside && (!is_name(name) || strcmp(name, leftovers->current) == 0))
         return 0;

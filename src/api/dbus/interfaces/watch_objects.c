@@ -6,12 +6,13 @@
 #include "base/memory.h"
 #include "api/dbus/core/errors.h"
 #include "api/dbus/interfaces/interfaces.h"
+#include "base/starts_with.h"
 
 /* Returns 0 if this is not the path of a watch. */
 static uint64_t number_of(const char *path) {
     const char *name = path + strlen(WATCHES_PATH "/");
 
-    if (strncmp(path, WATCHES_PATH "/", strlen(WATCHES_PATH "/")) != 0 || *name == '0' ||
+    if (!starts_with(path, WATCHES_PATH "/") || *name == '0' ||
         name[strspn(name, "0123456789")] != 0)
         return 0;
     return strtoull(name, NULL, 10);

@@ -2,6 +2,7 @@
  * response has the new list of members, so a node can answer the call that removes it. */
 #include "api/etcd/admin/admin.h"
 #include "base/address.h"
+#include "base/starts_with.h"
 
 #define ACTION(name) RAFTKV__V1__MEMBER_ACTION__MEMBER_ACTION_##name
 
@@ -117,7 +118,7 @@ static void change_address(struct etcd_call *call, Raftkv__V1__MemberAction acti
         etcd_fail(call, RPC_INVALID_ARGUMENT, "etcdserver: given member URLs are invalid");
     } else if (is_strict && count > 1) {
         etcd_fail(call, RPC_INVALID_ARGUMENT, "raftkv: a member has only one peer URL");
-    } else if (is_strict && strncmp(urls[0], scheme, strlen(scheme)) != 0) {
+    } else if (is_strict && !starts_with(urls[0], scheme)) {
         text = xasprintf("raftkv: the peer URLs of this cluster start with %s; the scheme follows "
                          "from the TLS settings of the nodes",
                          scheme);
