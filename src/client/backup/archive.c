@@ -531,13 +531,14 @@ static int run(struct archiver *archiver, const sigset_t *signals, struct invoca
     return finish(archiver);
 }
 
-static int lock_directory(struct rotation *directory, const char *path) {
+static int lock_directory(struct backup_rotation *directory, const char *path) {
     uint64_t deadline = transport_now() + LOCK_WAIT_MS;
     int r;
 
-    while ((r = rotation_open(directory, path)) == -EWOULDBLOCK && transport_left(deadline) > 0) {
-        rotation_close(directory);
-        *directory = ROTATION_NULL;
+    while ((r = backup_rotation_open(directory, path)) == -EWOULDBLOCK &&
+           transport_left(deadline) > 0) {
+        backup_rotation_close(directory);
+        *directory = BACKUP_ROTATION_NULL;
         usleep(LOCK_RETRY_MS * 1000);
     }
     return r == 0 && access(path, W_OK) < 0 ? -errno : r;
@@ -562,7 +563,7 @@ static void block_signals(sigset_t *ret) {
 }
 
 int run_archive(struct invocation *invocation, const struct arguments *arguments) {
-    _cleanup_(rotation_close) struct rotation directory = ROTATION_NULL;
+    _cleanup_(backup_rotation_close) struct backup_rotation directory = BACKUP_ROTATION_NULL;
     struct archiver archiver = {
         .arguments = arguments, .route = *invocation->route, .archive = ARCHIVE_NULL};
     const char *path = arguments->positional[0];

@@ -42,7 +42,7 @@ struct upkeep_result {
 };
 
 void upkeep_init(struct upkeep *upkeep, const struct arguments *arguments,
-                 const struct route *route, const struct rotation *directory,
+                 const struct route *route, const struct backup_rotation *directory,
                  struct archive *archive) {
     *upkeep = (struct upkeep){
         .arguments = arguments,
@@ -63,7 +63,7 @@ void upkeep_cancel(struct upkeep *upkeep) {
     }
     upkeep->child = 0;
     upkeep->phase = UPKEEP_IDLE;
-    (void)rotation_remove_incomplete(upkeep->directory, "*");
+    (void)backup_rotation_remove_incomplete(upkeep->directory, "*");
 }
 
 void upkeep_deinit(struct upkeep *upkeep) {
@@ -233,7 +233,7 @@ static void base_failed(struct upkeep *upkeep, const char *reason) {
 
     upkeep->base_failures++;
     upkeep->base_due = transport_now() + delay_ms;
-    (void)rotation_remove_incomplete(upkeep->directory, "-base*");
+    (void)backup_rotation_remove_incomplete(upkeep->directory, "-base*");
     service_log(LOG_ERR, MESSAGE_ARCHIVE_FAILING, "Cannot take a base, trying again in %u s: %s",
                 delay_ms / SECOND_MS, reason);
 }

@@ -16,7 +16,7 @@
 struct upkeep {
     const struct arguments *arguments;
     const struct route *route;
-    const struct rotation *directory;
+    const struct backup_rotation *directory;
     struct archive *archive;
 
     uint64_t cluster_id, timeline;
@@ -40,7 +40,7 @@ struct upkeep {
 };
 
 void upkeep_init(struct upkeep *upkeep, const struct arguments *arguments,
-                 const struct route *route, const struct rotation *directory,
+                 const struct route *route, const struct backup_rotation *directory,
                  struct archive *archive);
 void upkeep_deinit(struct upkeep *upkeep);
 

@@ -74,7 +74,7 @@ struct transfer {
     uint64_t token, sequence;
     uint64_t confirmed; /* revision that the backup must include; 0: no leader confirmed one */
     struct target target;
-    struct rotation *rotation; /* NULL without --keep */
+    struct backup_rotation *rotation; /* NULL without --keep */
     char **command;            /* takes the saved backup elsewhere; may be NULL */
     bool replaces_others;      /* so it must be current and verified */
     struct backup_header header;
@@ -259,8 +259,8 @@ static int verify(struct transfer *transfer, struct failure *failure) {
 /* Older backups are removed only once the new one is verified and durable. */
 static int rotate(struct transfer *transfer, uint64_t keep) {
     free(transfer->target.final);
-    transfer->target.final = rotation_new_path(transfer->rotation, transfer->header.cluster_id);
-    return target_finish(&transfer->target) ?: rotation_prune(transfer->rotation, keep);
+    transfer->target.final = backup_rotation_new_path(transfer->rotation, transfer->header.cluster_id);
+    return target_finish(&transfer->target) ?: backup_rotation_prune(transfer->rotation, keep);
 }
 
 static int restore_signals(const void *data) {
@@ -364,7 +364,7 @@ int backup_save_verified(struct invocation *invocation, const char *path, uint64
 }
 
 static int back_up(struct invocation *invocation, const struct arguments *arguments,
-                   struct rotation *rotation) {
+                   struct backup_rotation *rotation) {
     char **command = arguments->positional[1] ? arguments->positional + 1 : NULL;
     _cleanup_(transfer_deinit) struct transfer transfer = {
         .invocation = invocation,
@@ -387,7 +387,7 @@ static int back_up(struct invocation *invocation, const struct arguments *argume
 }
 
 int run_backup(struct invocation *invocation, const struct arguments *arguments) {
-    _cleanup_(rotation_close) struct rotation rotation = ROTATION_NULL;
+    _cleanup_(backup_rotation_close) struct backup_rotation rotation = BACKUP_ROTATION_NULL;
     const char *path = arguments->positional[0];
     int r;
 
@@ -400,7 +400,7 @@ int run_backup(struct invocation *invocation, const struct arguments *arguments)
         return back_up(invocation, arguments, NULL);
     if (strcmp(path, "-") == 0)
         return fail_usage(invocation, "--keep needs a directory, not standard output.");
-    r = rotation_open(&rotation, path);
+    r = backup_rotation_open(&rotation, path);
     if (r == -EWOULDBLOCK)
         return fail_local(invocation, "%s: Another backup is being written there.", path);
     return r < 0 ? say_local(invocation, path, r) : back_up(invocation, arguments, &rotation);

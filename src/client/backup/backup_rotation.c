@@ -18,7 +18,8 @@
 #define TIME_PATTERN "[0-9]???????T??????.???Z"
 
 /* Removes the files that match, except for the new backup and the last `spared` by name. */
-static int remove_matching(const struct rotation *rotation, const char *pattern, uint64_t spared) {
+static int remove_matching(const struct backup_rotation *rotation, const char *pattern,
+                           uint64_t spared) {
     struct dirent **entries;
     int count = scandirat(rotation->fd, ".", &entries, NULL, alphasort), r = 0;
 
@@ -38,13 +39,13 @@ static int remove_matching(const struct rotation *rotation, const char *pattern,
     return r;
 }
 
-int rotation_remove_incomplete(const struct rotation *rotation, const char *pattern) {
+int backup_rotation_remove_incomplete(const struct backup_rotation *rotation, const char *pattern) {
     _cleanup_free_ char *whole = xasprintf(ARCHIVE_INCOMPLETE "%s", pattern);
 
     return remove_matching(rotation, whole, 0);
 }
 
-int rotation_open(struct rotation *rotation, const char *directory) {
+int backup_rotation_open(struct backup_rotation *rotation, const char *directory) {
     bool created;
 
     rotation->directory = directory;
@@ -59,10 +60,10 @@ int rotation_open(struct rotation *rotation, const char *directory) {
     if (flock(rotation->fd, LOCK_EX | LOCK_NB) < 0 && errno == EWOULDBLOCK)
         return -errno;
     return created ? sync_directory_at(rotation->fd, "..")
-                   : rotation_remove_incomplete(rotation, "*");
+                   : backup_rotation_remove_incomplete(rotation, "*");
 }
 
-char *rotation_new_path(struct rotation *rotation, uint64_t cluster_id) {
+char *backup_rotation_new_path(struct backup_rotation *rotation, uint64_t cluster_id) {
     char seconds[sizeof "20000101T000000"] = "";
     struct timespec now;
     struct tm utc;
@@ -74,13 +75,13 @@ char *rotation_new_path(struct rotation *rotation, uint64_t cluster_id) {
     return xasprintf("%s/%s", rotation->directory, rotation->name);
 }
 
-int rotation_prune(const struct rotation *rotation, uint64_t keep) {
+int backup_rotation_prune(const struct backup_rotation *rotation, uint64_t keep) {
     _cleanup_free_ char *pattern = xasprintf("%s%s", TIME_PATTERN, strchr(rotation->name, '-'));
 
     return remove_matching(rotation, pattern, keep - 1);
 }
 
-void rotation_close(struct rotation *rotation) {
+void backup_rotation_close(struct backup_rotation *rotation) {
     if (rotation->fd >= 0)
         close(rotation->fd);
     free(rotation->incomplete);

@@ -8,22 +8,22 @@
 
 #include <stdint.h>
 
-struct rotation {
+struct backup_rotation {
     const char *directory;
     int fd;           /* holds the lock */
     char *incomplete; /* the path prefix for files that are being written */
     char name[64];    /* of the new backup */
 };
 
-#define ROTATION_NULL ((struct rotation){.fd = -1})
+#define BACKUP_ROTATION_NULL ((struct backup_rotation){.fd = -1})
 
 /* Creates and locks the directory, and removes what a killed run has left. Returns -EWOULDBLOCK if
  * another run has the lock. */
-int rotation_open(struct rotation *rotation, const char *directory);
+int backup_rotation_open(struct backup_rotation *rotation, const char *directory);
 /* Removes the temporary files whose names go on as this pattern of fnmatch(3) does. */
-int rotation_remove_incomplete(const struct rotation *rotation, const char *pattern);
+int backup_rotation_remove_incomplete(const struct backup_rotation *rotation, const char *pattern);
 /* Names the new backup. The caller frees the path. */
-char *rotation_new_path(struct rotation *rotation, uint64_t cluster_id);
+char *backup_rotation_new_path(struct backup_rotation *rotation, uint64_t cluster_id);
 /* Keeps the new backup, even if the clock went back, and the newest keep - 1 others. */
-int rotation_prune(const struct rotation *rotation, uint64_t keep);
-void rotation_close(struct rotation *rotation);
+int backup_rotation_prune(const struct backup_rotation *rotation, uint64_t keep);
+void backup_rotation_close(struct backup_rotation *rotation);
