@@ -9,6 +9,7 @@
 #include <syslog.h>
 
 #include "base/cleanup.h"
+#include "base/error.h"
 #include "base/memory.h"
 #include "base/spelling.h"
 #include "config/option_text.h"
@@ -51,6 +52,18 @@ void config_report(struct config_parser *parser, int priority, const char *file,
 void config_ignore_report(void *data, int priority, const char *file, unsigned line,
                           const char *message) {
     (void)data, (void)priority, (void)file, (void)line, (void)message;
+}
+
+void config_keep_first_error(void *data, int priority, const char *file, unsigned line,
+                             const char *message) {
+    struct failure *failure = data;
+
+    if (priority > LOG_ERR || failure->code != ERROR_OK)
+        return;
+    if (line)
+        failure_set(failure, ERROR_INVALID_ARGUMENT, "%s:%u: %s", file, line, message);
+    else
+        failure_set(failure, ERROR_INVALID_ARGUMENT, "%s: %s", file, message);
 }
 
 /* ---- names ---- */

@@ -32,6 +32,10 @@ typedef void (*option_report)(void *data, int priority, const char *file, unsign
 /* For callers that leave the reporting to the file's owner. */
 void config_ignore_report(void *data, int priority, const char *file, unsigned line,
                           const char *message);
+/* Stores the first error as "FILE:LINE: MESSAGE" in `data`, which is a zeroed struct failure.
+ * Ignores warnings. */
+void config_keep_first_error(void *data, int priority, const char *file, unsigned line,
+                             const char *message);
 
 struct config_key {
     const char *section, *name;

@@ -1,7 +1,6 @@
 #include "config/setup_options.h"
 
 #include <stdio.h>
-#include <syslog.h>
 
 #include "base/address.h"
 #include "base/memory.h"
@@ -9,14 +8,6 @@
 #include "config/options.h"
 #include "config/parser.h"
 #include "tls/tls.h"
-
-static void note_error(void *data, int priority, const char *file, unsigned line,
-                       const char *message) {
-    struct failure *failure = data;
-
-    if (priority == LOG_ERR && failure->code == ERROR_OK)
-        failure_set(failure, ERROR_INVALID_ARGUMENT, "%s:%u: %s", file, line, message);
-}
 
 static void note_conflict(void *data, const struct option_key *key, const struct options *options,
                           const char *file, unsigned line) {
@@ -47,7 +38,8 @@ int setup_options_load(struct setup_options *ret, const char *name, const char *
     int r;
 
     *failure = (struct failure){0};
-    r = options_load_from(options, name, file, note_error, failure, is_new ? note_conflict : NULL);
+    r = options_load_from(options, name, file, config_keep_first_error, failure,
+                          is_new ? note_conflict : NULL);
     if (r != 0 || failure->code != ERROR_OK)
         return r != 0 ? r : (int)failure->code;
     strcpy(ret->data_directory, options->data_directory);

@@ -7,27 +7,16 @@
 #include <stdio.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
-#include <syslog.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
-
-static void keep_first_error(void *data, int priority, const char *file, unsigned line,
-                             const char *message) {
-    struct failure *failure = data;
-
-    (void)file;
-    (void)line;
-    if (priority <= LOG_ERR && failure->code == ERROR_OK)
-        failure_set(failure, ERROR_INVALID_ARGUMENT,
-                    "The settings give an invalid raftkv.conf(5): %s.", message);
-}
 
 /* The descriptor stays open for the life of the node, which reads the file again at a reload. */
 int launch_prepare(struct launch *ret, const struct translation *translation,
                    struct failure *failure) {
     _cleanup_free_ char *text = translation_format(translation);
-    int fd = memfd_create("raftkv.conf", 0);
+    struct failure first = {0};
+    int fd = memfd_create("raftkv.conf", 0), r;
 
     if (fd < 0 || dprintf(fd, "%s", text) < 0)
         return failure_set(failure, ERROR_INTERNAL, "Cannot store the configuration: %s.",
@@ -36,8 +25,11 @@ int launch_prepare(struct launch *ret, const struct translation *translation,
     if (access(ret->file, F_OK) < 0)
         return failure_set(failure, ERROR_INTERNAL, "Cannot access %s: %s. Is /proc mounted?",
                            ret->file, strerror(errno));
-    failure->code = ERROR_OK;
-    return options_load(&ret->options, NULL, ret->file, keep_first_error, failure);
+    r = options_load(&ret->options, NULL, ret->file, config_keep_first_error, &first);
+    if (first.code != ERROR_OK) /* without the file and line, which the user has never seen */
+        failure_set(failure, first.code, "The settings give an invalid raftkv.conf(5)%s.",
+                    strstr(first.message, ": "));
+    return r;
 }
 
 static bool is_journal(const char *output) {

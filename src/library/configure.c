@@ -1,7 +1,6 @@
 /* Applies raftkvctl's configuration files and variables to a client. */
 #include <fcntl.h>
 #include <string.h>
-#include <syslog.h>
 
 #include "base/environment.h"
 #include "base/file.h"
@@ -11,18 +10,6 @@
 #include "tls/contents.h"
 
 enum { PASSWORD_FILE_SIZE_MAX = 64 * 1024 };
-
-static void keep_first_error(void *data, int priority, const char *file, unsigned line,
-                             const char *message) {
-    struct failure *failure = data;
-
-    if (priority == LOG_WARNING || failure->code)
-        return;
-    if (line)
-        failure_set(failure, ERROR_INVALID_ARGUMENT, "%s:%u: %s", file, line, message);
-    else
-        failure_set(failure, ERROR_INVALID_ARGUMENT, "%s: %s", file, message);
-}
 
 static int choose_user(struct raftkv_client *client, const struct client_options *options,
                        struct failure *failure) {
@@ -63,7 +50,7 @@ static int configure(struct raftkv_client *client, const char *file, struct fail
     _cleanup_(client_options_deinit) struct client_options options = {0};
 
     if ((!file || strcmp(file, "none") != 0) &&
-        client_options_load(&options, OWN_ENVIRONMENT, file, keep_first_error, failure) != 0)
+        client_options_load(&options, OWN_ENVIRONMENT, file, config_keep_first_error, failure) != 0)
         return ERROR_INVALID_ARGUMENT;
     if (choose_user(client, &options, failure) != 0)
         return ERROR_INVALID_ARGUMENT;
