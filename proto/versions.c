@@ -8,9 +8,11 @@
 #include "proto/requests.h"
 
 /*
- * The fields that released versions know. A field that no row covers needs PROTOCOL_MAX, so a new
- * option is safe without an entry here. Rows are added at a release, and a test compares them with
- * the released schemas. The bodies of Request are not options: requests.c has their versions.
+ * The protocol version that a node must speak to be sent a request field. A field that no row
+ * covers needs PROTOCOL_MAX, which keeps it from older nodes only if no release speaks that
+ * version. So a new field needs either a higher PROTOCOL_MAX or, if older nodes may ignore it, a
+ * row at the end. test_releases.py checks that, and compares the rows with the released schemas.
+ * The bodies of Request are not options: requests.c has their versions.
  */
 static const struct {
     const ProtobufCMessageDescriptor *message;

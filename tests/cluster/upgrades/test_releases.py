@@ -351,23 +351,60 @@ def test_released_protobuf_fields_are_unchanged(release, tmp_path):
         assert {number: current[name].get(number) for number in fields} == fields
 
 
-@pytest.mark.parametrize("release", RELEASES)
-def test_the_table_of_option_versions_matches_the_released_schema(release, tmp_path):
-    first_unknown = "0.8.0" if release == "16e22f13" else "0.7.0"
-    table = (REPOSITORY / "proto/versions.c").read_text().partition(f"/* Since {first_unknown}.")[0]
-    listed = {
-        name.title().replace("_", ""): set(range(1, int(last) + 1))
-        for name, last, protocol in re.findall(r"\{&raftkv__v1__(\w+)__descriptor, (\d+), (\d+)\}", table)
-        if int(protocol) <= RELEASES[release]
-    }
-    messages = released_messages(release, tmp_path)
+def request_fields(messages):
+    """The message and number of each field that a request can contain, except for the bodies of Request."""
     names = ["Request"]
     for name in names:
         inner = {field.type_name.rpartition(".")[2] for field in messages[name].values()}
         names += (inner & messages.keys()) - set(names)
-    known = {name: set(messages[name]) for name in names if messages[name]}
-    known["Request"] -= {field.number for field in messages["Request"].values() if field.type_name}
-    assert listed == known
+    bodies = {("Request", number) for number, field in messages["Request"].items() if is_body(field)}
+    return {(name, number) for name in names for number in messages[name]} - bodies
+
+
+def is_body(field):
+    return field.HasField("oneof_index")
+
+
+def fields_with_a_row(table, protocol):
+    """The fields that this text of proto/versions.c permits for a node that speaks the protocol."""
+    return {
+        (name.title().replace("_", ""), number)
+        for name, last, needed in re.findall(r"\{&raftkv__v1__(\w+)__descriptor, (\d+), (\d+)\}", table)
+        for number in range(1, int(last) + 1)
+        if int(needed) <= protocol
+    }
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_the_table_of_option_versions_matches_the_released_schema(release, tmp_path):
+    first_unknown = {"16e22f13": "0.8.0", "32cdb90d": "0.9.0"}.get(release, "0.7.0")
+    table = (REPOSITORY / "proto/versions.c").read_text().partition(f"/* Since {first_unknown}.")[0]
+    assert fields_with_a_row(table, RELEASES[release]) == request_fields(released_messages(release, tmp_path))
+
+
+def unguarded_fields(sources, protocol_max):
+    """A field without a row needs PROTOCOL_MAX, which protects it only if no release speaks that version."""
+    if protocol_max > max(RELEASES.values()):
+        return set()
+    table = (sources / "proto/versions.c").read_text()
+    return request_fields(messages_of(sources)) - fields_with_a_row(table, protocol_max)
+
+
+def test_the_schema_has_no_option_that_a_release_would_ignore_by_accident():
+    limits = (REPOSITORY / "src/base/limits.h").read_text()
+    protocol_max = int(re.search(r"PROTOCOL_MAX = PROTOCOL_V(\d+)", limits)[1])
+    advice = "Raise PROTOCOL_MAX, or add a row to proto/versions.c if older nodes may ignore the field."
+    assert not unguarded_fields(REPOSITORY, protocol_max), advice
+
+
+@pytest.mark.parametrize("message", ["DeleteRequest", "KeyRange", "Request"])
+@pytest.mark.parametrize("kind", ["bool", "KeyRange"])
+def test_a_new_field_in_the_schema_needs_a_new_protocol_version(message, kind, tmp_path):
+    schema = shutil.copytree(REPOSITORY / "proto", tmp_path / "proto") / "raftkv.proto"
+    start, released = f"message {message} {{", max(RELEASES.values())
+    schema.write_text(schema.read_text().replace(start, f"{start} {kind} an_option = 999;"))
+    assert (message, 999) in unguarded_fields(tmp_path, released)
+    assert not unguarded_fields(tmp_path, released + 1)
 
 
 @pytest.mark.skipif(SANITIZED, reason="sanitizers add symbols")
