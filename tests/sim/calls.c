@@ -27,6 +27,7 @@
 #include "base/memory.h"
 #include "disk.h"
 #include "world.h"
+#include "tests/support/store/fortified_calls.h"
 #include "tests/support/store/vector_writes.h"
 
 static long answer(long result) {

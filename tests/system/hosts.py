@@ -29,7 +29,7 @@ ExecStart=ip link set host0 up
 """
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 # SIGABRT alone is no evidence, because the watchdog sends it too.
-CRASHED = r"status=\d+/(SEGV|BUS|ILL|FPE)|Broken invariant|stack smashing|double free|(free|malloc)\(\): "
+CRASHED = r"status=\d+/(SEGV|BUS|ILL|FPE)|Broken invariant|\*\*\*: terminated|double free|(free|malloc)\(\): "
 
 
 class Failed(AssertionError):

@@ -34,9 +34,9 @@ def in_directory(directory):
 
 
 def quick_build(script, *words):
-    """With the flags for which ccache has all objects, if scripts/test names them. Otherwise without optimization and
-    debug information, which is much faster."""
-    variables = {**os.environ, "DEB_BUILD_OPTIONS": "noautodbgsym noopt"}
+    """With the flags for which ccache has all objects, if scripts/test names them. Otherwise with Debian's flags, but
+    without debug information, which is faster. Both kinds of build have _FORTIFY_SOURCE."""
+    variables = {**os.environ, "DEB_BUILD_OPTIONS": "noautodbgsym"}
     variables["DPKG_DEB_COMPRESSOR_TYPE"] = "gzip"  # dozens of hosts unpack them
     if flags := os.environ.get("RAFTKV_PACKAGE_CFLAGS"):
         variables |= {"DEB_CFLAGS_SET": flags, "DEB_CPPFLAGS_SET": "", "DEB_LDFLAGS_APPEND": "-Wl,--strip-debug"}

@@ -13,6 +13,7 @@
  * The file that SYNC_DELAY names holds the milliseconds that each sync of the log takes longer.
  */
 #undef _FILE_OFFSET_BITS
+#undef _FORTIFY_SOURCE
 
 #include <dlfcn.h>
 #include <errno.h>
@@ -23,6 +24,8 @@
 #include <string.h>
 #include <sys/uio.h>
 #include <unistd.h>
+
+#include "../../support/store/fortified_calls.h"
 
 static void count_step(const char *path) {
     const char *setting = getenv("FAILING_DISK_KILLS");

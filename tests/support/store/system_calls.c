@@ -15,6 +15,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "tests/support/store/fortified_calls.h"
 #include "tests/support/store/vector_writes.h"
 
 int (*system_call_hook)(const struct system_call *call);
