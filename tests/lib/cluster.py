@@ -15,6 +15,7 @@ from signal import SIGCONT, SIGSTOP, SIGTERM
 from lib.client import Client, Refused
 from lib.processes import start_process
 from lib.protocol import raftkv
+from lib.scratch import parent_of_test_directories
 from lib.waiting import BUILD, LIMIT, wait_until
 
 RAFTKVD = BUILD / "src/daemon/raftkvd"
@@ -113,9 +114,8 @@ def free_port():
 
 
 def make_directory():
-    """On a disk, where a flush is a flush: /tmp may be in memory. Whoever asked for it removes it;
-    what is left goes at the end of the process."""
-    parent = os.environ.get("TMPDIR", "/var/tmp")
+    """Whoever asked for it removes it; what is left goes at the end of the process."""
+    parent = parent_of_test_directories()
     directory = Path(tempfile.mkdtemp(prefix="raftkv-cluster.", dir=parent))
     atexit.register(shutil.rmtree, directory, ignore_errors=True)
     directory.chmod(0o755)
