@@ -4,15 +4,13 @@ Files that scripts/lint-exempt lists are left alone: those of the first release.
 repository, so a shallow clone checks the same files.
 """
 
-import os
 import re
 import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
-from functools import cache
 from pathlib import Path
 
-import breadth
+import sets
 from builds import REPOSITORY, cores
 
 # Other versions format the same code differently, and have other checks.
@@ -39,30 +37,23 @@ def new_files() -> dict[str, list[str]]:
     """The files to check, by language; those that git does not know yet, too."""
     exempt = set((REPOSITORY / "scripts/lint-exempt").read_text().split("\n"))
     found: dict[str, list[str]] = {"c": [], "h": [], "sh": [], "py": [], "js": []}
-    for name in sorted(breadth.all_files() - exempt):
+    listed = subprocess.check_output([REPOSITORY / "scripts/list-sources"], text=True).split("\0")
+    for name in sorted(set(listed) - exempt - {""}):
         if kind := language(REPOSITORY / name):
             found[kind].append(name)
     return found
 
 
-def inputs_of_sources(build: Path) -> dict[str, set[str]]:
-    """Source -> itself and the headers that the build has compiled with it."""
-    relative = cache(lambda name: os.path.relpath(build / name.strip(), REPOSITORY))
-    targets = subprocess.check_output(["ninja", "-C", build, "-t", "deps"], text=True).split("\n\n")
-    inputs = ([relative(line) for line in target.splitlines()[1:]] for target in targets)
-    return {names[0]: set(names) for names in inputs if names}
-
-
-def sources_to_analyze(sources: list[str], build: Path) -> dict[str, breadth.Check]:
-    """clang-tidy is slow, so a whole run gives it only the sources that a change can affect."""
-    inputs, changed = inputs_of_sources(build), breadth.changed_files()
-    checks = {
-        name: breadth.Check(f"{TIDY} {name}", changed & {name, ".clang-tidy", *inputs.get(name, ())})
-        for name in sources
-    }
-    chosen = {name: check for name, check in checks.items() if breadth.is_full() or check.is_due()}
-    breadth.report("sources in clang-tidy", list(chosen), len(sources))
-    return chosen
+def sources_to_analyze(sources: list[str]) -> list[str]:
+    """clang-tidy is slow, so it gets only the sources that differ from the latest release. It gets all of
+    them in the set for a release, and in a copy that lacks the Git history."""
+    release = re.findall(r"Released at commit (\w+)", (REPOSITORY / "debian/changelog").read_text())[0]
+    git = "git --git-dir=.git"
+    command = f"{git} diff --name-only {release} -- && {git} ls-files --others --exclude-standard"
+    changed = subprocess.run(command, shell=True, cwd=REPOSITORY, capture_output=True, text=True)
+    if sets.is_full() or changed.returncode:
+        return sources
+    return sorted(set(sources) & set(changed.stdout.splitlines()))
 
 
 def run(command: list[str]) -> str:
@@ -73,21 +64,15 @@ def run(command: list[str]) -> str:
     return f"{result.stdout}{result.stderr}{command[0]} ended with status {result.returncode}\n"
 
 
-def clang_tidy(sources: dict[str, breadth.Check], headers: list[str], build: Path) -> str:
+def clang_tidy(sources: list[str], headers: list[str], build: Path) -> str:
     """Headers are checked in the sources that include them. For a source that this build leaves out, such
     as a fuzz target, clang-tidy takes the compiler options of a similar one."""
     pattern = "|".join(re.escape(name) for name in headers) or "none"
     command = [TIDY, "-p", str(build), "--quiet", f"--header-filter=({pattern})$"]
     folders = (REPOSITORY, REPOSITORY / "src", build / "proto", build / "proto/etcd")
     command += [f"--extra-arg=-I{folder}" for folder in folders]
-
-    def analyze(name: str) -> str:
-        if not (complaints := run([*command, name])):
-            sources[name].remember_pass()
-        return complaints
-
     with ThreadPoolExecutor(cores()) as pool:
-        return "".join(pool.map(analyze, sources))
+        return "".join(pool.map(run, ([*command, name] for name in sources)))
 
 
 def lint(build: Path) -> dict[str, str | None]:
@@ -97,7 +82,7 @@ def lint(build: Path) -> dict[str, str | None]:
     sources, headers = files["c"], files["h"]
     return {
         FORMAT: run([FORMAT, "--dry-run", "--Werror", *sources, *headers]) if shutil.which(FORMAT) else None,
-        TIDY: clang_tidy(sources_to_analyze(sources, build), headers, build) if shutil.which(TIDY) else None,
+        TIDY: clang_tidy(sources_to_analyze(sources), headers, build) if shutil.which(TIDY) else None,
         "shellcheck": run(["shellcheck", *files["sh"]]) if files["sh"] else "",
         "flake8": run(["/usr/bin/flake8", *files["py"]]) if files["py"] else "",
         "mypy": run(["/usr/bin/mypy", *MYPY, *programs]) if programs else "",

@@ -13,8 +13,7 @@ from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import contextmanager
 from pathlib import Path
 
-import breadth
-import short
+import sets
 import suites
 import unrun
 from builds import BUILD_ROOT, LOGS, test_flags, use_compiler_cache
@@ -82,7 +81,7 @@ class Scheduler:
         self.counts.skipped += skipped
         self.times += [line for line in lines if line.startswith("Time: ")]
         self.failures += [f"{line} (in {name})" for line in lines if line.startswith("FAILED: ")]
-        shown = [line for line in lines[:-1] if failed or line.startswith("Breadth: ")]
+        shown = lines[:-1] if failed else []
         result = lines[-1] if totals else f"FAILED: it ended with status {status.returncode}: {lines[-1]}"
         if passed + failed + skipped == 0:
             result = "built"
@@ -117,9 +116,7 @@ class Scheduler:
             unrun.record("run", "short")
 
     def run_all(self) -> None:
-        print(f"RAFTKV_ROTATION={os.environ['RAFTKV_ROTATION']}", flush=True)
-        os.environ["RAFTKV_PACKAGE_CFLAGS"] = test_flags()
-        done = ["unit"] if short.has_run() else []
+        done = ["unit"] if sets.short_has_run() else []
         with tempfile.TemporaryDirectory(prefix="raftkv-packages-") as packages:
             self.variables["RAFTKV_PACKAGES"] = packages
             self.run_side_by_side(FIRST_QUEUES)
@@ -143,9 +140,9 @@ def print_omissions(names: list[str]) -> None:
     for reason, tests in unrun.skipped_everywhere(unrun.ledger_path()).items():
         print(f"Skipped: {', '.join(tests) if len(tests) <= 3 else f'{len(tests)} tests'}: {reason}")
     if names == ["short"]:
-        print(short.LEFT_OUT)
-    elif left_out := unrun.read_ledger(unrun.ledger_path(), "left out"):
-        print(f"Left out: {', '.join(left_out)}. scripts/test long runs them, and the tests marked long.")
+        print(sets.SHORT_LEFT_OUT)
+    elif names == ["all"] and not sets.is_full():
+        print(sets.ALL_LEFT_OUT)
 
 
 def main(names: list[str], arguments: list[str]) -> int:
@@ -155,7 +152,9 @@ def main(names: list[str], arguments: list[str]) -> int:
     counts = suites.Counts()
     ledger = tempfile.NamedTemporaryFile(prefix="raftkv-ledger-")
     os.environ.setdefault("RAFTKV_LEDGER", ledger.name)  # the suites of a run share it
-    os.environ.setdefault("RAFTKV_ROTATION", breadth.rotation_of_commit() if names == ["all"] else "all")
+    os.environ["RAFTKV_PACKAGE_CFLAGS"] = test_flags()
+    if "long" in names:
+        os.environ["RAFTKV_FULL"] = "yes"
     os.environ["PATH"] += ":/usr/sbin"  # an ordinary user's lacks it
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # or each of pytest's workers compiles all tests
     use_compiler_cache()

@@ -9,16 +9,14 @@ import subprocess
 import sys
 import tempfile
 import xml.etree.ElementTree as ElementTree
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
-from dataclasses import dataclass, field, replace
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
 from pathlib import Path
 
-import breadth
 import coverage_report
 import explore
 import lint
-import short
+import sets
 import unrun
 from builds import BUILD_ROOT, PROFILES, REPOSITORY, build, build_for_tests, build_libraft, cores
 from lib.rights import refusal_of
@@ -53,19 +51,11 @@ def meson_name(title: str) -> str:
     return re.split(r"[ :]", title)[-1]
 
 
-def unit_of(case: ElementTree.Element) -> str:
-    """The file of a JUnit test case from pytest, or the name of one from meson."""
-    if module := re.match(r"tests\.[\w.]*?test_\w+", case.get("classname", "")):
-        return module[0].replace(".", "/") + ".py"
-    return meson_name(case.get("name", ""))
-
-
 @dataclass
 class Counts:
     passed: int = 0
     failed: int = 0
     skipped: int = 0
-    whole: set[str] = field(default_factory=set)  # pytest's files and meson's tests that had no failure
 
     def fail(self, what: str) -> None:
         print(f"FAILED: {what}", flush=True)
@@ -78,19 +68,16 @@ class Counts:
     def add_report(self, path: Path, what: str, status: int) -> None:
         """Adds the test cases of a JUnit file, which a program that ended with this status has written."""
         cases = list(ElementTree.parse(path).iter("testcase")) if path.exists() else []
-        failed = set()
+        failed_before = self.failed
         for case in cases:
             if case.find("failure") is not None or case.find("error") is not None:
                 self.fail(f"{case.get('classname', '')} {case.get('name')}")
-                failed.add(unit_of(case))
             elif case.find("skipped") is not None:
                 self.skipped += 1
             else:
                 self.passed += 1
-        if not cases or (status != 0 and not failed):
+        if not cases or (status != 0 and self.failed == failed_before):
             self.fail(f"{what} ran no test or ended with status {status}")
-        elif status in (0, 1):  # otherwise it may have ended in the middle of a file
-            self.whole |= set(map(unit_of, cases)) - failed
 
 
 @dataclass
@@ -172,36 +159,21 @@ def run_daemon_tests(run: Run, directory: Path, folder: str, selected: Sequence[
 
 def run_short_files(run: Run, folder: str) -> None:
     """The programs are built. Asking ninja again would wait for the build of the unit tests."""
-    run_daemon_tests(run, BUILD_ROOT / "build-test", folder, [SHORT_LIMIT, *short.FILES[folder]])
+    run_daemon_tests(run, BUILD_ROOT / "build-test", folder, [SHORT_LIMIT, *sets.SHORT_FILES[folder]])
 
 
 def run_folder(run: Run, folder: str) -> None:
-    done = short.FILES[folder] if short.has_run() else []
+    done = sets.SHORT_FILES[folder] if sets.short_has_run() else []
     run_daemon_tests(run, build("build-test"), folder, [f"--ignore={path}" for path in done])
 
 
-def files_of(folder: str) -> list[str]:
-    paths = (REPOSITORY / "tests" / folder).rglob("test_*.py")
-    return sorted(str(path.relative_to(REPOSITORY)) for path in paths)
-
-
-@contextmanager
-def chosen_for_sanitizers(run: Run, what: str, paths: dict[str, str]) -> Iterator[list[str]]:
-    """Yields the tests to run, and afterwards remembers those that have passed whole."""
-    checks = breadth.under_sanitizers(what, paths)
-    run.counts.whole.clear()
-    yield list(checks)
-    if not run.arguments:
-        for test in checks.keys() & run.counts.whole:
-            checks[test].remember_pass()
-
-
 def run_sanitized_daemon(run: Run) -> None:
+    """Arguments for pytest select from all tests, and not only from the fixed list."""
     directory = build("build-sanitize")
-    for folder in ("cluster", "etcd"):
-        files = {path: path for path in files_of(folder)}
-        with chosen_for_sanitizers(run, f"files of tests/{folder}", files) as chosen:
-            run_daemon_tests(run, directory, folder, chosen)
+    paths = [word for word in run.arguments if word.startswith("tests/")]
+    for folder, files in sets.SANITIZED_FILES.items():
+        if not paths or paths[0].startswith("tests/etcd") == (folder == "etcd"):
+            run_daemon_tests(run, directory, folder, [] if sets.is_full() or run.arguments else files)
 
 
 def run_thread_sanitizer(run: Run) -> None:
@@ -220,21 +192,13 @@ def run_thread_sanitizer(run: Run) -> None:
 def run_sanitized(run: Run) -> None:
     directory = build("build-sanitize")
     run_meson(run, directory, "unit", meson_tests(directory, "unit", without="without-sanitizers"))
-    simulations = dict.fromkeys(meson_tests(directory, "sim", without="without-sanitizers"), "tests/sim/")
-    with chosen_for_sanitizers(run, "simulator tests", simulations) as chosen:
-        run_meson(run, directory, "sim", chosen)
+    simulations = meson_tests(directory, "sim", without="without-sanitizers")
+    run_meson(run, directory, "sim", simulations if sets.is_full() else sets.SANITIZED_SIMULATIONS)
 
 
 def run_faults(run: Run, name: str = "build-test") -> None:
     """Each fault forks two processes, which would resolve the same symbols again."""
     run_meson(run, build(name), "failing", LD_BIND_NOW="1")
-
-
-def run_sanitized_faults(run: Run) -> None:
-    """The tests read RAFTKV_ROTATION themselves."""
-    if not breadth.is_full():
-        unrun.record("left out", "22 of 23 injected faults under ASan")
-    run_faults(run, "build-sanitize")
 
 
 def run_clients(run: Run) -> None:
@@ -281,7 +245,7 @@ def run_lint(run: Run) -> None:
 
 
 def run_short_simulations(run: Run) -> None:
-    run_meson(run, build_for_tests("sim", short.SIMULATIONS), "sim", short.SIMULATIONS)
+    run_meson(run, build_for_tests("sim", sets.SHORT_SIMULATIONS), "sim", sets.SHORT_SIMULATIONS)
 
 
 def run_simulator(run: Run) -> None:
@@ -289,10 +253,7 @@ def run_simulator(run: Run) -> None:
     if b"libraft.so" not in subprocess.check_output(["ldd", directory / "tests/sim/raftkv-sim"]):
         run.counts.fail("the simulator has libraft built in, so it would run without its assertions")
     libraft = build_libraft("libraft-asserts")
-    done = short.SIMULATIONS if short.has_run() else []
-    names = [name for name in meson_tests(directory, "sim") if name not in done]
-    run_meson(run, directory, "sim", names, LD_LIBRARY_PATH=str(libraft or ""))
-    unrun.record("meson", "sim")
+    run_meson(run, directory, "sim", LD_LIBRARY_PATH=str(libraft or ""))
 
 
 def run_coverage(run: Run) -> None:
@@ -362,7 +323,7 @@ def build_releases(run: Run) -> None:
 
 SUITES: dict[str, Callable[[Run], object]] = {
     "build": lambda run: build("build-test"),
-    "short-build": lambda run: build("build-test", *short.PROGRAMS),
+    "short-build": lambda run: build("build-test", *sets.SHORT_PROGRAMS),
     "short-cluster": lambda run: run_short_files(run, "cluster"),
     "short-etcd": lambda run: run_short_files(run, "etcd"),
     "short-sim": run_short_simulations,
@@ -381,7 +342,7 @@ SUITES: dict[str, Callable[[Run], object]] = {
     "sanitize": run_sanitized,
     "sanitize-daemon": run_sanitized_daemon,
     "sanitize-threads": run_thread_sanitizer,
-    "sanitize-faults": run_sanitized_faults,
+    "sanitize-faults": lambda run: run_faults(run, "build-sanitize"),
     "fuzz": lambda run: run_meson(run, build("build-sanitize"), "fuzz"),
     "system": run_system,
     "system-main": lambda run: run_system(run, selected=[f"--ignore={path}" for path in SYSTEM_GUIDES]),

@@ -10,7 +10,7 @@ REPOSITORY = Path(__file__).resolve().parent.parent
 MACHINE_LACKS = ("needs ",)
 # CI installs all that it can, so it may lack only these features of a kernel.
 CI_MAY_LACK: tuple[str, ...] = ("needs btrfs", "needs IPv6", "needs a network namespace with IPv6")
-# Or because it is not their turn in this run.
+# A test that belongs only to the set for a release is skipped with a reason that starts so.
 LEFT_OUT = "left out: "
 
 

@@ -2,7 +2,6 @@
 revisions are mapped. Everything is compared as JSON; over HTTP, as the servers have written it."""
 
 import bisect
-import os
 from base64 import b64decode
 from collections import defaultdict
 
@@ -13,9 +12,8 @@ from lib.waiting import PATIENT
 from random_calls import RandomCalls, ReadRevision, Revision
 
 EVERYTHING = dict(key=b"\0", range_end=b"\0")
-# The second seed changes with each commit.
-SEEDS = [0, f"commit-{os.environ.get('RAFTKV_ROTATION', 'all')}"]
-LONG_SEEDS = [pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 20)]
+SEEDS = [0, 1]
+LONG_SEEDS = [pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 20)]
 
 
 class Etcd:

@@ -30,9 +30,8 @@ EXIT_STATUS_NO_HISTORY = 77
 
 
 def releases_to_build():
-    """The oldest, the latest and one other in turn, unless RAFTKV_ROTATION is "all"."""
-    rotation, others = os.environ.get("RAFTKV_ROTATION", "all"), list(RELEASES)[1:-1]
-    return list(RELEASES) if rotation == "all" else [OLDEST, others[int(rotation) % len(others)], LATEST]
+    """Each commit is tested with three releases. LAST_0_1 is the one that the migration tests start from."""
+    return list(RELEASES) if os.environ.get("RAFTKV_FULL") else [OLDEST, LAST_0_1, LATEST]
 
 
 def build_command(commit, what="programs"):
@@ -45,7 +44,7 @@ def build_release(commit, what="programs"):
     """The directory with the programs or packages of a release. Skips the test in a shallow clone, and if
     this run does not build the release."""
     if commit not in releases_to_build():
-        pytest.skip("left out: their release is not built in this run")
+        pytest.skip("left out: their release is built only with RAFTKV_FULL=yes")
     result = subprocess.run(build_command(commit, what), capture_output=True, text=True)
     if result.returncode == EXIT_STATUS_NO_HISTORY:
         pytest.skip(f"needs the Git history: {result.stderr.strip()}")

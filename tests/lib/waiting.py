@@ -1,4 +1,4 @@
-"""Waiting for conditions, with a bound. Nothing here, and no test, waits for a fixed time."""
+"""Waiting for conditions, with a bound. A test sleeps only where the time that passes is its subject."""
 
 import os
 import select

@@ -28,8 +28,7 @@ class Site:
     ALL = [*CLEAN, *FAULTS, "blackout", "upgrade", "crash"]
 
     def __init__(self, hosts, packages):
-        rotation = os.environ.get("RAFTKV_ROTATION", "all")
-        seed = int(os.environ.get("RAFTKV_SINGLETON_SEED") or (1 if rotation == "all" else rotation))
+        seed = int(os.environ.get("RAFTKV_SINGLETON_SEED") or 1)
         print(f"RAFTKV_SINGLETON_SEED={seed}")
         self.hosts, self.packages, self.random = hosts, packages, random.Random(seed)
         self.version = hosts[0].run("ls", "/etc/postgresql").strip()

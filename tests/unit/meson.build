@@ -242,7 +242,6 @@ bus_introspection = executable(
   dependencies: test_dependencies,
 )
 foreach name, row : {
-  'breadth': ['project', root],
   'bus-introspection': ['api', [bus_introspection, bus_interfaces]],
   'circles': ['project', [root, meson.project_build_root()]],
   'documents': ['project', root],

@@ -19,7 +19,7 @@ enum {
     HANGS_AFTER_S = 120,
     TEXT_SIZE = 4096,
     /* With sanitizers a process takes ten times as long, so only one in so many calls fails,
-     * unless RAFTKV_ROTATION=all. */
+     * unless RAFTKV_FULL is set. */
     SANITIZED_STEP = 23,
     /* How a process of a run ends by itself. */
     FINISHED = 0,
@@ -171,33 +171,21 @@ static bool fail_one(struct series *series) {
 }
 
 static unsigned long step_of_calls(void) {
-    const char *rotation = getenv("RAFTKV_ROTATION");
+    const char *full = getenv("RAFTKV_FULL");
 
-    if (!__lsan_do_recoverable_leak_check || (rotation && strcmp(rotation, "all") == 0))
-        return 1;
-    return SANITIZED_STEP;
-}
-
-/* The call that fails first. Successive commits start with successive calls. */
-static unsigned long first_call(unsigned long step) {
-    const char *offset = getenv("RAFTKV_ROTATION");
-
-    return 1 + (offset ? strtoul(offset, NULL, 10) % step : 0);
+    return !__lsan_do_recoverable_leak_check || (full && *full) ? 1 : SANITIZED_STEP;
 }
 
 static void fail_each(const struct failing_scenario *scenario, enum failing_kind kind, int error) {
-    unsigned long step = step_of_calls(), first = first_call(step), failed = 0;
-    struct series series = {.scenario = scenario, .kind = kind, .error = error, .n = first};
+    unsigned long step = step_of_calls(), failed = 0;
+    struct series series = {.scenario = scenario, .kind = kind, .error = error, .n = 1};
 
     series.run =
         mmap(NULL, sizeof *series.run, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     assert_true(series.run != MAP_FAILED);
-    /* A short scenario may make fewer calls than the offset skips. */
-    while (first > 1 && !fail_one(&series))
-        series.n = first /= 2;
     for (; fail_one(&series); series.n += step)
         failed++;
-    print_message("%lu calls failed: number %lu, %lu, ...\n", failed, first, first + step);
+    print_message("%lu calls failed: number 1, %lu, ...\n", failed, 1 + step);
     assert_int_equal(series.wrong, 0);
     assert_true(failed * step > 2);
     munmap(series.run, sizeof *series.run);

@@ -33,7 +33,7 @@ def write(ledger, events):
 
 def check_that_the_order_of_suites_does_not_matter(module, ledger):
     os.environ["RAFTKV_STRICT"] = "yes"
-    for reason, accepted in ("left out: not its turn", True), ("needs IPv6", True), ("needs root", False):
+    for reason, accepted in ("left out: for a release", True), ("needs IPv6", True), ("needs root", False):
         events = [("found", "a", ""), ("skipped", "a", reason), ("skipped", "a", "not under sanitizers")]
         for order in itertools.permutations(events):
             write(ledger, order)
