@@ -18,13 +18,19 @@ class Reader:
         self.nodes = [host for name, host in hosts.items() if name != "web"]
 
     def type(self, block):
-        """A prompt that names none of the machines is the first one's."""
+        """Returns the output of the last command. A prompt that names none of the machines is the first one's."""
         for line in block.splitlines():
             name, _, command = line.partition("# ")
-            named = [self.hosts.get(name, self.nodes[0])] if command else []
-            for host in self.nodes if "on each machine" in command else named:
-                said = type_command(host, command.replace("TOKEN", self.token))
+            if command:
+                said = type_command(self.hosts.get(name, self.nodes[0]), command.replace("TOKEN", self.token))
                 self.token = said.strip() if " invite " in command else self.token
+        return said
+
+    def leave_running(self, line, output):
+        """Starts a command that runs until Ctrl-C, as in a terminal of its own. Returns its host."""
+        name, _, command = line.partition("# ")
+        self.hosts[name].run("systemd-run", "--service-type=exec", f"--property=StandardOutput=file:{output}", "sh", "-c", command)
+        return self.hosts[name]
 
     def run_program(self, program, **options):
         return self.hosts["web"].run("sh", "-c", "python3 2>&1", input=program, user="www-data", **options)
@@ -37,13 +43,29 @@ def reader(work, root, bare_hosts, packages):
     for name, host in hosts.items():
         host.boot()
         host.run("hostname", name)
-        host.write("/etc/systemd/system/report.service", "[Service]\nExecStart=sleep infinity\n")
         host.write(f"/etc/raftkv/{name}.conf.d/patient.conf", "[Raft]\nElectionTimeoutSec=3s\n")
     each(packages.install, hosts.values())
     packages.for_python().install(hosts["web"])
     yield Reader(hosts)
     for host in hosts.values():
         host.scrap()
+
+
+def check_keys(reader, block):
+    put, get, shown, watch = block.splitlines()
+    reader.type(put)
+    assert reader.type(get) == f"{shown}\n"
+    host = reader.leave_running(watch, "/run/watch.out")
+    wait_until("the watch shows a put", lambda: reader.type(put) and "put\tapp/colour\tred" in host.run("cat", "/run/watch.out"))
+
+
+def check_rollout(reader, block):
+    first, pull, second = block.splitlines()
+    reader.type(first)
+    host = reader.leave_running(pull, "/run/pull.out")
+    wait_until("the first version is installed", lambda: host.run("cat", "/srv/site/index.html") == "one\n")
+    reader.type(second)
+    assert host.run("cat", "/srv/site/index.html") == "two\n"
 
 
 def check_python_package(reader):
@@ -60,29 +82,27 @@ def check_access_over_dbus(reader):
     text = section("docs/guide/dbus.md", "## Access for a user other than root").replace("db-1", "nodeA")
     [rule], [block], host = blocks(text, "js"), blocks(text, "console"), reader.nodes[0]
     host.write(re.search("`(/etc/polkit.*?)`", text)[1], rule)
-    wait_until("polkit has read the rule", lambda: reader.type(block) is None)
+    wait_until("polkit has read the rule", lambda: reader.type(block) is not None)
     assert host.run("raftkvctl", "get", "app/colour") == "green\n"
 
 
 def test_the_front_page_works_from_top_to_bottom(reader):
     page = (REPOSITORY / "README.md").read_text().partition("\n## Set up a cluster\n")[2]
-    (set_up, singleton, use), [program] = blocks(page, "console"), blocks(page, "python")
-    assert blocks(page, "sh") == blocks(document("docs/guide/rollouts.md"), "sh")[:1]
+    (set_up, keys, bus, protobuf, lock, rollout), [program] = blocks(page, "console"), blocks(page, "python")
     reader.type(set_up)
     reader.type("\n".join(set_up.splitlines()[-2:]).replace("nodeB", "nodeC"))
-    reader.type(use)
-    assert reader.nodes[2].run("raftkvctl", "get", "app/colour") == "blue\n"
+    check_keys(reader, keys)
+    reader.type(bus)
+    assert reader.nodes[2].run("raftkvctl", "get", "app/colour") == "green\n"
 
     assert f"[a certificate]({CERTIFICATE})" in page
     for block in blocks(document("docs/guide/applications.md"), "console"):
         reader.type(block)
+    reader.nodes[0].run("raftkvctl", "put", "app/colour", "not yet set by the protobuf client")
+    reader.type(protobuf)
+    reader.type(lock)
+    check_rollout(reader, rollout)
     assert reader.run_program(program) == "blue\n"
     assert "shop" in reader.run_program(program.replace("app/", "other/"), ok=(1,))
     check_python_package(reader)
     check_access_over_dbus(reader)
-
-    reader.type(singleton)
-    wait_until(
-        "one machine runs the service",
-        lambda: [host.show("report", "ActiveState") for host in reader.nodes].count("active") == 1,
-    )
