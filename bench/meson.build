@@ -28,6 +28,15 @@ if not portable
   shared_module('slow-handshake', 'slow_handshake.c', name_prefix: '')
 endif
 
+# For bus; not installed.
+executable(
+  'bus-calls',
+  'bus-calls.c',
+  link_with: libraftkv,
+  dependencies: libsystemd,
+  include_directories: include_directories('../src/library'),
+)
+
 # For copies; not installed.
 count_copies = shared_module('count-copies', 'count_copies.c', name_prefix: '', c_args: '-fno-builtin')
 

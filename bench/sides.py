@@ -332,6 +332,7 @@ class Raftkv(BenchSide):
     program = "raftkv-bench"
     state_directory = "state"
     baseline = False
+    bus = "none"
 
     def start(self) -> None:
         addresses = self.addresses(3 * self.nodes)
@@ -356,7 +357,8 @@ class Raftkv(BenchSide):
         """Returns when the cluster serves."""
         daemon = str((self.options.baseline if self.baseline else self.options.build) / "src/daemon/raftkvd")
         for i in range(self.nodes):
-            self.spawn(f"n{i}", [daemon, f"n{i}", f"--config={self.directory}/n{i}.conf", "--bus=none"])
+            file = self.directory / f"n{i}.conf"
+            self.spawn(f"n{i}", [daemon, f"n{i}", f"--config={file}", f"--bus={self.bus}"])
         wait_until(f"{self.title} getting ready", partial(self.control, "health"))
 
     def settle(self) -> None:

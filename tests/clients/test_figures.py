@@ -54,7 +54,7 @@ def noting_starts(path, version, program):
 
 def test_rates_and_latencies_reach_their_tables(programs):
     parts = "--parts=floor,small,patterns,latency,kubernetes,large-values"
-    result = figures(programs, parts, "--sides=raftkv-grpc", *TINY)
+    result = figures(programs, parts, "--sides=raftkv-grpc", "--runs=1", *TINY)
     assert "has failed" not in result.stderr, result.stderr
     without_etcd = re.findall(r"no figure for (.*)", result.stderr)
     assert result.returncode == 1 and "put latency, p99.9, ms" in without_etcd
@@ -77,6 +77,14 @@ def test_every_row_of_the_search_for_growing_costs_runs(programs):
     result = subprocess.run(command, capture_output=True, text=True, timeout=5 * LIMIT, env=variables)
     assert re.fullmatch(r"(cost-growth: failed: .*\n)?", result.stderr), result.stderr
     assert {"etcd: pages", "remove the roles"} < column(result, 4).keys()
+
+
+def test_calls_over_the_bus_are_timed(programs):
+    """With so few calls the ratios are noise, so the exit status says nothing."""
+    command = [REPOSITORY / "bench/bus", f"--build={BUILD}", "--calls=20"]
+    variables = {**programs.environment, "PYTHONDONTWRITEBYTECODE": "1"}
+    result = subprocess.run(command, capture_output=True, text=True, timeout=LIMIT, env=variables)
+    assert [*column(result, 4)] == ["Get", "Put"], result.stderr
 
 
 def test_faults_interrupt_writes(programs):
