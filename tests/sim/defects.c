@@ -161,6 +161,16 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_END_NOT_RECORDED] = "end-not-recorded",
     [DEFECT_END_NOT_SYNCED] = "end-not-synced",
     [DEFECT_INFINITE_HISTORY_EXPIRES] = "infinite-history-expires",
+    [DEFECT_PULL_NO_TURN] = "pull-no-turn",
+    [DEFECT_PULL_FAILURE_IGNORED] = "pull-failure-ignored",
+    [DEFECT_PULL_NO_ROLLBACK] = "pull-no-rollback",
+    [DEFECT_PULL_BACKEND_ENDS_STOP] = "pull-backend-ends-stop",
+    [DEFECT_PULL_VANISHING_IGNORED] = "pull-vanishing-ignored",
+    [DEFECT_PULL_RESTART_KEEPS_FILES] = "pull-restart-keeps-files",
+    [DEFECT_PULL_LOST_TURN_IGNORED] = "pull-lost-turn-ignored",
+    [DEFECT_PULL_EVERY_FAILURE_STOPS] = "pull-every-failure-stops",
+    [DEFECT_PULL_BROKEN_MACHINE_IGNORED] = "pull-broken-machine-ignored",
+    [DEFECT_PULL_RESTORED_TRIAL_STOPS] = "pull-restored-trial-stops",
 };
 
 bool defects_choose(const char *name) {
