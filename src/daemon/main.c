@@ -4,6 +4,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "base/check.h"
 #include "base/error.h"
 #include "base/journal.h"
 #include "base/memory.h"
@@ -165,6 +166,9 @@ int main(int argc, char **argv) {
     int status;
 
     daemon_prepare();
+    /* With io_uring, libuv 1.45 to 1.48 remove a descriptor from epoll only after closing it. That
+     * fails if a duplicate is open, and the loop then spins on its events (libuv's issue 4323). */
+    check(setenv("UV_USE_IO_URING", "0", true) == 0);
     status = arguments_parse(&arguments, argc, argv);
     if (status >= 0)
         return status;

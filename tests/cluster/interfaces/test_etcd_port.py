@@ -1,8 +1,11 @@
 """ListenEtcd= in the daemon: TLS, reloads, the connection limit and the stop."""
 
 import json
+import re
 import socket
 import ssl
+from contextlib import suppress
+from pathlib import Path
 
 import pytest
 from h2.events import ConnectionTerminated
@@ -144,6 +147,28 @@ def test_connections_are_limited_and_told_of_a_stop(make_node, port):
     wait_until("there is capacity", lambda: is_served(port))
     node.stop()
     assert b"is stopping" in client.wait(ConnectionTerminated).additional_data
+
+
+def polled_sockets(node):
+    """The inode of each socket in the node's epoll sets, once for each entry; see proc_pid_fdinfo(5)."""
+    inodes, targets = [], set()
+    for file in Path(f"/proc/{node.process.pid}/fdinfo").iterdir():
+        with suppress(FileNotFoundError):
+            inodes += re.findall(r"^tfd:.* ino:(\w+)", file.read_text(), re.MULTILINE)
+            targets.add(str((file.parent.with_name("fd") / file.name).readlink()))
+    return [inode for inode in inodes if f"socket:[{int(inode, 16)}]" in targets]
+
+
+def test_a_native_connection_on_the_etcd_port_is_polled_only_once(make_node):
+    """With libuv 1.45 to 1.48, the connection's first descriptor can stay in epoll, and the loop spins."""
+    node = make_node(bootstrap=True, settings=["ClientsOnEtcdPort=yes"])
+    node.configuration.write_text(node.configuration.read_text().replace("ListenClients=", "ListenEtcd="))
+    node.start()
+    with node.client() as client:
+        for _ in range(2):  # the second request arrives through the new descriptor
+            client.status()
+        sockets = polled_sockets(node)
+    assert len(sockets) == len(set(sockets)) >= 3
 
 
 def test_a_port_in_use_prevents_the_start(make_node):
