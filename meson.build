@@ -42,15 +42,15 @@ endif
 
 # src/raft/libraft.h depends on its internals. docs/internals/libraft.md describes how to accept another version.
 # It is linked statically, because upstream has changed who owns memory without changing the version or the soname.
-libraft = dependency('raft', version: '== 0.22.1', required: false, static: true)
+libraft = dependency('raft', version: ['>= 0.22.0', '<= 0.22.1'], required: false, static: true)
 if not libraft.found()
   error(
-    'raftkv needs libraft 0.22.1 (package libraft-dev, from Debian 13 or from bookworm-backports on Debian 12).',
+    'raftkv needs libraft 0.22.0 or 0.22.1 (package libraft-dev; on Debian 12, from bookworm-backports).',
     'It depends on the internals of libraft, and no other version has been tested. scripts/deps installs the right one.',
   )
 endif
 portable = get_option('portable')
-libuv = dependency(portable ? 'libuv-static' : 'libuv', version: '>= 1.42')
+libuv = dependency(portable ? 'libuv-static' : 'libuv', version: '>= 1.44')
 libsystemd = dependency('libsystemd', version: '>= 252')
 libprotobuf_c = dependency('libprotobuf-c', version: '>= 1.4', static: portable)
 libjson_c = dependency('json-c', static: portable)

@@ -225,7 +225,7 @@ static int copy_entries(const Raftkv__V1__AppendEntries *append, struct raft_ent
         const Raftkv__V1__Entry *entry = append->entries[i];
 
         entries[i].term = entry->term;
-        entries[i].type = (enum raft_entry_type)entry->type;
+        entries[i].type = (uint8_t)entry->type;
         entries[i].buf.base = batch + size;
         entries[i].buf.len = entry->data.len;
         entries[i].batch = batch;

@@ -170,8 +170,8 @@ static void announce_submission(struct member *member, size_t count) {
 }
 
 /* The entry takes ownership of the data. */
-static struct raft_entry new_entry(const struct member *member, enum raft_entry_type type,
-                                   void *data, size_t size) {
+static struct raft_entry new_entry(const struct member *member, uint8_t type, void *data,
+                                   size_t size) {
     return (struct raft_entry){
         .term = member->raft.current_term,
         .type = type,
@@ -199,7 +199,7 @@ static void submit_gathered(struct member *member) {
         struct proposal *proposal = queue_pop(&member->propose.gathered);
         uint8_t *data = TAKE(proposal->data);
 
-        entries[i] = new_entry(member, (enum raft_entry_type)proposal->type, data, proposal->size);
+        entries[i] = new_entry(member, proposal->type, data, proposal->size);
         proposal->term = member->raft.current_term;
         proposal->index = member->entries.last_index + 1 + i;
         queue_push(&member->propose.in_log, proposal);

@@ -278,7 +278,7 @@ static void send_append(struct member *member, struct sender *sender, bool urgen
     for (size_t i = 0; i < count; i++)
         raft_entries[i] = (struct raft_entry){
             .term = entries[i].term,
-            .type = (enum raft_entry_type)entries[i].type,
+            .type = entries[i].type,
             .buf = {.base = without_const(entries[i].data), .len = entries[i].size},
         };
     data = encode(member, &message, &size);

@@ -75,6 +75,8 @@ uint64_t member_compacted(struct member *member, const struct log_mark *mark,
         keep_from = mark->index + 1;
     check(mark_to_raft(mark, &event.snapshot.metadata) == 0);
     event.snapshot.trailing = (unsigned)(mark->index + 1 - keep_from);
+    /* libraft 0.22.0 ignores the event's number, and uses this setting instead. */
+    raft_set_snapshot_trailing(&member->raft, event.snapshot.trailing);
     if (!member_step(member, &event))
         return 0;
     divergence_save(member, mark->index);

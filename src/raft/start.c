@@ -71,7 +71,7 @@ static void copy_entries(struct member *member, const struct member_options *opt
 
         entries_append_term(&member->entries, entry->term, entry->size);
         member->start.entries[i].term = entry->term;
-        member->start.entries[i].type = (enum raft_entry_type)entry->type;
+        member->start.entries[i].type = entry->type;
         if (entry->type != ENTRY_CHANGE)
             continue;
         member->start.changes[i] = xmemdup(entry->data, entry->size);

@@ -8,6 +8,7 @@
 #include "base/address.h"
 #include "fuzz.h"
 #include "raft/configuration.h"
+#include "tests/support/libraft_encoding.h"
 
 static void look_at_server(const struct server *server) {
     check(member_name_valid(server->name) && address_valid(server->peer_address) &&
@@ -25,7 +26,7 @@ static void check_encoding(const struct configuration *configuration, const uint
     configuration_encode(configuration, &encoded, &encoded_size);
     check(encoded_size == size && memcmp(encoded, data, size) == 0);
     configuration_to_raft(configuration, &raft);
-    check(raft_configuration_encode(&raft, &buffer) == 0);
+    buffer = libraft_encoding(&raft);
     check(buffer.len == size && memcmp(buffer.base, data, size) == 0);
     raft_configuration_init(&decoded);
     check(raft_configuration_decode(&buffer, &decoded) == 0 && decoded.n == configuration->count);

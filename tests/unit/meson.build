@@ -133,6 +133,12 @@ unit_tests = [
     ],
     'link': [support['member_world'], lib_raft, proto_libraries],
   },
+  {
+    'folder': 'raft',
+    'names': ['older_libraft'],
+    'link': [support['member_world'], lib_raft, proto_libraries],
+    'link_args': '-Wl,--wrap=raft_step',
+  },
 
   {
     'folder': 'service',

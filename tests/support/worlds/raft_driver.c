@@ -327,8 +327,7 @@ enum guard_verdict driver_timeout_now(struct driver *d, raft_id from, raft_term 
     return driver_receive(d, from, &peer);
 }
 
-const struct raft_message *driver_sent(const struct driver *d, raft_id to,
-                                       enum raft_message_type type) {
+const struct raft_message *driver_sent(const struct driver *d, raft_id to, unsigned type) {
     for (unsigned i = 0; i < d->sent_count; i++) {
         if (d->sent[i].type == type && (to == 0 || d->sent[i].server_id == to)) {
             return &d->sent[i];

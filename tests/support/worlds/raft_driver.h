@@ -90,8 +90,7 @@ enum guard_verdict driver_timeout_now(struct driver *d, raft_id from, raft_term 
                                       raft_index last_index, raft_term last_term);
 
 /* The message of this type in the last step's to this server (0: to anyone), or NULL. */
-const struct raft_message *driver_sent(const struct driver *d, raft_id to,
-                                       enum raft_message_type type);
+const struct raft_message *driver_sent(const struct driver *d, raft_id to, unsigned type);
 raft_term driver_term_of(const struct driver *d, raft_index index);
 raft_index driver_last_index(const struct driver *d);
 /* Asserts that log, commit index and progress fit each other. */

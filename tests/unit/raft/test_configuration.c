@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "tests/support/libraft_encoding.h"
 #include "tests/support/worlds/raft_driver.h"
 
 /* A configuration as libraft encodes it, from raw addresses and roles. */
@@ -58,7 +59,7 @@ static void the_encoding_is_libraft_s(void **state) {
 
     mixed_configuration(&c);
     configuration_to_raft(&c, &theirs);
-    assert_int_equal(raft_configuration_encode(&theirs, &buffer), 0);
+    buffer = libraft_encoding(&theirs);
     configuration_encode(&c, &data, &size);
     assert_int_equal(size, buffer.len);
     assert_memory_equal(data, buffer.base, size);

@@ -13,6 +13,7 @@
 
 #include <cmocka.h>
 
+#include "tests/support/libraft_encoding.h"
 #include "tests/support/worlds/raft_driver.h"
 
 enum { SEEDS = 1500, EVENTS = 150, SECONDS_MAX = 2, PEERS = 5 };
@@ -85,7 +86,7 @@ static void any_delta(const struct driver *d, struct configuration *ret) {
     const struct server *there;
     const char *reason;
 
-    assert_int_equal(raft_configuration_encode(&d->raft.configuration, &buffer), 0);
+    buffer = libraft_encoding(&d->raft.configuration);
     assert_int_equal(configuration_decode(buffer.base, buffer.len, ret, &reason), 0);
     raft_free(buffer.base);
     there = configuration_find(ret, server.id);
