@@ -14,13 +14,20 @@ import unittest
 from pathlib import Path
 
 REPOSITORY = Path(sys.argv.pop())
-TOOLS = "awk bash comm dirname flock grep sed sort xargs".split()
+TOOLS = "awk bash cat chmod dirname flock grep rm sed sort xargs".split()
 LIBRARIES = "case $2 in raft) echo 0.22.1 ;; *) echo 999 ;; esac"
 OLD_LIBRARIES = "case $2 in raft) echo 0.11.3 ;; libsystemd) echo 249 ;; libuv) exit 1 ;; *) echo 9 ;; esac"
-OLD_PACKAGES = r"""shift; for name; do
+OLD_PACKAGES = r"""[ $# != 1 ] || echo "release o=Ubuntu,c=$COMPONENT"
+shift; for name; do
     case $name in libsystemd-dev) version=249.11-0ubuntu3 ;; libuv1-dev) continue ;; *) version=1:9-1 ;; esac
     printf '%s:\n  Installed: (none)\n  Candidate: %s\n' $name $version
 done"""
+BUSY_APT = """case $* in
+    *Lock::Timeout*) echo installed nginx >> $PATH/status ;;
+    *install*) [ -e $PATH/status ] && echo installed meson >> $PATH/status ;;
+    *) exit 100 ;;
+esac"""
+INSTALLED = 'if [ $1 = -L ]; then echo looked for the services of $2 >&2; else grep -s . $PATH/status; fi'
 
 
 class Scripts(unittest.TestCase):
@@ -43,6 +50,7 @@ class Scripts(unittest.TestCase):
 
     def deps(self, programs, user=0, **variables):
         """Runs it on a system that has only these shell scripts, and a few tools."""
+        self.setUp()
         for name in TOOLS:
             (self.place / name).symlink_to(shutil.which(name))
         for name, script in programs.items():
@@ -73,6 +81,26 @@ class Scripts(unittest.TestCase):
         self.assert_names(result, "libraft-dev libsystemd-dev libuv1-dev")
         self.assertEqual(re.findall("called .*", result.stderr), ["called -qq update"])
 
+    def test_only_the_known_versions_of_libraft_are_accepted(self):
+        programs = {"cc": "", "ninja": "", "protoc-c": "", "meson": "echo 1.3.2"}
+        for version, status in {"0.22.0": 0, "0.22.1": 0, "0.22.2": 1, "0.22.10": 1, "0.21.0": 1}.items():
+            result = self.deps({**programs, "pkg-config": LIBRARIES.replace("0.22.1", version)})
+            self.assertEqual(result.returncode, status, version)
+
+    def test_a_refusal_gives_the_guides_way_to_a_running_node(self):
+        guide = (REPOSITORY / "docs/guide/other-systems.md").read_text()
+        for component in "main", "universe":
+            programs = {"apt-get": "", "dpkg-query": "", "apt-cache": OLD_PACKAGES}
+            refusal = self.deps(programs, COMPONENT=component).stderr
+            install, start = re.findall("^    (.*)", refusal, re.MULTILINE)
+            self.assertIn(f"{install}\n{start}\n", guide)
+            self.assertEqual("add-apt-repository universe" in refusal, component == "main")
+
+    def test_it_installs_despite_a_broken_source_and_after_another_installation(self):
+        programs = {"apt-get": BUSY_APT, "dpkg-query": INSTALLED, "pkg-config": LIBRARIES, "systemctl": ""}
+        result = self.deps({**programs, "apt-cache": r"shift; printf '%s:\n  Candidate: 999\n' $*"})
+        self.assertEqual((result.returncode, result.stderr), (0, "looked for the services of meson\n"))
+
     def test_it_says_why_it_calls_sudo_and_keeps_the_proxy(self):
         programs = {"apt-get": "", "dpkg-query": "", "sudo": 'echo "sudo $*"'}
         said, call = self.deps(programs, user=1000, http_proxy="http://me:secret@proxy").stdout.splitlines()
@@ -87,7 +115,7 @@ class Scripts(unittest.TestCase):
 
     def test_it_wants_the_versions_that_the_build_wants(self):
         table = re.search(r"oldest=\((.*?)\)", (REPOSITORY / "scripts/deps").read_text(), re.DOTALL)[1]
-        wanted = re.findall(r"'>= ([\d.]+)'", (REPOSITORY / "meson.build").read_text())
+        wanted = re.findall(r"version: '>= ([\d.]+)'", (REPOSITORY / "meson.build").read_text())
         self.assertCountEqual(re.findall(r"=([\d.]+)", table), wanted)
 
     def test_a_download_is_copied_without_what_a_build_leaves(self):
