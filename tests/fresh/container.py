@@ -1,7 +1,8 @@
 """Runs a command in a root file system, with the default rights of a Docker or Podman container.
 
-    container.py ROOT COMMAND...
+    container.py ROOT ALLOWED COMMAND...
 
+ALLOWED lists system calls, separated by commas, that a container would refuse but the command may make.
 It has its own mounts and processes, which end with the command, and shares the machine's network."""
 
 import errno
@@ -28,11 +29,11 @@ mount --mkdir -t devpts -o ptmxmode=666 devpts dev/pts; ln -s pts/ptmx dev/ptmx
 def main():
     if os.getpid() != 1:
         os.execvp("unshare", ["unshare", "--mount", "--pid", "--kill-child", sys.executable, *sys.argv])
-    root, *command = sys.argv[1:]
+    root, allowed, *command = sys.argv[1:]
     subprocess.run(["sh", "-ec", MOUNTS, root], check=True)
     calls = seccomp.SyscallFilter(seccomp.ALLOW)
     calls.set_attr(seccomp.Attr.CTL_NNP, 0)  # or sudo would not work
-    for call in REFUSED_CALLS:
+    for call in set(REFUSED_CALLS) - set(allowed.split(",")):
         calls.add_rule(seccomp.ERRNO(errno.EPERM), call)
     calls.load()
     rights = ["--inh-caps=-all", f"--bounding-set=-all,+{',+'.join(CAPABILITIES)}"]

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+import ubuntu
 from documents import REPOSITORY, blocks, commands, section
 from lib.cluster import free_port, make_directory
 from lib.other_systems import bootstrap
@@ -17,25 +18,40 @@ from lib.rights import needs_namespaces
 
 pytestmark = [pytest.mark.long, needs_namespaces]
 
-SYSTEMS = {"bookworm": "root", "trixie": "newcomer", "testing": "root"}  # and who runs the commands there
+# Debian's release, and who runs the commands there.
+SYSTEMS = {
+    "bookworm": ("bookworm", "root"),
+    "trixie": ("trixie", "newcomer"),
+    "testing": ("testing", "root"),
+    "ubuntu-24.04": ("trixie", "newcomer"),
+    "ubuntu-26.04": ("testing", "newcomer"),
+}
+IMITATIONS = {"ubuntu-24.04": ubuntu.imitate_24_04, "ubuntu-26.04": ubuntu.imitate_26_04}
+# They depend on where CPython switches threads and delivers signals, so they run with each system's version.
+PYTHON_TESTS = "tests/cluster/python/test_python_{failures,package}.py"
 DOWNLOAD = "/srv/my downloads"
 PACKAGES_MAX = 230
 
 
 class System:
-    def __init__(self, root, suite):
-        self.root, self.suite, self.user = root, suite, SYSTEMS[suite]
+    def __init__(self, root, name):
+        self.root, self.name, (suite, self.user) = root, name, SYSTEMS[name]
+        self.umask, self.allowed_calls, self.python = "022", [], "python3"
         bootstrap(suite, root, [] if self.user == "root" else ["passwd", "sudo"], "--variant=minbase")
         shutil.copy("/etc/hosts", root / "etc")
         subprocess.run([REPOSITORY / "scripts/copy-sources", f"{root}{DOWNLOAD}"], check=True)
         if self.user != "root":
             (root / "etc/sudoers.d/newcomer").write_text(f"{self.user} ALL=(ALL) NOPASSWD: ALL\n")
             self.run(f"/usr/sbin/useradd --create-home {self.user}; chown -R {self.user}: .", "root")
+        if name in IMITATIONS:
+            IMITATIONS[name](self)
 
     def run(self, script, user):
         """Shows the output as it comes, and returns it."""
-        path = "/usr/sbin:/usr/bin:/sbin:/bin" if user == "root" else "/usr/bin:/bin"
-        command = [sys.executable, Path(__file__).with_name("container.py"), self.root]
+        path = "/usr/sbin:/usr/bin:/sbin:/bin" if user == "root" else "/usr/local/bin:/usr/bin:/bin"
+        script = f"umask {self.umask}; {script}"
+        container = Path(__file__).with_name("container.py")
+        command = [sys.executable, container, self.root, ",".join(self.allowed_calls)]
         command += ["runuser", "-u", user, "--", "env", f"--chdir={DOWNLOAD}", f"PATH={path}"]
         kept = {name: value for name, value in os.environ.items() if re.search("^PATH$|_proxy$", name)}
         lines = []
@@ -58,7 +74,7 @@ class System:
         began, before = time.monotonic(), self.packages()
         lines = self.run(script, self.user)
         added, minutes = self.packages() - before, (time.monotonic() - began) / 60
-        print(f"Fresh: {what} on {self.suite} as {self.user}: {minutes:.1f} minutes, {added} packages")
+        print(f"Fresh: {what} on {self.name} as {self.user}: {minutes:.1f} minutes, {added} packages")
         assert added <= PACKAGES_MAX
         return lines
 
@@ -79,12 +95,24 @@ def test_the_quick_start_leads_to_a_put_and_a_get(system):
     """The ports are others, because the network is the machine's."""
     start = f"{first_command(0)} --ports={free_port()},{free_port()},{free_port()}"
     follow = "sed -n '/^raftkv is running/,$s/^    //p' /tmp/printed | bash -e"
-    lines = system.measure("the quick start", f"{start} | tee /tmp/printed | tail; {follow}")
-    *_, put, get, python, stop = lines
-    assert put.startswith("revision ") and get == python == "hello" and stop.startswith("raftkv has stopped")
+    for what in "the quick start", "its second run":
+        *_, put, get, python, stop = system.measure(what, f"{start} | tee /tmp/printed | tail; {follow}")
+        assert put.startswith("revision ") and get == python == "hello"
+        assert stop.startswith("raftkv has stopped")
 
 
-def test_the_short_run_passes(system):
+def test_the_short_run_and_the_tests_of_the_python_package_pass(system):
     *_, left_out, totals = system.measure("the short run", first_command(1))
     assert left_out.endswith("scripts/test all")
     assert re.fullmatch(r"\d{3,} passed, 0 failed, \d skipped", totals)
+    [version] = system.run(f"{system.python} --version", system.user)
+    tests = f"RAFTKV_BUILD=$PWD/build-test {system.python} -m pytest -q {PYTHON_TESTS}"
+    assert re.match(r"\d{2,} passed", system.measure(f"the tests with {version}", tests)[-1])
+
+
+@pytest.mark.parametrize("system", IMITATIONS, indirect=True)
+def test_the_packages_build_and_install(system):
+    build, install = blocks(section("docs/guide/install.md", "## Install the packages"), "console")[:2]
+    script = "\n".join(command for _, command, _ in [*commands(build), *commands(install)])
+    lines = system.measure("the packages", f"{script} --yes\n/usr/sbin/raftkvd --version")
+    assert any(line.startswith("raftkvd ") for line in lines)

@@ -35,6 +35,11 @@ def bootstrap(suite, root, packages, *options):
     subprocess.run(command, check=True)
 
 
+def from_conda_forge(prefix, packages):
+    command = ["micromamba", "create", "--quiet", "--yes", "--prefix", prefix]
+    subprocess.run([*command, "--override-channels", "-c", "conda-forge", *packages], check=True)
+
+
 def build_archives(directory):
     for archive in _script("tarball", directory):
         subprocess.run(["tar", "--extract", "--file", archive], cwd=directory, check=True)
@@ -46,8 +51,7 @@ def fetch_libraries(directory):
     if not shutil.which("micromamba"):
         return
     for name, packages in LIBRARIES.items():
-        command = ["micromamba", "create", "--quiet", "--yes", "--prefix", directory / name]
-        subprocess.run([*command, "--override-channels", "-c", "conda-forge", *packages], check=True)
+        from_conda_forge(directory / name, packages)
 
 
 def prepare(build):
