@@ -225,6 +225,11 @@ struct raftkv_client {
     uint64_t cluster_id, configuration_index;       /* of those members */
     struct replaced_memory *replaced, own_replaced; /* see client_set_replaced_memory() */
 
+    /* A restore shows as a change of the cluster's ID, also if the members are not followed. */
+    bool detects_restores;    /* each connection asks for that ID */
+    uint64_t last_cluster_id; /* that an accepted node has reported; 0: none */
+    bool was_restored;        /* the sessions have yet to learn of a change */
+
     /* The search for a node. */
     struct endpoint *preferred; /* to be dialed at once, or NULL */
     uint64_t attempts;          /* so far */

@@ -115,6 +115,9 @@ void session_explain_unsent(const struct raftkv_session *session,
 /* For a client that does nothing else: it renews every sixth of the TTL. A renewal gets that long,
  * and is then retried on a new connection, without backing off. */
 void session_set_eager(struct raftkv_session *session);
+/* Makes the session end when the client finds that the cluster was restored or recovered. Use it if
+ * older data may have keys on the session's lease that the session must not keep alive. */
+void session_end_at_restore(struct raftkv_session *session);
 /* The lease is valid for at least its TTL from this time (loop_now()). */
 uint64_t session_confirmed_at(const struct raftkv_session *session);
 /* Turns a newly created call into a write of the session. */

@@ -114,6 +114,10 @@ static void delete_key(struct raftkv_lock *lock) {
 static void leave(struct raftkv_lock *lock) {
     bool is_there = lock->key && lock->created > 0;
 
+    /* A backup may have the key. After a restore, it would block the queue while its lease lives.
+     */
+    if (lock->key)
+        session_end_at_restore(lock->session);
     lock->watch = raftkv_pending_cancel(lock->watch);
     if (lock->key && !is_there && lock->call)
         return; /* the put is in flight; take_put() continues */
@@ -143,6 +147,15 @@ static void lose_key(struct raftkv_lock *lock) {
     lock->created = 0;
     failure_set(&deleted, ERROR_NOT_FOUND, "The key %s was deleted.", lock->key);
     lose(lock, &deleted);
+}
+
+/* A holder cannot become a waiter again, because its program would not stop working. */
+static void lose_to_earlier_holder(struct raftkv_lock *lock) {
+    struct failure restored;
+
+    failure_set(&restored, ERROR_NOT_FOUND,
+                "The cluster was restored to a time when %s did not hold the lock.", lock->key);
+    lose(lock, &restored);
 }
 
 /* Handles the deletion of the lock's own key or the preceding one. */
@@ -198,7 +211,8 @@ static void take_items(struct raftkv_lock *lock, const Raftkv__V1__ListResponse 
 
         if (lock_key_is_nested(&contender, strlen(lock->folder)))
             continue;
-        lock->listed |= item->create_revision == lock->created;
+        lock->listed |= item->create_revision == lock->created &&
+                        keys_compare(contender.key, raftkv_text(lock->key)) == 0;
         if (item->create_revision >= lock->created || item->create_revision <= lock->before)
             continue;
         lock->before = item->create_revision;
@@ -223,6 +237,8 @@ static void take_page(void *data, Response **response, const struct failure *fai
     set_bytes(&lock->continuation, page->continuation);
     if (lock->continuation.len > 0) {
         ask_for_page(lock);
+    } else if (lock->listed && lock->token > 0 && lock->before > 0) {
+        lose_to_earlier_holder(lock);
     } else if (lock->listed) {
         lock->token = lock->before == 0 ? lock->created : 0;
         make_due(lock);
@@ -373,6 +389,7 @@ struct raftkv_lock *raftkv_lock_new(struct raftkv_session *session, const char *
 
     session_keep(session);
     lock->client = session_client(session);
+    lock->client->detects_restores = true;
     lock->session = session;
     lock->folder = xasprintf("%s/", name);
     if (value.size > 0)

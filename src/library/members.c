@@ -37,7 +37,9 @@ static void change_cluster(struct connection *connection, uint64_t cluster_id) {
                 "keys again.",
                 connection->address);
     client_fail_watches(connection->client, &failure);
-    connection->client->cluster_id = cluster_id;
+    connection->client->was_restored = true;
+    if (connection->client->cluster_id)
+        connection->client->cluster_id = cluster_id;
     connection->client->configuration_index = 0;
 }
 
@@ -49,8 +51,10 @@ void members_learn(struct connection *connection, const Raftkv__V1__MembersRespo
 
     connection->members_at = loop_now() + INTERVAL_MS;
     connection->in_no_cluster = response->cluster_id == 0 && response->n_members == 0;
-    if (client->cluster_id && response->cluster_id && response->cluster_id != client->cluster_id)
+    if (client->last_cluster_id && response->cluster_id &&
+        response->cluster_id != client->last_cluster_id)
         change_cluster(connection, response->cluster_id);
+    client->last_cluster_id = response->cluster_id ?: client->last_cluster_id;
     if (!client->follow_members || !list || response->cluster_id == 0 ||
         (is_behind && connection->on_trial))
         return;
@@ -95,9 +99,10 @@ void members_check(struct connection *connection) {
     bool is_busy =
         !TAILQ_EMPTY(&client->waiting) ||
         (!TAILQ_EMPTY(&connection->watches) && connection->heard > connection->members_heard);
+    bool is_wanted = client->follow_members || connection->needs_cluster_id ||
+                     (client->detects_restores && connection->cluster_id == 0);
 
-    if (!(client->follow_members || connection->needs_cluster_id) || !is_busy ||
-        connection->logs_in || connection->members_at > loop_now())
+    if (!is_wanted || !is_busy || connection->logs_in || connection->members_at > loop_now())
         return;
     connection->members_at = LOOP_NEVER;
     members_ask(connection, QUESTION_MS, take_members);

@@ -19,6 +19,9 @@ struct raftkv_session {
     bool unconfirmed; /* the grant failed with a message that was about the grant itself */
     unsigned users;   /* references from calls and locks */
 
+    bool ends_at_restore; /* see session_end_at_restore() */
+    bool must_revoke;     /* the session has ended, but its lease may still exist */
+
     Raftkv__V1__PendingGrant pending; /* term 0: the grant was not answered early */
     bool replaces_lost;               /* see session_replaces_lost() */
 
@@ -41,6 +44,9 @@ struct raftkv_session {
     bool ended[SESSION_WRITES_MAX]; /* writes above `answered`, by their numbers */
 };
 
+static void abandon(struct raftkv_session *session, const char *why);
+static void revoke_lease(struct raftkv_session *session);
+
 /* ---- writes ---- */
 
 static void number_writes(struct raftkv_session *session) {
@@ -53,7 +59,14 @@ static void number_writes(struct raftkv_session *session) {
     }
 }
 
+/* While a lock uses an abandoned session, the lease gives its holder time to stop. */
+static void revoke_if_unused(struct raftkv_session *session) {
+    if (session->must_revoke && session->users == 0)
+        revoke_lease(session);
+}
+
 static void free_if_unused(struct raftkv_session *session) {
+    revoke_if_unused(session);
     if (session->freed && session->users == 0)
         free(session);
 }
@@ -87,6 +100,15 @@ static void on_write_sending(struct raftkv_pending *call) {
     call->answered = session->answered;
 }
 
+/* A lease that was restored from an archive can be renewed, but accepts no writes. If the grant was
+ * early, the lease may never have existed, and session_replace() deals with that. */
+static bool on_write_answered(struct raftkv_pending *call, Raftkv__V1__Response *response) {
+    if (response->error && (int)response->error->code == ERROR_SESSION_ENDED &&
+        !session_began_early(call->owner))
+        abandon(call->owner, "The cluster no longer knows the session.");
+    return false;
+}
+
 void session_explain_unsent(const struct raftkv_session *session,
                             Raftkv__V1__Request__BodyCase kind, struct failure *failure) {
     if (session->unconfirmed)
@@ -102,7 +124,8 @@ static void fail_write(const struct raftkv_session *session, struct raftkv_pendi
 }
 
 void session_take(struct raftkv_session *session, struct raftkv_pending *call) {
-    static const struct call_hooks hooks = {.sending = on_write_sending, .freed = on_write_freed};
+    static const struct call_hooks hooks = {
+        .sending = on_write_sending, .answered = on_write_answered, .freed = on_write_freed};
 
     if (call->list == &session->client->ended)
         return; /* it was refused already */
@@ -298,17 +321,46 @@ static struct raftkv_pending *renew(struct raftkv_session *session, struct raftk
     return call;
 }
 
-static void revoke_lease(const struct raftkv_session *session) {
+static void revoke_lease(struct raftkv_session *session) {
     Raftkv__V1__RevokeLeaseRequest body = RAFTKV__V1__REVOKE_LEASE_REQUEST__INIT;
     struct raftkv_pending *call;
 
-    if (!session->lease || session->state == RAFTKV_SESSION_ENDED)
+    if (!session->lease || (session->state == RAFTKV_SESSION_ENDED && !session->must_revoke))
         return;
+    session->must_revoke = false;
     body.lease = session->lease;
     body.deferrable = session_began_early(session);
     call = client_call_new(session->client, REQUEST_OF(REVOKE_LEASE, revoke_lease, &body),
                            session->client->timeout_ms, (struct receiver){.take = call_ignore});
     call->send_on_close = true;
+}
+
+/* ---- restores ---- */
+
+/* Ends a session whose lease may still exist. */
+static void abandon(struct raftkv_session *session, const char *why) {
+    struct failure failure;
+
+    if (session->state == RAFTKV_SESSION_ENDED)
+        return;
+    failure_set(&failure, ERROR_SESSION_ENDED, "%s", why);
+    end(session, &failure);
+    session->must_revoke = true;
+    revoke_if_unused(session);
+}
+
+void session_end_at_restore(struct raftkv_session *session) {
+    session->ends_at_restore = session->client->detects_restores = true;
+}
+
+static void end_outdated(struct raftkv_client *client) {
+    struct raftkv_session *session;
+
+    LIST_FOREACH(session, &client->sessions, entry) {
+        if (session->ends_at_restore && session->lease)
+            abandon(session,
+                    "The cluster was restored, and may have outdated keys of the session.");
+    }
 }
 
 /* ---- time ---- */
@@ -352,6 +404,9 @@ static void check_all(struct raftkv_client *client, uint64_t now) {
 }
 
 void sessions_turn(struct raftkv_client *client, uint64_t now) {
+    if (client->was_restored)
+        end_outdated(client);
+    client->was_restored = false;
     if (client->sessions_at <= now)
         check_all(client, now);
     loop_wake(&client->loop, client->sessions_at);

@@ -113,6 +113,7 @@ static void take_own_key(void *data, const struct raftkv_answer *answer) {
         raftkv_call_async(reporter->client, raftkv_revoke_lease(item->lease), ignore_answer, NULL);
     reporter->has_ended_predecessor = true;
     reporter->session = raftkv_session_new(reporter->client, reporter->ttl_ms, NULL, NULL);
+    session_end_at_restore(reporter->session); /* a backup may have an earlier report */
 }
 
 static void take_written(void *data, const struct raftkv_answer *answer) {

@@ -23,6 +23,14 @@ executable(
   include_directories: include_directories('../../../src/library'),
 )
 
+# For lib/console.py.
+executable(
+  'library-console',
+  'library_console.c',
+  link_with: libraftkv,
+  include_directories: include_directories('../../../src/library'),
+)
+
 # For lib/residents.py.
 executable(
   'library-reader',
