@@ -66,6 +66,7 @@ lib_client = static_library(
     'job/command.c',
     'job/descendants.c',
     'job/front.c',
+    'job/shared_output.c',
     'job/supervisor.c',
     'lock/contender.c',
     'lock/holder.c',

@@ -16,6 +16,7 @@
 #include "client/backup/backup_rotation.h"
 #include "client/backup/backup_target.h"
 #include "client/job/command.h"
+#include "client/job/shared_output.h"
 #include "proto/health.h"
 
 typedef Raftkv__V1__BackupRequest BackupRequest;
@@ -76,6 +77,7 @@ struct transfer {
     struct target target;
     struct backup_rotation *rotation; /* NULL without --keep */
     char **command;            /* takes the saved backup elsewhere; may be NULL */
+    bool command_has_written;  /* to standard output */
     bool replaces_others;      /* so it must be current and verified */
     struct backup_header header;
     struct backup_writer writer;
@@ -212,7 +214,10 @@ static void show(const struct invocation *invocation, const struct transfer *tra
 
     if (transfer->target.file.fd == STDOUT_FILENO)
         output.file = stderr;
-    output_backup(&output, &summary);
+    else if (transfer->command_has_written)
+        output.file = shared_output_for_summary();
+    if (output.file)
+        output_backup(&output, &summary);
 }
 
 /* For the node's metrics. The backup is good even if this fails, as it does on older nodes. */
@@ -271,10 +276,14 @@ static int restore_signals(const void *data) {
 
 /* The command reads the finished file, so it never sees a part of a backup, and the node does not
  * wait for it. Returns an exit status. */
-static int deliver(const struct transfer *transfer) {
+static int deliver(struct transfer *transfer) {
     const char *path = transfer->target.final;
     struct job_command command = {
-        .words = transfer->command, .input = transfer->target.file.fd, .set_up = restore_signals};
+        .words = transfer->command,
+        .input = transfer->target.file.fd,
+        .shares_output = !shared_output_is_log(false),
+        .set_up = restore_signals,
+    };
     _cleanup_free_ char *result = NULL;
     struct job_outcome outcome;
     int r;
@@ -284,6 +293,7 @@ static int deliver(const struct transfer *transfer) {
     progress_end();
     sigprocmask(SIG_BLOCK, NULL, &command.mask);
     r = job_command_run(&command, &outcome);
+    transfer->command_has_written = r == 0 && outcome.has_written;
     if (r == 0 && outcome.wait_status == 0)
         return 0;
     result = r < 0 ? xasprintf("could not be started (%s)", strerror(-r))

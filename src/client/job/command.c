@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "client/job/shared_output.h"
 #include "library/internal.h"
 
 enum { RETRY_MIN_MS = 1000, RETRY_MAX_MS = 60000 };
@@ -18,6 +19,7 @@ struct execution {
     struct job_outcome *outcome; /* shared with the front */
     int pipe;                    /* with the command's output, or -1 */
     int echo;                    /* where that is copied to, or -1 */
+    struct shared_output shared;
 };
 
 /* The supervisor keeps the writing end open, so the pipe is readable only if it has data. */
@@ -54,12 +56,12 @@ static void take_output(const struct execution *execution) {
 }
 
 /* A daemon that the command has started would get SIGPIPE if the pipe lost its reader. */
-static void keep_echoing(const struct job *job, const struct execution *execution) {
-    if (execution->echo < 0 || !job->has_children || fork() != 0)
+static void keep_copying(const struct job *job, int from, int to) {
+    if (from < 0 || to < 0 || fork() != 0)
         return;
     sigprocmask(SIG_SETMASK, &job->mask, NULL);
-    if (fcntl(execution->pipe, F_SETFL, 0) == 0 && dup2(execution->pipe, STDIN_FILENO) >= 0 &&
-        dup2(execution->echo, STDOUT_FILENO) >= 0 && dup2(execution->echo, STDERR_FILENO) >= 0)
+    if (fcntl(from, F_SETFL, 0) == 0 && dup2(from, STDIN_FILENO) >= 0 &&
+        dup2(to, STDOUT_FILENO) >= 0 && dup2(to, STDERR_FILENO) >= 0)
         execl("/bin/cat", "cat", NULL);
     _exit(EXIT_FAILURE);
 }
@@ -72,7 +74,10 @@ static int start_command(struct job *job, struct execution *execution) {
     r = command->set_up(command->data);
     if (r < 0)
         return r;
-    r = command->captures_output ? redirect_output(execution) : 0;
+    if (command->captures_output)
+        r = redirect_output(execution);
+    else if (command->shares_output)
+        r = shared_output_begin(&execution->shared);
     if (r < 0)
         return r;
     return job_start(job, command->words, command->input);
@@ -85,6 +90,17 @@ static void wait_for_descendants(struct job *job) {
         job_wait(job, -1, until);
 }
 
+/* The command cannot notice that its last data was lost in the relay, but has not succeeded. */
+static void note_exit(struct job *job, struct execution *execution) {
+    struct job_outcome *outcome = execution->outcome;
+
+    if (execution->command->shares_output)
+        outcome->has_written = shared_output_end(&execution->shared, job);
+    outcome->wait_status = job->wait_status
+                               ?: execution->shared.error != 0 ? W_EXITCODE(0, SIGPIPE)
+                                                               : 0;
+}
+
 /* Returns 0, or the errno with which the command could not be started. */
 static int supervise(struct job *job, void *data) {
     struct execution *execution = data;
@@ -95,16 +111,23 @@ static int supervise(struct job *job, void *data) {
     if (r < 0)
         return -r;
     while (job->command > 0 && !job_front_is_gone(job) && loop_now() < deadline) {
-        job_wait(job, execution->pipe, deadline);
+        job_wait(job, command->captures_output ? execution->pipe : execution->shared.pipe,
+                 deadline);
         take_output(execution);
+        shared_output_relay(&execution->shared);
     }
     execution->outcome->timed_out = job->command > 0;
     if (job->command == 0) {
-        execution->outcome->wait_status = job->wait_status;
+        bool has_left_processes = job->has_children;
+
+        note_exit(job, execution);
         if (job_was_interrupted(job)) {
             wait_for_descendants(job);
         } else if (!command->kill_descendants) {
-            keep_echoing(job, execution);
+            if (has_left_processes) {
+                keep_copying(job, execution->pipe, execution->echo);
+                keep_copying(job, execution->shared.pipe, execution->shared.destination);
+            }
             return 0;
         }
     }
@@ -113,7 +136,8 @@ static int supervise(struct job *job, void *data) {
 }
 
 int job_command_run(const struct job_command *command, struct job_outcome *ret) {
-    struct execution execution = {.command = command, .pipe = -1, .echo = -1};
+    struct execution execution = {
+        .command = command, .pipe = -1, .echo = -1, .shared = SHARED_OUTPUT_NULL};
     struct job job = {.background = command->background, .mask = command->mask};
     int r;
 

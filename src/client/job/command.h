@@ -18,6 +18,7 @@ struct job_command {
     bool kill_descendants; /* also if it exits normally */
     bool captures_output;  /* both streams, instead of passing them through */
     bool echoes_output;    /* what is captured also goes to standard error */
+    bool shares_output;    /* a summary follows on standard output; see shared_output.h */
     struct job_background background;
     /* Runs in the supervisor, so what it changes affects only the command. Returns 0 or a negative
      * errno. */
@@ -28,6 +29,7 @@ struct job_command {
 struct job_outcome {
     int wait_status; /* 0: success */
     bool timed_out;
+    bool has_written; /* to standard output; known only with `shares_output` */
     size_t output_size;
     char output[JOB_OUTPUT_MAX]; /* the end of what was captured */
 };

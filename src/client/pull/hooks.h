@@ -11,6 +11,7 @@ struct pull_hooks {
     char **command;        /* NULL: none */
     sigset_t mask;         /* of both */
     bool has_namespace;    /* --prepare= sees the candidate in place of the directory */
+    bool shares_output;    /* as in struct job_command, for `command` */
     struct job_background background;
     uint64_t command_timeout_ms; /* 0: none, and its output is not captured */
 };

@@ -10,6 +10,7 @@
 #include "base/environment.h"
 #include "client/compare/selection.h"
 #include "client/pull/held_version.h"
+#include "client/job/shared_output.h"
 #include "client/pull/one_at_a_time.h"
 #include "client/transport/follow.h"
 #include "library/internal.h"
@@ -193,6 +194,9 @@ static int open_and_pull(struct pull *pull, const struct arguments *arguments) {
         pull->hooks.prepare = arguments->prepare;
     if (arguments->command_at < arguments->positional_count)
         pull->hooks.command = arguments->positional + arguments->command_at;
+    pull->hooks.shares_output = pull->report.awaits_command =
+        pull->hooks.command && !arguments->one_at_a_time &&
+        !shared_output_is_log(arguments->follow);
     pull->leaves_command = pull->target.command_due && !pull->hooks.command;
     sigprocmask(SIG_BLOCK, NULL, &pull->hooks.mask);
     pull_hooks_probe(&pull->hooks, pull->target.work);

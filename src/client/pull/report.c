@@ -5,6 +5,7 @@
 #include <systemd/sd-daemon.h>
 
 #include "base/escape.h"
+#include "client/job/shared_output.h"
 #include "client/output/json.h"
 #include "client/transport/follow.h"
 
@@ -72,16 +73,29 @@ static char *excerpt_of(const struct job_outcome *outcome, const char *directory
     return text;
 }
 
-static void print_result(const struct output *output, const struct pull_update *update) {
-    struct json_object *object = json_object_new_object();
+static void print_result(struct pull_report *report) {
+    const struct pull_result result = report->unprinted;
+    struct output output = *report->output;
+    struct json_object *object;
 
-    json_add_number(object, "revision", update->revision);
-    json_add_number(object, "files", update->files);
-    json_add_boolean(object, "changed", update->changed);
-    json_print_or_text(output, object, "pulled %zu %s, revision %" PRIu64 "%s\n", update->files,
-                       update->files == 1 ? "file" : "files", update->revision,
-                       update->changed ? "" : ", unchanged");
-    follow_flush(output->file);
+    report->unprinted = (struct pull_result){0};
+    if (report->command_has_written)
+        output.file = shared_output_for_summary();
+    if (result.revision == 0 || !output.file)
+        return;
+    object = json_object_new_object();
+    json_add_number(object, "revision", result.revision);
+    json_add_number(object, "files", result.files);
+    json_add_boolean(object, "changed", result.changed);
+    json_print_or_text(&output, object, "pulled %zu %s, revision %" PRIu64 "%s\n", result.files,
+                       result.files == 1 ? "file" : "files", result.revision,
+                       result.changed ? "" : ", unchanged");
+    follow_flush(output.file);
+}
+
+void pull_report_command(struct pull_report *report, const struct job_outcome *outcome) {
+    report->command_has_written |= outcome->has_written;
+    print_result(report);
 }
 
 void pull_report_update(struct pull_report *report, const struct pull_update *update,
@@ -96,8 +110,12 @@ void pull_report_update(struct pull_report *report, const struct pull_update *up
     free(report->excerpt);
     report->excerpt = excerpt_of(&update->prepared, report->target->path);
     pull_report_problem(report, PULL_UPDATE, problem);
-    if (!failure)
-        print_result(report->output, update);
+    if (failure)
+        return;
+    report->unprinted = (struct pull_result){update->revision, update->files,
+                                             update->changed || report->unprinted.changed};
+    if (!report->awaits_command || !report->target->command_due)
+        print_result(report);
 }
 
 /* ---- the status ---- */

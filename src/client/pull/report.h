@@ -6,6 +6,12 @@
 
 enum pull_step { PULL_READ, PULL_UPDATE, PULL_COMMAND, PULL_TURN, PULL_STEP_COUNT };
 
+struct pull_result {
+    uint64_t revision; /* 0: there is no result */
+    size_t files;
+    bool changed;
+};
+
 /* Set the first two members, and zero the rest. */
 struct pull_report {
     const struct output *output;
@@ -14,6 +20,11 @@ struct pull_report {
     char *problems[PULL_STEP_COUNT]; /* NULL: none */
     char *excerpt;                   /* of the output of a failed --prepare= */
     char *status;                    /* as last sent */
+
+    /* The command may write data to standard output, so the result of an update is held back until
+     * the command has run. See job/shared_output.h. */
+    bool awaits_command, command_has_written;
+    struct pull_result unprinted;
 };
 
 /* Sets the step's problem, or with NULL ends it. Logs it unless it is the same as before. */
@@ -21,6 +32,8 @@ void pull_report_problem(struct pull_report *report, enum pull_step step, const 
 /* `failure` is NULL if the update has succeeded. */
 void pull_report_update(struct pull_report *report, const struct pull_update *update,
                         const struct failure *failure);
+/* Call it after the command has run. Prints the result that was held back, if there is one. */
+void pull_report_command(struct pull_report *report, const struct job_outcome *outcome);
 /* Also reports that the unit is ready, if the directory holds a revision. `activity` is a sentence,
  * or NULL. */
 void pull_report_status(struct pull_report *report, const char *activity);

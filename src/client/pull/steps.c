@@ -172,6 +172,7 @@ int pull_run_command(struct pull *pull) {
     struct failure failure = {0};
     int r = pull_try_command(pull, &outcome, &failure) ?: pull_finish_command(pull, &failure);
 
+    pull_report_command(&pull->report, &outcome);
     if (r != 0) {
         pull_report_problem(&pull->report, PULL_COMMAND, failure.message);
         pull_schedule(pull, PULL_COMMAND, pull->target.revision > 0); /* not without files */
