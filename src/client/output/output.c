@@ -384,6 +384,8 @@ void output_backup(const struct output *output, const struct backup_summary *sum
             json_add_string(object, "taken", taken);
             json_add_boolean(object, "stale", header->stale);
         }
+        if (header->replaces.count > 0)
+            json_add_string(object, "replaces", cluster_ids_format(&header->replaces).text);
         json_print(output, object);
         return;
     }

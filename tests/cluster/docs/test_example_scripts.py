@@ -1,12 +1,15 @@
 """The scripts in examples/, run where they are."""
 
 import os
+import re
 
 import pytest
 
 from documents import REPOSITORY
 from lib.cluster import RAFTKVCTL, run
+from lib.documented import raftkvd
 from lib.locks import Program
+from lib.machines import files_of, refusal, write
 
 STORE = REPOSITORY / "examples/store-with-token"
 
@@ -39,20 +42,61 @@ def with_programs(cluster, directory, **scripts):
     }
 
 
-@pytest.mark.parametrize("place", ["~/copies", "unlisted/copies"])
-def test_send_backup_stores_and_expires_copies(cluster, tmp_path, place):
-    """tests/system/test_recipes.py has the real age and ssh."""
+def send_backup(cluster, directory, place, node=None):
+    """Keeps one copy. tests/system/test_recipes.py has the real age and ssh."""
     unprivileged = "setpriv --bounding-set=-all --inh-caps=-all" if os.geteuid() == 0 else ""
     variables = with_programs(
-        cluster, tmp_path, age="cat", ssh=f'{unprivileged} sh -c "${{@: -1}}"',
+        cluster, directory, age="cat", ssh=f'{unprivileged} sh -c "${{@: -1}}"',
         tar='[[ $* = *authority ]] || command -p tar "$@"',
     )  # fmt: skip
-    variables.update(KEEP="1", TMPDIR=str(tmp_path))
-    (tmp_path / "unlisted").mkdir(mode=0o311)
+    node = node or cluster.nodes[0]
+    variables.update(KEEP="1", TMPDIR=str(directory), XDG_STATE_HOME=str(directory / node.name))
+    words = [f"--endpoints={node.client_address}", "backup", "last", "--"]
     send = [REPOSITORY / "examples/send-backup", "recipients", "vault", place]
+    return run(RAFTKVCTL, *words, *send, cwd=directory, variables=variables)
+
+
+@pytest.mark.parametrize("place", ["~/copies", "unlisted/copies"])
+def test_send_backup_stores_and_expires_copies(cluster, tmp_path, place):
+    (tmp_path / "unlisted").mkdir(mode=0o311)
     for _ in range(2):
-        result = run(RAFTKVCTL, "backup", "last", "--", *send, cwd=tmp_path, variables=variables)
-        assert result.returncode == 0, result.stderr
+        refusal(send_backup(cluster, tmp_path, place), 0)
     (tmp_path / "unlisted").chmod(0o700)
     copy, latest = sorted((tmp_path / place.removeprefix("~/")).iterdir())
     assert latest.samefile(copy)
+
+
+def test_send_backup_accepts_another_cluster_only_as_a_replacement(cluster, tmp_path, make_node):
+    vault = tmp_path / "copies"
+    unlabelled = write(vault / "20200101T000000.000Z/backup.age", "sent by release 0.8.0")
+    (vault / "latest").symlink_to(unlabelled.parent.name)
+
+    def accept(node):
+        result = send_backup(cluster, tmp_path, "copies", node)
+        assert result.returncode == 0, result.stderr
+        assert (vault / "latest/backup.age").read_bytes() == (tmp_path / "last").read_bytes()
+        return result.stdout
+
+    def refuse(node):
+        before = files_of(vault), (vault / "latest").resolve()
+        assert 'remove the link "latest"' in refusal(send_backup(cluster, tmp_path, "copies", node), 1)
+        assert (files_of(vault), (vault / "latest").resolve()) == before
+
+    def restore(name, replaces):
+        node = make_node(name)
+        said = raftkvd(node, f"--restore={of_original}", f"--replaces={replaces}")
+        assert original in said and taken in said
+        node.start()
+        return node
+
+    original, taken = re.search(r"of cluster (\w+).* taken (.*)", accept(cluster.nodes[0])).groups()
+    of_original = (vault / "latest/backup.age").resolve()
+    staging, first, again = restore("staging", "none"), restore("first", original), restore("again", original)
+    refuse(staging)
+    for node in first, again, again:
+        accept(node)
+    for node in cluster.nodes[0], first, staging:
+        refuse(node)
+    (vault / "latest").unlink()
+    accept(staging)
+    assert unlabelled.exists() and of_original.exists() and len(list(vault.glob("2*"))) == 5
