@@ -18,7 +18,7 @@ class Reader:
         self.nodes = [host for name, host in hosts.items() if name != "web"]
 
     def type(self, block):
-        """Returns the output of the last command. A prompt that names none of the machines is the first one's."""
+        """Returns the last output. A prompt that names none of the machines is the first one's."""
         for line in block.splitlines():
             name, _, command = line.partition("# ")
             if command:
@@ -29,8 +29,9 @@ class Reader:
     def leave_running(self, line, output):
         """Starts a command that runs until Ctrl-C, as in a terminal of its own. Returns its host."""
         name, _, command = line.partition("# ")
-        self.hosts[name].run("systemd-run", "--service-type=exec", f"--property=StandardOutput=file:{output}", "sh", "-c", command)
-        return self.hosts[name]
+        host = self.hosts[name]
+        host.run("systemd-run", "-pType=exec", f"-pStandardOutput=file:{output}", "sh", "-c", command)
+        return host
 
     def run_program(self, program, **options):
         return self.hosts["web"].run("sh", "-c", "python3 2>&1", input=program, user="www-data", **options)
@@ -56,7 +57,10 @@ def check_keys(reader, block):
     reader.type(put)
     assert reader.type(get) == f"{shown}\n"
     host = reader.leave_running(watch, "/run/watch.out")
-    wait_until("the watch shows a put", lambda: reader.type(put) and "put\tapp/colour\tred" in host.run("cat", "/run/watch.out"))
+    wait_until(
+        "the watch shows a put",
+        lambda: reader.type(put) and "put\tapp/colour\tred" in host.run("cat", "/run/watch.out"),
+    )
 
 
 def check_rollout(reader, block):

@@ -149,8 +149,9 @@ def test_a_follower_is_not_ready_while_the_leader_of_an_earlier_release_hangs(ma
     wait_until_ready(port)
 
 
-def test_it_is_not_safe_to_stop_one_of_two_voters(make_cluster):
-    leader = make_cluster(2, PATIENT).leader()
+@pytest.mark.parametrize("voters", [1, 2])
+def test_it_is_not_safe_to_stop_one_of_fewer_than_three_voters(make_cluster, voters):
+    leader = make_cluster(voters, PATIENT).leader()
     wait_until("it is ready", lambda: "degraded" not in ctl(leader, "health", "--strict").stderr)
     strict = ctl(leader, "health", "--strict")
     assert strict.returncode == 22 and "tolerates no failure" in strict.stderr

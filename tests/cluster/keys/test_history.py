@@ -50,6 +50,17 @@ def test_the_commands_show_and_cut_the_history(cluster, ctl):
     assert [ctl("compact", revision).returncode for revision in (last, 1 << 60, 0, "x")] == [21, 11, 2, 2]
 
 
+def test_the_current_version_is_listed_although_it_is_older_than_the_history(cluster, ctl):
+    with cluster.nodes[0].client() as client:
+        client.delete(b"ancient")  # the cluster is shared
+        client.put(b"ancient", b"replaced")
+        current = client.put(b"ancient", b"current").revision
+        later = [client.put(b"recent", b"").revision for _ in range(3)]
+        client.call("compact", revision=later[-1])
+    _, version = ctl("history", "ancient").stdout.splitlines()
+    assert version.split() == [str(current), "put", "2", "current"]
+
+
 def test_pages_of_versions_are_bounded_and_complete(cluster):
     with cluster.nodes[0].client() as client:
         expected = [(client.put(b"paged", b"old").revision, b"paged", b"old")]

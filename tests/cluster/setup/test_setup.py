@@ -1,5 +1,6 @@
 """init, invite and join on machines without systemd. tests/system/test_install.py has the same with units."""
 
+import base64
 import itertools
 import os
 import shutil
@@ -254,6 +255,22 @@ def test_root_has_only_the_rights_of_the_user_whose_directory_it_sets_up(first, 
     result = machine.ctl("join", f"--directory={place}", token, wrapper=["setpriv", "--groups=4712"])
     assert "unfinished" in result.stderr and "Permission denied" in result.stderr
     assert [file.name for file in place.iterdir()] == ["unfinished"]
+
+
+def test_the_only_private_key_that_reaches_another_machine_is_that_of_the_ca(first, machine):
+    def has_copy(other, key):
+        body = key.read_bytes().splitlines()[1:-1]
+        forms = b"\n".join(body), base64.b64decode(b"".join(body))
+        logs = [path.read_bytes() for path in other.data.glob("*/log/log.*")]
+        assert logs
+        return any(form in content for content in [*files(other).values(), *logs] for form in forms)
+
+    set_up(machine, "join", first.ok("invite", machine.name)["token"])
+    machine.ok("join", first.ok("invite", "--user=admin")["token"])
+    assert has_copy(machine, first.etc / "authority/ca.key")
+    for owner, other in (first, machine), (machine, first):
+        assert not has_copy(other, owner.etc / owner.name / "tls.key")
+        assert not has_copy(other, owner.home / ".config/raftkv/tls.key")
 
 
 def test_a_refused_token_leaves_nothing_behind(first, machine):
