@@ -8,21 +8,25 @@
 
 #include "client/compare/key_stream.h"
 
-/* Must not be moved once it is open. Zeroed, it is closed. */
+/* Two sorted streams of keys that are being compared. An open comparison must not be moved in
+ * memory. A zeroed one is closed. */
 struct comparison {
     struct key_stream before, after;
-    /* The current difference. NULL: that side lacks the key. Both are NULL at the end. */
+    /* The old and the new version of the key that currently differs. One is NULL if its side lacks
+     * the key, and both are NULL after the last difference. */
     const Raftkv__V1__KeyValue *old_item, *new_item;
-    uint64_t keys;              /* that have been compared */
-    uint64_t new_without_lease; /* how many of them have no lease in the new state */
+    uint64_t keys;              /* how many keys have been compared */
+    uint64_t new_without_lease; /* how many compared keys have no lease in the new state */
 };
 
-/* Moves to the first difference. `from` is read from --source, or else from the cluster. `to` is
- * read from the cluster, unless it is not empty and --source is an archive. An empty point means
- * the latest state. */
+/* Opens a comparison between two points, and moves to the first difference. The state at `from` is
+ * read from --source if that is given, and otherwise from the cluster. The state at `to` is read
+ * from the cluster, except that a non-empty `to` is read from --source if that is an archive. An
+ * empty point means the latest state. */
 int comparison_open(struct comparison *comparison, struct invocation *invocation, struct point from,
                     struct point to);
-/* The same for the keys of a sorter, which is borrowed, and the cluster's latest state. */
+/* Opens a comparison between the keys in a sorter and the cluster's latest state, and moves to the
+ * first difference. The sorter is borrowed. */
 int comparison_open_sorted(struct comparison *comparison, struct invocation *invocation,
                            struct sorter *before);
 /* Moves to the next key whose existence, value or lease differs. */

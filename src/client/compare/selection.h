@@ -6,16 +6,18 @@
 
 /* Returns a sentence about what is wrong with the selection, or NULL. */
 const char *selection_check(const struct arguments *arguments);
-/* KEY, or NULL for a range. */
+/* Returns the argument KEY, or NULL if the command line selects a range. */
 const char *selection_key(const struct arguments *arguments);
-/* What all selected keys start with. It may be empty. */
+/* Returns the prefix that all selected keys start with. It may be empty. */
 struct bytes selection_prefix(const struct arguments *arguments);
-/* For a key that has this prefix. */
+/* Returns whether a key is selected. The key must start with selection_prefix(). */
 bool selection_contains(const struct arguments *arguments, struct bytes key);
-/* Says that no key is selected, with the likely cause. */
+/* Returns a message for the user that no key is selected, with the likely cause. */
 const char *selection_explain_empty(const struct arguments *arguments);
-/* The selection as words for a shell, which must come last in a command. Malloc'd. */
+/* Returns the arguments that repeat this selection, quoted for a shell, in a malloc'd string. They
+ * must come last on a command line. */
 char *selection_words(const struct arguments *arguments);
 
-/* The PREFIX of push or pull, with a final slash. Returns a malloc'd string, or NULL for "". */
+/* Returns the PREFIX argument of push or pull with a final slash, in a malloc'd string. Returns
+ * NULL if the prefix is empty. */
 char *selection_folder(const char *prefix);

@@ -1,15 +1,17 @@
-/* The keys that mark a folder as half written: "FOLDER//unfinished-push", and
- * "FOLDER//unfinished-revert-REVISION". Their empty part makes every release's pull reject them. */
+/* A push or revert that needs several transactions marks its folder as half written, with the key
+ * "FOLDER//unfinished-push" or "FOLDER//unfinished-revert-REVISION". A key with two slashes in a
+ * row cannot be a file, so the pull of every release rejects the folder while a marker exists. */
 #pragma once
 
 #include "base/memory.h"
 
-/* These follow the folder's final slash. */
+/* The names of the marker keys, as they follow the folder's final slash. */
 #define UNFINISHED "/unfinished-"
 #define UNFINISHED_PUSH UNFINISHED "push"
 #define UNFINISHED_REVERT UNFINISHED "revert-"
 
-/* The size of the folder that the key marks, with its final slash, or 0 for any other key. */
+/* If the key is a marker, returns the length of its folder's name, including the final slash.
+ * Returns 0 for any other key. */
 static inline size_t unfinished_folder_size(struct bytes key) {
     const uint8_t *at = key.size > 0 ? memrchr(key.data, '/', key.size) : NULL;
     size_t size = at ? (size_t)(at - key.data) : 0;

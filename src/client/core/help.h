@@ -3,7 +3,8 @@
 
 #include "client/core/options.h"
 
-/* Prints the help of one command, or with NULL that of raftkvctl. */
+/* Prints the help for one command, or the general help of raftkvctl if `command` is NULL. */
 void help_print(FILE *file, const struct command *commands, const struct command *command);
-/* The same for the words after "help". Returns 0, or -EINVAL after printing an error. */
+/* Prints the help that the words after "raftkvctl help" ask for. Returns 0, or -EINVAL after
+ * printing an error. */
 int help_print_topic(FILE *file, const struct command *commands, char *const *words);

@@ -1,4 +1,5 @@
-/* What to do after a common error: a line on standard error that follows the error itself. */
+/* hints: tells the user what to do about a common error, in a line on standard error that follows
+ * the error message. */
 #pragma once
 
 #include <stdio.h>
@@ -6,16 +7,17 @@
 #include "base/error.h"
 #include "proto/unpack.h"
 
-/* For an error that a node has returned. */
+/* Prints the hint, if there is one, for an error that a node has returned. */
 void hint_for_error(FILE *file, enum error_code code, const char *message);
-/* If no node could be reached. `origin` says where the endpoints come from, and may be NULL. */
+/* Prints a hint after no node could be reached. `origin` is a sentence that says where the
+ * endpoints come from, or NULL. */
 void hint_for_unreachable(FILE *file, const char *message, const char *origin);
-/* On a terminal, points to --prefix= if the key looks like a directory or a pattern. Returns whole
- * lines (malloc'd), which may be none. */
+/* Returns a hint to use --prefix= if the key looks like a directory or a pattern, and standard
+ * error is a terminal. The result is a malloc'd string of whole lines, which is empty otherwise. */
 char *hint_for_prefix(const char *command, const char *key);
-/* For each kind of alarm that a member has. */
+/* Prints a hint for each kind of alarm that any member in the status has. */
 void hints_for_alarms(FILE *file, size_t line_width, const Raftkv__V1__StatusResponse *status);
-/* Points to the guide if no majority of the voters answers. */
+/* Prints a pointer to the recovery guide if no majority of the voters answers. */
 void hint_for_lost_majority(FILE *file, const Raftkv__V1__StatusResponse *status);
 
 #define REPLACE_ADMIN_CERTIFICATE "\"raftkvctl invite --user=admin | raftkvctl join --force -\""

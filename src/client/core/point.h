@@ -4,15 +4,18 @@
 #include "base/moment.h"
 #include "client/core/invocation.h"
 
-/* Returns an exit status. For a time, it asks the cluster and prints the revision as a remark. */
+/* Stores the revision of a point in *ret_revision. If the point is a time, asks the cluster for the
+ * revision at that time, and tells the user which it is. Returns an exit status. */
 int point_resolve(struct invocation *invocation, struct point point, uint64_t *ret_revision);
-/* Prints the same remark for an archive that was read at a time or at its end. */
+/* Tells the user at which time and revision an archive was read. Prints nothing if the point was
+ * given as a revision. */
 void point_show_archived(struct point point, uint64_t time, uint64_t revision);
 struct archive_point;
-/* Before the data of an archive is written to the cluster: refuses a time if a clock is or was
- * wrong. Returns an exit status. */
+/* Refuses a point that was given as a time if a clock is wrong, or was wrong when the archive was
+ * written. Call this before writing the archive's data to the cluster. Returns an exit status. */
 int point_confirm_archived(struct invocation *invocation, struct point point,
                            const struct archive_point *found);
 
-/* point_resolve() for --revision and --from-revision. Sets `revision` and `from_revision`. */
+/* Resolves the options --revision and --from-revision with point_resolve(), and sets `revision` and
+ * `from_revision` in the arguments. */
 int points_resolve(struct invocation *invocation, struct arguments *arguments);

@@ -14,9 +14,11 @@
  */
 struct transport *transport_bus_new(const char *address, const char *node, uint64_t deadline);
 
-/* Like follow_over_tcp(), for the node on follow->bus. */
+/* Follows the changes of keys over D-Bus, at the node that follow->route names. The results are
+ * those of follow_over_tcp(). */
 int follow_over_bus(struct follow *follow, struct failure *failure);
 
 enum bus_presence { BUS_ABSENT, BUS_SILENT, BUS_LEADERLESS, BUS_READY };
-/* Finds out with one call, which needs no permission and no other member. */
+/* Finds out whether a node is on the bus, answers, and has a leader. This takes one call, which
+ * needs no permission and involves no other member. */
 enum bus_presence bus_probe(const char *address, const char *node, uint32_t timeout_ms);

@@ -9,8 +9,8 @@
 #define UNIT_PATHS "/org/freedesktop/systemd1/unit"
 #define MANAGER SYSTEMD, "/org/freedesktop/systemd1", SYSTEMD ".Manager"
 
-/* Connects root to the system's manager without a D-Bus daemon, as systemctl does. Such a
- * connection receives all of its signals. Returns a negative errno on failure. */
+/* Connects directly to the system's systemd, without a D-Bus daemon, as systemctl does for root.
+ * Such a connection receives all of systemd's signals. Returns a negative errno on failure. */
 static inline int systemd_open_private(sd_bus **ret) {
     _cleanup_(sd_bus_unrefp) sd_bus *bus = NULL;
     int r = sd_bus_new(&bus);

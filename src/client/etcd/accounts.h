@@ -1,12 +1,12 @@
-/* Translates etcd's users and roles into commands. etcd does not reveal passwords or their hashes.
- */
+/* Translates etcd's users and roles into the raftkvctl commands that create them. Passwords are
+ * left out, because etcd reveals neither them nor their hashes. */
 #pragma once
 
 #include <json-c/json.h>
 
 #include "client/etcd/remote.h"
 
-/* JSON arrays of strings, which the caller creates. */
+/* The result of accounts_read(): three JSON arrays of strings. The caller creates the arrays. */
 struct accounts {
     struct json_object *users, *roles;
     struct json_object *commands; /* lines for bash; a comment for what cannot be created */

@@ -8,12 +8,12 @@ struct keyspace {
     uint64_t cluster_id, term, revision, count;
 };
 
-/* Describes the latest revision. */
+/* Reads etcd's cluster id, term, latest revision and number of keys. */
 int keyspace_read(struct remote *remote, struct keyspace *ret);
 
-/* A result other than 0 ends the walk. */
+/* Receives each key from keyspace_walk(). A result other than 0 ends the walk. */
 typedef int keyspace_visitor(void *data, const struct snapshot_record *record);
-/* Visits the keys in order, and shows the progress as `phase`. */
+/* Calls `visit` for each key in ascending order. `phase` is the label of the progress display. */
 int keyspace_walk(struct remote *remote, const struct keyspace *keyspace, const char *phase,
                   keyspace_visitor *visit, void *data);
 

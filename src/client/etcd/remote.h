@@ -33,5 +33,6 @@ int remote_call(struct remote *remote, const char *path, const ProtobufCMessage 
 /* For _cleanup_() on a pointer to any response. */
 void remote_response_free(void *pointer);
 
-/* Valid after keys have been read. */
+/* Returns whether etcd has authentication turned on. Call this only after keys have been read
+ * successfully. */
 bool remote_has_auth_enabled(struct remote *remote);

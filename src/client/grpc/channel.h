@@ -1,4 +1,4 @@
-/* Blocking unary calls over one connection, which is opened on demand. */
+/* channel: makes blocking unary gRPC calls over one connection, which it opens on demand. */
 #pragma once
 
 #include "client/grpc/grpc.h"
@@ -8,16 +8,16 @@ enum { CHANNEL_RESPONSE_MAX = 32 * 1024 * 1024 };
 
 struct channel;
 
-/* Borrows a valid HOST:PORT, and the result of tls_credentials_load_for_etcd() or NULL. The timeout
- * limits the lookup of the host, and the server's silence. */
+/* Creates a channel to `address`, a valid HOST:PORT. `credentials` come from
+ * tls_credentials_load_for_etcd(), or are NULL for no TLS. Both are borrowed. The timeout limits
+ * how long the lookup of the host may take, and how long the server may stay silent. */
 struct channel *channel_new(const char *address, const struct tls_credentials *credentials,
                             uint32_t timeout_ms);
 void channel_free(struct channel *channel);
 
-/*
- * Returns a gRPC status code, and in *ret the encoded response, valid until the next call. A
- * negative errno means that the connection failed; -EMSGSIZE: the response exceeds the limit.
- */
+/* Calls a method, and returns its gRPC status code. *ret receives the encoded response, which is
+ * valid until the next call. Returns -EMSGSIZE if the response exceeds CHANNEL_RESPONSE_MAX, and
+ * another negative errno if the connection has failed. */
 int channel_call(struct channel *channel, const char *path, const char *token,
                  const ProtobufCMessage *request, struct bytes *ret);
 /* Describes why the last call failed. */

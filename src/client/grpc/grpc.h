@@ -1,7 +1,8 @@
 /*
  * grpc: a gRPC client (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md) for
  * raftkvctl and the benchmarks. It knows no particular service, and uses no other folder of the
- * client. A connection is the protocol on memory buffers, without a socket or TLS.
+ * client. A grpc_connection speaks the protocol on memory buffers; its caller provides the socket
+ * and TLS.
  */
 #pragma once
 
@@ -19,7 +20,7 @@ enum {
     GRPC_UNAVAILABLE = 14,
     GRPC_UNAUTHENTICATED = 16,
     GRPC_CODES = 17,
-    GRPC_NO_STATUS = 17, /* the call ended without one */
+    GRPC_NO_STATUS = 17, /* the call ended without a status code */
 };
 
 struct grpc_connection;
@@ -30,24 +31,26 @@ typedef void (*grpc_complete)(void *data, const char *path, unsigned client, uns
 
 struct grpc_connection *grpc_connection_new(const char *authority, grpc_complete complete,
                                             void *data);
-/* Calls in flight end without a callback. Takes NULL; returns NULL. */
+/* Frees a connection, which may be NULL, and returns NULL. Calls in flight end without a
+ * callback. */
 struct grpc_connection *grpc_connection_free(struct grpc_connection *connection);
 
-/* Sends this "token" metadata with later calls, which it must outlive. NULL: none. */
+/* Sets the value of the metadata "token" for later calls, or removes it if `token` is NULL. The
+ * string must outlive those calls. */
 void grpc_set_token(struct grpc_connection *connection, const char *token);
 
-/* Starts a unary call of "/service/method". `path` must outlive it. */
+/* Starts a unary call. `path` has the form "/service/method", and must outlive the call. */
 int grpc_call(struct grpc_connection *connection, const char *path, unsigned client,
               const ProtobufCMessage *request);
-/* Opens a stream with one request. Each response is reported with code 0, and its end with another
- * code. */
+/* Opens a stream, and sends one request on it. The connection's callback reports each response with
+ * code 0, and the end of the stream with another code. */
 int grpc_stream(struct grpc_connection *connection, const char *path, unsigned client,
                 const ProtobufCMessage *request);
 
 /* Processes received bytes. Returns -EPROTO if they are not HTTP/2. */
 int grpc_receive(struct grpc_connection *connection, const uint8_t *data, size_t size);
-/* Appends what has to be sent. */
+/* Appends the bytes that the connection has to send to `output`. */
 int grpc_flush(struct grpc_connection *connection, struct buffer *output);
 
-/* Such as "NotFound". */
+/* Returns the name of a gRPC status code, such as "NotFound". */
 const char *grpc_code_name(unsigned code);

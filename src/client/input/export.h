@@ -13,7 +13,8 @@ struct export_item {
     bool leased;
 };
 
-/* The item is valid during the call. A result other than 0 stops the reading. */
+/* Receives each item from export_read(). The item is valid only during the call. A result other
+ * than 0 stops the reading. */
 typedef int export_taker(void *data, const struct export_item *item, struct failure *failure);
 
 /*

@@ -3,22 +3,20 @@
 
 #include "base/error.h"
 
-/*
- * Both return the first line of the file ("-": standard input), or prompt on the terminal if `path`
- * is NULL. The caller frees the result with password_free(). They return NULL with a
- * failure.
- */
-
-/* For logging in. */
+/* Reads a password for logging in. It is the first line of the file `path` ("-": standard input),
+ * or is prompted for on the terminal if `path` is NULL. Returns a string to free with
+ * password_free(), or NULL with `failure` set. */
 char *password_read(const char *path, const char *user, struct failure *failure);
-/* Reads a regular file once more, silently. NULL for any other source, and after an error. */
+/* Reads a password file again, without any prompt or message. Returns NULL after an error, or if
+ * `path` is not a regular file. */
 char *password_read_again(const char *path);
-/* For setting a password: prompts twice, and is stricter about the contents of a file. `option` is
- * the one that gives `path`, for messages. */
+/* Reads a password that is to be set. Works like password_read(), but prompts twice, and is
+ * stricter about the contents of a file. `option` names the option that gives `path`, for error
+ * messages. */
 char *password_read_new(const char *path, const char *user, const char *option,
                         struct failure *failure);
 
-/* A random password, in the form of base/token.h. */
+/* Returns a random password, in the format that base/token.h defines. */
 char *password_generate(void);
 
 /* Wipes and frees the password. Takes NULL; returns NULL. */

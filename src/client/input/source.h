@@ -12,7 +12,8 @@
 #include "base/error.h"
 #include "base/memory.h"
 
-/* Both start at 1. Columns count characters, not bytes. */
+/* A position in the input. Lines and columns start at 1, and columns count characters, not
+ * bytes. */
 struct place {
     uint64_t line, column;
 };
@@ -21,23 +22,24 @@ enum { SOURCE_END = -1, SOURCE_BROKEN = -2 };
 
 struct source {
     int fd;
-    FILE *warnings; /* NULL: discard them */
-    int error;      /* of read(), once SOURCE_BROKEN was returned */
+    FILE *warnings; /* where warnings are printed; NULL discards them */
+    int error;      /* the error of read(), once SOURCE_BROKEN was returned */
     bool ended;
-    struct place place; /* of the next byte */
-    uint64_t offset;    /* the same in bytes, from 0 */
+    struct place place; /* the line and column of the next byte */
+    uint64_t offset;    /* the offset of the next byte in the input, from 0 */
     uint64_t limit;     /* reading on after about this many bytes fails with EFBIG; 0: no limit */
     struct buffer buffer;
     size_t at; /* the next byte in the buffer */
 };
 
-/* Borrows the descriptor. */
+/* Initializes a source that reads from `fd`. The caller still owns the descriptor. */
 void source_init(struct source *source, int fd, FILE *warnings);
 void source_deinit(struct source *source);
 /* Skips a byte order mark, which some editors write. Returns ERROR_INVALID_ARGUMENT for an encoding
  * other than UTF-8. */
 int source_begin(struct source *source, struct failure *failure);
-/* The next byte, or SOURCE_END or SOURCE_BROKEN. */
+/* Returns the next byte without consuming it, SOURCE_END at the end of the input, or SOURCE_BROKEN
+ * after a read error. */
 int source_peek(struct source *source);
 /* Skips bytes that are already in the buffer. */
 void source_skip(struct source *source, size_t size);
@@ -45,8 +47,8 @@ void source_skip(struct source *source, size_t size);
  * source_peek(). */
 int source_skip_blanks(struct source *source, bool lines);
 
-/* ERROR_INVALID_ARGUMENT, with a message that begins with the place. It must not quote the input,
- * because a misplaced word may be part of a value. */
+/* Sets a failure whose message begins with the line and column, and returns ERROR_INVALID_ARGUMENT.
+ * The message must not quote the input, because a misplaced word may be part of a secret value. */
 int fail_at(struct failure *failure, struct place place, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Reports input that is valid but probably not what was meant. */

@@ -12,10 +12,11 @@
 int transaction_read(struct source *source, Raftkv__V1__TransactionRequest **ret,
                      struct failure *failure);
 
-/* These read one form each. After an error, the transaction holds what was read before it. */
+/* Reads a transaction in the text form. After an error, `transaction` holds the parts that were
+ * read before it. */
 int transaction_read_text(struct source *source, Raftkv__V1__TransactionRequest *transaction,
                           struct failure *failure);
 
-/* Set in the revision of a get or list that was given as a time, which is in the other bits. The
- * caller must replace it with the revision at that time. */
+/* If a get or list names a time instead of a revision, the parser stores the time in the revision
+ * field, and sets this bit. The caller must replace the field with the revision at that time. */
 #define REVISION_IS_TIME (UINT64_C(1) << 63)

@@ -13,9 +13,9 @@
 struct part_kind {
     const char *name;         /* such as "put"; "if" for a comparison */
     const char *arguments[3]; /* members that the text form gives by position; ends with NULL */
-    size_t required;          /* how many of those are mandatory */
-    const char *members[10];  /* all; ends with NULL */
-    const char *usage;        /* in the text form */
+    size_t required;          /* how many of `arguments` are mandatory */
+    const char *members[10];  /* the names of all members; ends with NULL */
+    const char *usage;        /* the syntax in the text form */
     Raftkv__V1__TransactionOperation__BodyCase body;
     const ProtobufCMessageDescriptor *descriptor;
 };
@@ -26,40 +26,47 @@ struct part {
     ProtobufCMessage *message; /* owned by the transaction */
 };
 
-/* A member that is about to be set. */
+/* A field of a comparison or operation, which one of the member_set_...() functions will set. */
 struct member {
     ProtobufCMessage *message;
     const ProtobufCFieldDescriptor *field;
 };
 
-/* These append an empty part. The second fails if `name` is not an operation. */
+/* Appends an empty comparison to the transaction. */
 struct part transaction_add_compare(Raftkv__V1__TransactionRequest *transaction,
                                     struct place place);
+/* Appends an empty operation to one of the transaction's branches. Fails if `name` is not the name
+ * of an operation. */
 int transaction_add_operation(Raftkv__V1__TransactionRequest *transaction, bool otherwise,
                               struct place place, const char *name, struct part *ret,
                               struct failure *failure);
 
-/* Fails if the part has no such member, or if it is already set. */
+/* Looks up a member of a part by its name. Fails if there is no such member, or if it is already
+ * set. */
 int part_find(const struct part *part, struct place place, const char *name, struct member *ret,
               struct failure *failure);
-/* Copies the bytes. */
+/* Sets a member to a copy of the bytes. */
 void member_set_bytes(const struct member *member, const uint8_t *data, size_t size);
 void member_set_flag(const struct member *member, bool value);
-/* Returns false if the number is too large for the member. */
+/* Sets a member to a number. Returns false if the number is too large for that member. */
 bool member_set_number(const struct member *member, uint64_t number);
-/* Returns false unless the member is the revision of a read, and the text is a time. */
+/* Sets the revision of a get or list to a time. Returns false if the member is not such a revision,
+ * or the text is not a time. */
 bool member_set_time(const struct member *member, const char *text);
-/* As point_explain(), for a text that member_set_time() has refused. */
+/* Explains why member_set_time() has refused a text. Returns the result of point_explain(), or NULL
+ * if the member takes no time. */
 char *member_explain_time(const struct member *member, const char *text);
-/* What member_set_number() and member_set_time() accept for the member, for an error message. */
+/* Describes, for an error message, which values member_set_number() and member_set_time() accept
+ * for the member. */
 const char *member_describe_number(const struct member *member);
-/* Returns false unless the text is "=", "!=", "<" or ">". */
+/* Sets the relation of a comparison. Returns false unless the text is "=", "!=", "<" or ">". */
 bool member_set_relation(const struct member *member, const char *text);
 
-/* Call after the last member. Checks that the required ones are present. */
+/* Checks that a part has all its required members. Call this after setting the last member. */
 int part_finish(const struct part *part, struct failure *failure);
 
-/* ERROR_TOO_LARGE once the lists are longer than a node would decode. The node checks the exact
- * limits; this only keeps endless input from filling the memory. */
+/* Returns ERROR_TOO_LARGE if the transaction has more comparisons and operations than a node would
+ * decode. The node checks the exact limits; this only keeps endless input from filling the
+ * memory. */
 int transaction_check_parts(const Raftkv__V1__TransactionRequest *transaction,
                             struct failure *failure);

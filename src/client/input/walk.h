@@ -9,37 +9,42 @@
 
 #include "base/error.h"
 
-/* Of the directories between a pushed or pulled file and the top. Each takes a descriptor. */
+/* The most levels of directories between the top and a pushed or pulled file. A walk holds a
+ * descriptor for each level. */
 enum { FILE_DEPTH_MAX = 64 };
 
-/* Of the hidden directory that pull keeps beside its own, and push leaves out. */
+/* The suffix of the hidden work directory that pull keeps beside the pulled directory. Push leaves
+ * such directories out. */
 #define PULL_WORK_SUFFIX ".raftkv"
 
 struct walk_entry {
     const struct walk_entry *parent; /* NULL at the top */
-    int at;                          /* the directory that holds it */
+    int at;                          /* a descriptor of the directory that holds the entry */
     const char *name;
-    const char *path; /* from the top */
-    unsigned depth;   /* the slashes in the path */
+    const char *path; /* relative to the top directory */
+    unsigned depth;   /* the number of slashes in `path` */
     struct statx status;
-    bool is_followed; /* it is a symbolic link, and `status` is that of its target */
+    bool is_followed; /* the entry is a symbolic link, and `status` describes its target */
     bool skip;        /* set by `visit`, to leave out a directory's contents */
 };
 
-/* The functions return 0 to continue, a negative errno, or an error code with the failure. */
+/* The callbacks of a walk. Each returns 0 to continue. To stop the walk, it returns a negative
+ * errno, or an error code with `failure` set. */
 struct directory_walk {
     int (*visit)(void *data, struct walk_entry *entry, struct failure *failure);
     /* Called after the contents of a directory. May be NULL. */
     int (*leave)(void *data, struct walk_entry *entry, struct failure *failure);
     void *data;
-    const char *top; /* for messages */
+    const char *top; /* the path of the top directory, for messages */
 };
 
-/* Returns the first result that is not 0. The failure explains a negative errno too. */
+/* Visits everything below the directory `fd`. Returns 0, or the first error of the walk or of a
+ * callback. `failure` is set for every error, also for a negative errno. */
 int directory_walk(int fd, const struct directory_walk *walk, struct failure *failure);
 
-/* For `visit`: treats a symbolic link as its target, and leaves other entries alone. Returns 0 or a
- * negative errno; -ELOOP if the link leads to a directory that contains it. */
+/* Makes the walk treat a symbolic link as its target, and leaves other entries alone. Call this
+ * from the callback `visit`. Returns 0 or a negative errno, which is -ELOOP if the link leads to a
+ * directory that contains it. */
 int walk_entry_follow(struct walk_entry *entry);
 /* Opens a file or directory for reading, without following another link or waiting for a FIFO.
  * Returns the descriptor or a negative errno. */
@@ -48,5 +53,6 @@ int walk_entry_open(const struct walk_entry *entry);
 /* Creates the missing directories above a path. Returns 0 or a negative errno. */
 int directory_create_parents(int at, const char *path, mode_t mode);
 
-/* Explains the negative errno `r` for a path below `top`, and returns `r`. `path` may be NULL. */
+/* Sets `failure` to a message about the negative errno `r` at `path` below `top`, and returns `r`.
+ * `path` may be NULL. */
 int failure_at_path(struct failure *failure, int r, const char *top, const char *path);

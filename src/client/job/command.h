@@ -14,14 +14,14 @@ struct job_command {
     char **words; /* ends with NULL */
     int input;    /* -1: the caller's standard input */
     sigset_t mask;
-    uint64_t timeout_ms;   /* it is then killed; 0: never */
-    bool kill_descendants; /* also if it exits normally */
-    bool captures_output;  /* both streams, instead of passing them through */
-    bool echoes_output;    /* what is captured also goes to standard error */
+    uint64_t timeout_ms;   /* the command is killed after this time; 0: no limit */
+    bool kill_descendants; /* kill them even if the command exits normally */
+    bool captures_output;  /* collect stdout and stderr instead of passing them through */
+    bool echoes_output;    /* also copy the captured output to standard error */
     bool shares_output;    /* a summary follows on standard output; see shared_output.h */
     struct job_background background;
-    /* Runs in the supervisor, so what it changes affects only the command. Returns 0 or a negative
-     * errno. */
+    /* Prepares the command's surroundings. This runs in the supervisor process, so its changes
+     * affect the command but not the caller. Returns 0 or a negative errno. */
     int (*set_up)(const void *data);
     const void *data;
 };
@@ -34,11 +34,13 @@ struct job_outcome {
     char output[JOB_OUTPUT_MAX]; /* the end of what was captured */
 };
 
-/* Returns 0, or a negative errno if the command cannot be started. A signal that arrives meanwhile
- * is forwarded, and raised again for the caller afterwards. */
+/* Runs the command, and waits until it ends. Returns 0, or a negative errno if the command cannot
+ * be started. A signal that arrives meanwhile is forwarded to the command, and raised again for the
+ * caller afterwards. */
 int job_command_run(const struct job_command *command, struct job_outcome *ret);
-/* Such as "ended with status 1". Returns a malloc'd string. */
+/* Describes how a command has ended, such as "ended with status 1". Returns a malloc'd string. */
 char *job_outcome_describe(const struct job_outcome *outcome);
 
-/* How long to wait before a failed command is repeated. `last_ms` is 0 after the first failure. */
+/* Returns how many milliseconds to wait before a failed command is repeated. `last_ms` is the
+ * previous delay, or 0 after the first failure. */
 uint64_t job_retry_delay(uint64_t last_ms);

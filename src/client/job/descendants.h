@@ -5,7 +5,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-/* Selects descendants of `root`. Members that are 0 exclude nothing. */
+/* Selects descendants of the process `root`. The other fields narrow the selection, unless they are
+ * 0. */
 struct descendants {
     pid_t root;
     pid_t only_group, except_group;
@@ -18,9 +19,10 @@ struct descendants {
     uint64_t since_ms;
 };
 
-/* Signals them, parents first. Returns how many got the signal, which may be 0 as for kill(2). */
+/* Sends a signal to the selected processes, parents first, and returns how many got it. As with
+ * kill(2), the signal number 0 sends nothing, and so only counts the processes. */
 size_t descendants_signal(struct descendants which, int number);
-/* Sends SIGKILL until none is left that the caller may signal. */
+/* Sends SIGKILL to the selected processes, until none is left that the caller may signal. */
 void descendants_kill(struct descendants which);
 
 /* Whether /proc is mounted for the caller's PID namespace. If not, no descendants are found. */

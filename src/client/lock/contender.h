@@ -6,7 +6,8 @@
 
 #include "client/core/invocation.h"
 
-/* In sixths of the TTL, from when the last successful renewal was sent. The next is due after 2. */
+/* The deadlines of a lock's holder, in sixths of the lease's TTL. They count from the time at which
+ * the last successful renewal was sent. */
 enum lease_mark {
     LEASE_LATE = 3, /* no new work starts */
     LEASE_STOP = 4, /* the work is asked to stop */
@@ -17,7 +18,7 @@ enum lease_mark {
 struct claim {
     const char *folder; /* "locks" or "elections" */
     const char *name;
-    const char *value; /* of the key */
+    const char *value; /* the value of this contender's key in the queue */
     char **words; /* the command; NULL: print the token and hold the lock until a signal arrives */
 };
 
@@ -26,7 +27,8 @@ struct contender {
     struct invocation *invocation;
     struct claim claim;
     bool retries; /* waits through any outage, also at the start */
-    /* The library deletes the key of a lost lock when this returns, so the work must have ended. */
+    /* Receives the lock's events. After a loss, the library deletes the lock's key as soon as this
+     * callback returns, so the protected work must have ended by then. */
     raftkv_lock_callback on_lock;
     void *data;
 
@@ -35,28 +37,32 @@ struct contender {
     struct raftkv_lock *lock;
     bool had_lease;
     uint64_t rejoin_at;
-    struct failure obstacle; /* why it lost its place, until it has a new lease */
+    struct failure obstacle; /* why the place in the queue was lost, until there is a new lease */
 };
 
-/* "HOST PID WHAT" (malloc'd), by which a list of the queue shows this process. */
+/* Returns "HOST PID WHAT" in a malloc'd string. That text identifies this process in a listing of
+ * the lock's queue. */
 char *contender_describe(const char *what);
 
-/* Returns an exit status. */
+/* Takes the contender's client from the invocation's transport. Returns an exit status. */
 int contender_open(struct contender *contender);
-/* Handles the client's events. Call it when its descriptor is readable. */
+/* Handles the events of the contender's client. Call this when the client's descriptor is
+ * readable. */
 void contender_process(struct contender *contender);
 
 /* Joins the queue, and does so again if the place is lost. Call it at least twice a second while
  * waiting. Returns an exit status. */
 int contender_stay_in_queue(struct contender *contender);
-/* Gives up the place or the lock, without waiting for the cluster. */
+/* Gives up the lock, or the place in its queue, without waiting for the cluster's answer. */
 void contender_leave(struct contender *contender);
 /* Revokes the lease and waits for the answer, so that the lock is free when raftkvctl exits. */
 void contender_release(const struct contender *contender);
 
-/* Whether it holds the lock, with a lease that is fresh enough to start work. */
+/* Returns whether the contender holds the lock, with a lease that is fresh enough to start work. */
 bool contender_has_acquired(const struct contender *contender);
-/* Why an acquired lock can no longer be relied on; NULL: it can. */
+/* Returns the reason why an acquired lock can no longer be relied on, or NULL if it is still
+ * safe. */
 const char *contender_find_loss(const struct contender *contender);
-/* As loop_now(). */
+/* Returns the time, on the clock of loop_now(), at which the lease reaches a mark unless it is
+ * renewed. */
 uint64_t contender_time(const struct contender *contender, enum lease_mark mark);

@@ -11,5 +11,6 @@ enum {
     EXIT_STATUS_WAITED = 5, /* the lock was not free: --timeout=, --nonblock */
 };
 
-/* Returns the exit status. */
+/* Waits for the claimed lock, and holds it while the claim's command runs. Returns raftkvctl's exit
+ * status. */
 int holder_run(struct invocation *invocation, struct claim claim);

@@ -2,27 +2,30 @@
  * Prints what diff finds, and what revert and import do to keys. Each result is printed key by key,
  * so that memory does not grow with it. The JSON documents are:
  *
- *   diff     {"differences": [{"key", "change" ("added", "deleted" or "changed"), "old" and "new":
- *             as get, or null}], "from_revision", "to_revision"}
- *   revert   {"skipped": [{"key", "action": "skip", "reason" ("lease" or "changed")}], "restored",
- *             "overwritten", "deleted", "to_revision", "preview_revision", "undo_revision" (0:
- * nothing was written), "finished"} revert --dry-run, import --dry-run       {"actions": [{"key",
- * "action", and of a skipped key "reason"}], "counts": {ACTION: number}}
+ * - For diff: {"differences": [DIFFERENCE...], "from_revision", "to_revision"}. A DIFFERENCE has
+ *   "key", "change" ("added", "deleted" or "changed"), "old" and "new". The last two are items as
+ *   get prints them, or null.
+ * - For revert: {"skipped": [SKIPPED...], "restored", "overwritten", "deleted", "to_revision",
+ *   "preview_revision", "undo_revision", "finished"}. A SKIPPED has "key", "action" ("skip") and
+ *   "reason" ("lease" or "changed"). "undo_revision" is 0 if nothing was written.
+ * - For revert --dry-run and import --dry-run: {"actions": [{"key", "action"}...], "counts":
+ *   {ACTION: number}}. The action of a skipped key also has a "reason".
  */
 #pragma once
 
 #include "client/output/output.h"
 
-/* Start with `output` set, and zeros in the rest. */
+/* The state of a result that is being printed. Set `output` and the flags, and zero the rest. */
 struct output_changes {
     const struct output *output;
     bool dry_run; /* for revert and import */
     bool foreign; /* the old keys of a revert are another cluster's */
-    bool pushes;  /* they are files; the JSON result also has "created" */
+    bool pushes;  /* the keys come from pushed files; the JSON result also has "created" */
     struct json_array array;
 };
 
-/* NULL: the key does not exist on that side. */
+/* Prints how one key differs. `before` or `after` is NULL if the key does not exist on that
+ * side. */
 void output_difference(struct output_changes *changes, const Raftkv__V1__KeyValue *before,
                        const Raftkv__V1__KeyValue *after, bool keys_only);
 void output_differences_end(struct output_changes *changes, uint64_t from, uint64_t to);
@@ -32,7 +35,7 @@ enum key_action {
     ACTION_CREATE,
     ACTION_OVERWRITE,
     ACTION_DELETE,
-    ACTION_REWRITE, /* with the same value; only import does that */
+    ACTION_REWRITE, /* writes the value that the key already has; only import does that */
     ACTION_KEEP,
     ACTION_SKIP_LEASE,
     ACTION_SKIP_CHANGED,
@@ -44,7 +47,7 @@ struct action_counts {
 };
 
 void output_action(struct output_changes *changes, enum key_action action, struct bytes key);
-/* Such as "2 keys to restore, 1 to delete". Returns a malloc'd string. */
+/* Summarizes the counts, such as "2 keys to restore, 1 to delete". Returns a malloc'd string. */
 char *action_counts_describe(const struct action_counts *counts);
 void output_dry_run_end(struct output_changes *changes, const struct action_counts *counts);
 

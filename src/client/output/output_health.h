@@ -1,20 +1,21 @@
-/* The cluster's health, for status and health. */
+/* Prints the cluster's health, for the commands status and health. */
 #pragma once
 
 #include <json-c/json.h>
 
 #include "client/output/output.h"
 
-/* Returns a copy of the node's verdict, or computes it if the node is too old to send one. */
+/* Returns a copy of the verdict on the cluster's health in a node's status. If the node is too old
+ * to send a verdict, computes it from the status. */
 Raftkv__V1__Health *health_of_status(const Raftkv__V1__StatusResponse *status);
 void health_free(Raftkv__V1__Health **health);
 
-/* Adds "state", "tolerated_failures" and "problems" to the object; for NULL, only the state
- * "unknown". */
+/* Adds "state", "tolerated_failures" and "problems" to the object. If `health` is NULL, adds only
+ * the state "unknown". */
 void json_add_health(struct json_object *object, const Raftkv__V1__Health *health);
-/* For a terminal: a line with the verdict, and one for each problem. */
+/* Prints the health for a terminal: a line with the verdict, and a line for each problem. */
 void output_health(const struct output *output, const Raftkv__V1__Health *health);
 /* Returns "The cluster is STATE: PROBLEM; PROBLEM." in a malloc'd string. */
 char *health_sentence(const Raftkv__V1__Health *health);
-/* Prints its age, but only on a terminal. */
+/* Prints the age of the cluster's last backup, but only on a terminal. */
 void output_last_backup(const struct output *output, const Raftkv__V1__StatusResponse *status);

@@ -1,4 +1,5 @@
-/* A stream for messages, which may quote file names, input and text from other machines. */
+/* safe_stream: messages may quote file names, input and text from other machines. This stream keeps
+ * such text from controlling the user's terminal. */
 #pragma once
 
 #include <stdio.h>

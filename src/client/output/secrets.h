@@ -5,8 +5,9 @@
  */
 #pragma once
 
-/* `argv` must stay valid. */
+/* Sets the command line in which secrets_conceal() looks for secrets. `argv` must stay valid. */
 void secrets_init(char *const *argv);
 
-/* Returns a copy (malloc'd) in which each secret is replaced, even a shortened or escaped one. */
+/* Returns a malloc'd copy of the message in which each secret is replaced, even if it was shortened
+ * or escaped. */
 char *secrets_conceal(const char *message);

@@ -4,9 +4,7 @@
 #include "base/memory.h"
 #include "client/output/output.h"
 
-/*
- * Prints the hunks, without a header. Each text has less than 4 GiB. A line with control characters
- * is escaped. Most values have no newline at their end, so that is marked only if the texts differ
- * in it.
- */
+/* Prints the hunks of a unified diff, without a header. Each text must be smaller than 4 GiB. A
+ * line with control characters is escaped. Most values do not end with a newline, so a missing
+ * final newline is marked only if the other text has one. */
 void unified_print(const struct output *output, struct bytes before, struct bytes after);

@@ -1,18 +1,19 @@
-/*
- * local_admin: a certificate for root on a node from init or join. Root has none there, because
- * most commands can use D-Bus, but it has the CA's key. The commands that need TCP or another
- * member sign a certificate for the user admin with it. Its key never leaves the memory of the
- * process. The same applies if root's certificate has a defect.
- */
+/* local_admin: gives root a temporary certificate on a machine that init or join has set up.
+ *
+ * Root may have no certificate there, or one that the cluster refuses. Most commands can use D-Bus
+ * instead, but some need TCP or another member. Those commands use the CA's key, which root can
+ * read, to sign a certificate for the user admin. That certificate's key never leaves the memory of
+ * the process. */
 #pragma once
 
 #include "client/transport/login.h"
 
 bool local_admin_is_available(void);
-/* If this is root's own directory on a member, and has a certificate for admin that the cluster has
- * issued but refuses: the reason, such as "has been revoked". Otherwise NULL, also for NULL. */
+/* Returns why the cluster refuses the admin certificate in `directory`, such as "has been revoked".
+ * This applies only to root's own directory on a member, and to a certificate that this cluster has
+ * issued. Returns NULL in all other cases, and if `directory` is NULL. */
 const char *local_admin_find_defect(const char *directory);
 
-/* Makes TCP connections use such a certificate if the CA can sign, and trust what this node trusts.
- */
+/* Makes the login's TCP connections present a temporary admin certificate, if the CA can sign one,
+ * and trust the CAs that the local node `node` trusts. */
 void local_admin_enable(struct login *login, const char *node);

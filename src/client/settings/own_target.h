@@ -1,11 +1,11 @@
-/*
- * own_target: leave, recover and "certificate rotate" act on this machine, so they refuse the
- * options that select a connection. They refuse the variables of those options too, unless these
- * only describe this machine, as they may in root's profile.
- */
+/* own_target: leave, recover and "certificate rotate" always act on this machine, so they refuse
+ * options such as --endpoints= that select a connection. They also refuse the equivalent
+ * environment variables, unless those point to this machine anyway, as they may in root's
+ * profile. */
 #pragma once
 
 #include "client/core/invocation.h"
 
-/* Returns an exit status. */
+/* Fails if an option or a variable selects a connection that the command would not use. Returns an
+ * exit status. */
 int own_target_check(struct invocation *invocation, const struct arguments *arguments);

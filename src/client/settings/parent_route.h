@@ -1,15 +1,14 @@
-/* parent_route: what a command keeps of the route of the raftkvctl that has started it. */
+/* parent_route: a raftkvctl that runs below another one, as in "raftkvctl lock -- SCRIPT", inherits
+ * its parent's route. These functions let the child's own settings take precedence. */
 #pragma once
 
 #include "client/core/options.h"
 
-/* Prefers the files in a directory that the command names with a variable, such as
- * $XDG_CONFIG_HOME, to those of its parent. Call it before the files are read. */
+/* If the command's own environment names a configuration directory, as with $XDG_CONFIG_HOME,
+ * chooses the files there instead of the parent's. Call this before the files are read. */
 void parent_route_choose_files(struct arguments *arguments, struct route *route);
 
-/*
- * Removes the inherited settings that would override what the command names itself, from the
- * arguments and lists them in the route, which has the settings of its files.
- * Nothing is freed, so `arguments` should be a shallow copy.
- */
+/* Removes from `arguments` the inherited settings that would override the command's own, and lists
+ * them in route->dropped. The route must already have the settings from its configuration files.
+ * Nothing is freed, so `arguments` should be a shallow copy. */
 void parent_route_drop_overridden(struct arguments *arguments, struct route *route);

@@ -7,12 +7,12 @@
 
 #include "client/core/invocation.h"
 
-/*
- * Fills in a zeroed route, which the caller releases in any case. It may probe nodes, and prompt
- * for a password. A local command gets at most the choice of TLS files. Returns an exit status.
- */
+/* Decides where and as whom the command connects, and fills in the zeroed `route`. This may probe
+ * nodes, and prompt for a password. For a command that needs no node, it chooses at most the TLS
+ * files. Returns an exit status. The caller releases the route, also after a failure. */
 int route_resolve(struct invocation *invocation, const struct arguments *arguments,
                   struct route *route);
-/* The same for a command without options in another environment, as far as variables and files
- * decide. It connects to no node, and prints nothing. Endpoints that nothing names stay NULL. */
+/* Predicts the route that a command without options would take in another environment, as far as
+ * variables and files decide it. This connects to no node, and prints nothing. If no variable or
+ * file names endpoints, route->endpoints stays NULL. */
 void route_predict(char *const *environment, struct route *route);

@@ -3,5 +3,6 @@
 
 #include <stdbool.h>
 
-/* Whether it uses the files in `directory`, which may be NULL, or with `of_node` the local node. */
+/* Returns whether a raftkvctl with this environment uses the TLS files in `directory`, which may be
+ * NULL. With `of_node`, also returns true if it depends on this machine's node. */
 bool unit_route_uses(char *const *environment, const char *directory, bool of_node);

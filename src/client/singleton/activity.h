@@ -1,8 +1,7 @@
-/*
- * activity: whether the unit of a lock's holder is up. It goes to the status and the journal, and
- * for the overview to the value of the lock's key: "HOST PID UNIT", followed by a space and the
- * name of the state unless that is "active".
- */
+/* activity: tracks whether the singleton's unit is up while this machine holds the lock. The state
+ * is shown in the singleton's status text and in the journal. For the overview of all singletons,
+ * it is also written to the lock's key. That key's value is "HOST PID UNIT", followed by a space
+ * and the name of the state unless that is "active". */
 #pragma once
 
 #include "client/lock/contender.h"
@@ -17,7 +16,8 @@ enum activity_state {
     ACTIVITY_STOPPING,
 };
 
-/* Times are as loop_now(), and 0 until the event. */
+/* What is known of the unit's current run. Times are those of loop_now(), and are 0 until their
+ * event has happened. */
 struct activity {
     enum activity_state state;
     uint64_t started_at, active_at;
@@ -31,14 +31,17 @@ struct activity {
     uint64_t retry_at;
 };
 
-/* Call these when the lock is acquired, and before it is given up. */
+/* Starts tracking the unit. Call this when the lock has been acquired. */
 void activity_begin(struct activity *activity, struct heartbeat *heartbeat);
+/* Stops tracking the unit. Call this before giving up the lock. */
 void activity_end(struct activity *activity);
 
-/* Derives the state from a current manager whose unit has not ended. */
+/* Derives the activity's state from what systemd reports. manager_is_current() must be true, and
+ * the unit must not have ended. */
 void activity_observe(struct activity *activity, const struct manager *manager,
                       struct heartbeat *heartbeat);
 void activity_set(struct activity *activity, enum activity_state state,
                   struct heartbeat *heartbeat);
-/* Updates the lock's key in the background. Call it in each turn of the loop. */
+/* Writes a changed state to the lock's key, without waiting for the result. Call this in each
+ * iteration of the supervisor's loop. */
 void activity_announce(struct activity *activity, const struct contender *contender);

@@ -1,10 +1,10 @@
-/* coverage: finds what a unit does that its lock cannot cover. It only reads states and files. */
+/* coverage: finds the ways in which a unit's work can escape the singleton's lock, such as
+ * processes outside the unit. It only reads the states of units, and files. */
 #pragma once
 
 #include "client/singleton/manager.h"
 
-/*
- * Returns sentences (malloc'd) that name each gap and its remedy, or an empty string.
- * `has_session`: the unit was seen to open a login session.
- */
+/* Describes each way in which the unit can escape its lock, with the remedy. Returns a malloc'd
+ * string, which is empty if there is none. `has_session` says that the unit was seen to open a
+ * login session. */
 char *coverage_describe_gaps(const struct manager *manager, bool has_session);

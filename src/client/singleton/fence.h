@@ -6,22 +6,23 @@
 #include "client/singleton/manager.h"
 #include "client/singleton/run_files.h"
 
-/* Zero it for each stop. Times are as loop_now(), and 0 until the event. */
+/* The progress of one stop; zero it before each stop. Times are those of loop_now(), and are 0
+ * until their event has happened. */
 struct fence {
     uint64_t began_at, requested_at, kill_again_at, recheck_at;
-    bool is_urgent;  /* the last request was */
-    uint64_t losses; /* the manager's, at that request */
+    bool is_urgent;  /* the last stop request did not wait for other units */
+    uint64_t losses; /* manager->losses at the time of the last stop request */
 
     bool is_overdue, has_killed;
     pid_t spared;
     uint64_t spared_until;
 };
 
-/* Whether systemd's current answer is that the units have ended, and they have no processes. */
+/* Returns whether the stop is complete: systemd currently reports that the units have ended, and
+ * they have no processes left. */
 bool fence_is_done(const struct manager *manager);
-/*
- * Call it until fence_is_done(), at the latest at the time that it returns. Before `stop_at` this
- * is an ordinary stop, from then on it does not wait for other units, and from `kill_at` it kills.
- * It leaves the manager with INTEREST_RESULTS.
- */
+/* Advances the stop of the unit, and returns the latest time for the next call. Repeat the call
+ * until fence_is_done(). Before deadlines.stop_at, the stop is an ordinary one. From then on it
+ * does not wait for other units, and from deadlines.kill_at the unit's processes are killed. Sets
+ * the manager's interest to INTEREST_RESULTS. */
 uint64_t fence_step(struct fence *fence, struct manager *manager, struct deadlines deadlines);

@@ -1,8 +1,6 @@
-/*
- * heartbeat: reports readiness, the status and signs of life to systemd; see sd_notify(3). That
- * function blocks once a few messages are unread, as during a slow reload. These are dropped
- * instead, and a later message makes up for them.
- */
+/* heartbeat: reports readiness, the status text and signs of life to systemd. sd_notify(3) would
+ * block once a few messages are unread, as during a slow reload of systemd. This module drops such
+ * a message instead, and a later message makes up for it. */
 #pragma once
 
 #include <stdbool.h>
@@ -12,18 +10,21 @@
 struct heartbeat {
     bool is_ready, reported_ready;
     char status[512];
-    char warning[1536]; /* follows the status */
+    char warning[1536]; /* appended to the status text */
     uint64_t next_at;
 };
 
-/* The next heartbeat_send() reports it. */
+/* Sets the status text, which the next heartbeat_send() reports to systemd. */
 void heartbeat_set_status(struct heartbeat *heartbeat, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* The same for a warning, which may be empty. A new one is also logged. */
+/* Sets the warning that follows the status text; an empty string removes it. A new warning is also
+ * logged. */
 void heartbeat_set_warning(struct heartbeat *heartbeat, const char *warning);
-/* Call it in each turn of the loop, at the latest at the time that it returns. While `is_ending`,
- * it keeps the stop from timing out. */
+/* Sends systemd a notification if one is due, and returns the latest time for the next call. Call
+ * this in each iteration of the loop. With `is_ending`, it also keeps systemd from timing out the
+ * stop of this process. */
 uint64_t heartbeat_send(struct heartbeat *heartbeat, bool is_ending);
 
-/* Logs one line. It is dropped if the journal would block, which must not delay a deadline. */
+/* Logs one line. The line is dropped if writing to the journal would block, because logging must
+ * not delay a deadline. */
 void log_event(int priority, const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -3,9 +3,10 @@
  * not block, because systemd does not answer while it reloads, and a lease must be renewed
  * meanwhile.
  *
- * Calls and queries use a direct connection, so that a stop does not depend on the D-Bus daemon. It
- * is closed when all are answered, unless there is no system bus to deliver the signals. A signal
- * only prompts a query. systemd runs jobs only while it has no request, so queries must be rare.
+ * Calls and queries use a direct connection to systemd, so that a stop does not depend on the D-Bus
+ * daemon. That connection is closed once all calls are answered, unless there is no system bus to
+ * deliver the signals. A signal does not update the state, but only prompts a query. Queries must
+ * be rare, because systemd runs its jobs only while it has no request to answer.
  */
 #pragma once
 
@@ -21,11 +22,11 @@ enum query {
     QUERY_ALL,     /* costs systemd several milliseconds */
 };
 
-/* Which changes prompt a query. */
+/* Which changes of a unit make the manager query the unit's state. */
 enum interest {
     INTEREST_ALL,
-    INTEREST_STARTS,  /* enough to know the cgroup */
-    INTEREST_RESULTS, /* the summary, when no job is left */
+    INTEREST_STARTS,  /* only starts, which is enough to know the unit's cgroup */
+    INTEREST_RESULTS, /* only the end of the unit's last job; queries the summary */
 };
 
 struct unit {
@@ -42,8 +43,8 @@ struct manager {
     struct unit units[2];   /* the unit, and the one that it triggers */
     size_t count;
     uint64_t full_answers;
-    uint64_t losses;        /* of the connection, and with it perhaps of calls */
-    uint64_t reloaded_at;   /* as loop_now(); the caller may reset it */
+    uint64_t losses;        /* how often the connection was lost, perhaps with calls */
+    uint64_t reloaded_at;   /* loop_now() at systemd's last reload; the caller may reset it */
     struct failure failure; /* the last error of the connection or a query */
 
     sd_bus *bus;
@@ -51,22 +52,27 @@ struct manager {
     uint64_t retry_at;
 };
 
-/* The manager must not be moved afterwards. */
+/* Starts following a unit. The manager must not be moved in memory afterwards. */
 void manager_init(struct manager *manager, const char *unit);
 void manager_deinit(struct manager *manager);
 
-/* Waits for systemd, for one of two descriptors (-1: none), or until that time (loop_now()), but at
- * most for MANAGER_TICK_MS. Then it updates the states. */
+/* Waits for a message from systemd, for `fd` or `other_fd` (-1: none), or until the time `until` of
+ * loop_now(), but at most for MANAGER_TICK_MS. Then updates the units' states. */
 void manager_wait(struct manager *manager, int fd, int other_fd, uint64_t until);
-/* The states are outdated until manager_wait() has the answers. */
+/* Asks systemd for the units' states, without blocking. The states count as outdated until
+ * manager_wait() has received the answers. */
 void manager_ask(struct manager *manager, enum query query);
-/* Reads the states again, and blocks until it has them. Returns false with manager->failure. */
+/* Reads the units' states again, and blocks until it has them. On failure, returns false and sets
+ * manager->failure. */
 bool manager_refresh(struct manager *manager);
-/* Calls a method of systemd's Manager. The states are outdated until systemd has handled it. Only
- * the errors of StartUnit are logged; the other calls are repeated, or may fail. */
+/* Calls a method of systemd's Manager, without blocking. The units' states count as outdated until
+ * systemd has handled the call. Only errors of StartUnit are logged, because the other calls are
+ * either repeated or allowed to fail. */
 void manager_call(struct manager *manager, const char *method, const char *types, ...);
 
-/* Whether the states include the effects of all calls, and of all signals of interest so far. */
+/* Returns whether the units' states are up to date: they include the effects of all calls so far,
+ * and of all signals that match the manager's interest. */
 bool manager_is_current(const struct manager *manager);
-/* The unit that has the processes: the only one, or the one that is triggered. */
+/* Returns the unit that has the processes. For a timer, path or socket unit, that is the service
+ * that it triggers; otherwise it is the unit itself. */
 const struct unit *manager_service(const struct manager *manager);

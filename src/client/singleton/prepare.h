@@ -4,11 +4,13 @@
 #include "client/core/invocation.h"
 #include "client/singleton/manager.h"
 
-/* These return an exit status: EXIT_STATUS_USAGE if trying again would not help. */
+/* The prepare_...() functions return an exit status, which is EXIT_STATUS_USAGE if trying again
+ * would not help. */
 
 /* Initializes the manager for the unit that the command line names. */
 int prepare_manager(struct invocation *invocation, struct manager *manager);
-/* Afterwards, systemd refuses to start the unit until its file "standby" is removed. */
+/* Checks the unit, and installs its drop-in. Afterwards, systemd refuses to start the unit until
+ * the file UNIT.standby (run_files.h) is removed. */
 int prepare_unit(struct invocation *invocation, struct manager *manager);
 
 /* Whether raftkv-singleton@INSTANCE.service is known not to be enabled. */

@@ -8,23 +8,25 @@
 
 #include "client/singleton/manager.h"
 
-/* Which stop commands to spare, with their descendants. */
+/* Tells processes_kill() to spare the unit's stop commands, and their descendants. */
 struct mercy {
     uint64_t since; /* when the stop began, as loop_now() */
-    pid_t except;
+    pid_t except;   /* a stop command that is killed all the same */
 };
 
 struct kill_result {
     size_t killed;
     bool includes_main;
-    pid_t spared; /* one of the commands; 0: none */
+    pid_t spared; /* one of the stop commands that were spared; 0: none */
 };
 
 bool processes_are_visible(void);
 bool processes_exist(const struct manager *manager);
-/* Sends SIGKILL, without `mercy` to all. Repeat it, because a process may fork meanwhile. */
+/* Sends SIGKILL to the service's processes. If `mercy` is NULL, that includes its stop commands.
+ * Repeat the call, because a process may fork meanwhile. */
 struct kill_result processes_kill(const struct manager *manager, const struct mercy *mercy);
 
-/* Whether the service has a login session. "su -" leaves no trace of the service in one, so a
- * session also counts if a service has opened it in that way between these times (loop_now()). */
+/* Returns whether the service has opened a login session. A session from "su -" does not show which
+ * service has opened it. Such a session counts if any service has opened it between the times
+ * `from` and `to` of loop_now(). */
 bool processes_have_session(const struct manager *manager, uint64_t from, uint64_t to);

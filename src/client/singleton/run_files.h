@@ -5,7 +5,7 @@
  *   UNIT.standby   while it exists, systemd refuses to start the unit
  *   UNIT.env       the unit's variables, such as the fencing token
  *   UNIT.lock      locked by the supervisor
- *   UNIT.claim     of a service; locked by the one supervisor that covers it
+ *   UNIT.claim     exists for a service, and is locked by the one supervisor that covers it
  *
  * raftkv-singleton-generator makes the unit of an enabled singleton require UNIT.lease as well.
  * Functions return 0 or a negative errno.
@@ -16,12 +16,13 @@
 #include <stdint.h>
 
 #define RUN_DIRECTORY "/run/raftkv-singleton"
-#define DROP_IN_NAME "zz-raftkv-singleton.conf" /* late, so that no other one resets its lists */
-/* For glob(3) with GLOB_BRACE. */
+/* The name sorts late, so that no other drop-in resets the lists that this one adds to. */
+#define DROP_IN_NAME "zz-raftkv-singleton.conf"
+/* The directories that may hold unit files, as a pattern for glob(3) with GLOB_BRACE. */
 #define UNIT_DIRECTORIES \
     "{{/etc,/run,/usr/local/lib,/usr/lib,/lib}/systemd/system,/run/systemd/generator*}"
 
-/* As loop_now(). */
+/* When the unit must be stopped, and when it must be killed, as times of loop_now(). */
 struct deadlines {
     uint64_t stop_at, kill_at;
 };
@@ -29,19 +30,23 @@ struct deadlines {
 int run_file_write(const char *unit, const char *suffix, const char *text);
 void run_file_remove(const char *unit, const char *suffix);
 bool run_file_exists(const char *unit, const char *suffix);
-/* Until the process exits. -EWOULDBLOCK: another process has the lock. */
+/* Locks one of the unit's files until this process exits. Returns -EWOULDBLOCK if another process
+ * has the lock. */
 int run_file_lock(const char *unit, const char *suffix);
 
 int variables_publish(const char *unit, uint64_t token, const char *key);
-/* Returns $RAFTKV_LOCK_KEY (malloc'd), or NULL outside a lease. */
+/* Returns the unit's $RAFTKV_LOCK_KEY in a malloc'd string, or NULL while the unit has no lease. */
 char *variables_load_key(const char *unit);
 
 int deadlines_publish(const char *unit, struct deadlines deadlines);
-/* Returns false if there are none. Deadlines that cannot be read count as passed. */
+/* Reads the unit's published deadlines, and returns false if there are none. Deadlines that cannot
+ * be read count as passed. */
 bool deadlines_load(const char *unit, struct deadlines *ret);
 
-/* Makes `target`, which is the unit or the one that it triggers, use the unit's files. */
+/* Writes the drop-in that makes `target` use the run files of `unit`. `target` is that unit itself,
+ * or the service that it triggers. */
 int drop_in_write(const char *unit, const char *target);
 bool drop_in_exists(const char *target);
-/* The unit (malloc'd) whose lock the generator has made `target` require, or NULL. */
+/* Returns the name of the unit whose singleton the generator has chosen to cover `target`, in a
+ * malloc'd string, or NULL if there is none. */
 char *generator_find_owner(const char *target);

@@ -11,7 +11,8 @@
 
 #include "client/core/invocation.h"
 
-/* The supervisor, the guard or the overview, as the arguments say. */
+/* Runs "raftkvctl singleton" as the supervisor, the guard or the overview, as the arguments
+ * select. */
 int run_singleton(struct invocation *invocation, const struct arguments *arguments);
 
 int guard_run(struct invocation *invocation);

@@ -11,7 +11,7 @@
 
 struct subscription {
     /* Set by the caller. The filter gets every message. */
-    const char *paths[2]; /* of the units; the second may be NULL */
+    const char *paths[2]; /* the units' object paths; the second may be NULL */
     sd_bus_message_handler_t filter;
     void *data;
 
@@ -22,7 +22,8 @@ struct subscription {
     uint64_t retry_at;
 };
 
-/* Connects if necessary, and handles what has arrived. */
+/* Connects to the system bus if necessary, and handles the messages that have arrived. */
 void subscription_process(struct subscription *subscription);
-/* The next subscription_process() connects again, with the paths at that time. */
+/* Closes the connection. The next subscription_process() connects again, and subscribes to the
+ * paths that are set then. */
 void subscription_close(struct subscription *subscription);

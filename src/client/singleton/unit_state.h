@@ -9,37 +9,39 @@
 
 enum { UNIT_NAME_SIZE = 256, UNIT_LIST_SIZE = 2048 };
 
-/* Those that a unit's type lacks are empty. */
+/* The properties of a unit. A property that the unit's type does not have is empty. */
 struct unit_state {
     char active[32], sub[32];
     bool has_job;
 
     char id[UNIT_NAME_SIZE], triggers[UNIT_NAME_SIZE];
     char load[32], file[32], type[32], result[32];
-    char cgroup[1024]; /* the last one that it had */
+    char cgroup[1024]; /* the last cgroup that the unit had */
     char program[256], stop_program[256], pam_name[64], bus_name[256];
-    /* Each name follows a space. Those that do not fit are left out. */
+    /* Lists of unit names, with a space before each name. Names that do not fit are left out. */
     char pulls_in[UNIT_LIST_SIZE], parts[UNIT_LIST_SIZE], triggered_by[UNIT_LIST_SIZE];
     uint32_t main_pid, restarts;
-    uint32_t stop_pid; /* of ExecStop= */
+    uint32_t stop_pid; /* the process of ExecStop= */
     int remains, refuses_start, refuses_stop, needs_reload;
     bool has_drop_in;
 };
 
-/* These return a negative errno on failure. */
+/* The unit_state_read...() functions return a negative errno on failure. */
 
-/* Replaces the state with a dictionary of properties. */
+/* Replaces `state` with the dictionary of properties in a D-Bus message. */
 int unit_state_read(sd_bus_message *message, struct unit_state *state);
 /* Updates `active`, `sub` and `has_job` from the reply to ListUnitsByNames(). */
 int unit_state_read_summary(sd_bus_message *message, struct unit_state *state);
 
-/* Whether it has this ActiveState. */
+/* Returns whether the unit's ActiveState equals `active`. */
 bool unit_is(const struct unit_state *state, const char *active);
-/* Whether it is inactive or failed, and systemd is not about to change that. */
+/* Returns whether the unit is inactive or failed, and systemd is not about to change that. */
 bool unit_has_ended(const struct unit_state *state);
 bool unit_is_oneshot(const struct unit_state *state);
 
-/* The suffixes are separated and followed by spaces. */
+/* Returns whether a unit's name ends with one of the suffixes. In that list, each suffix is
+ * followed by a space. */
 bool unit_name_has_suffix(const char *name, const char *suffixes);
-/* The unit (malloc'd) that raftkv-singleton@INSTANCE.service runs. */
+/* Returns the name of the unit that raftkv-singleton@INSTANCE.service runs, in a malloc'd
+ * string. */
 char *unit_name_of_instance(const char *instance);

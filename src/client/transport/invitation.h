@@ -8,14 +8,15 @@
  * Sends a use_invitation or add_invited_voter request with the token's proof, and waits for the
  * answer. It tries the token's addresses in turn, and sends the request only to a server that has
  * a node certificate of the token's CA. While the cluster is busy or has no leader, it repeats the
- * request for 20 s, and while a node is catching up until the deadline (see transport_now()).
- * Returns like transport_call_checked().
+ * request for up to 20 s. While a node is catching up, it repeats the request until `deadline`, a
+ * time of transport_now(). The results are those of transport_call_checked().
  */
 int invitation_call(const struct invitation_token *token, Raftkv__V1__Request *request,
                     uint64_t deadline, Raftkv__V1__Response **ret, struct failure *failure);
 
 /* Opens a TCP connection to a valid address, and closes it. Returns 0 or -EHOSTUNREACH. */
 int invitation_probe(const char *address, struct failure *failure);
-/* The members' client addresses in a random order, separated by spaces (malloc'd). */
+/* Returns the members' client addresses in a random order, separated by spaces, in a malloc'd
+ * string. */
 char *invitation_list_members(const struct invitation_token *token,
                               const Raftkv__V1__UseInvitationResponse *response);

@@ -12,7 +12,7 @@ struct login {
     const char *user;      /* NULL: no login */
     char *password;        /* malloc'd */
     bool follows_members;  /* the endpoints stand for their cluster, not for particular nodes */
-    bool accepts_replaced; /* clusters, for a command that works on this machine's node */
+    bool accepts_replaced; /* also use a replaced cluster, to work on this machine's node */
     struct tls_choice tls;
     /* Supplies a certificate that is in no file; may be NULL. */
     void (*certify)(const struct login *login, struct raftkv_client *client);
@@ -24,16 +24,18 @@ struct login {
 int login_new_client(const struct login *login, const char *endpoints, struct raftkv_client **ret,
                      struct failure *failure);
 
-/* What all clients of this process know of replaced clusters (library/internal.h). */
+/* Returns the record of replaced clusters (library/internal.h) that all clients of this process
+ * share. */
 struct replaced_memory *login_replaced_memory(void);
 
-/* Keeps that certificate current. A command that runs for long calls this in its loop. */
+/* Keeps the client's temporary certificate from login->certify current, if there is one. A command
+ * that runs for long calls this in its loop. */
 void login_refresh(const struct login *login, struct raftkv_client *client);
 
-/*
- * etcdctl accepts passwords as arguments. These two detect its forms before an error message, a
- * prompt or a request can repeat the secret. They return 0, or ERROR_INVALID_ARGUMENT.
- */
+/* Refuses options that pass a password on the command line, as etcdctl allows. Call this before an
+ * error message, a prompt or a request can repeat the secret. Returns 0 or
+ * ERROR_INVALID_ARGUMENT. */
 int login_check_options(char *const *argv, struct failure *failure);
-/* `option` is the one that names the password file. */
+/* Refuses a user name that is a token, or has etcdctl's form NAME:PASSWORD. The message recommends
+ * `option`, which names a password file. Returns 0 or ERROR_INVALID_ARGUMENT. */
 int login_check_user_name(const char *name, const char *option, struct failure *failure);

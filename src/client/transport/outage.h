@@ -5,7 +5,8 @@
 
 #include "base/error.h"
 
-/* Each restart of a node and each election causes one of these. */
+/* Returns whether an error is one that a node's restart or an election can cause, so that a later
+ * attempt may succeed. */
 static inline bool is_outage(int r) {
     return r < 0 || r == ERROR_UNAVAILABLE || r == ERROR_NO_LEADER || r == ERROR_NOT_LEADER ||
            r == ERROR_TIMEOUT;

@@ -4,26 +4,28 @@
 #include "client/transport/login.h"
 #include "config/client_options.h"
 
-#define CONFIG_NONE "none" /* for --config= */
-/* An origin that explains by itself why nothing listens. */
+#define CONFIG_NONE "none" /* the value of --config= that selects no file */
+/* The value of route.origin on a removed member. It fully explains why no node answers. */
 #define ORIGIN_REMOVED                                                                             \
     "The node of this machine was removed from its cluster. To delete its files, run \"raftkvctl " \
     "leave\"."
 
-/* Constant strings point into `settings`, argv or the environment. The others are malloc'd. */
+/* In a route, the const strings point into `settings`, argv or the environment. The other strings
+ * are malloc'd. */
 struct route {
     const char *bus; /* NULL: over TCP */
-    char *node;      /* on that bus */
+    char *node;      /* the name of the node on `bus` */
     char *endpoints; /* separated by commas or spaces */
-    char *origin;    /* a sentence for the case that none answers; may be NULL */
+    char *origin;    /* says where the endpoints come from, in case none answers; may be NULL */
     bool is_local;   /* the endpoints were found in the configuration of this machine's node */
 
     struct login login;
     const char *password_file;
 
-    const char *config; /* as --config= */
+    const char *config; /* the configuration file, in the form that --config= takes */
     struct client_options settings;
-    /* At most one of these is set, and is kept current; see base/saved_endpoints.h. */
+    /* The file in which raftkvctl keeps the members' addresses current (base/saved_endpoints.h). At
+     * most one of these two fields is set. */
     const char *endpoints_file;
     char *members_file;
     char *unused_file; /* a client.conf beside the TLS files, with other endpoints */
@@ -37,7 +39,9 @@ void route_deinit(struct route *route);
 
 /* Sets the environment, so that raftkvctl and libraftkv take the same route in a child process. */
 void route_export(const struct route *route);
-/* After route_export(): passes on the members that this client knows, also to running children. */
+/* Passes the members that this client knows to child processes, including those that already run.
+ * Call route_export() first. */
 void route_export_members(const struct raftkv_client *client);
-/* In a child: whether its inherited endpoints were read from a client.conf. */
+/* Returns whether the endpoints that a child has inherited were read from a client.conf by its
+ * parent. */
 bool route_inherits_from_file(char *const *environment);
