@@ -133,6 +133,9 @@ After *fork*(2), only one of the two processes may go on using a client. If that
 example in an *atexit*(3) handler: the parent keeps its connections, sessions and locks. If it is the child, as in a daemon, the
 parent must exit without freeing the client.
 
+If both processes need a client, the child calls *raftkv_client_new_like*(). That creates a new client with the settings of the
+inherited one, and does not read the configuration or a password file again.
+
 # EARLIER REVISIONS
 
 *raftkv_request_set_revision*() makes a get or list, also in a transaction, read the data as it was at that revision. To read all
@@ -186,7 +189,8 @@ The second connection has to log in, and a busy node can take seconds to verify 
 token or a certificate instead.
 
 A _registration_, from *raftkv_registration_new*(), is one key with a session of its own. If the session ends or the key is deleted, the
-library puts the key again.
+library puts the key again. *raftkv_registration_set_value*() changes the value, and *raftkv_registration_is_current*() reports when the
+new value has been written. An ordinary put of that key would detach it from the session, so that it would no longer expire.
 
 # LOCKS AND ELECTIONS
 

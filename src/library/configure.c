@@ -1,4 +1,4 @@
-/* Applies raftkvctl's configuration files and variables to a client. */
+/* Takes a client's settings from raftkvctl's files and variables, or from another client. */
 #include <fcntl.h>
 #include <string.h>
 
@@ -36,14 +36,18 @@ static int choose_user(struct raftkv_client *client, const struct client_options
     return 0;
 }
 
+static void set_tls_directory(struct raftkv_client *client, const char *directory) {
+    free(client->tls_directory);
+    client->tls_choice.directory = client->tls_directory = xstrdup(directory);
+    client->files.choice = &client->tls_choice;
+}
+
 static void choose_tls(struct raftkv_client *client, const char *directory) {
     const struct tls_choice chosen = tls_choice_of_environment(OWN_ENVIRONMENT);
 
     if (!directory || client->files.given || tls_choice_is_made(&chosen))
         return;
-    free(client->tls_directory);
-    client->tls_choice.directory = client->tls_directory = xstrdup(directory);
-    client->files.choice = &client->tls_choice;
+    set_tls_directory(client, directory);
 }
 
 static int configure(struct raftkv_client *client, const char *file, struct failure *failure) {
@@ -75,4 +79,29 @@ int raftkv_client_configure(struct raftkv_client *client, const char *file) {
         return 0;
     explained = failure_for_program(&failure);
     return client_note_failure(client, &explained);
+}
+
+int raftkv_client_new_like(struct raftkv_client **ret, const struct raftkv_client *model) {
+    const struct secure_files *files = &model->files;
+    struct raftkv_client *client;
+    int r = raftkv_client_new(&client, TAILQ_FIRST(&model->endpoints)->address);
+
+    if (r < 0)
+        return r;
+    endpoints_copy(client, model);
+    client->has_default_endpoint = model->has_default_endpoint;
+    client->inherits_endpoints = model->inherits_endpoints;
+    client->local_endpoint = model->local_endpoint ? xstrdup(model->local_endpoint) : NULL;
+    if (files->given)
+        raftkv_client_set_tls(client, files->authority, files->certificate, files->key);
+    else if (model->tls_directory)
+        set_tls_directory(client, model->tls_directory);
+    raftkv_client_set_user(client, model->user, model->password);
+    client->timeout_ms = model->timeout_ms;
+    client->waits_for_nodes = model->waits_for_nodes;
+    client->fails_if_refused = model->fails_if_refused;
+    client->follow_leader = model->follow_leader;
+    client->follow_members = model->follow_members;
+    *ret = client;
+    return 0;
 }

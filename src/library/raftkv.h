@@ -114,6 +114,11 @@ struct raftkv_client;
  * descriptor is available.
  */
 int raftkv_client_new(struct raftkv_client **ret, const char *endpoints) RAFTKV_USE_RESULT;
+/* Creates a client with the endpoints, the TLS files, the user and the other settings of `model`,
+ * but without its connections, sessions and calls. It only reads `model`, so a forked child can
+ * pass its parent's client. Returns 0, or a negative errno if no file descriptor is available. */
+int raftkv_client_new_like(struct raftkv_client **ret,
+                           const struct raftkv_client *model) RAFTKV_USE_RESULT;
 /* Frees the client with its sessions, mirrors and calls in flight; their callbacks are not called
  * again. In a forked child that has not used the client, the parent's sessions are not affected.
  * Takes NULL; returns NULL. */
@@ -457,7 +462,8 @@ void raftkv_request_set_session(struct raftkv_request *request, struct raftkv_se
 
 struct raftkv_registration;
 
-/* Called when the registration becomes active or inactive, and when it fails. */
+/* Called when the registration becomes active or inactive, when a changed value has been put, and
+ * when it fails. */
 typedef void (*raftkv_registration_callback)(void *data, struct raftkv_registration *registration);
 
 /*
@@ -475,6 +481,12 @@ struct raftkv_registration *raftkv_registration_new(struct raftkv_client *client
 struct raftkv_registration *raftkv_registration_free(struct raftkv_registration *registration);
 /* Whether the key has been put, and its lease is known to exist. */
 int raftkv_registration_is_active(const struct raftkv_registration *registration);
+/* Changes the value, which is copied. The key is put as soon as possible and keeps its lease, and
+ * the registration stays active meanwhile. Returns 0, or RAFTKV_ERROR_TOO_LARGE above 4 MiB. */
+int raftkv_registration_set_value(struct raftkv_registration *registration,
+                                  struct raftkv_bytes value) RAFTKV_USE_RESULT;
+/* Whether the registration is active, and the key has been put with the latest value. */
+int raftkv_registration_is_current(const struct raftkv_registration *registration);
 /* The ID of its current lease; 0: it has none. */
 uint64_t raftkv_registration_lease(const struct raftkv_registration *registration);
 /* Why the registration has failed; NULL if it has not. */

@@ -1,5 +1,6 @@
 /* registration: a key that exists while its program runs. It is put with a session's lease, and
  * watched. When the session ends or the key is deleted, all starts again with a new session. */
+#include "base/limits.h"
 #include "library/client.h"
 #include "proto/bytes.h"
 
@@ -20,16 +21,21 @@ struct raftkv_registration {
     struct raftkv_pending *call; /* the put, and then the watch */
     bool is_put;                 /* in this session */
     bool has_started;            /* in any session */
-    bool told_active;
+    bool is_putting;             /* `call` is the put */
+    bool needs_put;              /* no put of the latest value is in flight or has succeeded */
+    bool told_active, told_current;
     struct raftkv_answer *failed;
 };
 
 /* The callback may free the registration, so this comes last. */
 static void report(struct raftkv_registration *registration) {
     bool is_active = raftkv_registration_is_active(registration);
+    bool is_current = raftkv_registration_is_current(registration);
 
-    if (is_active == registration->told_active && !registration->failed)
+    if (is_active == registration->told_active && (!is_current || registration->told_current) &&
+        !registration->failed)
         return;
+    registration->told_current = is_current;
     registration->told_active = is_active;
     if (registration->callback)
         registration->callback(registration->data, registration);
@@ -38,7 +44,7 @@ static void report(struct raftkv_registration *registration) {
 static void stop(struct raftkv_registration *registration) {
     registration->call = raftkv_pending_cancel(registration->call);
     registration->session = raftkv_session_free(registration->session);
-    registration->is_put = false;
+    registration->is_put = registration->is_putting = false;
 }
 
 static void restart(struct raftkv_registration *registration) {
@@ -77,13 +83,32 @@ static void take_deletes(void *data, Response **response, const struct failure *
         take_failure(registration, failure);
 }
 
+/* A new session would delete the key, so a key that exists keeps its old value until a later put
+ * succeeds. */
+static void take_failed_put(struct raftkv_registration *registration,
+                            const struct failure *failure) {
+    if (!registration->is_put || failure->code == ERROR_SESSION_ENDED ||
+        !raftkv_error_is_temporary((int)failure->code)) {
+        take_failure(registration, failure);
+        return;
+    }
+    registration->needs_put = true;
+    registration->restart_at = loop_now() + RESTART_MS;
+    loop_wake(&registration->client->loop, registration->restart_at);
+}
+
 static void take_put(void *data, Response **response, const struct failure *failure) {
     struct raftkv_registration *registration = data;
     Raftkv__V1__WatchRequest body = RAFTKV__V1__WATCH_REQUEST__INIT;
 
     registration->call = NULL;
+    registration->is_putting = false;
     if (failure) {
-        take_failure(registration, failure);
+        take_failed_put(registration, failure);
+        return;
+    }
+    if (registration->needs_put) {
+        put_key(registration);
         return;
     }
     body.keys = &registration->key;
@@ -103,6 +128,9 @@ static void put_key(struct raftkv_registration *registration) {
     Raftkv__V1__PutRequest body = RAFTKV__V1__PUT_REQUEST__INIT;
     struct raftkv_client *client = registration->client;
 
+    raftkv_pending_cancel(registration->call); /* the watch, which starts again after the put */
+    registration->is_putting = true;
+    registration->needs_put = false;
     body.key = registration->key;
     body.value = registration->value;
     body.lease = raftkv_session_lease(registration->session);
@@ -139,12 +167,17 @@ static void start(struct raftkv_registration *registration) {
 
 void registrations_woken(struct raftkv_client *client, uint64_t now) {
     LIST_EACH (struct raftkv_registration, registration, &client->registrations, entry) {
-        if (registration->session || registration->failed)
+        bool repeats_put =
+            registration->is_put && registration->needs_put && !registration->is_putting;
+
+        if ((registration->session && !repeats_put) || registration->failed)
             continue;
-        if (now >= registration->restart_at)
-            start(registration);
-        else
+        if (now < registration->restart_at)
             loop_wake(&client->loop, registration->restart_at);
+        else if (repeats_put)
+            put_key(registration);
+        else
+            start(registration);
     }
 }
 
@@ -192,6 +225,24 @@ void registrations_drop(struct raftkv_client *client) {
 int raftkv_registration_is_active(const struct raftkv_registration *registration) {
     return registration->is_put &&
            raftkv_session_get_state(registration->session) == RAFTKV_SESSION_ALIVE;
+}
+
+int raftkv_registration_set_value(struct raftkv_registration *registration,
+                                  struct raftkv_bytes value) {
+    if (value.size > VALUE_SIZE_MAX)
+        return RAFTKV_ERROR_TOO_LARGE;
+    free(registration->value.data);
+    registration->value = copy(value);
+    registration->needs_put = true;
+    registration->told_current = false;
+    if (registration->is_put && !registration->is_putting)
+        put_key(registration);
+    return 0;
+}
+
+int raftkv_registration_is_current(const struct raftkv_registration *registration) {
+    return raftkv_registration_is_active(registration) && !registration->needs_put &&
+           !registration->is_putting;
 }
 
 uint64_t raftkv_registration_lease(const struct raftkv_registration *registration) {

@@ -353,9 +353,13 @@ def hold(cluster: Cluster, scenario: str) -> None:
     wait_until("the lock is released", lambda: not cluster.nodes[0].contents(f"{scenario}/".encode()))
 
 
-@pytest.mark.parametrize("scenario", ["child-frees", "child-takes-over"])
+@pytest.mark.parametrize("scenario", ["child-frees", "child-takes-over", "child-copies"])
 def test_only_the_process_that_runs_the_client_releases_its_locks(cluster: Cluster, scenario: str) -> None:
     hold(cluster, scenario)
+
+
+def test_a_registration_keeps_its_latest_value(cluster: Cluster) -> None:
+    hold(cluster, "value-changes")
 
 
 def test_locks_do_not_slow_down_the_loop(cluster: Cluster) -> None:

@@ -76,6 +76,59 @@ static void child_takes_over(void) {
     put(client, "in-the-child");
 }
 
+static void child_copies(void) {
+    struct raftkv_session *session = long_session();
+    struct raftkv_client *inherited = client;
+
+    acquire(session);
+    if (fork() == 0) {
+        EXPECT(raftkv_client_new_like(&client, inherited) == 0);
+        raftkv_client_free(inherited);
+        put(client, "in-the-child");
+        raftkv_client_free(client);
+        exit(0);
+    }
+    wait_for_child();
+    EXPECT(raftkv_call(client, raftkv_renew_lease(raftkv_session_lease(session)), NULL) == 0);
+}
+
+/* ---- the value of a registration ---- */
+
+static void expect_registered(const struct raftkv_registration *registration,
+                              struct raftkv_bytes key, char value) {
+    struct raftkv_answer *answer;
+
+    while (!raftkv_registration_is_current(registration))
+        EXPECT(raftkv_client_wait(client, -1) == 0 && !raftkv_registration_failure(registration));
+    EXPECT(raftkv_call(client, raftkv_get(key), &answer) == 0);
+    EXPECT(*(const char *)raftkv_answer_item(answer, 0)->value.data == value);
+    EXPECT(raftkv_answer_item(answer, 0)->lease == raftkv_registration_lease(registration));
+    raftkv_answer_free(answer);
+}
+
+static void value_changes(void) {
+    static char too_large[4 * 1024 * 1024 + 1];
+    const struct raftkv_bytes key = raftkv_text("value-changes/key");
+    struct raftkv_registration *registration =
+        raftkv_registration_new(client, key, raftkv_text("a"), LONG_MS, NULL, NULL);
+    uint64_t lease;
+
+    EXPECT(raftkv_registration_set_value(registration, raftkv_text("b")) == 0);
+    expect_registered(registration, key, 'b');
+    lease = raftkv_registration_lease(registration);
+    EXPECT(raftkv_registration_set_value(registration, raftkv_text("c")) == 0);
+    EXPECT(raftkv_registration_set_value(registration, raftkv_text("d")) == 0);
+    EXPECT(raftkv_registration_set_value(registration, raftkv_bytes(too_large, sizeof too_large)) ==
+           RAFTKV_ERROR_TOO_LARGE);
+    EXPECT(raftkv_registration_is_active(registration));
+    expect_registered(registration, key, 'd');
+    EXPECT(raftkv_registration_lease(registration) == lease);
+    EXPECT(raftkv_call(client, raftkv_delete(key), NULL) == 0);
+    while (raftkv_registration_lease(registration) == lease)
+        EXPECT(raftkv_client_wait(client, -1) == 0);
+    expect_registered(registration, key, 'd');
+}
+
 /* ---- freeing in callbacks ---- */
 
 static void free_session(void *data, struct raftkv_session *session, int state) {
@@ -279,7 +332,8 @@ int main(int argc, char **argv) {
         {"callbacks-free", callbacks_free}, {"slow-watches", slow_watches},
         {"slow-mirror", slow_mirror},       {"lost-in-backlog", lost_in_backlog},
         {"many-locks", many_locks},         {"one-call", one_call},
-        {"many-calls", many_calls},
+        {"many-calls", many_calls},         {"child-copies", child_copies},
+        {"value-changes", value_changes},
     };
     size_t i = 0;
 
