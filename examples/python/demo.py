@@ -1,8 +1,9 @@
 #!/usr/bin/python3
 """Usage: demo.py get KEY | put KEY VALUE | watch PREFIX | lock NAME
 
-$RAFTKV_TLS is the directory from "raftkvctl join". Without it, the demo uses no TLS, and connects to
-$RAFTKV_ENDPOINTS or 127.0.0.1:4711. The lock is held until you press Enter.
+$RAFTKV_TLS is the directory from "raftkvctl join". Without it, the demo uses no TLS. It connects to
+$RAFTKV_ENDPOINTS, or else to the endpoints in that directory's client.conf, or else to 127.0.0.1:4711.
+The lock is held until you press Enter.
 """
 
 import os
@@ -39,7 +40,7 @@ def run(store: Client) -> None:
 if __name__ == "__main__":
     tls, endpoints = os.environ.get("RAFTKV_TLS", ""), os.environ.get("RAFTKV_ENDPOINTS", "")
     try:
-        with Client(endpoints=endpoints) if tls in ("", "no") else Client(tls) as client:
+        with Client(None if tls in ("", "no") else tls, endpoints=endpoints) as client:
             run(client)
     except (Error, OSError) as error:
         sys.exit(str(error))

@@ -100,6 +100,15 @@ def test_a_demo_reports_errors(developer, demo):
         assert result.returncode != 0 and re.search(error, result.stderr), arguments
 
 
+def test_the_variable_overrides_the_saved_endpoints_of_the_python_demo(developer, directory):
+    files = directory / "shop"
+    shutil.copytree(developer.web.directory / "etc/shop/raftkv", files)
+    (files / "client.conf").write_text("[Client]\nEndpoints=192.0.2.11:1\n")
+    variables = f"export RAFTKV_TLS='{files}' RAFTKV_ENDPOINTS=192.0.2.11:4711"
+    result = developer.shell("web", f"{variables}; {developer.command('python', 'get app/none')}")
+    assert "no such key" in result.stderr
+
+
 def test_the_demos_report_a_wrong_ca_and_missing_tls(developer, authority, directory):
     web, files = developer.web, directory / "shop"
     shutil.copytree(web.directory / "etc/shop/raftkv", files)
