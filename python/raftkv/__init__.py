@@ -10,11 +10,12 @@ retries, leases and locks. See "Python" in the raftkv manual.
 from ._async_client import AsyncClient
 from ._client import Client
 from ._errors import (
-    Busy, Closed, Compacted, CompareFailed, Error, InvalidArgument, LockLost, NoLeader, NoSpace, NotFound,
-    PermissionDenied, SessionEnded, Timeout, TooLarge, Unauthenticated, Unavailable, Unsupported,
+    Busy, Closed, Compacted, CompareFailed, Error, InvalidArgument, LockLost, LockTaken, NoLeader, NoSpace,
+    NotFound, PermissionDenied, SessionEnded, Timeout, TooLarge, Unauthenticated, Unavailable, Unsupported,
 )
 from ._lock import AsyncLock, Lock
 from ._mirror import AsyncMirror, Mirror
+from ._on_lost import END_PROCESS, FINISH_BLOCK
 from ._registration import AsyncRegistration, Registration
 from ._requests import (
     Condition, CreateRevision, Delete, DeletePrefix, Exists, Get, Missing, ModifyRevision, Operation, Put,
@@ -23,13 +24,16 @@ from ._requests import (
 from ._values import Event, Item, Items
 from ._watch import AsyncWatch, Watch
 
+__version__ = "0.9.0"
+
 __all__ = [
     "AsyncClient", "AsyncLock", "AsyncMirror", "AsyncRegistration", "AsyncWatch", "Busy", "Client",
     "Closed", "Compacted", "CompareFailed", "Condition", "CreateRevision", "Delete", "DeletePrefix",
-    "Error", "Event", "Exists", "Get", "InvalidArgument", "Item", "Items", "Lock", "LockLost", "Mirror",
-    "Missing", "ModifyRevision", "NoLeader", "NoSpace", "NotFound", "Operation", "PermissionDenied", "Put",
-    "Registration", "SessionEnded", "Timeout", "TooLarge", "TransactionResult", "Unauthenticated",
-    "Unavailable", "Unsupported", "Value", "Version", "Watch",
+    "END_PROCESS", "Error", "Event", "Exists", "FINISH_BLOCK", "Get", "InvalidArgument", "Item", "Items",
+    "Lock", "LockLost", "LockTaken", "Mirror", "Missing", "ModifyRevision", "NoLeader", "NoSpace",
+    "NotFound", "Operation", "PermissionDenied", "Put", "Registration", "SessionEnded", "Timeout",
+    "TooLarge", "TransactionResult", "Unauthenticated", "Unavailable", "Unsupported", "Value", "Version",
+    "Watch",
 ]
 
 # Tracebacks and help() show the names that programs use.

@@ -6,13 +6,16 @@ from contextlib import suppress
 from typing import Self
 
 from . import _calls
-from ._driver import Endpoints, Path
+from ._drivers import Drivers
 from ._errors import Closed
-from ._lock import AsyncLock, OnLost, claim_of_election, claim_of_lock
+from ._lock import AsyncLock, claim_of_election, claim_of_lock
 from ._loop_driver import LoopDriver
 from ._mirror import AsyncMirror, MirrorHandle, find_leader
+from ._on_lost import OnLost
 from ._registration import AsyncRegistration, RegistrationHandle
-from ._requests import Conditions, Delete, DeletePrefix, Operations, Put, Transaction, TransactionResult
+from ._requests import Conditions, Delete, DeletePrefix, Operations, Transaction, TransactionResult
+from ._settings import Endpoints, Path, Settings
+from ._update import update
 from ._values import TIMEOUT, TTL, Data, Item, Items
 from ._watch import AsyncWatch, WatchHandle
 
@@ -20,19 +23,24 @@ from ._watch import AsyncWatch, WatchHandle
 class AsyncClient:
     """Like Client, which documents the methods, for the tasks of one event loop.
 
-    It uses no thread, so leases are renewed only while the loop runs. A lost lock cancels its block.
+    Leases are renewed only while the loop runs. Without on_lost=, a lost lock cancels its block.
     """
 
     def __init__(
         self, endpoints: Endpoints = None, *, config: Path = None, user: str | None = None,
         password: str | None = None, timeout: float = TIMEOUT
     ) -> None:
-        self._driver = LoopDriver(endpoints, config, user, password, timeout)
-        weakref.finalize(self, self._driver.close)
+        self._drivers = Drivers(LoopDriver, Settings(endpoints, config, user, password, timeout))
+        weakref.finalize(self, self._drivers.finalize)
+
+    @property
+    def _driver(self) -> LoopDriver:
+        return self._drivers.current()
 
     async def close(self) -> None:
-        with suppress(Closed):
-            self._driver.query(self._driver.shut_down)
+        if driver := self._drivers.retire():
+            with suppress(Closed):
+                driver.query(driver.shut_down)
 
     async def __aenter__(self) -> Self:
         return self
@@ -51,28 +59,34 @@ class AsyncClient:
     async def get_item(self, key: Data) -> Item | None:
         return await _calls.get(self._driver, key)
 
-    async def list(self, prefix: Data = "") -> Items:
-        return await _calls.list_prefix(self._driver, prefix)
+    async def list(self, prefix: Data = "", *, limit: int | None = None) -> Items:
+        return await _calls.list_prefix(self._driver, prefix, limit)
 
-    async def put(self, key: Data, value: Data, *, only_if: Conditions | None = None) -> int:
-        return await _calls.write(self._driver, Put(key, value), only_if)
+    async def put(
+        self, key: Data, value: Data, *, ttl: float | None = None, only_if: Conditions | None = None
+    ) -> int:
+        return await _calls.put(self._driver, key, value, ttl, only_if)
 
     async def delete(self, key: Data, *, only_if: Conditions | None = None) -> bool:
-        return await _calls.write(self._driver, Delete(key), only_if)
+        return await _calls.execute_if(self._driver, Delete(key), only_if)
 
     async def delete_prefix(self, prefix: Data, *, only_if: Conditions | None = None) -> int:
-        return await _calls.write(self._driver, DeletePrefix(prefix), only_if)
+        return await _calls.execute_if(self._driver, DeletePrefix(prefix), only_if)
 
     async def transaction(
         self, *, only_if: Conditions = (), then: Operations = (), otherwise: Operations = ()
     ) -> TransactionResult:
         return await _calls.transact(self._driver, Transaction(only_if, then, otherwise))
 
-    async def update(self, key: Data, function: Callable[[str | None], str]) -> str:
-        return await _calls.update(self._driver, key, function, bytes.decode)
+    async def update(
+        self, key: Data, function: Callable[[str | None], str], *, only_if: Conditions | None = None
+    ) -> str:
+        return await update(self._driver, key, function, bytes.decode, only_if)
 
-    async def update_bytes(self, key: Data, function: Callable[[bytes | None], bytes]) -> bytes:
-        return await _calls.update(self._driver, key, function, bytes)
+    async def update_bytes(
+        self, key: Data, function: Callable[[bytes | None], bytes], *, only_if: Conditions | None = None
+    ) -> bytes:
+        return await update(self._driver, key, function, bytes, only_if)
 
     async def watch(
         self, prefix: Data, *, exact: bool = False, from_revision: int = 0, previous: bool = False
@@ -92,13 +106,13 @@ class AsyncClient:
     def lock(
         self, name: str, *, ttl: float = TTL, timeout: float | None = None, on_lost: OnLost = None
     ) -> AsyncLock:
-        return AsyncLock(self, self._driver, claim_of_lock(name, ttl), timeout, on_lost)
+        return AsyncLock(self, self._drivers, claim_of_lock(name, ttl), timeout, on_lost)
 
     def elect(
         self, name: str, value: Data, *, ttl: float = TTL, timeout: float | None = None,
         on_lost: OnLost = None
     ) -> AsyncLock:
-        return AsyncLock(self, self._driver, claim_of_election(name, value, ttl), timeout, on_lost)
+        return AsyncLock(self, self._drivers, claim_of_election(name, value, ttl), timeout, on_lost)
 
     async def leader(self, name: str) -> Item | None:
         return await find_leader(self._driver, name)

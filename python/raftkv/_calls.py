@@ -1,17 +1,20 @@
 """Executes requests, for both kinds of client."""
 
+import sys
+import time
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Any, AnyStr, Generic
+from typing import Generic
 
 from ._driver import Driver, Handle, T
 from ._errors import Busy, Closed, CompareFailed, Error, NoSpace, NotFound, SessionEnded, TooLarge, error_of
 from ._library import NO_CALLBACK, Callback, lib
-from ._requests import Conditions, Get, ModifyRevision, Operation, Page, Put, Request, RevokeLease
-from ._requests import Transaction, TransactionResult
-from ._values import Data, Item, Items, encode
+from ._requests import Condition, Conditions, Get, GrantLease, Operation, Page, Put, Request, RevokeLease
+from ._requests import Transaction, TransactionResult, list_of
+from ._values import TTL_MAX, Data, Item, Items, encode, milliseconds, unsigned
 
 REVOKE_SECONDS = 3
+PAGE_ITEMS = 1000
 
 
 def write_session(driver: Driver) -> int | None:
@@ -81,7 +84,7 @@ async def get(driver: Driver, key: Data) -> Item | None:
         return None
 
 
-async def write(driver: Driver, operation: Operation[T], only_if: Conditions | None) -> T:
+async def execute_if(driver: Driver, operation: Operation[T], only_if: Conditions | None) -> T:
     if only_if is None:
         return await execute(driver, operation)
     outcome = await execute(driver, Transaction(only_if, [operation]))
@@ -96,25 +99,44 @@ async def transact(driver: Driver, transaction: Transaction) -> TransactionResul
         return TransactionResult(False, 0, [])
 
 
-async def list_prefix(driver: Driver, prefix: Data) -> Items:
-    prefix = encode(prefix, "prefix")
-    items, continuation = await execute(driver, Page(prefix))
-    while continuation:
-        page, continuation = await execute(driver, Page(prefix, items.revision, continuation))
+async def put(driver: Driver, key: Data, value: Data, ttl: float | None, only_if: Conditions | None) -> int:
+    """With `ttl`, the key gets a lease of its own, which is never renewed."""
+    if ttl is None:
+        return await execute_if(driver, Put(key, value), only_if)
+    grant = GrantLease(milliseconds(ttl, "ttl", 1, TTL_MAX))
+    key, value = encode(key, "key"), encode(value, "value")
+    conditions: list[Condition] | None = None if only_if is None else list_of(Condition, only_if, "only_if")
+    end = time.monotonic() + driver.timeout_ms / 1000
+    while True:
+        try:
+            lease = await execute(driver, grant)
+        except Error as error:
+            error.outcome_unknown = False  # the put was not sent
+            raise
+        try:
+            return await execute_if(driver, Put(key, value, lease=lease), conditions)
+        except NotFound as error:  # a short lease can expire during a failover
+            if error.outcome_unknown or time.monotonic() >= end:
+                raise
+        except Error as error:
+            if not error.outcome_unknown:
+                await revoke(driver, lease)
+            raise
+
+
+async def list_prefix(driver: Driver, prefix: Data, limit: int | None) -> Items:
+    prefix, wanted = encode(prefix, "prefix"), sys.maxsize if limit is None else unsigned(limit, "limit", 1)
+    items, continuation = await execute(driver, Page(prefix, min(wanted, PAGE_ITEMS)))
+    while continuation and (size := min(wanted - len(items), PAGE_ITEMS)):
+        page, continuation = await execute(driver, Page(prefix, size, items.revision, continuation))
         items += page
     return items
 
 
-async def update(
-    driver: Driver, key: Data, function: Callable[[AnyStr | None], AnyStr], decode: Callable[[bytes], AnyStr]
-) -> AnyStr:
-    while True:
-        old = await get(driver, key)
-        new = function(decode(old.data) if old else None)
-        put = Put(key, encode(new, "the result of the function"), lease=old.lease if old else 0)
-        unchanged = ModifyRevision(key, "==", old.modify_revision if old else 0)
-        if await transact(driver, Transaction(unchanged, [put])):
-            return new
+async def revoke(driver: Driver, lease: int) -> None:
+    """Reports no error, because the lease expires anyway."""
+    with suppress(Error):
+        await Call(driver, RevokeLease(lease)).start(REVOKE_SECONDS)
 
 
 async def release(handle: Handle, get_lease: Callable[[], int], wait: bool = True) -> None:
@@ -126,5 +148,4 @@ async def release(handle: Handle, get_lease: Callable[[], int], wait: bool = Tru
         finally:
             handle.close()
         if lease:
-            call: Call[Any] = Call(handle.driver, RevokeLease(lease))
-            await call.start(REVOKE_SECONDS)
+            await revoke(handle.driver, lease)

@@ -6,18 +6,22 @@ from typing import Self
 
 from . import _calls
 from ._direct import Getter
-from ._driver import Endpoints, Path, finish
-from ._lock import Lock, OnLost, claim_of_election, claim_of_lock
+from ._driver import finish
+from ._drivers import Drivers
+from ._lock import Lock, blocking_lock, claim_of_election, claim_of_lock
 from ._mirror import Mirror, MirrorHandle, find_leader
+from ._on_lost import OnLost
 from ._registration import Registration, RegistrationHandle
-from ._requests import Conditions, Delete, DeletePrefix, Operations, Put, Transaction, TransactionResult
-from ._thread_driver import ThreadDriver
+from ._requests import Conditions, Delete, DeletePrefix, Operations, Transaction, TransactionResult
+from ._settings import Endpoints, Path, Settings
+from ._thread_driver import ThreadDriver, check_epoll, warn_about_uwsgi
+from ._update import update
 from ._values import TIMEOUT, TTL, Data, Item, Items
 from ._watch import Watch, WatchHandle
 
 
 class Client:
-    """A client of one cluster, for any number of threads. It connects on first use.
+    """A client of one cluster, for any number of threads. It connects on first use, also after a fork.
 
     The arguments are those of raftkvctl's options, and their defaults come from its variables and files; see
     raftkv-client.conf(5). `timeout` limits each request with its retries. All times are in seconds.
@@ -27,14 +31,20 @@ class Client:
         self, endpoints: Endpoints = None, *, config: Path = None, user: str | None = None,
         password: str | None = None, timeout: float = TIMEOUT
     ) -> None:
-        self._driver = ThreadDriver(endpoints, config, user, password, timeout)
-        self._driver.start()
-        self._getter = Getter(self._driver)
-        self._close = weakref.finalize(self, self._driver.close)
+        check_epoll()
+        warn_about_uwsgi()
+        self._drivers = Drivers(ThreadDriver, Settings(endpoints, config, user, password, timeout))
+        self._getter = Getter(self._drivers)
+        weakref.finalize(self, self._drivers.finalize)
+
+    @property
+    def _driver(self) -> ThreadDriver:
+        return self._drivers.current()
 
     def close(self) -> None:
-        """Ends all requests, watches, mirrors, registrations and locks of the client."""
-        self._close()
+        """Ends all requests, watches, mirrors, registrations and locks of the client in this process."""
+        if driver := self._drivers.retire():
+            driver.close()
 
     def __enter__(self) -> Self:
         return self
@@ -56,21 +66,27 @@ class Client:
         """Returns the value with its revisions, or None if the key does not exist."""
         return self._getter.get(key)
 
-    def list(self, prefix: Data = "") -> Items:
-        """Returns all items whose keys have the prefix, at one revision."""
-        return finish(_calls.list_prefix(self._driver, prefix))
+    def list(self, prefix: Data = "", *, limit: int | None = None) -> Items:
+        """Returns the items whose keys have the prefix, at one revision: all, or the first `limit`."""
+        return finish(_calls.list_prefix(self._driver, prefix, limit))
 
-    def put(self, key: Data, value: Data, *, only_if: Conditions | None = None) -> int:
-        """Returns the revision of the write. Raises CompareFailed unless all conditions hold."""
-        return finish(_calls.write(self._driver, Put(key, value), only_if))
+    def put(
+        self, key: Data, value: Data, *, ttl: float | None = None, only_if: Conditions | None = None
+    ) -> int:
+        """Returns the revision of the write. Raises CompareFailed unless all conditions hold.
+
+        With `ttl`, the key expires after that time, whether or not the program still runs. Without `ttl`, the
+        key becomes permanent, even if it was registered; see Registration.set().
+        """
+        return finish(_calls.put(self._driver, key, value, ttl, only_if))
 
     def delete(self, key: Data, *, only_if: Conditions | None = None) -> bool:
         """Returns whether the key existed. Raises CompareFailed unless all conditions hold."""
-        return finish(_calls.write(self._driver, Delete(key), only_if))
+        return finish(_calls.execute_if(self._driver, Delete(key), only_if))
 
     def delete_prefix(self, prefix: Data, *, only_if: Conditions | None = None) -> int:
         """Atomically deletes all keys with the prefix, which must not be empty. Returns their number."""
-        return finish(_calls.write(self._driver, DeletePrefix(prefix), only_if))
+        return finish(_calls.execute_if(self._driver, DeletePrefix(prefix), only_if))
 
     def transaction(
         self, *, only_if: Conditions = (), then: Operations = (), otherwise: Operations = ()
@@ -78,16 +94,21 @@ class Client:
         """Atomically executes `then` if all conditions hold, or else `otherwise`."""
         return finish(_calls.transact(self._driver, Transaction(only_if, then, otherwise)))
 
-    def update(self, key: Data, function: Callable[[str | None], str]) -> str:
+    def update(
+        self, key: Data, function: Callable[[str | None], str], *, only_if: Conditions | None = None
+    ) -> str:
         """Replaces the value with function(value), exactly once, and returns the new one.
 
-        The function gets None for a missing key. It is called again if another write comes first.
+        The function gets None for a missing key. It is called again if another write comes first. A key that
+        expires keeps its lease. Raises CompareFailed unless all conditions hold.
         """
-        return finish(_calls.update(self._driver, key, function, bytes.decode))
+        return finish(update(self._driver, key, function, bytes.decode, only_if))
 
-    def update_bytes(self, key: Data, function: Callable[[bytes | None], bytes]) -> bytes:
+    def update_bytes(
+        self, key: Data, function: Callable[[bytes | None], bytes], *, only_if: Conditions | None = None
+    ) -> bytes:
         """Like update(), for values that are not text."""
-        return finish(_calls.update(self._driver, key, function, bytes))
+        return finish(update(self._driver, key, function, bytes, only_if))
 
     def watch(
         self, prefix: Data, *, exact: bool = False, from_revision: int = 0, previous: bool = False
@@ -113,19 +134,24 @@ class Client:
     def lock(
         self, name: str, *, ttl: float = TTL, timeout: float | None = None, on_lost: OnLost = None
     ) -> Lock:
-        """The lock of "raftkvctl lock NAME". A with statement waits for it, or raises Timeout.
+        """The lock of "raftkvctl lock NAME". A with statement waits for it.
 
-        If the lock is lost, the block is interrupted, or else `on_lost` is called in another thread. In both
-        cases, the with statement raises LockLost.
+        After `timeout`, the statement raises LockTaken if there is another holder, or a plain Timeout if the
+        cluster does not answer. `on_lost` says what happens if the lock is lost during the block:
+
+        END_PROCESS   The process prints the reason and exits with status 75, without any clean-up.
+        FINISH_BLOCK  The block continues, and LockLost is raised at its end. See Lock.wait_lost().
+        a function    It is called in another thread, and LockLost is raised at the end of the block.
+        None          Deprecated: an exception interrupts the block at an arbitrary point.
         """
-        return Lock(self, self._driver, claim_of_lock(name, ttl), timeout, on_lost)
+        return blocking_lock(self, self._drivers, claim_of_lock(name, ttl), timeout, on_lost)
 
     def elect(
         self, name: str, value: Data, *, ttl: float = TTL, timeout: float | None = None,
         on_lost: OnLost = None
     ) -> Lock:
         """Like lock(), for the election of "raftkvctl elect NAME". `value` identifies the candidate."""
-        return Lock(self, self._driver, claim_of_election(name, value, ttl), timeout, on_lost)
+        return blocking_lock(self, self._drivers, claim_of_election(name, value, ttl), timeout, on_lost)
 
     def leader(self, name: str) -> Item | None:
         """Returns the item of the elected candidate, or None. Its create_revision is the fencing token."""

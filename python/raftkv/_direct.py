@@ -11,6 +11,7 @@ from itertools import starmap
 
 from . import _calls
 from ._driver import finish
+from ._drivers import Drivers
 from ._errors import NotFound
 from ._library import argument, blocking_call, lib
 from ._thread_driver import ThreadDriver
@@ -21,13 +22,13 @@ QUICK_SECONDS = 0.01  # after a slower get, an attempt would save little, and mi
 
 
 class Getter:
-    def __init__(self, driver: ThreadDriver) -> None:
-        self.driver = driver
+    def __init__(self, drivers: Drivers[ThreadDriver]) -> None:
+        self.drivers = drivers
         self.was_quick = False
 
     def get(self, key: Data) -> Item | None:
-        driver, started, is_answered = self.driver, time.monotonic(), False
-        if self.was_quick and not driver.handles:
+        driver, started, is_answered = self.drivers.current(), time.monotonic(), False
+        if self.was_quick and driver.had_contact and not driver.handles:
             is_answered, item = self.attempt(encode(key, "key"))
         if not is_answered:
             self.was_quick = False
@@ -36,7 +37,7 @@ class Getter:
         return item
 
     def attempt(self, key: bytes) -> tuple[bool, Item | None]:
-        driver, answer = self.driver, ctypes.c_void_p()
+        driver, answer = self.drivers.current(), ctypes.c_void_p()
         codes: list[int] = []
         driver.check()
         request = lib.raftkv_get(argument(key))

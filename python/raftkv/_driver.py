@@ -8,20 +8,25 @@ the task. With a ThreadDriver, it blocks, so the coroutine finishes in its first
 """
 
 import copy
-import ctypes
-import errno
 import os
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Coroutine, Iterable
+from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
 
-from ._errors import Closed, Error, error_of
-from ._library import lib
-from ._values import TIMEOUT_MAX, c_string, milliseconds
+from ._errors import Closed, Error
+from ._library import check_errno, lib
+from ._settings import Settings
 
 T = TypeVar("T")
-Endpoints = str | Iterable[str] | None
-Path = str | os.PathLike[str] | None
+Process = tuple[int, int]
+
+forks: list[None] = []
+os.register_at_fork(after_in_child=lambda: forks.append(None))
+
+
+def this_process() -> Process:
+    """Neither part is enough: a process can get the ID of a dead ancestor, and uWSGI runs no fork hooks."""
+    return os.getpid(), len(forks)
 
 
 class Handle:
@@ -38,6 +43,10 @@ class Handle:
 
     def free(self) -> None:
         """Frees that object, if there is one."""
+
+    def must_outlast_program(self) -> bool:
+        """Whether the client must stay open while the interpreter exits."""
+        return False
 
     def notify(self) -> None:
         for wake in self.waiters[:]:
@@ -84,42 +93,19 @@ class Handle:
             self.check()
 
 
-def new_client(endpoints: Endpoints, config: Path, user: str | None, password: str | None) -> int | None:
-    if (user is None) != (password is None):
-        raise ValueError("user and password must be given together")
-    if endpoints is not None and not isinstance(endpoints, str):
-        endpoints = ",".join(endpoints)
-    path = None if config is None else os.fspath(config)
-    given = {"endpoints": endpoints, "config": path, "user": user, "password": password}
-    addresses, file, *login = [None if text is None else c_string(text, name) for name, text in given.items()]
-    client = ctypes.c_void_p()
-    result = lib.raftkv_client_new(ctypes.byref(client), addresses)
-    if result == -errno.EINVAL:
-        source = "endpoints" if addresses else "$RAFTKV_ENDPOINTS"
-        raise ValueError(f"{source} must be a list of HOST:PORT, such as db1:4711,db2:4711")
-    if result < 0:
-        raise OSError(-result, os.strerror(-result))
-    lib.raftkv_client_set_user(client, *login)
-    if lib.raftkv_client_configure(client, file) != 0:
-        error = error_of(lib.raftkv_client_failure(client))
-        lib.raftkv_client_free(client)
-        raise error
-    return client.value
-
-
 class Driver(ABC):
-    def __init__(
-        self, endpoints: Endpoints, config: Path, user: str | None, password: str | None, timeout: float
-    ) -> None:
-        self.timeout_ms = milliseconds(timeout, "timeout", 0.001, TIMEOUT_MAX)
-        self.client = new_client(endpoints, config, user, password)
+    def __init__(self, settings: Settings) -> None:
+        self.timeout_ms = settings.timeout_ms
+        self.client = settings.new_client()
         self.descriptor: int = lib.raftkv_client_descriptor(self.client)
         self.write_session: int | None = None
         self.handles: set[Handle] = set()  # keeps alive what the library's callbacks refer to
         self.closed = self.had_contact = False
-        self.process_id = os.getpid()
-        lib.raftkv_client_set_timeout(self.client, self.timeout_ms)
-        lib.raftkv_client_set_fail_if_refused(self.client, True)
+        self.owner = this_process()
+
+    @abstractmethod
+    def close(self) -> None:
+        """Ends all handles, and frees the library's client. For any thread, and finalizers."""
 
     @abstractmethod
     def post(self, job: Callable[[], object]) -> None:
@@ -127,21 +113,24 @@ class Driver(ABC):
 
     @abstractmethod
     def query(self, function: Callable[[], T]) -> T:
-        """The same, but returns the result, or raises Closed."""
+        """Has the driver's thread run the function. Returns its result, or raises Closed."""
 
     @abstractmethod
     async def wait(self, handle: Handle, condition: Callable[[], object], timeout: float | None) -> None:
         """Returns when the condition holds, the handle has ended, or the time is over."""
 
+    async def share_loop(self) -> None:
+        """Lets other tasks run. An operation calls this if it can finish without waiting."""
+
     async def sleep(self, seconds: float) -> None:
         await self.wait(Handle(self), lambda: False, seconds)
 
     def is_inherited(self) -> bool:
-        return self.process_id != os.getpid()
+        return self.owner != this_process()
 
     def check(self) -> None:
         if self.is_inherited():
-            raise Closed("The client was created before a fork. Create a new one in the child process.")
+            raise Closed("This object was created before a fork. Create a new one in the child process.")
         if self.closed:
             raise Closed("The client is closed.")
 
@@ -152,8 +141,7 @@ class Driver(ABC):
             lib.raftkv_client_set_wait_for_nodes(self.client, True)
 
     def process(self) -> None:
-        if (result := lib.raftkv_client_process(self.client)) < 0:
-            raise OSError(-result, os.strerror(-result))
+        check_errno(lib.raftkv_client_process(self.client))
 
     def shut_down(self) -> None:
         self.closed = True

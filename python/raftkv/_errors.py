@@ -53,6 +53,10 @@ class Timeout(Error):
     code = 7
 
 
+class LockTaken(Timeout):
+    """The wait for a lock or an election has timed out, and the cluster reports another holder."""
+
+
 class TooLarge(Error):
     """A key, value, request or response exceeds its limit."""
 
@@ -108,7 +112,7 @@ class SessionEnded(Error):
 
 
 class Closed(Error):
-    """The client or object was closed, or belongs to the parent process."""
+    """The client or object was closed, or the object belongs to the parent process."""
 
 
 class LockLost(Error):

@@ -1,6 +1,7 @@
 """Loads libraftkv, and declares the parts of raftkv.h that the package uses. A test compares the two."""
 
 import ctypes
+import os
 from ctypes import CFUNCTYPE, POINTER, c_char_p, c_int, c_size_t, c_uint, c_uint32, c_uint64, c_void_p
 from ctypes import py_object
 from typing import Any
@@ -8,7 +9,7 @@ from typing import Any
 PREVIOUS = 2
 EQUAL, NOT_EQUAL, LESS, GREATER = range(4)
 CREATE_REVISION, MODIFY_REVISION, KEY_VERSION = range(3)
-LOCK_HELD = 1
+LOCK_HELD, LOCK_UNSURE = 1, 2
 
 
 class Bytes(ctypes.Structure):
@@ -20,7 +21,7 @@ class Bytes(ctypes.Structure):
 
 
 class BytesArgument(ctypes.Structure):
-    """The same structure, in a form that points into a bytes object and keeps it alive."""
+    """A struct raftkv_bytes, in a form that points into a bytes object and keeps it alive."""
 
     _fields_ = [("data", c_char_p), ("size", c_size_t)]
 
@@ -54,6 +55,17 @@ class Event(ctypes.Structure):
     ]
 
 
+class Lease(ctypes.Structure):
+    _fields_ = [
+        ("id", c_uint64),
+        ("ttl_ms", c_uint64),
+        ("remaining_ms", c_uint64),
+        ("key_count", c_uint64),
+        ("keys", POINTER(Bytes)),
+        ("keys_count", c_size_t),
+    ]
+
+
 Callback = CFUNCTYPE(None, py_object, c_void_p)
 StateCallback = CFUNCTYPE(None, py_object, c_void_p, c_int)
 MirrorCallback = CFUNCTYPE(None, py_object, c_void_p, c_void_p)
@@ -63,6 +75,7 @@ NO_CALLBACK = StateCallback(0)
 FUNCTIONS: dict[str, list[Any]] = {
     "raftkv_error_is_temporary": [c_int, c_int],
     "raftkv_client_new": [c_int, POINTER(c_void_p), c_char_p],
+    "raftkv_client_new_like": [c_int, POINTER(c_void_p), c_void_p],
     "raftkv_client_free": [c_void_p, c_void_p],
     "raftkv_client_configure": [c_int, c_void_p, c_char_p],
     "raftkv_client_failure": [POINTER(Failure), c_void_p],
@@ -79,12 +92,14 @@ FUNCTIONS: dict[str, list[Any]] = {
     "raftkv_list": [c_void_p, Range],
     "raftkv_transaction": [c_void_p],
     "raftkv_watch_keys": [c_void_p],
+    "raftkv_grant_lease": [c_void_p, c_uint64],
     "raftkv_revoke_lease": [c_void_p, c_uint64],
     "raftkv_request_set_flags": [None, c_void_p, c_uint],
     "raftkv_request_set_timeout": [None, c_void_p, c_uint32],
     "raftkv_request_set_revision": [None, c_void_p, c_uint64],
     "raftkv_request_set_from_revision": [None, c_void_p, c_uint64],
     "raftkv_request_set_lease": [None, c_void_p, c_uint64],
+    "raftkv_request_set_limit": [None, c_void_p, c_uint32],
     "raftkv_request_set_continuation": [None, c_void_p, BytesArgument],
     "raftkv_request_set_session": [None, c_void_p, c_void_p],
     "raftkv_request_add_key": [None, c_void_p, BytesArgument],
@@ -105,6 +120,7 @@ FUNCTIONS: dict[str, list[Any]] = {
     "raftkv_answer_no_leader": [c_int, c_void_p],
     "raftkv_answer_item": [POINTER(Item), c_void_p, c_size_t],
     "raftkv_answer_event": [POINTER(Event), c_void_p, c_size_t],
+    "raftkv_answer_lease": [POINTER(Lease), c_void_p, c_size_t],
     "raftkv_answer_result": [c_void_p, c_void_p, c_size_t],
     "raftkv_answer_existed": [c_int, c_void_p],
     "raftkv_answer_conditions_held": [c_int, c_void_p],
@@ -119,6 +135,8 @@ FUNCTIONS: dict[str, list[Any]] = {
     ],
     "raftkv_registration_free": [c_void_p, c_void_p],
     "raftkv_registration_is_active": [c_int, c_void_p],
+    "raftkv_registration_set_value": [c_int, c_void_p, BytesArgument],
+    "raftkv_registration_is_current": [c_int, c_void_p],
     "raftkv_registration_lease": [c_uint64, c_void_p],
     "raftkv_registration_failure": [POINTER(Failure), c_void_p],
     "raftkv_lock_new": [c_void_p, c_void_p, c_char_p, BytesArgument, StateCallback, py_object],
@@ -148,7 +166,7 @@ def load() -> ctypes.PyDLL:
             function.restype, function.argtypes = result, arguments
     except (OSError, AttributeError) as error:
         raise ImportError(
-            "raftkv needs the C library libraftkv 0.8.0 or later. Install the package libraftkv0, or add "
+            "raftkv needs the C library libraftkv 0.9.0 or later. Install the package libraftkv0, or add "
             f"the directory of libraftkv.so.0 to LD_LIBRARY_PATH. ({error})",
             name="raftkv",
         ) from None
@@ -162,3 +180,8 @@ blocking_call = ctypes.cast(lib.raftkv_call, CFUNCTYPE(*FUNCTIONS["raftkv_call"]
 
 def argument(data: bytes) -> BytesArgument:
     return BytesArgument(data, len(data))
+
+
+def check_errno(result: int) -> None:
+    if result < 0:
+        raise OSError(-result, os.strerror(-result))

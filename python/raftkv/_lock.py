@@ -7,25 +7,28 @@ import os
 import sys
 import threading
 import time
+import warnings
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, Self
 
-from ._calls import release
+from ._calls import Call, release
 from ._driver import Driver, Handle, finish
-from ._errors import Closed, Error, LockLost, NotFound, Timeout, error_of
+from ._drivers import Drivers
+from ._errors import Closed, CompareFailed, Error, LockLost, LockTaken, NotFound, Timeout, error_of
 from ._interrupt import Block, Interrupted, uninterrupted
-from ._library import LOCK_HELD, NO_CALLBACK, StateCallback, argument, lib
-from ._requests import Condition, CreateRevision
+from ._library import LOCK_HELD, LOCK_UNSURE, NO_CALLBACK, StateCallback, argument, lib
+from ._on_lost import END_PROCESS, OnLost, Reaction, end_process
+from ._requests import Condition, CreateRevision, Get
 from ._values import TTL_MAX, Data, c_string, encode, milliseconds, wait_limit
-
-OnLost = Callable[[], object] | None
 
 REJOIN_SECONDS = 0.5
 POLL_SECONDS = 0.005
+CONFIRM_SECONDS = 1  # for the cluster to confirm another holder after a timeout
 STOP_SECONDS = 1  # for an interrupted block, before the loss is logged
+NOT_RENEWED = "Its lease could not be renewed in time."
 
 logger = logging.getLogger("raftkv")
 
@@ -33,17 +36,25 @@ logger = logging.getLogger("raftkv")
 @dataclass
 class Claim:
     name: bytes
-    value: bytes
+    value: bytes | None  # None: a description of the process that acquires the lock
     ttl_ms: int
+
+    @property
+    def step_seconds(self) -> float:
+        """The time for noticing a loss, and again for printing it. Both fit in the last sixth of the TTL."""
+        return min(self.ttl_ms / 1000 / 24, 1)
 
     def __str__(self) -> str:
         return self.name.decode(errors="replace")
 
 
+def describe_process() -> bytes:
+    """The value of a lock's key, in the same form as raftkvctl's."""
+    return encode(f"{os.uname().nodename} {os.getpid()} {os.path.basename(sys.argv[0])}", "value")
+
+
 def claim_of_lock(name: str, ttl: float) -> Claim:
-    """The value describes the holder, in the same form as raftkvctl's."""
-    value = encode(f"{os.uname().nodename} {os.getpid()} {os.path.basename(sys.argv[0])}", "value")
-    return Claim(b"locks/" + c_string(name, "name"), value, milliseconds(ttl, "ttl", 1, TTL_MAX))
+    return Claim(b"locks/" + c_string(name, "name"), None, milliseconds(ttl, "ttl", 1, TTL_MAX))
 
 
 def claim_of_election(name: str, value: Data, ttl: float) -> Claim:
@@ -56,21 +67,30 @@ class LockHandle(Handle):
 
     session: int | None = None
     loss: str | None = None  # stays set, even if the lease turns out to have survived
-    on_loss: OnLost = None  # while the program is in the block
+    on_loss: Callable[[], object] | None = None  # while the program is in the block
+    ends_process = False
     token, key = 0, b""
 
     def __init__(self, driver: Driver, claim: Claim) -> None:
         super().__init__(driver)
         self.claim = claim
+        self.value = describe_process() if claim.value is None else claim.value
+        self.freeing = threading.Lock()  # keeps `pointer` valid for watch_clock()
 
     def open(self) -> None:
         claim = self.claim
         self.session = lib.raftkv_session_new(self.driver.client, claim.ttl_ms, NO_CALLBACK, None)
-        self.pointer = lib.raftkv_lock_new(self.session, claim.name, argument(claim.value), on_state, self)
+        self.pointer = lib.raftkv_lock_new(self.session, claim.name, argument(self.value), on_state, self)
 
     def free(self) -> None:
+        with self.freeing:
+            pointer, self.pointer = self.pointer, None
         self.session = lib.raftkv_session_free(self.session)
-        self.pointer = lib.raftkv_lock_free(self.pointer)
+        lib.raftkv_lock_free(pointer)
+
+    def must_outlast_program(self) -> bool:
+        """A daemon thread may work in the block until the very end, so its lock is left to expire."""
+        return self.ends_process and self.on_loss is not None
 
     def end(self, error: Error) -> None:
         self.lose(error.args[0])
@@ -80,6 +100,17 @@ class LockHandle(Handle):
         if (on_loss := self.on_loss) and not self.loss:
             self.loss = f"{self.claim} is lost. {reason}"
             on_loss()
+            self.notify()
+
+    def watch_clock(self) -> None:
+        """Ends the process in time even if the driver is stuck, as in a blocked event loop. This can run in a
+        thread of its own, because it only reads, and the driver holds the GIL while it is in the library."""
+        while self.on_loss:
+            with self.freeing:
+                is_unsure = self.pointer and lib.raftkv_lock_get_state(self.pointer) == LOCK_UNSURE
+            if is_unsure:
+                self.lose(NOT_RENEWED)
+            time.sleep(self.claim.step_seconds)
 
     def take(self, lock: int, state: int) -> None:
         self.key = lib.raftkv_lock_key(lock) or b""
@@ -89,7 +120,7 @@ class LockHandle(Handle):
             self.token = lib.raftkv_lock_token(lock)
             self.set_ready()
         else:
-            self.lose("Its lease could not be renewed in time.")
+            self.lose(NOT_RENEWED)
 
     def is_held(self) -> bool:
         """The library reads the clock, so this is also right directly after a suspension."""
@@ -104,6 +135,11 @@ class LockHandle(Handle):
         if self.on_loss:
             logger.error("%s The with block is still running.", self.loss)
 
+    def has_key(self) -> bool:
+        if self.pointer:
+            self.key = lib.raftkv_lock_key(self.pointer) or b""
+        return bool(self.key)
+
     def is_contended(self) -> bool:
         return bool(self.pointer and lib.raftkv_lock_is_contended(self.pointer))
 
@@ -117,70 +153,137 @@ class LockHandle(Handle):
         self.is_held()
         self.on_loss = None
 
-    async def acquire(self, on_loss: Callable[[], object], end: float | None, queues: bool) -> bool:
-        self.launch()
+    async def confirm_key(self, timeout: float) -> bool:
+        """Returns whether the cluster answers in time. Raises NotFound if the lock's key is gone."""
+        call = Call(self.driver, Get(self.key))
+        await call.start(timeout)
+        call.close()
+        return call.ready
+
+    async def look_for_loss(self) -> None:
+        """The refusal of a guarded write can arrive before the event that reports the deleted key."""
+        with suppress(Error):
+            try:
+                await self.confirm_key(self.driver.timeout_ms / 1000)
+            except NotFound:
+                self.driver.query(partial(self.lose, "Its key was deleted."))
+
+    async def wait_to_enter(self, on_loss: Callable[[], object], end: float | None, queues: bool) -> bool:
+        """Returns False at the time `end`. Unless it `queues`, it raises LockTaken for another holder."""
         while not (self.ready and self.driver.query(partial(self.enter, on_loss))):
             self.check()
+            if not queues and self.driver.query(self.is_contended):
+                raise LockTaken(f"{self.claim} could not be acquired, because it has another holder.")
             left = None if end is None else end - time.monotonic()
-            if (left is not None and left <= 0) or (not queues and self.driver.query(self.is_contended)):
+            if left is not None and left <= 0:
                 return False
             await self.driver.wait(self, lambda: self.ready, left if queues else POLL_SECONDS)
         return True
+
+    async def acquire(self, on_loss: Callable[[], object], end: float | None, queues: bool) -> bool:
+        """Returns False if the cluster does not answer. Raises LockTaken for another holder."""
+        last_end = time.monotonic() + CONFIRM_SECONDS  # a short timeout can end before the first answer
+        self.launch()
+        if await self.wait_to_enter(on_loss, end, queues):
+            return True
+        if self.driver.query(self.has_key):  # what the library knows may be from before an outage
+            last_end = time.monotonic() + CONFIRM_SECONDS
+            try:
+                if not await self.confirm_key(CONFIRM_SECONDS):
+                    return False
+            except NotFound:
+                pass  # the put of the key is still in flight
+            except Error:
+                self.check()
+                return False
+        return await self.wait_to_enter(on_loss, last_end, queues=False)
 
 
 on_state = StateCallback(LockHandle.take)
 
 
 class BaseLock:
+    _handle: LockHandle  # from the first with statement
+
     def __init__(
-        self, client: object, driver: Driver, claim: Claim, timeout: float | None, on_lost: OnLost
+        self, client: object, drivers: Drivers[Driver], claim: Claim, timeout: float | None, on_lost: OnLost
     ) -> None:
-        if on_lost is not None and (not callable(on_lost) or inspect.iscoroutinefunction(on_lost)):
-            raise TypeError("on_lost must be a function that is not async, or None")
-        self._client, self._driver, self._claim = client, driver, claim
+        is_function = callable(on_lost) and not inspect.iscoroutinefunction(on_lost)
+        if not (is_function or on_lost is None or isinstance(on_lost, Reaction)):
+            raise TypeError(
+                "on_lost must be raftkv.END_PROCESS, raftkv.FINISH_BLOCK or a function that is not async"
+            )
+        self._client, self._drivers, self._claim = client, drivers, claim
         self._timeout, self._on_lost = wait_limit(timeout), on_lost
-        self._handle = LockHandle(driver, claim)
         self._in_use = threading.Lock()
+
+    def _was_acquired(self) -> bool:
+        return hasattr(self, "_handle") and bool(self._handle.token)
+
+    def _acquired_handle(self) -> LockHandle:
+        if not self._was_acquired():
+            raise RuntimeError("The lock has not been acquired. Use it in a with statement.")
+        return self._handle
 
     @property
     def token(self) -> int:
         """The fencing token, which is higher than that of any earlier holder."""
-        if not self._handle.token:
-            raise RuntimeError("The lock has not been acquired. Use it in a with statement.")
-        return self._handle.token
+        return self._acquired_handle().token
 
     @property
     def condition(self) -> Condition:
         """For only_if=: the cluster refuses the write if the lock has passed to another holder."""
-        return CreateRevision(self._handle.key, "==", self.token)
+        return CreateRevision(self._acquired_handle().key, "==", self.token)
 
     @property
     def held(self) -> bool:
         """Whether the lock has been held ever since the block began."""
         with suppress(Closed):
-            return self._driver.query(self._handle.is_held)
+            return self._was_acquired() and self._driver.query(self._handle.is_held)
         return False
 
+    async def _wait_lost(self, timeout: float | None) -> bool:
+        handle, timeout = self._acquired_handle(), wait_limit(timeout)
+        await handle.driver.share_loop()
+        with suppress(Closed):
+            handle.driver.check()
+            await handle.driver.wait(handle, lambda: handle.loss, timeout)
+            return not handle.driver.query(handle.is_held)
+        return True
+
     def _reserve(self) -> None:
+        driver = self._drivers.current()
         if not self._in_use.acquire(blocking=False):
             raise RuntimeError("This lock object is in use. Call lock() for each with statement.")
+        self._driver, self._handle = driver, LockHandle(driver, self._claim)
 
     async def _acquire(self, on_loss: Callable[[], object]) -> None:
         """A waiter whose lease has expired joins the queue again, as raftkvctl does."""
         limit = self._driver.timeout_ms / 1000 if self._timeout == 0 else self._timeout
         end, has_queued = None if limit is None else time.monotonic() + limit, False
         while True:
-            self._handle = LockHandle(self._driver, self._claim)
             try:
                 if await self._handle.acquire(on_loss, end, queues=self._timeout != 0):
                     return
                 break
+            except LockTaken:
+                raise
             except Error as error:
                 has_queued |= bool(self._handle.key)
                 if not has_queued or not (error.temporary or isinstance(error, NotFound)):
                     raise
+            if end is not None and time.monotonic() >= end:
+                break
             await self._driver.sleep(REJOIN_SECONDS)
-        raise Timeout(f"{self._claim} could not be acquired within {self._timeout:g} s.")
+            self._handle = LockHandle(self._driver, self._claim)
+        raise Timeout(f"{self._claim} could not be acquired within {limit:g} s. The cluster does not answer.")
+
+    async def _acquire_with_reaction(self) -> None:
+        if self._on_lost is not END_PROCESS:
+            return await self._acquire(lambda: None)
+        await self._acquire(lambda: end_process(str(self._handle.loss), self._claim.step_seconds))
+        self._handle.ends_process = True
+        threading.Thread(target=self._handle.watch_clock, name="raftkv-lock", daemon=True).start()
 
     def _abandon(self) -> None:
         self._handle.on_loss = None
@@ -192,6 +295,8 @@ class BaseLock:
         """Returns why the lock was lost, if it was."""
         handle = self._handle
         try:
+            if isinstance(exception, CompareFailed) and not handle.loss:
+                await handle.look_for_loss()
             self._driver.query(handle.leave)
             wait = not handle.loss and (exception is None or isinstance(exception, Exception))
             await release(handle, lambda: int(lib.raftkv_session_lease(handle.session)), wait)
@@ -204,7 +309,7 @@ class BaseLock:
     def _call_on_lost(self) -> bool:
         """Returns whether the program has handled the loss."""
         try:
-            if self._on_lost:
+            if callable(self._on_lost):
                 self._on_lost()
                 return True
         except BaseException:  # also SystemExit, which would only end the thread of the callback
@@ -214,6 +319,28 @@ class BaseLock:
 
 class Lock(BaseLock):
     """A lock or a candidacy for a with statement, from Client.lock() or elect()."""
+
+    def wait_lost(self, timeout: float | None = None) -> bool:
+        """Returns True as soon as the lock is lost or released, or False after the timeout."""
+        return finish(self._wait_lost(timeout))
+
+    def __enter__(self) -> Self:
+        self._reserve()
+        try:
+            finish(self._acquire_with_reaction())
+        except BaseException:
+            self._abandon()
+            raise
+        return self
+
+    def __exit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
+        loss = finish(self._release(exception))
+        if loss and (exception is None or isinstance(exception, Exception)):
+            raise LockLost(loss) from exception
+
+
+class InterruptingLock(Lock):
+    """A lock whose loss interrupts the block, unless the program's function handles the loss."""
 
     def __enter__(self) -> Self:
         self._reserve()
@@ -258,15 +385,36 @@ class Lock(BaseLock):
             handle.close()
 
 
+def blocking_lock(
+    client: object, drivers: Drivers[Driver], claim: Claim, timeout: float | None, on_lost: OnLost
+) -> Lock:
+    kind = Lock if isinstance(on_lost, Reaction) else InterruptingLock
+    lock = kind(client, drivers, claim, timeout, on_lost)
+    if on_lost is None:
+        warnings.warn(
+            "Without on_lost=, a lost lock interrupts its block at an arbitrary point, which is unsafe. "
+            "Pass on_lost=raftkv.END_PROCESS or on_lost=raftkv.FINISH_BLOCK.",
+            DeprecationWarning, stacklevel=3,
+        )
+    return lock
+
+
 class AsyncLock(BaseLock):
     """A lock or a candidacy for an async with statement, from AsyncClient.lock() or elect()."""
 
     _task: asyncio.Task[Any] | None = None  # while it is in the block
 
+    async def wait_lost(self, timeout: float | None = None) -> bool:
+        """See Lock.wait_lost()."""
+        return await self._wait_lost(timeout)
+
     async def __aenter__(self) -> Self:
         self._reserve()
         try:
-            await self._acquire(partial(asyncio.get_running_loop().call_soon, self._report))
+            if isinstance(self._on_lost, Reaction):
+                await self._acquire_with_reaction()
+            else:
+                await self._acquire(partial(asyncio.get_running_loop().call_soon, self._report))
         except BaseException:
             self._abandon()
             raise

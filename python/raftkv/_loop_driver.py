@@ -3,14 +3,18 @@
 import asyncio
 import sys
 import threading
+import time
 from collections.abc import Callable
 from contextlib import suppress
 
 from ._driver import Driver, Handle, T
 
+SLICE_SECONDS = 0.001  # for which a task can take queued results before other tasks run
+
 
 class LoopDriver(Driver):
     loop: asyncio.AbstractEventLoop | None = None  # from the first use
+    slice_end = 0.0
 
     def check(self) -> None:
         super().check()
@@ -24,6 +28,8 @@ class LoopDriver(Driver):
     def on_readable(self) -> None:
         """A signal handler may raise in a callback, where ctypes only reports the exception. It is raised
         again here. The callback has missed an answer, so the client cannot continue."""
+        if self.is_inherited():
+            return
         if threading.current_thread() is not threading.main_thread():
             return self.process()
         missed: list[BaseException] = []
@@ -53,12 +59,17 @@ class LoopDriver(Driver):
             (self.loop.call_soon if is_in_loop else self.loop.call_soon_threadsafe)(self.run, job)
 
     def run(self, job: Callable[[], object]) -> None:
-        if not self.closed:
+        if not self.closed and not self.is_inherited():
             job()
 
     def query(self, function: Callable[[], T]) -> T:
         self.check()
         return function()
+
+    async def share_loop(self) -> None:
+        if time.monotonic() >= self.slice_end:
+            await asyncio.sleep(0)
+            self.slice_end = time.monotonic() + SLICE_SECONDS
 
     async def wait(self, handle: Handle, condition: Callable[[], object], timeout: float | None) -> None:
         woken = asyncio.Event()
@@ -82,7 +93,6 @@ class LoopDriver(Driver):
         super().shut_down()
 
     def close(self) -> None:
-        """For any thread, and finalizers."""
         if self.loop and self.loop.is_running():
             self.post(self.shut_down)
         else:

@@ -15,6 +15,7 @@ class MirrorHandle(Handle):
         super().__init__(driver)
         self.range = Range(argument(encode(prefix, "prefix")))
         self.changes = self.changes_seen = 0
+        self.key_count = 0
 
     def open(self) -> None:
         self.pointer = lib.raftkv_mirror_new(self.driver.client, self.range, on_change, self)
@@ -23,6 +24,7 @@ class MirrorHandle(Handle):
         self.pointer = lib.raftkv_mirror_free(self.pointer)
 
     def take(self, before: int | None, after: int | None) -> None:
+        self.key_count += bool(after) - bool(before)
         if failure := lib.raftkv_mirror_failure(self.pointer):
             self.end(error_of(failure))
         elif lib.raftkv_mirror_revision(self.pointer):
@@ -45,6 +47,7 @@ class MirrorHandle(Handle):
     async def wait_for_change(self, timeout: float | None) -> bool:
         self.driver.check()
         seen = self.changes_seen
+        await self.driver.share_loop()
         await self.driver.wait(self, lambda: self.changes > seen, wait_limit(timeout))
         self.check()
         self.changes_seen = self.changes
@@ -111,7 +114,7 @@ class BaseMirror(Mapping[str, str]):
         return (item.key for item in self.list())
 
     def __len__(self) -> int:
-        return len(self.list())
+        return self._handle.read(lambda _: self._handle.key_count)
 
     def copy(self) -> dict[str, str]:
         """Unlike dict(mirror), this cannot fail because a key is deleted meanwhile."""

@@ -5,7 +5,7 @@ from typing import Self
 
 from ._calls import release
 from ._driver import Driver, Handle, finish
-from ._errors import Closed, error_of
+from ._errors import Closed, Timeout, TooLarge, error_of
 from ._library import Callback, argument, lib
 from ._values import TTL_MAX, Data, encode, milliseconds
 
@@ -16,6 +16,7 @@ class RegistrationHandle(Handle):
         self.name = key
         self.key, self.value = argument(encode(key, "key")), argument(encode(value, "value"))
         self.ttl_ms = milliseconds(ttl, "ttl", 1, TTL_MAX)
+        self.changes = self.changes_written = 0  # of the value
 
     def open(self) -> None:
         client = self.driver.client
@@ -26,6 +27,8 @@ class RegistrationHandle(Handle):
 
     def take(self, registration: int) -> None:
         if not (failure := lib.raftkv_registration_failure(registration)):
+            if lib.raftkv_registration_is_current(registration):
+                self.changes_written = self.changes
             return self.set_ready()
         self.end(error_of(failure))
         if self.ready:
@@ -33,6 +36,24 @@ class RegistrationHandle(Handle):
 
     def is_active(self) -> bool:
         return bool(self.pointer and lib.raftkv_registration_is_active(self.pointer))
+
+    def begin_change(self, value: bytes) -> int:
+        """Returns the number of the change, or 0 if the value is too large."""
+        if self.pointer and lib.raftkv_registration_set_value(self.pointer, argument(value)) != 0:
+            return 0
+        self.changes += 1
+        return self.changes
+
+    async def set(self, value: Data) -> None:
+        data, timeout = encode(value, "value"), self.driver.timeout_ms / 1000
+        change = self.driver.query(lambda: self.begin_change(data))
+        if not change:
+            raise TooLarge(f"The value has {len(data)} bytes, but at most 4 MiB are allowed.")
+        await self.driver.wait(self, lambda: self.changes_written >= change, timeout)
+        if self.changes_written < change:
+            super().check()
+            message = f"The value could not be written within {timeout:g} s. The registration keeps trying."
+            raise Timeout(message, outcome_unknown=True)
 
     def check(self) -> None:
         if not self.ready or not isinstance(self.error, Closed):
@@ -61,6 +82,10 @@ class BaseRegistration:
 class Registration(BaseRegistration):
     """A key that exists until this object or its client is closed, from Client.register()."""
 
+    def set(self, value: Data) -> None:
+        """Changes the value, and waits until it is written. After a Timeout, it is still written later."""
+        finish(self._handle.set(value))
+
     def close(self) -> None:
         """Deletes the key. Raises the error if the registration had failed."""
         finish(self._handle.leave())
@@ -74,6 +99,10 @@ class Registration(BaseRegistration):
 
 class AsyncRegistration(BaseRegistration):
     """A key that exists until this object or its client is closed, from AsyncClient.register()."""
+
+    async def set(self, value: Data) -> None:
+        """See Registration.set()."""
+        await self._handle.set(value)
 
     async def close(self) -> None:
         """See Registration.close()."""

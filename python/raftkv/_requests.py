@@ -15,7 +15,7 @@ RELATIONS = {"==": _library.EQUAL, "!=": _library.NOT_EQUAL, "<": _library.LESS,
 
 
 class Condition(ABC):
-    """For only_if= of a put, a delete or a transaction."""
+    """For only_if= of a put, a delete, an update or a transaction."""
 
     def __init__(self, key: Data) -> None:
         self._key = argument(encode(key, "key"))
@@ -169,11 +169,13 @@ class Page(Request[tuple[Items, bytes]]):
     """One page of a list, and the continuation."""
 
     prefix: bytes
+    limit: int
     revision: int = 0
     continuation: bytes = b""
 
     def _build(self) -> Any:
         request = lib.raftkv_list(Range(argument(self.prefix)))
+        lib.raftkv_request_set_limit(request, self.limit)
         lib.raftkv_request_set_revision(request, self.revision)
         lib.raftkv_request_set_continuation(request, argument(self.continuation))
         return request
@@ -184,6 +186,18 @@ class Page(Request[tuple[Items, bytes]]):
         while item := item_of(lib.raftkv_answer_item(answer, len(items))):
             items.append(item)
         return items, lib.raftkv_answer_continuation(answer).read()
+
+
+@dataclass
+class GrantLease(Request[int]):
+    ttl_ms: int
+    _writes = True
+
+    def _build(self) -> Any:
+        return lib.raftkv_grant_lease(self.ttl_ms)
+
+    def _read(self, answer: int) -> int:
+        return int(lib.raftkv_answer_lease(answer, 0)[0].id)
 
 
 @dataclass

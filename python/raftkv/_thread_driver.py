@@ -4,9 +4,11 @@ Python runs signal handlers only in the main thread, so Ctrl-C cannot interrupt 
 call of the library. Other threads only append to a queue and wait, which is safe to interrupt and re-enter.
 """
 
+import logging
 import operator
 import os
 import select
+import sys
 import threading
 import time
 from collections import deque
@@ -16,11 +18,41 @@ from queue import Empty, SimpleQueue
 from typing import Generic
 
 from ._driver import Driver, Handle, T, finish
+from ._errors import Closed, Error
+from ._settings import Settings
 
 CALL: Callable[..., object] = operator.call
 
 # How to wake each thread that is in wait(), by its identifier.
 waiting_threads: dict[int, Callable[[], object]] = {}
+
+
+class ThreadState(threading.local):
+    """The garbage collector can run a finalizer in any thread, even in one that others are waiting for."""
+
+    runs_library = False
+
+
+this_thread = ThreadState()
+enter_library = partial(setattr, this_thread, "runs_library", True)
+leave_library = partial(setattr, this_thread, "runs_library", False)
+
+
+def check_epoll() -> None:
+    if not hasattr(select, "epoll"):
+        raise RuntimeError("raftkv needs select.epoll and real threads, so it cannot run on gevent.")
+
+
+def warn_about_uwsgi() -> None:
+    if not getattr(sys.modules.get("uwsgi"), "has_threads", True):
+        logging.getLogger("raftkv").warning(
+            "raftkv cannot renew locks and registrations between requests. Start uWSGI with --enable-threads."
+        )
+
+
+def check_interpreter() -> None:
+    if sys.is_finalizing():
+        raise Closed("The interpreter is exiting, and has stopped the client's thread.")
 
 
 class Pipe:
@@ -49,12 +81,13 @@ class Query(Handle, Generic[T]):
 
 
 class ThreadDriver(Driver):
-    def start(self) -> None:
+    def __init__(self, settings: Settings) -> None:
+        check_interpreter()
+        check_epoll()  # gevent may have patched the worker after the fork
+        super().__init__(settings)
         self.jobs: deque[Callable[[], object]] = deque()
         self.token: SimpleQueue[None] = SimpleQueue()  # empty while a thread uses the library
         try:
-            if not hasattr(select, "epoll"):
-                raise RuntimeError("raftkv needs select.epoll and real threads, so it cannot run on gevent.")
             self.epoll = select.epoll()
             self.epoll.register(self.descriptor, select.EPOLLIN)
             self.mute = partial(self.epoll.modify, self.descriptor, 0)
@@ -67,7 +100,17 @@ class ThreadDriver(Driver):
             self.shut_down()
             raise
 
+    def may_wait(self) -> bool:
+        return not this_thread.runs_library and threading.get_ident() != self.thread.ident
+
+    def check(self) -> None:
+        super().check()
+        check_interpreter()
+        if not self.may_wait():
+            raise Error("A finalizer or log handler cannot wait for raftkv in the thread that runs a client.")
+
     def run(self, pipe: Pipe) -> None:
+        enter_library()
         try:
             self.epoll.register(pipe.reader, select.EPOLLIN)
             while not self.closed:
@@ -91,7 +134,8 @@ class ThreadDriver(Driver):
         function: no signal handler can then raise between them, or wait for the token that this thread has.
         """
         steps: list[Callable[[], object]] = [self.handles.__len__, self.token.empty]
-        steps += self.token.get_nowait, self.mute, function, self.unmute, self.return_token
+        steps += self.token.get_nowait, enter_library, self.mute, function
+        steps += self.unmute, leave_library, self.return_token
         any(map(CALL, steps))
 
     def post(self, job: Callable[[], object]) -> None:
@@ -125,5 +169,5 @@ class ThreadDriver(Driver):
     def close(self) -> None:
         self.closed = True
         self.post(lambda: None)
-        if not self.is_inherited() and threading.current_thread() is not self.thread:
+        if not self.is_inherited() and self.may_wait() and not sys.is_finalizing():
             self.thread.join()

@@ -33,12 +33,12 @@ def c_string(text: Data, what: str) -> bytes:
     return encoded
 
 
-def unsigned(number: int, what: str) -> int:
+def unsigned(number: int, what: str, least: int = 0) -> int:
     """ctypes would silently truncate the number."""
     if not isinstance(number, int):
         raise TypeError(f"{what} must be int, not {type(number).__name__}")
-    if not 0 <= number < 1 << 64:
-        raise ValueError(f"{what} must be from 0 to 2**64 - 1, not {number}")
+    if not least <= number < 1 << 64:
+        raise ValueError(f"{what} must be from {least} to 2**64 - 1, not {number}")
     return number
 
 

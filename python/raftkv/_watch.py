@@ -72,6 +72,7 @@ class WatchHandle(Handle):
 
     async def next(self, timeout: float | None) -> Event:
         timeout, started = wait_limit(timeout), time.monotonic()
+        await self.driver.share_loop()
         while True:
             self.driver.check()
             if self.cancelled:
@@ -95,7 +96,7 @@ on_answer = Callback(WatchHandle.take)
 class BaseWatch:
     def __init__(self, client: object, handle: WatchHandle) -> None:
         self._client, self._handle = client, handle
-        self._close = weakref.finalize(self, handle.close)
+        weakref.finalize(self, handle.close)
 
     @property
     def start_revision(self) -> int:
@@ -110,7 +111,7 @@ class BaseWatch:
     def cancel(self) -> None:
         """Ends the watch and any loop over it, also from another thread or a signal handler."""
         self._handle.cancelled = True
-        self._close()
+        self._handle.close()
 
     async def _next(self) -> Event | None:
         try:

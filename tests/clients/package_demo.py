@@ -15,6 +15,6 @@ with raftkv.Client() as store:
                 line = f"delete {event.key}" if event.deleted else f"put {event.key} {event.value}"
                 print(line, flush=True)
         case ["lock", name]:
-            with store.lock(name, ttl=30) as lock:
+            with store.lock(name, ttl=30, on_lost=raftkv.END_PROCESS) as lock:
                 print(f"locked with token {lock.token}", flush=True)
                 sys.stdin.readline()

@@ -7,13 +7,17 @@ import textwrap
 from contextlib import contextmanager
 
 import pytest
-from documents import REPOSITORY
+from documents import REPOSITORY, blocks
 
 from lib.cluster import environment
 from lib.processes import start_child
 from lib.waiting import BUILD, SANITIZED
 
+GUIDE = "docs/guide/python.md"
 VARIABLES = {"PYTHONPATH": str(REPOSITORY / "python"), "LD_LIBRARY_PATH": str(BUILD / "src/library")}
+# Warning filters: for locks without on_lost=, and for a fork beside threads in Python 3.12 and later.
+ALLOW_INTERRUPTION = "ignore:Without on_lost="
+ALLOW_FORK = "ignore:This process"
 
 
 def load():
@@ -31,12 +35,19 @@ def endpoints(cluster):
     return ",".join(node.client_address for node in cluster.nodes)
 
 
+def examples_of(guide):
+    """The examples of the guide that need no server, as one program."""
+    first, *others = blocks(guide.partition("## Web servers")[0], "python")
+    return "\n".join([first, "store = raftkv.Client()", *others])
+
+
 @contextmanager
-def program(text, address):
+def program(text, address, **changes):
     """A running program that has imported raftkv. Its errors are part of its output."""
-    command = [sys.executable, "-u", "-Wdefault", "-c", "import raftkv\n" + textwrap.dedent(text)]
+    command = [sys.executable, "-u", "-Wdefault", f"-W{ALLOW_INTERRUPTION}", f"-W{ALLOW_FORK}"]
+    command += ["-c", "import raftkv\n" + textwrap.dedent(text)]
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-    variables = environment(**VARIABLES, RAFTKV_ENDPOINTS=address)
+    variables = environment(**VARIABLES | changes, RAFTKV_ENDPOINTS=address)
     with start_child(command, variables, text=True, **pipes) as process:
         try:
             yield process
@@ -44,8 +55,8 @@ def program(text, address):
             process.kill()
 
 
-def output_of(text, address):
-    with program(text, address) as process:
+def output_of(text, address, **changes):
+    with program(text, address, **changes) as process:
         output = process.stdout.read()
         assert process.wait() == 0, output
         return output.splitlines()

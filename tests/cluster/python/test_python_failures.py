@@ -1,8 +1,9 @@
-"""The Python package with lost locks, signals, forks and failing nodes."""
+"""The Python package with lost locks, signals and failing nodes."""
 
 import asyncio
 import os
 import signal
+import socket
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -12,8 +13,10 @@ import pytest
 
 from lib.ctl import over_tcp
 from lib.proxy import Proxy
-from lib.python_package import endpoints, output_of, program
+from lib.python_package import ALLOW_INTERRUPTION, endpoints, output_of, program
 from lib.waiting import LIMIT, wait_until
+
+pytestmark = pytest.mark.filterwarnings(ALLOW_INTERRUPTION)
 
 # ---- lost locks ----
 
@@ -197,7 +200,7 @@ def test_a_program_continues_after_all_its_leases_have_ended(cluster, store, add
         wait_until("the registration is back", lambda: store.get("paused/here"))
 
 
-# ---- signals and forks ----
+# ---- signals ----
 
 
 def test_ctrl_c_interrupts_every_wait(store, address):
@@ -254,25 +257,6 @@ def test_an_interruption_within_a_callback_reaches_the_event_loop(raftkv, addres
     monkeypatch.setattr(raftkv.Put, "_read", interrupt)
     with pytest.raises(SystemExit):
         asyncio.run(raftkv.AsyncClient(address).put("key", ""))
-
-
-def test_a_child_cannot_use_or_harm_the_client_of_its_parent(address):
-    text = """
-        import os, sys, warnings
-        warnings.filterwarnings("ignore", ".*multi-threaded")
-        with raftkv.Client() as store, store.lock("fork", ttl=600) as lock, store.watch("fork") as watch:
-            if os.fork() == 0:
-                for use in lambda: store.get("fork"), watch.get, store.lock("other").__enter__:
-                    try:
-                        use()
-                    except raftkv.Closed as error:
-                        print("fork" in str(error))
-                raftkv.Client().put("fork", f"the child holds it: {lock.held}")
-                sys.exit()
-            os.wait()
-            print(watch.get().value, lock.held, len(store.list("locks/fork/")))
-    """
-    assert output_of(text, address) == ["True"] * 3 + ["the child holds it: False True 1"]
 
 
 # ---- requests ----
@@ -349,3 +333,40 @@ def test_four_threads_count_exactly_through_leader_failures(raftkv, make_cluster
         assert [thread.exception() for thread in threads] == [None] * 4
         assert sorted(values) == list(range(1, total + 1))
         assert store.get("count") == str(total) and store.get_item("count").version == total
+
+
+def test_a_watch_and_a_mirror_are_stale_during_an_outage_and_miss_nothing(raftkv, make_cluster):
+    [node] = make_cluster(1).nodes
+    with raftkv.Client(node.client_address, timeout=LIMIT) as store:
+        watch, mirror = store.watch("key"), store.mirror("key")
+        store.put("key", "before")
+        node.kill()
+        wait_until("both are stale", lambda: watch.stale and mirror.stale)
+        node.start()
+        store.put("key", "after")
+        assert [watch.get(LIMIT).value for _ in range(2)] == ["before", "after"]
+        wait_until("both are current", lambda: mirror == {"key": "after"} and not watch.stale | mirror.stale)
+
+
+def test_queued_updates_do_not_time_out_one_after_another(raftkv):
+    async def main(store):
+        updates = [asyncio.create_task(store.update("key", str)) for _ in range(LIMIT * 2)]
+        await asyncio.wait(updates, timeout=LIMIT)
+        assert all(each.exception().temporary and not each.exception().outcome_unknown for each in updates)
+
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        asyncio.run(main(raftkv.AsyncClient("%s:%d" % silent.getsockname(), timeout=1)))
+
+
+def test_a_registered_key_stays_while_its_new_value_is_refused(raftkv, make_cluster):
+    address = endpoints(make_cluster(1, ["[Raft]", "QuotaBytes=100000"]))
+    with raftkv.Client(address, timeout=LIMIT) as store, store.register("here", "old", ttl=3600) as here:
+        store.put("filler", bytes(60_000))
+        before = store.get_item("here")
+        store._driver.timeout_ms = 1000  # shortens only the wait of set()
+        with pytest.raises(raftkv.Timeout, match="keeps trying"):
+            here.set("new" * 20_000)
+        assert here.active and store.get_item("here") == before
+        store.delete("filler")
+        wait_until("the value is written", lambda: store.get("here") == "new" * 20_000)
+        assert store.get_item("here").lease == before.lease

@@ -9,19 +9,21 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from documents import blocks, document
+from documents import document
 
 from lib.cluster import free_port
 from lib.ctl import over_tcp
-from lib.python_package import output_of
+from lib.python_package import ALLOW_INTERRUPTION, GUIDE, examples_of, output_of
 from lib.waiting import LIMIT, wait_until
 
 STATUS_HELD = 5  # of raftkvctl --nonblock
 
+pytestmark = pytest.mark.filterwarnings(ALLOW_INTERRUPTION)
+
 
 def test_the_examples_of_the_guide_work(address):
-    first, *others = blocks(document("docs/guide/python.md"), "python")
-    lines = output_of("\n".join([first, "store = raftkv.Client()", *others]), address)
+    strict = "import warnings; warnings.simplefilter('error')\n"
+    lines = output_of(strict + examples_of(document(GUIDE)), address)
     assert [re.sub(r"[1-9]\d*", "N", line) for line in lines] == [
         "blue N",
         "True [N, True]",
@@ -59,6 +61,42 @@ def test_a_list_has_all_pages(raftkv, store):
         written = store.transaction(then=[raftkv.Put(key, "") for key in keys[start : start + 100]])
     items = store.list("pages/")
     assert [item.key for item in items] == keys and items.revision >= written.revision
+    for limit in 1, 1000, 1001, 1 << 40:
+        assert store.list("pages/", limit=limit) == items[:limit]
+
+
+def test_a_key_with_a_ttl_outlives_its_client_and_then_expires(raftkv, cluster, address, store):
+    with store.watch("ttl/short") as watch:
+        with raftkv.Client(address, timeout=LIMIT) as other:
+            other.put("ttl/long", "first", ttl=77_777, only_if=raftkv.Missing("ttl/long"))
+            with pytest.raises(raftkv.CompareFailed):
+                other.put("ttl/long", "second", ttl=77_777, only_if=raftkv.Missing("ttl/long"))
+            other.put("ttl/short", "brief", ttl=1)
+        assert [watch.get(LIMIT).value for _ in range(2)] == ["brief", None]
+    assert store.update("ttl/long", str.upper) == "FIRST"
+    with cluster.leader().client() as client:
+        leases = [lease.id for lease in client.call("leases").leases if lease.ttl_ms == 77_777_000]
+    assert leases == [store.get_item("ttl/long").lease]
+
+
+def test_a_put_gets_another_lease_if_the_first_has_expired(raftkv, store, monkeypatch):
+    expired, read = [1 << 40], raftkv._requests.GrantLease._read
+    monkeypatch.setattr(
+        raftkv._requests.GrantLease, "_read", lambda *answer: expired.pop() if expired else read(*answer)
+    )
+    store.put("ttl/late", "", ttl=3600)
+    assert not expired and store.get_item("ttl/late").lease
+
+
+def test_an_update_is_refused_if_its_condition_fails_before_the_write(raftkv, store):
+    def interfere(old):
+        store.put("guarded", "other") if old is None else store.delete("guard")
+        return "wrong"
+
+    store.put("guard", "")
+    with pytest.raises(raftkv.CompareFailed):
+        store.update("guarded", interfere, only_if=iter([raftkv.Exists("guard")]))
+    assert store.update_bytes("guarded", bytes.upper, only_if=raftkv.Missing("guard")) == b"OTHER"
 
 
 def test_conditions_choose_the_branch(raftkv, store):
@@ -91,6 +129,9 @@ def test_wrong_arguments_are_explained(raftkv, store):
         (TypeError, "raftkv.Condition, not bool", lambda: store.put("key", "", only_if=False)),
         (TypeError, "not async", lambda: store.lock("name", on_lost=asyncio.sleep)),
         (ValueError, "all keys", lambda: store.delete_prefix("")),
+        (TypeError, "raftkv.END_PROCESS", lambda: store.lock("name", on_lost="exit")),
+        (ValueError, "ttl must be from 1", lambda: store.put("key", "", ttl=0)),
+        (ValueError, "limit must be from 1", lambda: store.list("key", limit=0)),
         (ValueError, "NUL", lambda: store.lock("a\0b")),
         (ValueError, "ttl must be from 1", lambda: store.lock("name", ttl=0.5)),
         (ValueError, "timeout must be from", lambda: store.lock("name", timeout=float("nan"))),
@@ -166,6 +207,33 @@ def test_a_mirror_follows_its_prefix(raftkv, store):
         mirror.get("mirror/b")
 
 
+def test_a_mirror_knows_its_size_without_copying_its_keys(raftkv, store, monkeypatch):
+    monkeypatch.delattr(raftkv._mirror, "item_of")
+    store.put("size/a", "")
+    with store.mirror("size/") as mirror:
+        store.transaction(then=[raftkv.Put("size/a", "changed"), raftkv.Put("size/b", "")])
+        assert mirror.wait(LIMIT) and mirror and len(mirror) == 2
+        store.delete_prefix("size/")
+        wait_until("it is empty", lambda: not mirror)
+
+
+def test_a_changed_registration_keeps_its_lease_and_returns_with_the_new_value(raftkv, store):
+    with store.register("changed", "starting", ttl=3600) as registration:
+        before = store.get_item("changed")
+        with ThreadPoolExecutor(4) as pool:
+            list(pool.map(registration.set, "abcdefgh"))
+        registration.set("ready")
+        with pytest.raises(raftkv.TooLarge):
+            registration.set(bytes(5 << 20))
+        after = store.get_item("changed")
+        assert (after.value, after.lease) == ("ready", before.lease)
+        store.delete("changed")
+        assert wait_until("the key is back", lambda: store.get("changed")) == "ready"
+    with pytest.raises(raftkv.Closed):
+        registration.set("late")
+    wait_until("the key is gone", lambda: store.get("changed") is None)
+
+
 def test_a_registration_returns_after_a_delete_and_ends_with_its_block(store):
     with store.register("registered", "here", ttl=LIMIT) as registration:
         store.update("registered", str.upper)
@@ -230,6 +298,10 @@ def test_the_operations_work_with_asyncio_and_without_a_thread(raftkv, address):
                 assert await mirror.wait(LIMIT)
             async with await store.register("aio-here", "x", ttl=LIMIT), store.elect("aio", "me", ttl=LIMIT):
                 assert await store.get_bytes("aio-here") == b"x" and (await store.leader("aio")).value == "me"
+            async with await store.register("aio-set", "x", ttl=LIMIT) as registration:
+                await registration.set("y")
+                await store.put("aio-set-too", "", ttl=3600, only_if=raftkv.Value("aio-set", "==", "y"))
+                assert len(await store.list("aio-set", limit=1)) == 1
             with pytest.raises(raftkv.Timeout):
                 await watch.get(0.01)
             asyncio.get_running_loop().call_soon(watch.cancel)

@@ -8,11 +8,12 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from documents import REPOSITORY, document
+from documents import REPOSITORY, blocks, document, section
 
 from lib.cluster import free_port, run
-from lib.python_package import VARIABLES
-from lib.waiting import LIMIT, wait_until
+from lib.python_package import GUIDE, VARIABLES, endpoints, examples_of, output_of
+from lib.releases import LATEST
+from lib.waiting import BUILD, LIMIT, wait_until
 
 # ---- the declarations ----
 
@@ -64,7 +65,7 @@ def test_the_declarations_agree_with_the_header(raftkv):
 
 
 @pytest.mark.parametrize("source", ["{}/python", "git+file://{}#subdirectory=python"])
-def test_pip_installs_a_package_that_works_without_its_source(address, directory, source):
+def test_pip_installs_a_package_that_works_without_its_source(raftkv, address, directory, source):
     copy, target = directory / "source", directory / "target"
     shutil.copytree(REPOSITORY / "python", copy / "python")
     for words in ["init"], ["add", "."], ["-c", "user.name=a", "-c", "user.email=a@b", "commit", "-ma"]:
@@ -74,6 +75,7 @@ def test_pip_installs_a_package_that_works_without_its_source(address, directory
     assert installed.returncode == 0, installed.stderr
     shutil.rmtree(copy)
     version = re.search(r"\bversion: '(.*?)'", document("meson.build"))[1]
+    assert raftkv.__version__ == version
     assert (target / f"raftkv-{version}.dist-info").exists() and (target / "raftkv/py.typed").exists()
     text = f"import raftkv; print(raftkv.Client({address!r}).update('pip', lambda _: raftkv.__file__))"
     result = run(sys.executable, "-c", text, cwd="/", variables=VARIABLES | {"PYTHONPATH": str(target)})
@@ -85,6 +87,30 @@ def test_without_the_library_the_import_names_what_to_install(directory, command
     subprocess.run([*command.split(), directory / "libraftkv.so.0"], check=True)
     result = run(sys.executable, "-c", "import raftkv", variables=VARIABLES | {"LD_LIBRARY_PATH": directory})
     assert re.match("ImportError: .* Install the package libraftkv0", result.stderr.splitlines()[-1])
+
+
+@pytest.mark.parametrize("commit", sorted({"32cdb90d", LATEST}))  # 0.8.0 was the first with the package
+def test_a_released_package_runs_its_guide_on_this_library(make_cluster, directory, commit):
+    if run("git", "-C", REPOSITORY, "cat-file", "-e", commit).returncode != 0:
+        pytest.skip("needs the Git history")
+    files = subprocess.check_output(["git", "-C", REPOSITORY, "archive", commit, "python", GUIDE])
+    subprocess.run(["tar", "-xC", directory], input=files, check=True)
+    text = examples_of((directory / GUIDE).read_text())
+    text += "print(raftkv.__file__)\nwith open('/proc/self/maps') as maps: print(maps.read())"
+    lines = output_of(text, endpoints(make_cluster(1)), PYTHONPATH=str(directory / "python"))
+    assert lines[0].startswith("blue ") and "white" in lines
+    assert f"{directory}/python/raftkv/__init__.py" in lines
+    assert str((BUILD / "src/library/libraftkv.so.0").resolve()) in "".join(lines)
+
+
+@pytest.mark.parametrize("option, said", [("--bus=none", "1 passed"), ("--wrong", "Error: raftkvd has")])
+def test_the_fixture_of_the_guide_starts_a_node_or_fails(directory, option, said):
+    [text] = blocks(section(GUIDE, "## Test your program"), "python")
+    (directory / "test_shop.py").write_text(text.replace("--bus=none", option))
+    variables = VARIABLES | {"PATH": f"{BUILD}/src/daemon:/usr/bin", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    result = run(sys.executable, "-m", "pytest", "--basetemp=temporary", cwd=directory, variables=variables)
+    assert said in result.stdout
+    assert run("pgrep", "-f", f"config={directory}/").stdout == ""
 
 
 def test_a_program_that_gevent_has_patched_is_told_so(raftkv, monkeypatch):
@@ -151,7 +177,8 @@ def test_a_refused_certificate_ends_every_wait_until_it_is_replaced(raftkv, secu
     with ThreadPoolExecutor(4) as pool, raftkv.Client(config=config, timeout=LIMIT) as store:
         store.put("locks/job/other", "")
         registration = store.register("here", "")
-        waits = [store.watch("quiet").get, store.mirror("quiet").wait, store.lock("job").__enter__]
+        lock = store.lock("job", on_lost=raftkv.FINISH_BLOCK)
+        waits = [store.watch("quiet").get, store.mirror("quiet").wait, lock.__enter__]
         waits = [pool.submit(wait) for wait in waits]
         wait_until("there is a waiter", lambda: len(store.list("locks/")) == 2)
         node.stop()

@@ -1,0 +1,226 @@
+"""The Python package with what services do: forks, finalizers, backlogs and bursts of requests."""
+
+import asyncio
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+
+import pytest
+
+from lib.python_package import output_of, program
+from lib.waiting import LIMIT, wait_until
+
+# ---- forks ----
+
+
+def test_a_child_uses_the_client_of_its_parent_without_harm(address):
+    text = """
+        import os, sys
+        store, options = raftkv.Client(), dict(ttl=600, timeout=0, on_lost=raftkv.END_PROCESS)
+        own, mirror = store.lock("own", **options), store.mirror("fork")
+        with store, store.lock("fork", **options) as lock, store.register("parent", "p", ttl=600) as here:
+            store.put("fork", ""), store.get("fork")
+            watch = store.watch("fork")
+            if os.fork() == 0:
+                again = store.lock("fork", **options)
+                for use in watch.get, mirror.copy, lambda: here.set(""), again.__enter__:
+                    try:
+                        use()
+                    except raftkv.Error as error:
+                        print(type(error).__name__)
+                with own:
+                    print(store.list("locks/own/")[0].value.split()[1] == str(os.getpid()))
+                store.put("fork", f"child: {lock.held} {lock.wait_lost()}")
+                sys.exit()
+            print(os.wait()[1], store.update("fork", str), watch.get().key)
+            print(lock.held, bool(store.put("fork", "", only_if=lock.condition)), store.get("parent"))
+    """
+    in_child = ["Closed"] * 3 + ["LockTaken", "True"]
+    assert output_of(text, address) == [*in_child, "0 child: False True fork", "True True p"]
+
+
+def test_a_child_does_not_renew_the_leases_of_its_dead_parent(address):
+    text = """
+        import os
+        store = raftkv.Client()
+        store.register("orphan", "", ttl=2)
+        if os.fork() != 0:
+            os._exit(0)
+        with store.mirror("orphan") as mirror:
+            while mirror:
+                assert mirror.wait(150)
+        print("expired")
+    """
+    assert output_of(text, address) == ["expired"]
+
+
+def test_workers_keep_the_settings_and_can_be_forked_while_threads_use_the_client(address):
+    text = """
+        import asyncio, os, threading
+        from concurrent.futures import ThreadPoolExecutor
+        store, tasks = raftkv.Client(timeout=600), raftkv.AsyncClient(timeout=600)
+        print(threading.active_count())
+        os.environ.update(RAFTKV_ENDPOINTS="invalid", RAFTKV_CONFIG="/missing")
+        def add(old): return str(int(old or 0) + 1)
+        def count(_): store.update("workers", add), store.get("workers")
+        asyncio.run(tasks.get("workers"))
+        with ThreadPoolExecutor(4) as pool:
+            for _ in range(5):
+                pool.map(count, range(10))
+                if os.fork() == 0:
+                    list(ThreadPoolExecutor(4).map(count, range(4)))
+                    asyncio.run(tasks.update("workers", add))
+                    os._exit(0)
+                assert os.wait()[1] == 0
+        print(store.get("workers"))
+    """
+    assert output_of(text, address) == ["1", "75"]
+
+
+# ---- finalizers ----
+
+
+def lines_without_a_hang(text, address):
+    with program(text, address) as process:
+        output = process.communicate(timeout=LIMIT)[0]
+        assert process.returncode == 0, output
+        return output.splitlines()
+
+
+def test_a_finalizer_works_or_raises_wherever_the_collector_runs(address):
+    text = """
+        import gc, random
+        store, outcomes, choices = raftkv.Client(timeout=600), set(), random.Random(1)
+        raftkv._update.STALL_SECONDS = 0.001
+        def hold():
+            with store.lock("del", ttl=600, on_lost=raftkv.FINISH_BLOCK):
+                pass
+        uses = [hold, lambda: store.get("del"), lambda: store.update("del", str), lambda: store.watch("del")]
+        class Cycle:
+            def __init__(self):
+                self.cycle = self
+            def __del__(self):
+                try:
+                    choices.choice(uses)()
+                    outcomes.add("worked")
+                except raftkv.Error as error:
+                    outcomes.add("refused" if "finalizer" in str(error) else error)
+        store.transaction(then=[raftkv.Put(f"del/{number}", "") for number in range(100)])
+        gc.freeze()
+        for threshold in range(1, 60):
+            for use in store.get, store.list, lambda key: store.update(key, str):
+                gc.collect(); gc.set_threshold(threshold); Cycle(); use("del")
+        gc.collect(); gc.disable(); Cycle(); store._driver.query(gc.collect)
+        print(*sorted(outcomes))
+        outcomes.clear()
+        while not outcomes:
+            Cycle(); store._driver.lend(lambda: gc.collect() and None)
+        print(*outcomes)
+    """
+    assert lines_without_a_hang(text, address) == ["refused worked", "refused"]
+
+
+def test_a_finalizer_in_the_thread_of_the_client_can_close_a_registration(store):
+    store._driver.query(store.register("finalized", "", ttl=3600).close)
+    wait_until("the key is gone", lambda: store.get("finalized") is None)
+
+
+def test_a_call_during_the_exit_works_or_raises(address):
+    text = """
+        import atexit, os
+        def use(client, write=os.write):
+            try:
+                client.put("exit", "")
+                write(1, b"worked\\n")
+            except Exception as error:
+                write(1, type(error).__name__.encode() + b"\\n")
+        class Last:
+            def __del__(self, use=use, new=raftkv.Client):
+                use(self.late), use(new()), self.late.close()
+        def after_the_package():
+            global last
+            last = Last()
+            last.late = raftkv.Client()
+            use(store), use(last.late)
+        atexit.register(after_the_package)
+        store = raftkv.Client()
+        atexit.register(use, store)
+    """
+    lines = lines_without_a_hang(text, address)
+    assert lines == ["worked", "Closed", "worked", "Closed", "Closed"]
+
+
+# ---- the event loop ----
+
+
+@pytest.mark.parametrize("name", ["iterate", "get", "poll", "mirror", "lock"])
+def test_a_task_that_need_not_wait_lets_other_tasks_run(raftkv, address, name):
+    async def main(store):
+        watch, quiet, mirror = await store.watch(name), await store.watch("quiet"), await store.mirror(name)
+        await store.transaction(then=[raftkv.Put(f"{name}/{number}", "") for number in range(10)])
+        await watch.get()
+        async with store.lock(name, ttl=LIMIT) as lock:
+            pass
+        step = {
+            "iterate": watch.__anext__, "get": watch.get, "poll": lambda: quiet.get(0),
+            "mirror": lambda: mirror.wait(0), "lock": lock.wait_lost,
+        }[name]  # fmt: skip
+        for _ in range(5):
+            other = asyncio.Event()
+            asyncio.get_running_loop().call_soon(other.set)
+            time.sleep(0.002)  # the program's work
+            with suppress(raftkv.Timeout):
+                await step()
+            assert other.is_set()
+        await store.close()
+
+    asyncio.run(main(raftkv.AsyncClient(address, timeout=LIMIT)))
+
+
+# ---- concurrent updates ----
+
+
+class Counter:
+    def __init__(self):
+        self.attempts = []
+
+    def __call__(self, old):
+        self.attempts.append(old)
+        return str(int(old or 0) + 1)
+
+
+def test_the_updates_of_one_client_need_one_attempt_each(raftkv, store, address, monkeypatch):
+    monkeypatch.setattr(raftkv._update, "STALL_SECONDS", LIMIT)
+    add = Counter()
+
+    async def main():
+        async with raftkv.AsyncClient(address, timeout=LIMIT) as tasks:
+            cancelled = asyncio.create_task(tasks.update("burst", add))
+            asyncio.get_running_loop().call_soon(cancelled.cancel)
+            updates = [tasks.update("burst", function) for function in [lambda _: 1 / 0] + [add] * 100]
+            await asyncio.gather(*updates, return_exceptions=True)
+
+    asyncio.run(main())
+    with ThreadPoolExecutor(50) as pool:
+        list(pool.map(store.update, ["burst", b"burst"] * 25, [add] * 50))
+    assert store.get("burst") == "150" and len(add.attempts) == 150 and not raftkv._update.queues
+
+
+def test_the_updates_of_several_clients_back_off(raftkv, store, address, monkeypatch):
+    monkeypatch.setattr(raftkv._update, "BACKOFF_SECONDS_MAX", 10)  # on a slow machine, attempts take long
+    add, clients = Counter(), [raftkv.AsyncClient(address, timeout=LIMIT) for _ in range(40)]
+
+    async def main():
+        await asyncio.gather(*(client.put("connected", "") for client in clients))
+        await asyncio.gather(*(client.update("rivals", add) for client in clients))
+        await asyncio.gather(*(client.close() for client in clients))
+
+    asyncio.run(main())
+    assert store.get("rivals") == "40" and len(add.attempts) < 400  # 820 without a backoff
+
+
+def test_the_function_of_an_update_may_wait_for_another_update_of_its_key(store):
+    def outer(old):
+        return f"{old} outer" if old else store.update("nested", lambda _: "inner")
+
+    assert store.update("nested", outer) == "inner outer"
