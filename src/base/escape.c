@@ -84,10 +84,22 @@ char *text_escape(const uint8_t *data, size_t size) {
 }
 
 /* A quotation mark is escaped too, so that a key cannot pose as the rest of the message. */
-char *escape_excerpt(struct bytes key) {
-    enum { EXCERPT_SIZE = 100 };
-    bool is_cut = key.size > EXCERPT_SIZE;
-    _cleanup_free_ char *start = escape_bytes(key.data, is_cut ? EXCERPT_SIZE : key.size, true);
+char *escape_quoted(struct bytes text, size_t size_max) {
+    bool is_cut = text.size > size_max;
+    _cleanup_free_ char *start = escape_bytes(text.data, is_cut ? size_max : text.size, true);
 
     return xasprintf("\"%s\"%s", start, is_cut ? "..." : "");
+}
+
+char *escape_excerpt(struct bytes key) {
+    enum { EXCERPT_SIZE = 100 };
+
+    return escape_quoted(key, EXCERPT_SIZE);
+}
+
+bool escape_is_needed(const char *text) {
+    size_t size = strlen(text) + 1;
+    _cleanup_free_ char *escaped = xmalloc(size);
+
+    return strcmp(escape_line(escaped, size, text), text) != 0;
 }

@@ -16,11 +16,16 @@ bool escape_is_control(uint32_t character);
  * escaping twice changes nothing. Truncates at a character boundary. Returns `buffer`.
  */
 char *escape_line(char *buffer, size_t size, const char *text);
+/* Whether escape_line() would change the text. */
+bool escape_is_needed(const char *text);
 
 /*
  * What can be shown on a terminal and read back: printable UTF-8 as it is; \\, \n, \r, \t, and
  * \xNN for each other byte. Returns a malloc'd string.
  */
 char *text_escape(const uint8_t *data, size_t size);
-/* The start of a key, escaped like that and quoted, for a message. Returns a malloc'd string. */
+/* At most `size_max` bytes of the text, escaped as by text_escape() and in quotes, for a message.
+ * "..." follows if the text is longer. Returns a malloc'd string. */
+char *escape_quoted(struct bytes text, size_t size_max);
+/* Calls escape_quoted() for the first 100 bytes of a key. */
 char *escape_excerpt(struct bytes key);

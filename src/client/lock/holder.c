@@ -5,19 +5,21 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/escape.h"
 #include "base/limits.h"
 #include "client/job/descendants.h"
 #include "client/job/job.h"
-#include "client/output/text.h"
 #include "library/internal.h"
+#include "proto/bytes.h"
 
 enum { STATUS_CANNOT_RUN = 126, STATUS_NOT_FOUND = 127 }; /* as in a shell */
 
 enum {
-    OUTAGE_MS = 20000,   /* that a waiter outlasts, as raftkvctl(1) says */
-    RECONNECT_MS = 1500, /* until the library notices that a node is back */
-    CHECK_MS = 500,      /* for conditions that raise no event */
-    DETACH_MS = 1000,    /* for a daemon to leave the command's process group */
+    OUTAGE_MS = 20000,       /* that a waiter outlasts, as raftkvctl(1) says */
+    RECONNECT_MS = 1500,     /* until the library notices that a node is back */
+    CHECK_MS = 500,          /* for conditions that raise no event */
+    DETACH_MS = 1000,        /* for a daemon to leave the command's process group */
+    HOLDER_ANSWER_MS = 2000, /* for the list that names the holder in a refusal */
 };
 
 struct holder {
@@ -47,9 +49,10 @@ struct queue_display {
 
     struct raftkv_pending *call;
     uint64_t next_at, lease;
+    char *holder; /* in quotes, as of the last response; NULL: not known */
 };
 
-enum { DISPLAY_INTERVAL_MS = 1000 };
+enum { DISPLAY_INTERVAL_MS = 1000, HOLDER_SHOWN_SIZE = 400 };
 
 static void show_waiting(const struct queue_display *display, const char *detail) {
     _cleanup_free_ char *text =
@@ -58,9 +61,9 @@ static void show_waiting(const struct queue_display *display, const char *detail
     progress_phase(text);
 }
 
-static void show_queue(const struct queue_display *display, const Raftkv__V1__ListResponse *queue) {
+static void show_queue(struct queue_display *display, const Raftkv__V1__ListResponse *queue) {
     size_t folder_size = strlen(display->claim->folder) + strlen(display->claim->name) + 2;
-    _cleanup_free_ char *holder = NULL, *detail = NULL;
+    _cleanup_free_ char *detail = NULL;
     const Raftkv__V1__KeyValue *first = NULL;
     size_t contenders = 0;
 
@@ -76,8 +79,8 @@ static void show_queue(const struct queue_display *display, const Raftkv__V1__Li
     if (first && first->lease != display->lease && queue->continuation.len == 0) {
         const ProtobufCBinaryData name = first->value.len > 0 ? first->value : first->key;
 
-        holder = text_escape(name.data, name.len);
-        detail = xasprintf(", held by \"%s\", %zu waiting", holder, contenders - 1);
+        display->holder = escape_quoted(bytes_in(name), HOLDER_SHOWN_SIZE);
+        detail = xasprintf(", held by %s, %zu waiting", display->holder, contenders - 1);
     }
     show_waiting(display, detail ?: "");
 }
@@ -86,6 +89,7 @@ static void take_queue(void *data, Response **response, const struct failure *fa
     struct queue_display *display = data;
 
     display->call = NULL;
+    free(TAKE(display->holder));
     if (failure)
         show_waiting(display, failure->code == ERROR_NO_LEADER ? ": there is no leader" : "");
     else
@@ -118,6 +122,7 @@ static void queue_display_update(struct queue_display *display, uint64_t lease) 
 static void queue_display_end(struct queue_display *display) {
     if (display->call)
         call_free(TAKE(display->call));
+    free(display->holder);
     progress_end();
 }
 
@@ -151,9 +156,23 @@ static bool outage_is_too_long(struct holder *holder, uint64_t now) {
     return earlier(now - holder->connected_at, now - client.answered_at) > OUTAGE_MS + RECONNECT_MS;
 }
 
-static int give_up(const struct holder *holder, const char *why) {
-    return fail_status(holder->invocation, EXIT_STATUS_WAITED, "lock %s %s.",
-                       holder->contender.claim.name, why);
+/* Names the holder, unless the cluster is out of reach: asking would then only delay the exit. */
+static int give_up(struct holder *holder, struct queue_display *display, const char *why) {
+    const struct contender *contender = &holder->contender;
+    uint64_t until = loop_now() + HOLDER_ANSWER_MS;
+
+    if (client_status(contender->client).is_connected && contender->lease) {
+        display->lease = raftkv_session_lease(contender->lease);
+        if (!display->call && contender->had_lease)
+            request_queue(display);
+        while (display->call && loop_now() < until && !holder->job->received)
+            step(holder, until);
+    }
+    if (!display->holder)
+        return fail_status(holder->invocation, EXIT_STATUS_WAITED, "lock %s %s.",
+                           contender->claim.name, why);
+    return fail_status(holder->invocation, EXIT_STATUS_WAITED, "lock %s %s. The holder is %s.",
+                       contender->claim.name, why, display->holder);
 }
 
 /* Returns 0 when the lock is held, or the exit status. */
@@ -180,9 +199,9 @@ static int acquire(struct holder *holder) {
             return status;
         if (arguments->nonblock && holder->contender.lock &&
             raftkv_lock_is_contended(holder->contender.lock))
-            return give_up(holder, "is already held");
+            return give_up(holder, &display, "is already held");
         if (loop_now() >= until)
-            return give_up(holder, "did not become free in time");
+            return give_up(holder, &display, "did not become free in time");
         if (loop_now() - before > OUTAGE_MS / 2)
             holder->connected_at = loop_now(); /* this process did not run, which is no outage */
         if (!arguments->timeout_given && !arguments->retry &&

@@ -109,6 +109,7 @@ def test_a_lock_ends_as_its_command_does(cluster: Cluster, directory: Path) -> N
         assert (refused.returncode, refused.stdout) == (5, "") and "already held" in refused.stderr
         [value] = queue(cluster, "locks/ends/")
         assert value.endswith(f" {program.process.pid} sh")
+        assert all(f'The holder is "{value}".' in result.stderr for result in (late, refused))
         assert program.end(SIGINT) == 9 and program.said() == "ready\ntold\n"
     assert not queue(cluster, "locks/ends/")
 
