@@ -1,10 +1,39 @@
 /* history, which reads the versions of a key page by page, and compact. */
+#include <inttypes.h>
 #include <time.h>
 
 #include "base/limits.h"
 #include "base/memory.h"
+#include "base/moment.h"
 #include "client/commands/commands.h"
 #include "client/core/point.h"
+
+/* Returns seconds since the epoch, or 0 if the node cannot tell. */
+static uint64_t find_time(struct invocation *invocation, uint64_t revision) {
+    Raftkv__V1__RevisionTimeRequest body = RAFTKV__V1__REVISION_TIME_REQUEST__INIT;
+    _cleanup_(response_free) Response *response = NULL;
+    struct failure failure = {0};
+    int r;
+
+    body.revision = revision;
+    body.stale = true;
+    r = invocation_try(invocation, REQUEST_OF(REVISION_TIME, revision_time, &body), &response,
+                       &failure);
+    return r == 0 && !response->error ? response->revision_time->time : 0;
+}
+
+/* Without this line, a key whose delete has left the history looks as if it had never existed. */
+static void print_start(struct invocation *invocation, uint64_t revision) {
+    uint64_t since = revision > 1 ? find_time(invocation, revision) : 0;
+    FILE *file = invocation->output.file;
+
+    fprintf(file, "The history starts at revision %" PRIu64, revision);
+    if (since > 0)
+        fprintf(file, " (%s)", moment_format((int64_t)since).text);
+    fputs(revision > 1 ? ". Earlier changes, including deletes, have been discarded.\n"
+                       : ", so it is complete.\n",
+          file);
+}
 
 int run_history(struct invocation *invocation, const struct arguments *arguments) {
     Raftkv__V1__HistoryRequest body = RAFTKV__V1__HISTORY_REQUEST__INIT;
@@ -29,6 +58,8 @@ int run_history(struct invocation *invocation, const struct arguments *arguments
         body.revision = page->next;
         output_history_page(&list, page, arguments->show_time || invocation->output.terminal,
                             left == 0);
+        if (left == 0 && invocation->output.terminal && !invocation->output.json)
+            print_start(invocation, page->compacted_revision);
     } while (left > 0);
     table_free(list.table);
     return status;

@@ -32,7 +32,12 @@ static void add_row(struct output_list *list, const Raftkv__V1__Event *event, bo
         table_add_format(list->table, "%s", moment_format((int64_t)event->time).text);
     else if (with_time)
         table_add(list->table, text_cell(""));
-    table_add_format(list->table, "%s", is_put ? "put" : "delete");
+    if (list->output->terminal && event->ended_lease > 0)
+        table_add_format(list->table, "delete (lease %" PRIu64 " ended)", event->ended_lease);
+    else if (list->output->terminal && item->lease > 0)
+        table_add_format(list->table, "put (lease %" PRIu64 ")", item->lease);
+    else
+        table_add_format(list->table, "%s", is_put ? "put" : "delete");
     if (is_put)
         table_add_format(list->table, "%" PRIu64, item->version);
     else

@@ -46,7 +46,8 @@ static bool add_version(void *data, struct bytes key, const struct state_record 
     if (end <= page->oldest)
         return false;
     if (end <= page->newest && end != page->last_put &&
-        !add_event(page, &(struct kv_change){.revision = end, .deleted = true, .key = key}))
+        !add_event(page, &(struct kv_change){
+                             .revision = end, .deleted = true, .key = key, .lease = record->lease}))
         return false;
     page->last_put = put.revision;
     event = add_event(page, &put);
@@ -75,6 +76,28 @@ static int read_page(struct state *state, struct page *page) {
     return state_scan_versions(state, &ended, add_version, page);
 }
 
+static bool take_first_key_change(void *data, const struct kv_change *change) {
+    *(struct kv_change *)data = *change;
+    return change->is_record;
+}
+
+/* read_page() gives each delete the lease of the deleted key. This clears it unless the end of that
+ * lease caused the delete. Such a revision changes no other keys, so its first change decides. */
+static int keep_ended_leases(struct state *state, struct kv_changes *changes) {
+    int r = 0;
+
+    for (size_t i = 0; r == 0 && i < changes->count; i++) {
+        struct kv_change *change = &changes->events[i].change, first = {0};
+
+        if (!change->deleted || change->lease == 0)
+            continue;
+        r = kv_walk_changes(state, change->revision - 1, take_first_key_change, &first);
+        if (first.revision != change->revision || !first.deleted || first.lease != change->lease)
+            change->lease = 0;
+    }
+    return r;
+}
+
 /* A version that is older than the history has no time. */
 int kv_read_versions(struct state *state, const Raftkv__V1__HistoryRequest *request,
                      struct kv_versions *versions) {
@@ -94,5 +117,5 @@ int kv_read_versions(struct state *state, const Raftkv__V1__HistoryRequest *requ
     page.newest = MIN(request->revision ?: UINT64_MAX, versions->revision);
     if (page.newest < page.oldest)
         return ERROR_COMPACTED;
-    return read_page(state, &page) ?: kv_add_times(state, &versions->changes);
+    return read_page(state, &page) ?: keep_ended_leases(state, &versions->changes) ?: kv_add_times(state, &versions->changes);
 }
