@@ -334,6 +334,9 @@ Most of these become a key of *raftkv.conf*(5). A number outside the key's range
 *--log-outputs*
 	Log to the journal, stderr, stdout or a file. Default: _default_.
 
+*--raftkv-log-writes*
+	LogWrites=, with commas or spaces between the prefixes; etcd has no such setting.
+
 *--raftkv-repair*
 	Repair=; etcd has no such setting. Default: _true_.
 

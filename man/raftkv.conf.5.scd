@@ -40,7 +40,7 @@ These keys should have the same value on all members, because any member may bec
 
 \[Node]
 	_AllowJoin_=, _EtcdTokenLifetimeSec_=, _EtcdTokenRenewal_=, _EtcdStatusRequiresUser_=, _EtcdAccessRules_=,
-	_EtcdMaxRequestBytes_=, _EtcdMaxTxnOps_=, _EtcdProgressSec_=
+	_EtcdMaxRequestBytes_=, _EtcdMaxTxnOps_=, _EtcdProgressSec_=, _LogWrites_=
 
 \[Raft]
 	_ElectionTimeoutSec_=, _HeartbeatSec_=, _HistorySec_=, _HistoryRevisions_=, _HistoryBytes_=, _QuotaBytes_=, _AutoPromote_=,
@@ -256,6 +256,14 @@ The copies stay when you remove a key from a drop-in. To return to the default, 
 *SlowRequestSec*=
 	Requests that take at least this long are logged with their user, their address and where the time went, at most five
 	in 10 s. 0 disables this. Takes a time span from 0s to 1h. Default: _500ms_.
+	Changes take effect on reload.
+
+*LogWrites*=
+	Key prefixes, separated by spaces, such as _app/ nginx/_. The leader logs each put and delete of a key with one of these
+	prefixes at the level _notice_: the key, the revision, the user, and the client's address or account, but no value.
+	_reference/write-log.md_ describes the rate limit, and what else can be missing.
+	A prefix is printable UTF-8 without spaces and double quotes, and has no wildcards. The list may have 4095 bytes, but
+	*raftkvctl join* and a restore copy it only up to 180 bytes, and warn of a longer one. Default: none.
 	Changes take effect on reload.
 
 *LogLevel*=

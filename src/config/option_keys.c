@@ -170,6 +170,9 @@ const struct option_key option_keys[KEY_COUNT] = {
     [KEY_SLOW_REQUEST] = {"Node", "SlowRequestSec", OPTION_SPAN, AT(slow_request), "500ms", 0,
                           3600000, "Log requests that take at least this long. 0 disables.",
                           .reloads = true},
+    [KEY_LOG_WRITES] = {"Node", "LogWrites", OPTION_PREFIXES, AT(log_writes), "<none>", 0, 0,
+                        "Log who puts or deletes the keys with these prefixes (PREFIX ...).",
+                        .reloads = true, .shared = true},
     [KEY_LOG_LEVEL] = {"Node", "LogLevel", OPTION_CHOICE, AT(log_level), "info", 0, 0,
                        "The least important messages to log.", .reloads = false,
                        .choices = log_levels},
@@ -370,6 +373,12 @@ const char *option_allowed(const struct option_key *key, char *buffer, size_t si
     case OPTION_WORDS:
         snprintf(buffer, size, "names that are separated by commas, in less than %d bytes",
                  OPTION_WORDS_SIZE);
+        break;
+    case OPTION_PREFIXES:
+        snprintf(buffer, size,
+                 "key prefixes that are separated by spaces, such as app/ nginx/, in less than %d "
+                 "bytes of printable UTF-8 without double quotes",
+                 OPTION_PREFIXES_SIZE);
         break;
     case OPTION_PATH:
         snprintf(buffer, size, "an absolute path of less than %d bytes", PATH_MAX);

@@ -9,6 +9,7 @@
 #include "base/address.h"
 #include "base/check.h"
 #include "base/error.h"
+#include "base/escape.h"
 #include "base/memory.h"
 #include "config/option_values.h"
 #include "config/parser.h"
@@ -97,6 +98,33 @@ static int words_set(char ret[static OPTION_WORDS_SIZE], const char *value) {
     return 0;
 }
 
+static int compare_words(const void *first, const void *second) {
+    return strcmp(*(char *const *)first, *(char *const *)second);
+}
+
+/* Sorts the prefixes and drops repetitions, so that members with the same ones report the same
+ * value. Quotes around one prefix would become a part of it, and it would match nothing. */
+static int prefixes_set(char ret[static OPTION_PREFIXES_SIZE], const char *value) {
+    _cleanup_free_ char *copy = xstrdup(value);
+    char *words[OPTION_PREFIXES_SIZE / 2], *end = ret, *rest = copy, *word;
+    size_t count = 0;
+
+    if (strlen(value) >= OPTION_PREFIXES_SIZE || strchr(value, '"'))
+        return -EINVAL;
+    while ((word = strsep(&rest, " \t"))) {
+        if (escape_is_needed(word))
+            return -EINVAL;
+        if (*word)
+            words[count++] = word;
+    }
+    qsort(words, count, sizeof *words, compare_words);
+    *end = 0;
+    for (size_t i = 0; i < count; i++)
+        if (i == 0 || strcmp(words[i], words[i - 1]) != 0)
+            end = stpcpy(stpcpy(end, i == 0 ? "" : " "), words[i]);
+    return 0;
+}
+
 static int number_set(struct options *options, const struct option_key *key, const char *value) {
     uint64_t number = 0;
     int r = key->type == OPTION_COUNT  ? count_parse(value, &number)
@@ -137,6 +165,8 @@ static int value_set(struct options *options, const struct option_key *key, cons
         return text_set(options, key, value);
     case OPTION_WORDS:
         return words_set((char *)options + key->offset, value);
+    case OPTION_PREFIXES:
+        return prefixes_set((char *)options + key->offset, value);
     case OPTION_PATH:
         return value[0] == '/' ? text_set(options, key, value) : -EINVAL;
     case OPTION_BOOLEAN:
@@ -440,10 +470,24 @@ static void settle_etcd_rules(struct loading *loading, const char *file) {
               "is newer than MaxVersion=");
 }
 
+/* Keys may contain these characters, so this is only a warning. */
+static void settle_log_writes(struct loading *loading, const char *file) {
+    const char *doubtful = strpbrk(loading->options.log_writes, ",*");
+    unsigned line;
+    const char *where = place(loading, KEY_LOG_WRITES, file, &line);
+
+    if (doubtful)
+        config_report(&loading->parser, LOG_WARNING, where, line,
+                      "LogWrites= takes \"%c\" as a part of a prefix; spaces separate the prefixes, "
+                      "and there are no wildcards",
+                      *doubtful);
+}
+
 static void settle_shared_keys(struct loading *loading, const char *file) {
     settle_etcd_rules(loading, file);
     settle_heartbeat(loading, file);
     settle_auto_promote(loading, file);
+    settle_log_writes(loading, file);
 }
 
 bool options_try_value(struct options *options, const struct option_key *key, const char *value) {

@@ -17,6 +17,7 @@ enum { OPTION_LISTEN_SIZE = LISTEN_ADDRESSES_MAX * (ADDRESS_MAX + 1) };
 
 enum { OPTION_TEXT_SIZE = 256 };   /* bytes, with the NUL */
 enum { OPTION_WORDS_SIZE = 4096 }; /* bytes for a list of names, with a comma between two */
+enum { OPTION_PREFIXES_SIZE = 4096 }; /* bytes for a list of key prefixes, with the NUL */
 
 /* HistorySec=infinity: a century, with which times cannot overflow. */
 #define SPAN_INFINITY (UINT64_C(36500) * 24 * 3600 * 1000)
@@ -61,6 +62,7 @@ struct options {
     uint64_t scrub_interval;                 /* ms; 0: never */
     char listen_metrics[OPTION_LISTEN_SIZE]; /* empty: off */
     uint64_t slow_request;                   /* ms; 0: off */
+    char log_writes[OPTION_PREFIXES_SIZE];   /* sorted, with one blank between two; empty: off */
     uint64_t log_level;                      /* a syslog priority */
     uint64_t election_timeout;               /* ms */
     uint64_t heartbeat;                      /* ms */
@@ -121,6 +123,7 @@ enum option_type {
     OPTION_CHOICE,    /* one of a few words, stored as its index */
     OPTION_TEXT,
     OPTION_WORDS, /* separated by commas */
+    OPTION_PREFIXES, /* of keys, separated by blanks */
     OPTION_BOOLEAN,
     OPTION_COUNT,
     OPTION_SIZE, /* bytes */
@@ -163,6 +166,7 @@ enum {
     KEY_SCRUB,
     KEY_LISTEN_METRICS,
     KEY_SLOW_REQUEST,
+    KEY_LOG_WRITES,
     KEY_LOG_LEVEL,
     KEY_ELECTION_TIMEOUT,
     KEY_HEARTBEAT,

@@ -25,6 +25,7 @@ const char *option_value(const struct options *options, const struct option_key 
     case OPTION_MEMBERS:
     case OPTION_TEXT:
     case OPTION_WORDS:
+    case OPTION_PREFIXES:
     case OPTION_PATH:
         return place;
     case OPTION_CHOICE:
@@ -55,7 +56,9 @@ void options_take_over(struct options *options, const struct options *newer,
         if (strcmp(option_value(options, key, old), option_value(newer, key, new)) == 0)
             continue;
         say_so(data, key, newer);
-        if (key->reloads) /* all of these are numbers */
+        if (key->reloads && key->type == OPTION_PREFIXES)
+            strcpy((char *)options + key->offset, option_value(newer, key, new));
+        else if (key->reloads) /* all others are numbers */
             *(uint64_t *)(void *)((char *)options + key->offset) = number_of(newer, key);
     }
     options->history_changes = newer->history_changes;

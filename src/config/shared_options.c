@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/check.h"
+#include "base/crc32c.h"
 #include "base/memory.h"
 #include "base/text_join.h"
 #include "config/option_values.h"
@@ -17,15 +17,22 @@ static bool is_unset(const struct options *options, size_t index) {
            (index == KEY_HISTORY_BYTES && !options->history_bytes_is_set);
 }
 
-/* A time span needs no spaces between its parts. */
+/* A list that is too long to travel is replaced by a checksum. Members can still compare that, but
+ * no node copies it, because a valid list has no quotation marks. */
 static struct shared_setting make_setting(size_t index, const char *value) {
     struct shared_setting setting = {0};
+    size_t length = strlen(value);
     char *end = setting.value;
 
-    check(strlen(value) < sizeof setting.value);
     snprintf(setting.key, sizeof setting.key, "%s", option_keys[index].name);
+    if (length >= sizeof setting.value) {
+        snprintf(setting.value, sizeof setting.value, "(a list of %zu bytes, checksum \"%08x\")",
+                 length, crc32c(0, value, length));
+        return setting;
+    }
+    /* Earlier releases understand a time span only without spaces between its parts. */
     for (; *value; value++)
-        if (*value != ' ')
+        if (*value != ' ' || option_keys[index].type != OPTION_SPAN)
             *end++ = *value;
     return setting;
 }
@@ -39,18 +46,10 @@ static struct shared_setting get_setting(const struct options *options, size_t i
 }
 
 void shared_options_format(const struct options *options, char ret[static SETTINGS_TEXT_SIZE]) {
-    size_t length = 0;
-
-    for (size_t i = 0; i < KEY_COUNT; i++) {
-        struct shared_setting setting;
-
-        if (!option_keys[i].shared)
-            continue;
-        setting = get_setting(options, i);
-        length += (size_t)snprintf(ret + length, SETTINGS_TEXT_SIZE - length, "%s%s=%s",
-                                   length > 0 ? " " : "", setting.key, setting.value);
-        check(length < SETTINGS_TEXT_SIZE);
-    }
+    ret[0] = 0;
+    for (size_t i = 0; i < KEY_COUNT; i++)
+        if (option_keys[i].shared)
+            settings_text_append(ret, get_setting(options, i));
 }
 
 /* ---- inheriting ---- */
@@ -115,6 +114,8 @@ static char *format_lines(const struct heir *heir) {
 
     for (size_t i = 0; i < KEY_COUNT; i++) {
         const struct option_key *key = &option_keys[i];
+        const char *value = heir->keys[i].wanted.value;
+        const char *quote = strpbrk(value, "#;'\\") ? "\"" : "";
         _cleanup_free_ char *start = NULL, *heading = NULL;
 
         if (!heir->keys[i].is_copied)
@@ -123,8 +124,8 @@ static char *format_lines(const struct heir *heir) {
             heading = xasprintf("[%s]\n", key->section);
         section = key->section;
         start = lines;
-        lines = xasprintf("%s%s%s=%s\n", start ?: "", heading ?: "", key->name,
-                          heir->keys[i].wanted.value);
+        lines = xasprintf("%s%s%s=%s%s%s\n", start ?: "", heading ?: "", key->name, quote, value,
+                          quote);
     }
     return lines;
 }

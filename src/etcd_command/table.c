@@ -87,6 +87,8 @@ const struct setting setting_table[] = {
      "debug|info|warn|warning|error|dpanic|panic|fatal"},
     {"log-outputs", "default", SETTING_LIST, HONOURED,
      "Log to the journal, stderr, stdout or a file", 0, NULL},
+    {"raftkv-log-writes", "", SETTING_LIST, HONOURED,
+     "LogWrites=, with commas or spaces between the prefixes; etcd has no such setting", 0, NULL},
     {"raftkv-repair", "true", SETTING_BOOLEAN, HONOURED, "Repair=; etcd has no such setting", 0,
      NULL},
 

@@ -177,6 +177,18 @@ static void translate_log_level(const struct settings *settings, struct translat
                                                                           : "err");
 }
 
+static int translate_log_writes(struct settings *settings, struct translation *translation,
+                                struct failure *failure) {
+    const char *name = "raftkv-log-writes", *level = translation->values[KEY_LOG_LEVEL];
+    _cleanup_free_ char *prefixes = xstrdup(settings_text(settings, name));
+
+    for (char *comma = prefixes; (comma = strchr(comma, ','));)
+        *comma = ' ';
+    if (*prefixes && level && strcmp(level, "debug") != 0)
+        settings_remark(settings, name, "writes are logged only at the log levels info and debug.");
+    return translation_set_text(translation, KEY_LOG_WRITES, prefixes, settings, name, failure);
+}
+
 int translate_limits(struct settings *settings, struct translation *translation,
                      struct failure *failure) {
     int r = check_timeouts(settings, failure);
@@ -191,5 +203,6 @@ int translate_limits(struct settings *settings, struct translation *translation,
     translate_quota(settings, translation);
     translate_log_level(settings, translation);
     return translate_token(settings, translation, failure)
+?: translate_log_writes(settings, translation, failure)
                ?: translate_retention(settings, translation, failure);
 }

@@ -88,6 +88,9 @@ static void look_at(const struct options *options, const struct option_key *key)
     case OPTION_WORDS:
         check(strlen(text) < OPTION_WORDS_SIZE && text[0] != ',' && !strstr(text, ",,"));
         break;
+    case OPTION_PREFIXES:
+        check(strlen(text) < OPTION_PREFIXES_SIZE && text[0] != ' ' && !strstr(text, "  "));
+        break;
     case OPTION_PATH:
         /* Where a node looks for the files of TLS by itself is not said here. */
         check(text[0] == '/' || (!text[0] && strcmp(key->section, "TLS") == 0));

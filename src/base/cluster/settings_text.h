@@ -1,6 +1,8 @@
 /*
  * The shared settings of a node, as they travel in its status, in invitations and in backups:
- * KEY=VALUE, with one space between two. An empty value means that the key is not set.
+ * KEY=VALUE, with one space between two. An empty value means that the key is not set. A space
+ * within a value travels as a tab. Releases before 0.9.0 skip each setting whose value has other
+ * characters than letters and digits, and all settings if the text exceeds SETTINGS_TEXT_SIZE.
  */
 #pragma once
 
@@ -8,13 +10,15 @@
 
 /* With the NUL. Released programs leave about 900 bytes of a backup's header for new fields. */
 enum { SETTINGS_TEXT_SIZE = 768 };
-enum { SETTING_PART_SIZE = 48 };
+enum { SETTING_KEY_SIZE = 48, SETTING_VALUE_SIZE = 181 };
 
-/* Both consist of letters and digits only, so they are safe to print and to write to a file. */
+/* The key consists of letters and digits, and the value is one line of printable UTF-8. */
 struct shared_setting {
-    char key[SETTING_PART_SIZE], value[SETTING_PART_SIZE];
+    char key[SETTING_KEY_SIZE], value[SETTING_VALUE_SIZE];
 };
 
+/* Appends a setting to the text, which must have room for it. */
+void settings_text_append(char text[static SETTINGS_TEXT_SIZE], struct shared_setting setting);
 /* Copies the next well-formed setting, and advances past it. Returns false at the end. */
 bool settings_text_next(const char **text, struct shared_setting *ret);
 bool settings_text_find(const char *text, const char *key, struct shared_setting *ret);

@@ -21,6 +21,7 @@ EtcdAccessRules=yes
 EtcdMaxRequestBytes=1234567
 EtcdMaxTxnOps=77
 EtcdProgressSec=7s
+LogWrites=app/ größe=1/
 [Raft]
 ElectionTimeoutSec=3s 300ms
 HeartbeatSec=170ms
@@ -49,7 +50,7 @@ def join(machine, member):
 
 def settings_of(machine, raftkvd=RAFTKVD):
     result = run(*machine.enter, raftkvd, "--check-config", machine.name, check=True)
-    assert not result.stderr
+    assert all("unknown key LogWrites=" in line for line in result.stderr.splitlines())
     return dict(re.findall(r"^(\w+)=(.*)  ; ", result.stdout, re.MULTILINE))
 
 
@@ -111,6 +112,7 @@ def test_a_cluster_stays_the_same_when_all_machines_are_replaced_and_after_a_res
     restored.launch(restored.ok(*restore)["name"])
     assert restored.ok(*restore)["finished"]
     assert_is_the_same(restored)
+    del unusual["LogWrites"]  # 0.8.0 ignores it, with a warning
     for machine in new, restored:
         assert unusual.items() <= settings_of(machine, build_release(LATEST) / "src/daemon/raftkvd").items()
 

@@ -413,10 +413,10 @@ static void the_last_changes_stay_unless_the_age_of_the_history_is_set(void **st
 }
 
 /* options_take_over() counts on it. */
-static void what_a_reload_takes_over_are_numbers(void **state) {
+static void what_a_reload_takes_over_are_numbers_or_prefixes(void **state) {
     (void)state;
     for (size_t i = 0; i < KEY_COUNT; i++)
-        if (option_keys[i].reloads)
+        if (option_keys[i].reloads && option_keys[i].type != OPTION_PREFIXES)
             assert_true(option_keys[i].type == OPTION_COUNT || option_keys[i].type == OPTION_SIZE ||
                         option_keys[i].type == OPTION_SPAN || option_keys[i].type == OPTION_CHOICE);
 }
@@ -445,7 +445,7 @@ int main(void) {
         TEST(the_example_configuration_is_valid_and_names_every_key),
         TEST(a_running_node_takes_over_what_it_can_and_names_all_that_differs),
         TEST(what_did_not_change_is_not_mentioned),
-        cmocka_unit_test(what_a_reload_takes_over_are_numbers),
+        cmocka_unit_test(what_a_reload_takes_over_are_numbers_or_prefixes),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -28,7 +28,12 @@ static void the_longest_values_arrive_unchanged(void **state) {
     for (const struct option_key *key = option_keys; key < option_keys + KEY_COUNT; key++)
         if (key->shared && key->maximum > 0)
             *(uint64_t *)(void *)((char *)&options + key->offset) = key->maximum - 1;
+    memset(options.log_writes, 'x', SETTING_VALUE_SIZE - 1);
+    memcpy(options.log_writes, "#a ;b\\ c='ä' ", strlen("#a ;b\\ c='ä' "));
     shared_options_format(&options, sent);
+    /* The words of the other keys, such as AllowJoin=nonvoter, can be longer than their defaults.
+     */
+    assert_true(strlen(sent) + 16 < SETTINGS_TEXT_SIZE);
     inherit(f, "", sent, &inherited);
     assert_null(inherited.differing);
     put(f, "nodeA.conf", inherited.lines);
@@ -52,6 +57,11 @@ static void only_valid_shared_keys_that_no_file_mentions_are_copied(void **state
          "ElectionTimeoutSec=90ms, HeartbeatSec=20ms", ""},
         {"[Raft]\nElectionTimeoutSec=1s\n", "HeartbeatSec=2s VerifySec=1h", "VerifySec=1h",
          "HeartbeatSec=2s"},
+        {"", "LogWrites=app/\tnginx/", "LogWrites=app/ nginx/", ""},
+        {"[Node]\nLogWrites=nginx/  app/ app/\n", "LogWrites=app/\tnginx/", "", ""},
+        {"[Node]\nLogWrites=app/\n", "LogWrites=", "", "no LogWrites="},
+        {"", "LogWrites=a\"b", "", "LogWrites=a\"b"},
+        {"", "LogWrites=app/\nBootstrap=yes", "", ""},
         {"", "AllowPlain=yes Bootstrap=yes Newer=1", "", ""},
         {"", "QuotaBytes=9T AllowJoin=maybe", "", "AllowJoin=maybe, QuotaBytes=9T"},
         {"", " = QuotaBytes=1G\nBootstrap=yes  AutoPromote=3 VerifySec ", "AutoPromote=3", ""},
