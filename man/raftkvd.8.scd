@@ -482,6 +482,15 @@ _5e0dba38a1c84d0e9d4b87c1f62b9e37_
 _6d41b9e07c2a4f35a8e3d5170b9c64f2_
 	_USER_ deleted _KEYS_ keys: _RANGE_. Logged by the leader that confirms the delete. Of deletes with fewer than 100 keys, at most 100 are logged in 10 seconds. RAFTKV_USER, RAFTKV_RANGE, RAFTKV_KEYS, RAFTKV_INDEX.
 
+_809ee4dc41694c76b1a9408ce3c64a47_
+	Key _KEY_ was changed: _OPERATION_ at revision _INDEX_. Logged by the leader for the prefixes of LogWrites=. RAFTKV_KEY, RAFTKV_OPERATION, RAFTKV_INDEX, RAFTKV_USER, RAFTKV_PEER, RAFTKV_ACCOUNT, RAFTKV_MEMBER.
+
+_91fc8c87771247019f04741326525fdf_
+	_OMITTED_ writes of key _KEY_ were not logged. RAFTKV_KEY, RAFTKV_OMITTED.
+
+_1f3c88178e744233bef10215fa2b89eb_
+	At least _OMITTED_ further writes were not logged. RAFTKV_OMITTED.
+
 ## Invitations
 
 _fb14c9ff98e74cedb5597bf119ca8d27_
@@ -567,9 +576,11 @@ RAFTKV_TERM
 
 RAFTKV_MEMBER, RAFTKV_MEMBER_ID
 	The name and ID of the member or joining node that the message is about. The name is empty if only the ID is known.
+	For a write, the member that the client was connected to.
 
 RAFTKV_PEER
-	The member's peer address. For a refused client, its IP address; empty if the request came over D-Bus or was forwarded.
+	The member's peer address. For a client, its IP address; empty if the request came over D-Bus, or if the member that
+	forwarded it did not send the address.
 
 RAFTKV_STATE
 	_follower_, _candidate_ or _leader_.
@@ -581,7 +592,17 @@ RAFTKV_CLUSTER
 	The cluster ID.
 
 RAFTKV_INDEX
-	The index of the last log entry included in the snapshot, backup or comparison, or the revision of a delete.
+	The index of the last log entry included in the snapshot, backup or comparison, or the revision of a put or delete.
+
+RAFTKV_KEY, RAFTKV_OPERATION
+	The whole key, and _put_ or _delete_. The key is escaped as by *raftkvctl list*: a backslash is doubled, and a byte that is
+	not printable UTF-8 becomes \\n, \\r, \\t or \\xNN.
+
+RAFTKV_ACCOUNT
+	The Unix user ID of a client that wrote over D-Bus; empty for other clients.
+
+RAFTKV_OMITTED
+	The number of writes that _LogWrites_= covers, but that were not logged.
 
 RAFTKV_RANGE, RAFTKV_KEYS
 	The prefix or bounds of a deleted range, and how many keys it had.
@@ -600,7 +621,7 @@ RAFTKV_CONNECTIONS
 
 RAFTKV_USER, RAFTKV_REQUEST
 	The caller, and the name of the request, such as _put_. The caller is a user name, _root_ for root and the node's own
-	account, _account ID_ for a Unix account that belongs to no user, or _nobody_.
+	account, _account ID_ for a Unix account that belongs to no user, or _nobody_. It is empty for a key whose lease has expired.
 
 RAFTKV_SUBJECT
 	The name of the user, role or member that is changed or invited, or whose data differs.

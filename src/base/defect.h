@@ -160,6 +160,8 @@ enum defect {
     DEFECT_REPAIRS_WITHOUT_LIMIT,
     DEFECT_END_NOT_RECORDED,
     DEFECT_END_NOT_SYNCED,
+    DEFECT_REPLACED_WRITE_LOGGED,
+    DEFECT_REST_OF_RANGE_NOT_LOGGED,
     /* These are in raftkvctl-defects, and test_random_rollouts.py has to find them. */
     DEFECT_PULL_NO_TURN,
     DEFECT_PULL_FAILURE_IGNORED,

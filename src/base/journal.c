@@ -2,11 +2,12 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "base/escape.h"
 
-enum { MESSAGE_MAX = 2048, FIELDS_MAX = 32, FIELD_SIZE = 1024 };
+enum { MESSAGE_MAX = 2048, FIELDS_MAX = 32, FIELDS_SIZE = 32 * 1024 };
 
 static journal_sink current_sink = journal_sink_stderr;
 static void *current_data;
@@ -33,15 +34,17 @@ int journal_level(void) {
 
 __attribute__((format(printf, 3, 0))) static void
 write_message(int priority, const char *const *fields, const char *format, va_list arguments) {
-    char raw[MESSAGE_MAX], message[MESSAGE_MAX], texts[FIELDS_MAX][FIELD_SIZE];
+    char raw[MESSAGE_MAX], message[MESSAGE_MAX], texts[FIELDS_SIZE];
     const char *escaped[FIELDS_MAX];
-    size_t count = 0;
+    size_t count = 0, used = 0;
 
     if (priority > current_level)
         return;
     vsnprintf(raw, sizeof raw, format, arguments);
-    for (; fields && count < FIELDS_MAX && fields[count]; count++)
-        escaped[count] = escape_line(texts[count], FIELD_SIZE, fields[count]);
+    for (; fields && count < FIELDS_MAX && fields[count] && used < sizeof texts; count++) {
+        escaped[count] = escape_line(texts + used, sizeof texts - used, fields[count]);
+        used += strlen(escaped[count]) + 1;
+    }
     current_sink(current_data, priority, escape_line(message, sizeof message, raw), escaped, count);
 }
 

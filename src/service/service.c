@@ -41,6 +41,7 @@ struct service *service_new(const struct service_options *options) {
     list_init(&service->index_asked.reads);
     list_init(&service->index_asked.applying);
     list_init(&service->behind);
+    list_init(&service->authors.list);
     read_init(service, options->read_slice_work);
     kv_pins_init(&service->pinning.pins);
     quotas_init(&service->quotas);
@@ -71,6 +72,8 @@ struct service *service_free(struct service *service) {
     /* What proposals and jobs still hold is freed by their done(). */
     LIST_DRAIN (struct call, call, &service->lingering, all)
         call->service = NULL;
+    LIST_EACH (struct author, author, &service->authors.list, link)
+        author_forget(author);
     FEATURES_CALL(service, deinit);
     read_index_deinit(service);
     read_deinit(service);

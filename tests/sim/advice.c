@@ -48,6 +48,7 @@ static const struct {
 };
 
 static unsigned given;
+static journal_sink other_reader;
 
 void advice_excuse(unsigned excuses) {
     given |= excuses;
@@ -92,6 +93,12 @@ static void check_message(void *data, int priority, const char *message, const c
     must(is_justified(message), "false advice: %s", message);
     for (size_t i = 0; i < count; i++)
         must(is_justified(fields[i]), "a false report: %s", message);
+    if (other_reader)
+        other_reader(NULL, priority, message, fields, count);
+}
+
+void advice_share_journal(journal_sink reader) {
+    other_reader = reader;
 }
 
 void advice_watch_journal(void) {

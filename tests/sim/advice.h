@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include "base/journal.h"
 #include "machine.h"
 
 enum excuse {
@@ -20,5 +21,7 @@ void advice_excuse(unsigned excuses);
 void advice_withdraw(unsigned excuses);
 /* Checks each message of the journal from now on, and adds it to the trace. */
 void advice_watch_journal(void);
+/* Also passes each message to `reader`, unless its machine has crashed. */
+void advice_share_journal(journal_sink reader);
 /* An event is over that touched the machine. */
 void advice_check_alarms(const struct machine *machine);

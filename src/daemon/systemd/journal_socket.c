@@ -7,8 +7,6 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/memory.h"
-#include "base/without_const.h"
 
 int journal_socket_open(const char *path) {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
@@ -27,19 +25,6 @@ int journal_socket_open(const char *path) {
     return descriptor;
 }
 
-static void add(struct msghdr *message, const void *data, size_t size) {
-    message->msg_iov[message->msg_iovlen++] =
-        (struct iovec){.iov_base = without_const(data), .iov_len = size};
-}
-
-bool journal_socket_send(int descriptor, const char *const *fields, size_t count) {
-    struct iovec parts[2 * JOURNAL_SOCKET_FIELDS_MAX];
-    struct msghdr message = {.msg_iov = parts};
-
-    check(count <= JOURNAL_SOCKET_FIELDS_MAX);
-    for (size_t i = 0; i < count; i++) {
-        add(&message, fields[i], strlen(fields[i]));
-        add(&message, "\n", 1);
-    }
-    return sendmsg(descriptor, &message, MSG_DONTWAIT | MSG_NOSIGNAL) >= 0;
+bool journal_socket_send(int descriptor, const void *fields, size_t size) {
+    return send(descriptor, fields, size, MSG_DONTWAIT | MSG_NOSIGNAL) >= 0;
 }

@@ -8,10 +8,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-enum { JOURNAL_SOCKET_FIELDS_MAX = 40 };
-
 /* Returns a descriptor to be closed, or a negative errno. */
 int journal_socket_open(const char *path);
-/* Sends one message of "NAME=value" strings without newlines. Returns false and sets errno if the
+/* Sends one message of "NAME=value" lines. Returns false and sets errno if the
  * socket is full (EAGAIN) or journald has closed it. */
-bool journal_socket_send(int descriptor, const char *const *fields, size_t count);
+bool journal_socket_send(int descriptor, const void *fields, size_t size);

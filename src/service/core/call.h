@@ -5,6 +5,7 @@
 
 #include "base/list.h"
 #include "proto/requests.h"
+#include "service/core/authors.h"
 #include "service/core/deadlines.h"
 #include "service/core/feature.h"
 #include "service/core/quotas.h"
@@ -118,6 +119,7 @@ struct call {
     struct call_turn turn;
     struct call_cost cost;
     struct proposal proposal;
+    struct author author;
     uint64_t written_time;        /* of its applied command (kv/mvcc/times.h); 0: not known */
     struct call_stream *stream;   /* NULL: it has one response */
     struct operation *operation;  /* NULL: not an operation, or the operation has ended */

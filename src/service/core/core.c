@@ -28,3 +28,12 @@ void service_send(struct service *service, uint64_t member, bool urgent,
 
     service->host->send(service->host, member, urgent, data, size);
 }
+
+const char *service_receiver_name(const struct service *service, uint64_t from) {
+    const struct server *server;
+
+    if (from == 0)
+        return service->identity->name;
+    server = configuration_find(member_configuration(service->member), from);
+    return server ? server->name : "a former member";
+}

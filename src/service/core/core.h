@@ -94,6 +94,7 @@ struct service {
     struct read_queue read_queue;
     struct write_queue write_queue;
     struct loads loads;
+    struct authors authors;
 
     const struct feature *const *features; /* ends with NULL */
     bool features_need_flush;              /* see struct feature */
@@ -115,6 +116,7 @@ struct service {
     struct range_deletes *range_deletes;
     struct totals *totals;
     struct watches *watches;
+    struct write_log *write_log;
 };
 
 /* Checks a call against this node's roles. Returns 0, or an error code with the failure. */
@@ -131,6 +133,10 @@ static inline int call_authorize(const struct call *call, struct failure *failur
 /* Encodes the message, and passes it to the host's send(). */
 void service_send(struct service *service, uint64_t member, bool urgent,
                   const Raftkv__V1__PeerMessage *message);
+
+/* The name of the member that received a request: `from` as in struct call, so 0 is this node.
+ * Valid until the members change. */
+const char *service_receiver_name(const struct service *service, uint64_t from);
 
 /* Notifies the observer at the next tick, or by this host time. */
 void service_notice(struct service *service);

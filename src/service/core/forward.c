@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "base/defect.h"
-#include "base/escape.h"
 #include "base/memory.h"
 #include "proto/bytes.h"
 #include "proto/reason.h"
@@ -115,8 +114,8 @@ uint64_t forward_send(struct call *call, Raftkv__V1__Request *request, uint64_t 
     asker.password_revision = call->caller.asker.password_revision;
     if (asker.password_revision == PASSWORD_UNVERIFIED)
         write_ticket(&call->caller.asker.ticket, &asker);
-    if (request->body_case == RAFTKV__V1__REQUEST__BODY_DELETE ||
-        request->body_case == RAFTKV__V1__REQUEST__BODY_TRANSACTION)
+    if (call->handler->needs == NEEDS_KEYS ||
+        request->body_case == RAFTKV__V1__REQUEST__BODY_REVOKE_LEASE)
         asker.address = call->caller.asker.address;
     question.asker = &asker;
     question.new_password = call->forwarding.new_password;
@@ -461,8 +460,8 @@ static struct asker read_asker(const struct service *service, const Raftkv__V1__
     asker.account = message->account;
     read_certificate(message, &asker.certificate);
     asker.machine = message->machine;
-    if (message->address[0])
-        escape_line(asker.address, sizeof asker.address, message->address);
+    if (strlen(message->address) < sizeof asker.address)
+        strcpy(asker.address, message->address);
     return asker;
 }
 

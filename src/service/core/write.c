@@ -56,6 +56,7 @@ static void written(struct proposal *proposal, const struct failure *failure, co
     struct call *call = container_of(proposal, struct call, proposal);
 
     check(call->service || call->ended);
+    author_forget(&call->author);
     if (call->turn.work > 0 && call->service)
         write_queue_completed(call, result);
     /* If the call has ended, only the proposal has kept it alive. */
@@ -152,6 +153,7 @@ void write_propose_deferred(struct call *call, uint8_t *data, size_t size, enum 
     if (call->turn.work > 0)
         write_queue_proposed(call);
     call_hold(call);
+    authors_add(&call->service->authors, &call->author, &call->proposal, call);
     member_propose(call->service->member, &call->proposal);
 }
 

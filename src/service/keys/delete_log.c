@@ -9,9 +9,9 @@
 #include "base/message_ids.h"
 #include "base/moment.h"
 #include "proto/transactions.h"
-#include "service/auth/audit.h"
 #include "service/core/core.h"
 #include "service/keys/range_deletes.h"
+#include "service/keys/write_origin.h"
 
 enum {
     ALWAYS_LOGGED_KEYS = 100,
@@ -51,10 +51,6 @@ static char *describe(const Raftkv__V1__KeyRange *range) {
     return text;
 }
 
-static bool is_anonymous(const struct asker *asker) {
-    return !asker->machine && !asker->user[0] && asker->account == 0;
-}
-
 void log_delete(struct call *call, const Raftkv__V1__DeleteRequest *request,
                 const Raftkv__V1__DeleteResponse *response, uint64_t revision) {
     struct service *service = call->service;
@@ -70,7 +66,8 @@ void log_delete(struct call *call, const Raftkv__V1__DeleteRequest *request,
     }
 
     struct journal_event event = JOURNAL_EVENT(MESSAGE_RANGE_DELETED);
-    const struct audit_name user = audit_name_of(service, &call->caller.asker);
+    const struct write_origin origin = write_origin_of(call);
+    _cleanup_free_ char *client = write_origin_client(&origin);
 
     range = describe(request->range);
     if (log->omitted > 0)
@@ -80,16 +77,14 @@ void log_delete(struct call *call, const Raftkv__V1__DeleteRequest *request,
     if (call->written_time > 0)
         time = xasprintf(" Reverting to %s also undoes the earlier writes of that second.",
                          moment_format_utc((int64_t)call->written_time).text);
-    journal_field(&event, "RAFTKV_USER=%s", user.text);
+    journal_field(&event, "RAFTKV_USER=%s", origin.user.text);
     journal_field(&event, "RAFTKV_RANGE=%s", range);
     journal_field(&event, "RAFTKV_KEYS=%" PRIu64, response->deleted);
     journal_field(&event, "RAFTKV_INDEX=%" PRIu64, revision);
     journal_with(LOG_NOTICE, event.fields,
-                 "Range delete by %s%s%s at revision %" PRIu64 ": %s%" PRIu64 " key%s, %s. "
+                 "Range delete by %s at revision %" PRIu64 ": %s%" PRIu64 " key%s, %s. "
                  "To undo it, revert to revision %" PRIu64 ".%s%s",
-                 is_anonymous(&call->caller.asker) ? "an anonymous client" : user.text,
-                 call->caller.asker.address[0] ? " from " : "", call->caller.asker.address,
-                 revision, response->at_least ? "at least " : "", response->deleted,
+                 client, revision, response->at_least ? "at least " : "", response->deleted,
                  response->deleted == 1 ? "" : "s", range, revision - 1, time ?: "", omitted ?: "");
 }
 

@@ -4,6 +4,7 @@
 #include "service/core/core.h"
 #include "service/keys/range_deletes.h"
 #include "service/keys/totals.h"
+#include "service/keys/write_log.h"
 
 /* Each entry costs every member a sync, and each key a few microseconds of the state lane. */
 enum { DELETE_LATER_STEP_KEYS = 1000 };
@@ -22,8 +23,14 @@ static void init(struct service *service, const struct service_options *options)
 
 static void deinit(struct service *service) {
     service->totals = totals_free(service->totals);
+    write_log_deinit(service);
     range_deletes_deinit(service);
     free(TAKE(service->range_deletes));
+}
+
+static void applied(struct service *service, const struct service_batch *batch) {
+    write_log_applied(service, batch);
+    range_deletes_applied(service, batch);
 }
 
 static const struct request_handler *const handlers[] = {read_handlers, write_handlers, NULL};
@@ -32,7 +39,10 @@ const struct feature keys_feature = {
     .handlers = handlers,
     .init = init,
     .drain = range_deletes_drain,
+    .delays_stop = write_log_delays_stop,
     .deinit = deinit,
+    .deadline = write_log_deadline,
+    .tick = write_log_tick,
     .view_changed = range_deletes_follow,
-    .applied = range_deletes_applied,
+    .applied = applied,
 };

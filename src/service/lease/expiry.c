@@ -13,6 +13,7 @@ enum {
 
 struct lease_end {
     struct proposal proposal;
+    struct author author;
     struct service *service; /* NULL once it is abandoned */
     struct list link;
     uint64_t lease, granted;
@@ -51,6 +52,7 @@ static void end_decided(struct service *service, const struct lease_end *end,
 static void end_done(struct proposal *proposal, const struct failure *failure, const void *result) {
     struct lease_end *end = container_of(proposal, struct lease_end, proposal);
 
+    author_forget(&end->author);
     if (end->service) {
         list_remove(&end->link);
         end->service->leases->end_count--;
@@ -73,6 +75,7 @@ static void propose_end(struct service *service, struct lease *lease) {
     list_init(&end->link);
     list_append(&service->leases->ends, &end->link);
     service->leases->end_count++;
+    authors_add(&service->authors, &end->author, &end->proposal, NULL);
     member_propose(service->member, &end->proposal);
 }
 

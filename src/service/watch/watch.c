@@ -169,7 +169,7 @@ static void add_statistics(struct service *service, struct statistics *statistic
 bool service_wants_changes(const struct service *service, unsigned *ret_parts) {
     *ret_parts = (service->watches->with_values > 0 ? KV_VALUE : 0) |
                  (service->watches->with_previous > 0 ? KV_PREVIOUS_VALUE : 0);
-    return service->watches->count > 0;
+    return service->watches->count > 0 || !list_empty(&service->authors.list);
 }
 
 /* Makes the live watches read this batch from the history. */

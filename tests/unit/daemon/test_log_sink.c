@@ -135,6 +135,37 @@ static void a_full_pipe_is_not_waited_for(void **state) {
     close(ends[1]);
 }
 
+/* The queues stay in use afterwards, so this test comes last. */
+static void messages_about_writes_wait_behind_the_nodes_own_and_are_bounded(void **state) {
+    enum { WRITES = 8000 };
+    int journal_socket = listen_as_journal(), received = 0, own_after = 0;
+    char text[4096], expected[64];
+    long lost = 0;
+
+    (void)state;
+    log_sink_install_at("nodeA", path);
+    for (int i = 0; i < WRITES; i++)
+        journal_with(LOG_NOTICE, (const char *const[]){MESSAGE_KEY_WRITTEN, NULL}, "Write %d.%500s",
+                     i, "");
+    journal(LOG_INFO, "Elected.");
+    fcntl(journal_socket, F_SETFL, 0);
+    while (received + lost < WRITES) {
+        receive(journal_socket, text, sizeof text);
+        if (strstr(text, " messages were dropped")) {
+            lost += strtol(text + strlen("MESSAGE="), NULL, 10);
+        } else if (strstr(text, "Elected.")) {
+            own_after = received;
+        } else {
+            snprintf(expected, sizeof expected, "Write %d.", received++);
+            assert_non_null(strstr(text, expected));
+        }
+    }
+    assert_true(lost > 0 && received > MANY);
+    assert_in_range(own_after, 1, MANY);
+    close(journal_socket);
+    unlink(path);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_journal_that_reads_nothing_is_not_waited_for),
@@ -142,6 +173,7 @@ int main(void) {
         cmocka_unit_test(control_characters_are_escaped_in_messages_and_fields),
         cmocka_unit_test(escaped_text_is_truncated_between_characters),
         cmocka_unit_test(a_full_pipe_is_not_waited_for),
+        cmocka_unit_test(messages_about_writes_wait_behind_the_nodes_own_and_are_bounded),
     };
     int failed;
 
