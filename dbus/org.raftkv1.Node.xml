@@ -281,7 +281,8 @@
         @results: total (t): the number of connections; clients (aa{sv}): each with interface (s), address (s), user (s),
             connected_ms (t), requests (t), requests_per_minute (t), received_bytes (t), sent_bytes (t), watches (t), leases (t);
             users (aa{sv}): each with user (s), cost_microseconds (t), requests (t), received_bytes (t), read_bytes (t),
-            refused_writes (t), connections (t); missing_members (as): those whose load is not included; counts_users (b): true
+            refused_writes (t), connections (t), address (s): the user's machine with the highest cost, address_cost_microseconds (t):
+            that machine's cost; missing_members (as): those whose load is not included; counts_users (b): true
 
         Lists this node's client connections, and the load of each user on the whole cluster in the last minute. The user with
         the highest cost comes first in both.

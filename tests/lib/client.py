@@ -22,10 +22,10 @@ class Refused(Exception):
 
 class Client:
     """One connection to the client port of a node. Every wait for it ends after `limit` seconds. `tls`
-    is an SSLContext, or None."""
+    is an SSLContext, or None. `source` is a loopback address to connect from."""
 
-    def __init__(self, port, limit=LIMIT, tls=None):
-        self.socket = socket.create_connection(("127.0.0.1", port), limit)
+    def __init__(self, port, limit=LIMIT, tls=None, source=None):
+        self.socket = socket.create_connection(("127.0.0.1", port), limit, source and (source, 0))
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if tls:
             self.socket = tls.wrap_socket(self.socket, server_hostname="127.0.0.1")

@@ -22,6 +22,7 @@ function usersCard({ users = [], missing_members: missing = [] }) {
             Read: row => size(row.read_bytes),
             "Refused writes": row => count(row.refused_writes),
             Connections: row => count(row.connections),
+            "Busiest machine": row => row.address || NONE,
         }, "No load was reported."));
 }
 

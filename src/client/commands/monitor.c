@@ -38,10 +38,10 @@ static struct json_object *json_users(const Raftkv__V1__ClientsResponse *respons
     struct json_object *users = json_object_new_array();
 
     for (size_t i = 0; i < response->n_users; i++)
-        json_object_array_add(users,
-                              json_from_fields(response->users[i], "user", "cost_microseconds",
-                                               "requests", "received_bytes", "read_bytes",
-                                               "refused_writes", "connections"));
+        json_object_array_add(
+            users, json_from_fields(response->users[i], "user", "cost_microseconds", "requests",
+                                    "received_bytes", "read_bytes", "refused_writes", "connections",
+                                    "address", "address_cost_microseconds"));
     return users;
 }
 
@@ -83,10 +83,21 @@ static void print_table(const struct output *output, const Raftkv__V1__ClientsRe
     table_free(table);
 }
 
+/* A node before 0.9.0 reports no address. Returns a malloc'd string. */
+static char *describe_busiest(const Raftkv__V1__UserLoad *load) {
+    _cleanup_free_ char *address = text_cell(load->address);
+
+    if (!load->address[0] || load->cost_microseconds == 0)
+        return TAKE(address);
+    return xasprintf("%s (%.0f%%)", address,
+                     100 * (double)load->address_cost_microseconds /
+                         (double)load->cost_microseconds);
+}
+
 /* Scripts take every line of standard output for a connection. */
 static void print_users(const struct output *output, const Raftkv__V1__ClientsResponse *response) {
-    static const char *const headers[] = {"USER", "COST",    "REQUESTS",    "RECEIVED",
-                                          "READ", "REFUSED", "CONNECTIONS", NULL};
+    static const char *const headers[] = {"USER",    "COST",        "REQUESTS", "RECEIVED", "READ",
+                                          "REFUSED", "CONNECTIONS", "BUSIEST",  NULL};
     FILE *file = output->terminal ? output->file : stderr;
     struct table *table = table_new(headers);
 
@@ -100,6 +111,7 @@ static void print_users(const struct output *output, const Raftkv__V1__ClientsRe
         table_add_format(table, "%" PRIu64, load->read_bytes);
         table_add_format(table, "%" PRIu64, load->refused_writes);
         table_add_format(table, "%" PRIu64, load->connections);
+        table_add(table, describe_busiest(load));
     }
     fflush(output->file);
     fputs("\nLoad on the cluster in the last minute:\n", file);

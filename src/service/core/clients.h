@@ -23,6 +23,12 @@ struct client_window {
     uint64_t requests, work;
 };
 
+/* An entry in a table of load.h. It is stale once the entry has another generation. */
+struct load_reference {
+    struct user_load *entry; /* may be NULL */
+    uint64_t generation;
+};
+
 /* For the journal, and for the client. */
 #define REVOKED_CLIENT_REASON "the certificate of the other side has been revoked"
 #define CERTIFICATE_REVOKED \
@@ -45,10 +51,9 @@ struct service_client {
     uint64_t opened;      /* host time */
     uint64_t requests;
     uint64_t window; /* host time at which the current window of the rate began */
-    struct client_window current, previous; /* that window, and the one before it */
-    struct user_load *load;                 /* see load_of_client() */
-    uint64_t load_generation;
-    struct list leases; /* see lease/holders.h */
+    struct client_window current, previous;   /* that window, and the one before it */
+    struct load_reference load, machine_load; /* see load_of_client() */
+    struct list leases;                       /* see lease/holders.h */
     uint32_t lease_count, watches;
     struct client_machine *machine; /* see invite/machines.h; may be NULL */
 };

@@ -50,12 +50,17 @@ struct load_counts load_recent(struct user_load *user, uint64_t now) {
 /* ---- the table ---- */
 
 /* FNV-1a. */
-static struct user_load **bucket_of(struct loads *loads, const char *name) {
-    uint32_t hash = 2166136261U;
+static uint32_t hash_text(uint32_t hash, const char *text) {
+    for (; *text; text++)
+        hash = (hash ^ (uint8_t)*text) * 16777619U;
+    return hash;
+}
 
-    for (; *name; name++)
-        hash = (hash ^ (uint8_t)*name) * 16777619U;
-    return &loads->users[(size_t)hash % (LOAD_USERS_MAX / BUCKET_SIZE) * BUCKET_SIZE];
+static struct user_load **bucket_of(struct user_load **table, const char *name,
+                                    const char *address) {
+    size_t hash = hash_text(hash_text(2166136261U, name), address);
+
+    return &table[hash % (LOAD_USERS_MAX / BUCKET_SIZE) * BUCKET_SIZE];
 }
 
 /* Idle connections count too, so that a leak stays visible. */
@@ -74,39 +79,65 @@ static struct user_load *find_quietest(struct user_load **bucket, uint64_t now) 
     return quietest;
 }
 
-static struct user_load *find_or_add(struct loads *loads, const char *name, uint64_t now) {
-    struct user_load **bucket = bucket_of(loads, name), *user;
+static struct user_load *find_or_add(struct user_load **table, const char *name,
+                                     const struct load_source *source, uint64_t now) {
+    struct user_load **bucket = bucket_of(table, name, source->address), *user;
     size_t i;
 
     for (i = 0; i < BUCKET_SIZE && bucket[i]; i++)
-        if (strcmp(bucket[i]->name, name) == 0)
+        if (strcmp(bucket[i]->name, name) == 0 && bucket[i]->source.member == source->member &&
+            strcmp(bucket[i]->source.address, source->address) == 0)
             return bucket[i];
     if (i < BUCKET_SIZE)
         user = bucket[i] = xcalloc(1, sizeof *user);
     else
         user = find_quietest(bucket, now);
-    *user =
-        (struct user_load){.generation = user->generation + 1, .period_end = now + LOAD_PERIOD_MS};
+    *user = (struct user_load){
+        .source = *source, .generation = user->generation + 1, .period_end = now + LOAD_PERIOD_MS};
     memcpy(user->name, name, strnlen(name, USER_NAME_MAX));
     return user;
 }
 
+static struct user_load *find_user(struct loads *loads, const char *name, uint64_t now) {
+    return find_or_add(loads->users, name, &(struct load_source){0}, now);
+}
+
+/* `from` is as in struct call. */
+static struct user_load *find_machine(struct loads *loads, const struct user_load *user,
+                                      const char *address, uint64_t from, uint64_t now) {
+    bool is_local = !address[0] || strcmp(address, "127.0.0.1") == 0 || strcmp(address, "::1") == 0;
+    struct load_source source = {.is_local = is_local, .member = is_local ? from : 0};
+    struct user_load *machine;
+
+    strcpy(source.address, address);
+    machine = find_or_add(loads->machines, user->name, &source, now);
+    advance(machine, now);
+    return machine;
+}
+
 void loads_deinit(struct loads *loads) {
-    for (size_t i = 0; i < LOAD_USERS_MAX; i++)
+    for (size_t i = 0; i < LOAD_USERS_MAX; i++) {
         free(TAKE(loads->users[i]));
+        free(TAKE(loads->machines[i]));
+    }
 }
 
 /* ---- whose load it is ---- */
 
+/* Returns NULL if the entry has been reused. */
+static struct user_load *resolve(struct load_reference reference) {
+    return reference.entry && reference.entry->generation == reference.generation ? reference.entry
+                                                                                  : NULL;
+}
+
 const struct user_load *load_of_client(const struct service_client *client) {
-    return client->load && client->load->generation == client->load_generation ? client->load
-                                                                               : NULL;
+    return resolve(client->load);
 }
 
 void load_forget_client(struct service_client *client) {
     if (load_of_client(client))
-        client->load->connections--;
-    client->load = NULL;
+        client->load.entry->connections--;
+    client->load.entry = NULL;
 }
 
 /* Empty over D-Bus. A name that is only claimed must not put the blame on its user. */
@@ -121,59 +152,78 @@ static struct user_load *find_local_user(struct service *service, const struct a
     char name[sizeof "account 4294967295"];
 
     if (asker->machine)
-        return find_or_add(&service->loads, "root", now);
+        return find_user(&service->loads, "root", now);
     user = service->authorizer->find_user(service->access, asker);
     if (user)
-        return find_or_add(&service->loads, user->stored->user->name, now);
+        return find_user(&service->loads, user->stored->user->name, now);
     snprintf(name, sizeof name, "account %u", asker->account);
-    return find_or_add(&service->loads, asker->account > 0 ? name : "nobody", now);
+    return find_user(&service->loads, asker->account > 0 ? name : "nobody", now);
 }
 
-/* Also makes it the user of the connection, which may be NULL. */
-static struct user_load *look_up(struct service *service, struct service_client *client,
-                                 const struct asker *asker, const char *name, uint64_t now) {
+static struct user_load *look_up(struct service *service, const struct asker *asker,
+                                 const char *name, uint64_t now) {
     struct user_load *user =
-        name[0] ? find_or_add(&service->loads, name, now) : find_local_user(service, asker, now);
+        name[0] ? find_user(&service->loads, name, now) : find_local_user(service, asker, now);
 
     advance(user, now);
-    if (!client)
-        return user;
-    if (!client->load && asker->address[0])
-        user->periods[0].work += CONNECTION_WORK;
-    load_forget_client(client);
-    client->load = user;
-    client->load_generation = user->generation;
-    user->connections++;
     return user;
 }
 
-/* Returns the current period, for the other counts. */
+/* Points the connection to the entries of its user and its machine. */
+static void attach(struct service *service, struct service_client *client,
+                   const struct asker *asker, const char *name, uint64_t now) {
+    struct user_load *user = look_up(service, asker, name, now);
+    struct user_load *machine = find_machine(&service->loads, user, asker->address, 0, now);
+
+    if (!client->load.entry && asker->address[0]) {
+        user->periods[0].work += CONNECTION_WORK;
+        machine->periods[0].work += CONNECTION_WORK;
+    }
+    load_forget_client(client);
+    client->load = (struct load_reference){user, user->generation};
+    client->machine_load = (struct load_reference){machine, machine->generation};
+    user->connections++;
+}
+
+static bool is_current(struct load_reference reference, uint64_t now) {
+    return resolve(reference) && now < reference.entry->period_end;
+}
+
+/* Returns the user's current period, for the other counts. */
 static inline struct load_counts *add_work(struct service *service, struct service_client *client,
                                            const struct asker *asker, const char *name,
                                            uint64_t work, uint64_t now) {
-    struct user_load *user = client->load;
-
-    if (!load_of_client(client) || now >= user->period_end || strcmp(user->name, name) != 0)
-        user = look_up(service, client, asker, name, now);
+    if (!is_current(client->load, now) || !is_current(client->machine_load, now) ||
+        strcmp(client->load.entry->name, name) != 0)
+        attach(service, client, asker, name, now);
     client->current.work += work;
-    user->periods[0].work += work;
-    return &user->periods[0];
+    client->machine_load.entry->periods[0].work += work;
+    client->load.entry->periods[0].work += work;
+    return &client->load.entry->periods[0];
+}
+
+/* Takes up to `cost` from the last two periods of an entry, which may be NULL. Returns how much. */
+static uint64_t refund(struct user_load *entry, uint64_t cost) {
+    uint64_t refunded = 0;
+
+    for (size_t i = 0; entry && i < 2; i++) {
+        uint64_t part = MIN(cost - refunded, entry->periods[i].work);
+
+        entry->periods[i].work -= part;
+        refunded += part;
+    }
+    return refunded;
 }
 
 /* Takes the cost of a new connection back from its address or certificate, and returns it. */
 static uint64_t refund_setup(const struct service_client *client, uint64_t now) {
-    uint64_t cost, refunded = 0;
+    uint64_t cost;
 
     if (!load_of_client(client) || now >= client->opened + LOAD_PERIOD_MS)
         return 0;
     cost = CONNECTION_WORK + MIN(client->requests - 1, REQUESTS_BEFORE_LOGIN) * REQUEST_WORK;
-    for (size_t i = 0; i < 2; i++) {
-        uint64_t part = MIN(cost - refunded, client->load->periods[i].work);
-
-        client->load->periods[i].work -= part;
-        refunded += part;
-    }
-    return refunded;
+    refund(resolve(client->machine_load), cost);
+    return refund(client->load.entry, cost);
 }
 
 /* ---- counting ---- */
@@ -187,13 +237,18 @@ static bool is_refusal(enum error_code code) {
 static void count_forwarded(const struct call *call, const char *name, uint64_t work,
                             uint64_t now) {
     const struct asker *asker = &call->caller.asker;
+    bool is_from_bus = asker->machine || asker->account > 0;
     struct user_load *user;
 
-    if (work <= WRITE_WORK || !(name[0] || asker->machine || asker->account > 0))
+    if (work <= WRITE_WORK || !(name[0] || is_from_bus))
         return;
-    user = look_up(call->service, NULL, asker, name, now);
+    user = look_up(call->service, asker, name, now);
     user->periods[0].work += work;
     user->periods[0].read_bytes += call->cost.read_bytes;
+    if (asker->address[0] || is_from_bus)
+        find_machine(&call->service->loads, user, asker->address, call->from, now)
+            ->periods[0]
+            .work += work;
 }
 
 void load_count_call(const struct call *call, const Raftkv__V1__Response *response, uint64_t now) {

@@ -18,10 +18,19 @@ struct load_counts {
     uint64_t work, requests, received_bytes, read_bytes, refused_writes;
 };
 
-/* When the table is full, the entry of a quiet user is reused. None is freed before the service. */
+/* The machine of a client. */
+struct load_source {
+    char address[sizeof((struct asker){0}).address]; /* empty over D-Bus */
+    bool is_local;   /* it is a member's machine, which the address does not identify */
+    uint64_t member; /* that member, as `from` of a call; 0 unless is_local */
+};
+
+/* The load of a user, or of one of the user's machines. When a table is full, a quiet entry is
+ * reused. None is freed before the service. */
 struct user_load {
     char name[USER_NAME_MAX + 1];
-    uint64_t generation; /* rises with each reuse */
+    struct load_source source; /* zeroed in the table of users */
+    uint64_t generation;       /* rises with each reuse */
     uint64_t connections;
     uint64_t period_end;                      /* host time; of periods[0] */
     struct load_counts periods[LOAD_PERIODS]; /* the newest first */
@@ -29,7 +38,8 @@ struct user_load {
 
 /* Zero-initialized is empty. */
 struct loads {
-    struct user_load *users[LOAD_USERS_MAX]; /* a hash table; entries may be NULL */
+    struct user_load *users[LOAD_USERS_MAX];    /* a hash table; entries may be NULL */
+    struct user_load *machines[LOAD_USERS_MAX]; /* likewise, by user and source; counts only work */
 };
 
 void loads_deinit(struct loads *loads);

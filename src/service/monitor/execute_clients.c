@@ -11,6 +11,7 @@
 /* The maximum keeps a response within the number of fields that clients decode. */
 enum { LISTED_DEFAULT = 1000, LISTED_MAX = 5000 };
 enum { MEMBER_ANSWER_MS = 2000 };
+enum { MEMBER_ROWS_MAX = 2 * LOAD_USERS_MAX }; /* its users and their machines */
 
 /* The state of a call. */
 struct load_collection {
@@ -102,24 +103,33 @@ static void add_connections(struct service *service, const struct user_loads *us
 
 /* ---- the call ---- */
 
-/* Another member gets all users, and no connections. */
+/* Another member gets the rows of all users and machines, and no connections. To a release before
+ * 0.9.0, the row of a machine is one that adds nothing to its user. */
 static void answer(struct call *call) {
     Raftkv__V1__ClientsResponse body = RAFTKV__V1__CLIENTS_RESPONSE__INIT;
-    size_t limit = call->from ? LOAD_USERS_MAX : call->request->clients->limit ?: LISTED_DEFAULT;
+    size_t limit = call->request->clients->limit ?: LISTED_DEFAULT;
     struct load_collection *collection = call->state;
     char *missing[MEMBERS_MAX];
+    _cleanup_free_ Raftkv__V1__UserLoad *summaries = NULL;
+    Raftkv__V1__UserLoad *listed[LOAD_USERS_MAX];
 
     user_loads_add_own(&collection->users, call->service);
     user_loads_sort(&collection->users);
     body.counts_users = true;
     body.users = collection->users.rows;
-    body.n_users = MIN(collection->users.count, MIN(limit, LOAD_USERS_MAX));
+    body.n_users = collection->users.count;
     body.missing_members = missing;
     for (size_t i = 0; i < collection->count; i++)
         if (collection->members[i].name)
             missing[body.n_missing_members++] = collection->members[i].name;
-    if (!call->from)
+    if (!call->from) {
+        summaries = user_loads_summarize(&collection->users);
+        body.users = listed;
+        body.n_users = MIN(collection->users.user_count, MIN(limit, LOAD_USERS_MAX));
+        for (size_t i = 0; i < body.n_users; i++)
+            listed[i] = &summaries[i];
         add_connections(call->service, &collection->users, limit, &body);
+    }
     call_answer(call, RESPONSE_OF(CLIENTS, clients, &body));
     for (size_t i = 0; i < body.n_clients; i++)
         raftkv__v1__client_connection__free_unpacked(body.clients[i], NULL);
@@ -149,7 +159,7 @@ static void member_answered(struct call *call, size_t seat, const Raftkv__V1__Re
     collection->members[seat].question = 0;
     if (response && !response->error && response->clients->counts_users) {
         free(TAKE(collection->members[seat].name));
-        for (size_t i = 0; i < MIN(response->clients->n_users, LOAD_USERS_MAX); i++)
+        for (size_t i = 0; i < MIN(response->clients->n_users, MEMBER_ROWS_MAX); i++)
             user_loads_add(&collection->users, response->clients->users[i]);
     }
     if (--collection->awaited == 0)

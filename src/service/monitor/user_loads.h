@@ -1,20 +1,24 @@
-/* Adds up the members' loads by user. */
+/* Adds up the members' loads by user and by machine. A row with an address is a machine's, and
+ * counts only address_cost_microseconds. */
 #pragma once
 
 #include "service/service.h"
 
 /* Zero-initialized is empty. */
 struct user_loads {
-    void *by_name; /* a tsearch(3) tree of the rows */
+    void *by_name; /* a tsearch(3) tree of the rows, by user and address */
     Raftkv__V1__UserLoad **rows;
-    size_t count;
+    size_t count, user_count; /* of all rows, and of those without an address */
 };
 
 void user_loads_deinit(struct user_loads *loads);
 void user_loads_add(struct user_loads *loads, const Raftkv__V1__UserLoad *load);
 /* Adds what this node has counted. */
 void user_loads_add_own(struct user_loads *loads, struct service *service);
-/* The most costly first. */
+/* Puts the users before the machines, and in each group the most costly first. */
 void user_loads_sort(struct user_loads *loads);
+/* After user_loads_sort(): returns a malloc'd array with a copy of each user's row, which names the
+ * user's most costly machine. The strings still belong to `loads`. */
+Raftkv__V1__UserLoad *user_loads_summarize(const struct user_loads *loads);
 /* 0 for a user without a row. */
 uint64_t user_loads_cost(const struct user_loads *loads, const char *user);
