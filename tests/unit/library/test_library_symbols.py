@@ -2,6 +2,8 @@
 """Compares what libraftkv exports with its header and with debian/libraftkv0.symbols, which says since which
 version of the package each symbol is there. What was released is never taken away.
 
+C code outside the library must also call each function, because no sanitizer runs the Python package.
+
 Usage: test_library_symbols.py REPOSITORY LIBRARY
 """
 
@@ -9,6 +11,16 @@ import re
 import subprocess
 import sys
 from pathlib import Path
+
+
+def called_from_c(repository):
+    called = set()
+    for folder in "src", "tests", "examples":
+        for file in (repository / folder).rglob("*.c"):
+            if file.parent != repository / "src/library":
+                code = re.sub(r'/\*.*?\*/|"(?:\\.|[^"\\\n])*"', "", file.read_text(), flags=re.DOTALL)
+                called.update(re.findall(r"\b(raftkv_\w+)\(", code))
+    return called
 
 
 def main():
@@ -27,6 +39,8 @@ def main():
     faults += [f"{name} is not exported any more" for name in sorted(known - exported)]
     functions = {name.partition("@")[0] for name in exported if name.startswith("raftkv_")}
     faults += [f"{name} is only in raftkv.h or libraftkv.map" for name in sorted(functions ^ declared)]
+    uncalled = functions - called_from_c(repository)
+    faults += [f"no C code outside the library calls {name}; add a test" for name in sorted(uncalled)]
     print("\n".join(faults) or f"All {len(functions)} functions are there.")
     sys.exit(1 if faults else 0)
 
