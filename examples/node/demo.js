@@ -116,6 +116,8 @@ class Client {
     // `repeatable`: the call does no harm if it takes effect twice. Adds `sentAt` to the response.
     async call(path, body, { repeatable = false } = {}) {
         const deadline = now() + CALL_MS;
+        const writes = !repeatable || /put|txn|delete|grant|revoke/.test(path);
+        let doubt; // the error of an attempt that may have taken effect; a refused retry does not end it
         for (;; await sleep(PAUSE_MS)) {
             if (!repeatable) // send it only to a node that serves
                 await this.call("cluster/member/list", { linearizable: true }, { repeatable: true });
@@ -124,10 +126,12 @@ class Client {
                 for await (const message of this.request(path, body, repeatable ? ATTEMPT_MS : CALL_MS))
                     return Object.assign(message, { sentAt });
             } catch (error) {
-                if (error.outcomeUnknown && !repeatable)
-                    throw failure(`The write may still take effect: ${error.message}`, { outcomeUnknown: true });
-                if (!error.temporary || now() > deadline)
-                    throw error;
+                if (error.outcomeUnknown && writes) {
+                    const details = { outcomeUnknown: true, temporary: repeatable && error.temporary };
+                    doubt = failure(`The write may still take effect: ${error.message}`, details);
+                }
+                if (!error.temporary || now() > deadline || (doubt && !repeatable))
+                    throw doubt || error;
             }
         }
     }

@@ -28,6 +28,8 @@ TEMPORARY_ERRORS = {
     raftkv.ERROR_CODE_TIMEOUT,
     raftkv.ERROR_CODE_UNAVAILABLE,
 }
+# The error of a retried read is its result. For any other request, an earlier attempt may have taken effect.
+READS = {"get", "list", "history", "revision_time", "leases", "status", "members", "access", "who_am_i"}
 
 
 class Error(Exception):
@@ -38,6 +40,15 @@ class Error(Exception):
     ) -> None:
         super().__init__(message)
         self.code, self.outcome_unknown = code, outcome_unknown
+
+
+def _error_of(response: Any) -> Error:
+    error = response.error
+    # With ID 0, the node ends the connection, perhaps after it has accepted the request.
+    is_refusal = error.code in (raftkv.ERROR_CODE_UNAVAILABLE, raftkv.ERROR_CODE_BUSY)
+    if response.id == 0 and not is_refusal and not error.nothing_happened:
+        return Error(error.message, outcome_unknown=True)
+    return Error(error.message, error.code, error.outcome_unknown)
 
 
 class Connection:
@@ -87,7 +98,7 @@ class Connection:
                 size = int.from_bytes(self._read(4, kind == "watch"), "big")
                 response = raftkv.Response.FromString(self._read(size))
                 if response.HasField("error"):
-                    raise Error(response.error.message, response.error.code, response.error.outcome_unknown)
+                    raise _error_of(response)
                 if response.id == 1:
                     yield getattr(response, kind)
         except OSError as error:
@@ -159,11 +170,15 @@ class Client(AbstractContextManager["Client"]):
                 is_sent = True
                 return self._attempt(kind, fields)
             except Error as error:
-                # A condition may fail just because an earlier attempt took effect.
+                is_last = error.code not in TEMPORARY_ERRORS or time.monotonic() + PAUSE > deadline
+                # Even a condition may fail just because an earlier attempt took effect.
+                if is_last and outcome_unknown and not error.outcome_unknown and kind not in READS:
+                    message = f"The write may have taken effect; its retry failed with code {error.code}."
+                    raise Error(message, outcome_unknown=True) from None
                 outcome_unknown |= is_sent and error.outcome_unknown
                 error.outcome_unknown = outcome_unknown
                 self._leave_node(node, error)
-                if (outcome_unknown and not repeatable) or time.monotonic() > deadline:
+                if is_last or (outcome_unknown and not repeatable):
                     raise
 
     def get(self, key: str) -> Optional[str]:

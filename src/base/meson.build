@@ -34,6 +34,7 @@ lib_base = static_library(
     'journal.c',
     'memory.c',
     'moment.c',
+    'outcome.c',
     'persistent_tree.c',
     'progress.c',
     'resolver.c',

@@ -22,6 +22,8 @@
 #define CLOCK_WAS_SET "The cluster's clock was set"
 /* Ends the message of a D-Bus error if the request may still take effect. */
 #define BUS_OUTCOME_UNKNOWN " The outcome is unknown: the write may or may not take effect."
+/* Up to release 0.8.0, a node quotes the refusal of a retry after these words. */
+#define RETRY_FAILED "The retry failed: "
 /* Begins the error for a request that is newer than the node. */
 #define REQUEST_HAS_NO_BODY "The request has no body "
 /* Releases before 0.3.0 refuse a host name with these words too. */

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/limits.h"
+#include "base/outcome.h"
 #include "base/released_phrases.h"
 #include "base/starts_with.h"
 #include "library/client.h"
@@ -221,10 +222,19 @@ static void finish(struct raftkv_pending *call, Raftkv__V1__Response *response,
     response_release(response);
 }
 
+/* Prepares the final failure of a call that may have taken effect. */
+static void keep_doubt(const struct raftkv_pending *call, struct failure *failure) {
+    if (call->is_harmless)
+        failure->outcome_unknown = false;
+    else
+        failure_keep_doubt(failure);
+}
+
 void client_call_fail(struct raftkv_pending *call, const struct failure *failure) {
     struct failure *reason = xmemdup(failure, sizeof *failure);
 
-    reason->outcome_unknown |= call->outcome_unknown;
+    if (reason->outcome_unknown || call->outcome_unknown)
+        keep_doubt(call, reason);
     free(call->reason);
     call->reason = reason;
     call_move(call, &call->client->ended);
@@ -345,7 +355,7 @@ static bool take_failure(struct raftkv_pending *call, Raftkv__V1__Response *resp
     struct connection *connection = call->connection;
     const char *leader = response->error->leader_address;
     struct failure failure;
-    bool says_nothing; /* about the request's outcome */
+    bool is_worth_retrying;
 
     failure_of(&failure, response->error);
     /* A write of a session is safe to repeat, whatever its outcome. */
@@ -354,10 +364,10 @@ static bool take_failure(struct raftkv_pending *call, Raftkv__V1__Response *resp
         call->outcome_unknown |= failure.outcome_unknown;
     if (retry_after_login(call, &failure))
         return false;
-    says_nothing = nothing_happened(&failure) ||
-                   (call->retry == RETRY_ALWAYS && failure.outcome_unknown) ||
-                   (failure.code == ERROR_TIMEOUT && call->deadline == LOOP_NEVER);
-    if (call->retry != RETRY_NEVER && says_nothing && !is_final(call, response->error) &&
+    is_worth_retrying = nothing_happened(&failure) ||
+                        (call->retry == RETRY_ALWAYS && failure.outcome_unknown) ||
+                        (failure.code == ERROR_TIMEOUT && call->deadline == LOOP_NEVER);
+    if (call->retry != RETRY_NEVER && is_worth_retrying && !is_final(call, response->error) &&
         try_again(call, &failure)) {
         if (*leader && strcmp(leader, connection->address) != 0)
             leader_follow(connection, leader);
@@ -365,10 +375,10 @@ static bool take_failure(struct raftkv_pending *call, Raftkv__V1__Response *resp
             client_leave(connection);
         return false;
     }
-    /* A node reports these before it looks up the result of an earlier try. */
-    if (says_nothing || failure.code == ERROR_SESSION_ENDED ||
-        failure.code == ERROR_UNAUTHENTICATED || failure.code == ERROR_PERMISSION_DENIED)
-        failure.outcome_unknown |= call->outcome_unknown;
+    if (failure.outcome_unknown || (call->outcome_unknown && !error_ends_doubt(failure.code))) {
+        keep_doubt(call, &failure);
+        response_set_failure(response, &failure); /* programs can read the response too */
+    }
     finish(call, response, &failure);
     return true;
 }

@@ -89,6 +89,7 @@ struct raftkv_pending {
     /* Chosen by the creator of the call. */
     enum call_retry retry;
     enum call_give_up give_up;
+    bool is_harmless;   /* the program need not know whether it has taken effect */
     bool send_on_close; /* still sent when the client is freed */
     bool streams;       /* has many responses, so silence is not a fault */
     struct receiver receiver;

@@ -107,6 +107,7 @@ void endpoints_copy(struct raftkv_client *client, const struct raftkv_client *ot
     }
     client->members = other->members ? xstrdup(other->members) : NULL;
     client->cluster_id = other->cluster_id;
+    client->last_cluster_id = other->last_cluster_id;
     if (other->current)
         endpoints_prefer(client, other->current->address);
 }

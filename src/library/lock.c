@@ -29,6 +29,7 @@ struct raftkv_lock {
     char *key;        /* the folder and the lease's id; NULL: not started */
     uint64_t created; /* the key's create revision; 0: it does not exist */
     uint64_t token;   /* the same, once no older key is in the queue */
+    bool may_exist;   /* the put of the key has failed with an unknown outcome */
     int told;
     struct failure failure; /* why it was lost; code 0 otherwise */
     struct raftkv_failure explained;
@@ -98,6 +99,7 @@ static void take_deleted(void *data, Response **response, const struct failure *
     (void)failure; /* the session has ended, which deletes the key */
     lock->call = NULL;
     lock->created = 0;
+    lock->may_exist = false;
     if (lock->freed)
         destroy(lock);
 }
@@ -112,7 +114,7 @@ static void delete_key(struct raftkv_lock *lock) {
 
 /* Releases the lock, or leaves the queue. */
 static void leave(struct raftkv_lock *lock) {
-    bool is_there = lock->key && lock->created > 0;
+    bool is_there = lock->key && (lock->created > 0 || lock->may_exist);
 
     /* A backup may have the key. After a restore, it would block the queue while its lease lives.
      */
@@ -272,7 +274,9 @@ static void take_put(void *data, Response **response, const struct failure *fail
     struct raftkv_lock *lock = data;
 
     lock->call = NULL;
-    if (!failure)
+    if (failure)
+        lock->may_exist = failure->outcome_unknown;
+    else
         lock->created = (*response)->put->revision;
     if (lock->freed || lock->failure.code)
         leave(lock);

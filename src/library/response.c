@@ -46,6 +46,17 @@ Raftkv__V1__Response *response_unpack(const uint8_t *data, size_t size, const ch
     return &memory->response;
 }
 
+void response_set_failure(Raftkv__V1__Response *response, const struct failure *failure) {
+    struct memory *memory = container_of(response, struct memory, response);
+    size_t size = strlen(failure->message) + 1;
+    Raftkv__V1__Error *error = response->error;
+
+    error->code = (Raftkv__V1__ErrorCode)failure->code;
+    error->reason = failure->reason;
+    error->outcome_unknown = failure->outcome_unknown;
+    error->message = memcpy(arena_take(&memory->parts, size), failure->message, size);
+}
+
 char *too_old_message(bool needs_leader) {
     static char of_node[] = "The node is too old for this request. Nothing was changed. Upgrade "
                             "raftkv on it, then try again.";

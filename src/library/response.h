@@ -2,11 +2,14 @@
  * would be most of the work for a small response. */
 #pragma once
 
+#include "base/error.h"
 #include "proto/unpack.h"
 
 /* Returns a response to free with response_release(), or NULL and the reason if it is invalid. */
 Raftkv__V1__Response *response_unpack(const uint8_t *data, size_t size, const char **ret_reason);
-/* Takes NULL. */
+/* Overwrites the error of a response from response_unpack(), which must have one. */
+void response_set_failure(Raftkv__V1__Response *response, const struct failure *failure);
+/* Frees a response from response_unpack(). Takes NULL. */
 void response_release(Raftkv__V1__Response *response);
 
 /* The message for a request that the node, or a leader that it forwards to, does not know. It is

@@ -275,7 +275,6 @@ static void fail_to_start(struct raftkv_session *session, const struct failure *
                     failure->code == ERROR_TIMEOUT
                         ? "The cluster did not respond in time; it may have lost its majority."
                         : "The cluster is unavailable: a node stopped, or the leader was lost.");
-    reason.outcome_unknown = false;
     end(session, &reason);
 }
 
@@ -476,6 +475,7 @@ static struct raftkv_session *start(struct raftkv_client *client,
         client_call_new(client, REQUEST_OF(GRANT_LEASE, grant_lease, grant), client->timeout_ms,
                         (struct receiver){.take = take_granted, .data = session});
     session->call->retry = RETRY_ALWAYS;
+    session->call->is_harmless = true; /* an unused lease expires */
     return session;
 }
 

@@ -83,6 +83,19 @@ def test_watches_lock_waiters_and_lease_grants_survive_the_leader(make_cluster, 
     assert error_of(watch.receive)[0] == error_of(waiters[1].receive)[0] == 14
 
 
+def test_a_lost_grant_stays_in_doubt_if_its_retry_is_refused(make_cluster, connect):
+    cluster = make_cluster(2, PATIENT)
+    leader, (follower,) = cluster.leader(), cluster.followers()
+    client = connect(follower)
+    client.call("Put", key=b"k")
+    wait_until("only this request is left", lambda: statistic(follower, "requests.under_way") == 1)
+    leader.pause()
+    grant = client.stream("LeaseGrant", dict(TTL=3600))
+    wait_until("it is forwarded", lambda: statistic(follower, "requests.under_way") > 1)
+    leader.kill()
+    assert error_of(grant.receive) == (2, "etcdserver: request timed out")
+
+
 @pytest.mark.parametrize("removed", [False, True])
 def test_a_waiting_lock_is_answered_when_its_node_stops(make_cluster, connect, transport, removed):
     cluster = make_cluster(2, PATIENT)

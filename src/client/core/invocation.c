@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/outcome.h"
 #include "client/core/hints.h"
 #include "client/core/invocation.h"
 #include "client/dbus/bus.h"
@@ -21,7 +22,7 @@ int fail_status(struct invocation *invocation, int status, const char *format, .
     return status;
 }
 
-static int fail_named(struct invocation *invocation, enum error_code code, const char *message,
+static int fail_escaped(struct invocation *invocation, enum error_code code, const char *message,
                       bool outcome_unknown) {
     _cleanup_free_ char *escaped = NULL;
     bool sentence = message[0] && message[strlen(message) - 1] == '.';
@@ -34,6 +35,40 @@ static int fail_named(struct invocation *invocation, enum error_code code, const
     invocation->failure.code = code;
     return fail_status(invocation, error_exit_status(code), "%s: %s%s", error_name(code),
                        escaped ?: message, outcome_unknown ? addition : "");
+}
+
+/* A node's refusal concerns one request, but the user reads it as the result of the command. */
+static int fail_unfinished(struct invocation *invocation, enum error_code code, const char *message) {
+    static const char *const claims[] = {"nothing happened", "nothing was changed"};
+    bool denies_changes = code == ERROR_NO_LEADER || code == ERROR_NOT_LEADER || code == ERROR_BUSY;
+    _cleanup_free_ char *corrected = NULL;
+    int status;
+
+    for (size_t i = 0; i < sizeof claims / sizeof *claims && !corrected; i++) {
+        const char *claim = strcasestr(message, claims[i]);
+
+        if (claim)
+            corrected = xasprintf("%.*s more was changed%s", (int)(strchr(claim, ' ') - message),
+                                  message, claim + strlen(claims[i]));
+    }
+    status = fail_escaped(invocation, denies_changes ? ERROR_UNAVAILABLE : code, corrected ?: message,
+                          false);
+    invocation->failure.code = code; /* the hint is about the cause */
+    return status;
+}
+
+static int fail_named(struct invocation *invocation, enum error_code code, const char *message,
+                      bool outcome_unknown) {
+    struct failure unknown = {.code = code, .outcome_unknown = true};
+
+    if (!outcome_unknown && invocation->has_written)
+        return fail_unfinished(invocation, code, message);
+    if (!outcome_unknown)
+        return fail_escaped(invocation, code, message, false);
+    /* Over D-Bus, the error of an older node has not passed through the library. */
+    snprintf(unknown.message, sizeof unknown.message, "%s", message);
+    failure_keep_doubt(&unknown);
+    return fail_escaped(invocation, unknown.code, unknown.message, true);
 }
 
 int fail_code(struct invocation *invocation, enum error_code code, const char *format, ...) {
@@ -118,12 +153,21 @@ struct transport *route_connect(const struct route *route, uint32_t timeout_ms) 
     return transport;
 }
 
+void invocation_note_result(struct invocation *invocation, const Request *request,
+                            const Response *response) {
+    if (!response || response->error || !request_writes(request))
+        return;
+    invocation->has_written |= request->body_case != RAFTKV__V1__REQUEST__BODY_TRANSACTION ||
+                               response->transaction->succeeded || request->transaction->n_otherwise > 0;
+}
+
 int invocation_call(struct invocation *invocation, Request *request, Response **ret) {
     struct failure failure = {0};
     int r;
 
     progress_set_waiting(true);
     r = transport_call(invocation->transport, request, ret, &failure);
+    invocation_note_result(invocation, request, r == 0 ? *ret : NULL);
     return fail_call(invocation, r, *ret, &failure);
 }
 
@@ -139,6 +183,7 @@ int invocation_try(struct invocation *invocation, Request *request, Response **r
     invocation_restart_timeout(invocation);
     progress_set_waiting(true);
     r = transport_call(invocation->transport, request, ret, failure);
+    invocation_note_result(invocation, request, r == 0 ? *ret : NULL);
     progress_set_waiting(false);
     return r;
 }

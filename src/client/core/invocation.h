@@ -38,6 +38,7 @@ struct invocation {
     struct transport *transport; /* NULL for COMMAND_LOCAL */
     struct output output;
     struct command_failure failure;
+    bool has_written; /* so a later failure must not say that nothing was changed */
 };
 
 /* The fail_...() functions record the failure, and return the exit status for the caller to return.
@@ -78,3 +79,7 @@ int invocation_try(struct invocation *invocation, Request *request, Response **r
 /* Reads the password of a user, as password_read() does. Returns an exit status. */
 int invocation_read_password(struct invocation *invocation, const char *user, const char *path,
                              char **ret);
+/* Sets `has_written` if the response, which may be NULL, shows that the request has written.
+ * invocation_call() and invocation_try() do that by themselves. */
+void invocation_note_result(struct invocation *invocation, const Request *request,
+                            const Response *response);

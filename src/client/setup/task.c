@@ -131,6 +131,7 @@ int task_end(struct task *task, int r) {
     struct command_failure *failure = &task->invocation->failure;
 
     failure->unreachable = r == -EHOSTUNREACH;
+    task->invocation->has_written |= task->has_changed;
     if (r == 0)
         print_result(task);
     else if (task->refused)

@@ -34,8 +34,7 @@ static void take(void *data, Response **response, const struct failure *failure)
         return;
     }
     waiter->done = true;
-    /* What the last node says is not all when an earlier one may have carried the request out. */
-    if (*response && (!failure || failure->outcome_unknown == (*response)->error->outcome_unknown))
+    if (*response)
         waiter->response = message_copy(&(*response)->base);
     else
         waiter->failure = *failure;

@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/outcome.h"
 
 enum { RETRY_DELAY_MS = 100 };
 
@@ -15,20 +16,8 @@ void response_free(Response **response) {
 
 /* Whether the request itself was answered, and not only why it was not. */
 static bool is_answer(int r, const Response *response) {
-    if (r != 0 || (response->error && response->error->outcome_unknown))
-        return false;
-    switch (response_code(response)) {
-    case ERROR_NO_LEADER:
-    case ERROR_NOT_LEADER:
-    case ERROR_TIMEOUT:
-    case ERROR_BUSY:
-    case ERROR_UNAVAILABLE:
-    case ERROR_UNAUTHENTICATED:
-    case ERROR_PERMISSION_DENIED: /* that says nothing of an earlier try */
-        return false;
-    default:
-        return true;
-    }
+    return r == 0 && (!response->error || (!response->error->outcome_unknown &&
+                                           error_ends_doubt(response_code(response))));
 }
 
 /* Notes it when a try may have taken effect. */
@@ -85,6 +74,7 @@ int transport_call_checked(struct transport *transport, Request *request, Respon
     failure_set(failure, ERROR_INTERNAL, "%s", response->error->message);
     if (response->error->code > 0)
         failure->code = response_code(response); /* may be a code that only newer nodes know */
+    failure->outcome_unknown = response->error->outcome_unknown;
     return (int)failure->code;
 }
 

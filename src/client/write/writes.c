@@ -99,10 +99,11 @@ int writes_try(struct writes *writes, Request *request, Response **ret, struct f
             return r;
     }
     r = call(writes, request, deadline, ret, failure);
-    if (writes->plain || !session_began_early(writes->lease) ||
-        (r == 0 ? (int)response_code(*ret) : r) != ERROR_SESSION_ENDED)
-        return r;
-    return call_in_new_session(writes, request, deadline, r, ret, failure);
+    if (!writes->plain && session_began_early(writes->lease) &&
+        (r == 0 ? (int)response_code(*ret) : r) == ERROR_SESSION_ENDED)
+        r = call_in_new_session(writes, request, deadline, r, ret, failure);
+    invocation_note_result(invocation, request, r == 0 ? *ret : NULL);
+    return r;
 }
 
 int write_once(struct invocation *invocation, Request *request, Response **ret) {

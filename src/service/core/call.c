@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/outcome.h"
 #include "service/core/core.h"
 #include "service/core/counts.h"
 #include "service/core/operations.h"
@@ -180,23 +181,13 @@ void call_answer(struct call *call, Raftkv__V1__Response *response) {
         calls_resume_arrived(service);
 }
 
-/* Whether the state machine has said what became of the write, earlier tries included. */
-static bool is_decided(enum error_code code) {
-    return code == ERROR_COMPARE_FAILED || code == ERROR_NOT_FOUND || code == ERROR_TOO_LARGE ||
-           code == ERROR_INVALID_ARGUMENT || code == ERROR_ALREADY_EXISTS ||
-           code == ERROR_COMPACTED;
-}
-
 void call_fail(struct call *call, const struct failure *failure) {
     Raftkv__V1__Error error;
     struct failure last;
 
-    if (call->tried && !failure->outcome_unknown && !is_decided(failure->code)) {
-        failure_set(&last, failure->code,
-                    "The leader did not answer the %s request, so it may have taken effect. The "
-                    "retry failed: %s",
-                    call->kind->name, failure->message);
-        last.outcome_unknown = true;
+    if (failure->outcome_unknown || (call->tried && !error_ends_doubt(failure->code))) {
+        last = *failure;
+        failure_keep_doubt(&last);
         failure = &last;
     }
     error = response_error(call->service, failure);

@@ -60,7 +60,7 @@ def test_a_repeated_swap_that_fails_has_an_unknown_outcome(store, proxy):
         wait_until("the response is held back", lambda: not proxy.passes.is_set())
         proxy.cut()
         proxy.allow()
-    assert result.exception().code == raftkv.ERROR_CODE_COMPARE_FAILED and result.exception().outcome_unknown
+    assert result.exception().code == raftkv.ERROR_CODE_UNAVAILABLE and result.exception().outcome_unknown
     with pytest.raises(Error) as refusal:
         store.call("put", **swap)
     assert not refusal.value.outcome_unknown

@@ -17,6 +17,7 @@ static void the_phrases_are_those_that_were_released(void **state) {
                         "some keys cannot be read, because a file is damaged");
     assert_string_equal(HEALTH_SETTINGS_DIFFER, "the members have different ");
     assert_string_equal(CLOCK_WAS_SET, "The cluster's clock was set");
+    assert_string_equal(RETRY_FAILED, "The retry failed: ");
     assert_string_equal(BUS_OUTCOME_UNKNOWN,
                         " The outcome is unknown: the write may or may not take effect.");
     assert_string_equal(REQUEST_HAS_NO_BODY, "The request has no body ");

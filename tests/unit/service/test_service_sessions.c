@@ -80,15 +80,41 @@ static void a_write_that_was_tried_before_does_not_claim_that_nothing_happened(v
     follow(NODE_C);
     assert_int_equal(world.sent_count, 6);
     answer_question_with_error(NODE_C, question(4)->forward_id, ERROR_BUSY);
-    assert_true(assert_error(&refused, ERROR_BUSY)->outcome_unknown);
+    assert_true(assert_error(&refused, ERROR_UNAVAILABLE)->outcome_unknown);
     answer_question_with_error(NODE_C, question(5)->forward_id, ERROR_COMPARE_FAILED);
     assert_false(assert_error(&denied, ERROR_COMPARE_FAILED)->outcome_unknown);
     break_link_to(NODE_C);
     pass(5000);
-    assert_true(assert_error(&late, ERROR_NO_LEADER)->outcome_unknown);
+    assert_true(assert_error(&late, ERROR_UNAVAILABLE)->outcome_unknown);
+    assert_null(strstr(late.response->error->message, "nothing"));
     caller_clear(&late);
     caller_clear(&refused);
     caller_clear(&denied);
+}
+
+static void only_the_state_machine_ends_the_doubt_about_an_earlier_attempt(void **state) {
+    static const char results[] =
+        "InvalidArgument NotFound AlreadyExists CompareFailed TooLarge Compacted";
+
+    (void)state;
+    for (enum error_code code = 1; code <= ERROR_CODE_COUNT; code++) {
+        const Raftkv__V1__Error *error;
+        struct caller caller = {0};
+
+        follow(NODE_B);
+        ask(&caller, write_of_session(code));
+        follow(NODE_C);
+        answer_question_with_error(NODE_C, question(world.sent_count - 1)->forward_id, code);
+        pass(6000);
+        error = caller.response->error;
+        assert_int_equal(error->outcome_unknown, !strstr(results, error_name(code)));
+        if (error->outcome_unknown)
+            assert_non_null(strstr("Timeout Unavailable Internal SessionEnded",
+                                   error_name((enum error_code)error->code)));
+        else
+            assert_int_equal(error->code, code);
+        caller_clear(&caller);
+    }
 }
 
 static void a_write_that_waits_for_its_first_leader_has_not_happened(void **state) {
@@ -146,6 +172,7 @@ int main(void) {
         TEST(a_write_whose_link_broke_goes_to_the_next_leader),
         TEST(a_leader_that_does_not_know_the_outcome_is_asked_again),
         TEST(a_write_that_was_tried_before_does_not_claim_that_nothing_happened),
+        TEST(only_the_state_machine_ends_the_doubt_about_an_earlier_attempt),
         TEST(a_write_that_waits_for_its_first_leader_has_not_happened),
         TEST(a_leader_whose_state_was_replaced_sends_the_write_to_the_next_one),
         TEST(a_session_that_has_ended_is_named),

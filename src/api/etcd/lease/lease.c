@@ -37,6 +37,14 @@ static void submit_grant(struct etcd_call *call, etcd_done done) {
     etcd_try(call, REQUEST_OF(GRANT_LEASE, grant_lease, &grant), done);
 }
 
+/* The error of the second attempt says nothing about the first. */
+static void on_second_attempt(struct etcd_call *call, const Raftkv__V1__Response *native) {
+    if (native->error)
+        etcd_fail(call, etcd_outcome_unknown.code, etcd_outcome_unknown.text);
+    else
+        on_granted(call, native);
+}
+
 /* A grant that was lost with its leader is repeated: at worst, an unused lease expires. With a
  * chosen ID, the second attempt could not tell its own lease from another client's. */
 static void on_first_attempt(struct etcd_call *call, const Raftkv__V1__Response *native) {
@@ -44,7 +52,7 @@ static void on_first_attempt(struct etcd_call *call, const Raftkv__V1__Response 
 
     if (etcd_error_is(native, ERROR_UNAVAILABLE) && native->error->outcome_unknown &&
         request->id == 0)
-        submit_grant(call, on_granted);
+        submit_grant(call, on_second_attempt);
     else
         on_granted(call, native);
 }

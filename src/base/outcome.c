@@ -1,0 +1,26 @@
+#include "base/outcome.h"
+
+#include <string.h>
+
+#include "base/released_phrases.h"
+
+/* A node also gives InvalidArgument and TooLarge when it validates a request, but then it does so
+ * for every attempt. */
+bool error_ends_doubt(enum error_code code) {
+    return code == ERROR_COMPARE_FAILED || code == ERROR_NOT_FOUND || code == ERROR_TOO_LARGE ||
+           code == ERROR_INVALID_ARGUMENT || code == ERROR_ALREADY_EXISTS ||
+           code == ERROR_COMPACTED;
+}
+
+void failure_keep_doubt(struct failure *failure) {
+    const enum error_code code = failure->code;
+    bool admits_doubt = code == ERROR_TIMEOUT || code == ERROR_UNAVAILABLE ||
+                        code == ERROR_INTERNAL || code == ERROR_SESSION_ENDED;
+
+    if (admits_doubt && failure->outcome_unknown && !strstr(failure->message, RETRY_FAILED))
+        return;
+    failure_set(failure, admits_doubt ? code : ERROR_UNAVAILABLE,
+                "The request was sent, but not confirmed; its last attempt failed with %s.",
+                error_name(code));
+    failure->outcome_unknown = true;
+}

@@ -1,0 +1,232 @@
+"""A write that may have taken effect is never reported as refused, whatever happens to its retry."""
+
+import random
+import re
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from runpy import run_path
+
+import pytest
+from documents import REPOSITORY
+
+from lib import python_package
+from lib.cluster import RAFTKVCTL, run
+from lib.console import Console
+from lib.ctl import over_tcp
+from lib.protocol import raftkv
+from lib.pulling import write_tree
+from lib.relay import DOUBT, LAST_WORD, LOSE_ANSWER, LOSE_REQUEST, OLD_DOUBT, PASS, Relay
+from lib.waiting import LIMIT, wait_until
+
+CODES = {name[11:].title().replace("_", ""): code for name, code in raftkv.ErrorCode.items() if code}
+CODES["Unknown"] = 99  # from a later release
+RESULTS = {"InvalidArgument", "NotFound", "AlreadyExists", "CompareFailed", "TooLarge", "Compacted"}
+REFUSALS = sorted(CODES.keys() - RESULTS)
+CODES_OF_DOUBT = {CODES[name] for name in ("Timeout", "Unavailable", "Internal", "SessionEnded")}
+DENIAL = re.compile("nothing happened|nothing was changed|had no effect|No key was written", re.I)
+
+
+@pytest.fixture
+def node(cluster):
+    return cluster.leader()
+
+
+def assert_doubt(code, outcome_unknown, text):
+    assert outcome_unknown and code in CODES_OF_DOUBT and not DENIAL.search(text), (code, text)
+
+
+def meet(node, fates, write):
+    """Returns the result of write(address, timeout) through a relay. Some refusals are retried until the
+    timeout, so that starts short, and grows if the machine is too slow for the write to meet each fate."""
+    for seconds in 1, 4, 16, LIMIT:
+        with Relay(node.client_port, *fates) as relay:
+            result = write(relay.address, seconds)
+            if len(relay.requests) >= len(fates):
+                return result
+    raise AssertionError(f"the write has not met {fates}: {result}")
+
+
+def assert_doubt_after_each(refusals, node, first, write):
+    with ThreadPoolExecutor(4) as pool:
+        for result in pool.map(lambda name: meet(node, [first, CODES[name]], write), refusals):
+            assert_doubt(*result)
+
+
+# ---- every answer to a retry ----
+
+
+def library_put(address, seconds, *setup):
+    with Console(address) as program:
+        program.send(*setup, f"timeout {seconds * 1000}")
+        outcome, name, _, text = program.put("key").split(" ", 3)
+        error = raftkv.Response.FromString(bytes.fromhex(program.next("encoded:key"))).error
+    result = CODES[name], outcome == "unknown", text
+    assert not error.code or (error.code, error.outcome_unknown, error.message) == result
+    return result
+
+
+def session_put(address, seconds):
+    return library_put(address, seconds, "session")
+
+
+def command_put(address, seconds):
+    result = run(RAFTKVCTL, f"--endpoints={address}", f"--timeout={seconds}", "put", "key", "value")
+    return result.returncode - 10, "outcome is unknown" in result.stderr, result.stderr
+
+
+@pytest.mark.parametrize("first", [LOSE_ANSWER, DOUBT])
+@pytest.mark.parametrize("write", [session_put, command_put])
+def test_no_refusal_of_a_retry_ends_the_doubt(node, write, first):
+    assert_doubt_after_each(REFUSALS, node, first, write)
+
+
+@pytest.mark.parametrize("name", sorted(RESULTS))
+def test_the_result_of_the_state_machine_ends_the_doubt(node, name):
+    with Relay(node.client_port, LOSE_REQUEST, CODES[name]) as relay:
+        assert session_put(relay.address, LIMIT)[:2] == (CODES[name], False)
+
+
+def test_a_refusal_of_the_first_attempt_keeps_its_code(node):
+    with Relay(node.client_port, CODES["NoSpace"]) as relay:
+        for write in session_put, command_put:
+            assert write(relay.address, LIMIT)[:2] == (CODES["NoSpace"], False)
+
+
+@pytest.mark.parametrize("fate", [OLD_DOUBT, LAST_WORD])
+def test_a_misleading_error_of_the_node_is_replaced(node, fate):
+    assert_doubt(*meet(node, [fate], library_put))
+
+
+def test_python_neither_repeats_nor_denies_a_write_in_doubt(node, monkeypatch):
+    monkeypatch.setenv("RAFTKV_TLS", "no")
+    monkeypatch.setenv("RAFTKV_CONFIG", "none")
+    package = python_package.load()
+
+    def update(address, seconds):
+        with package.Client(address, timeout=seconds) as store, pytest.raises(package.Error) as raised:
+            store.update(address, lambda old: "counted")
+        return raised.value.code, raised.value.outcome_unknown, str(raised.value)
+
+    assert_doubt_after_each(REFUSALS, node, LOSE_ANSWER, update)
+
+
+def test_the_example_client_has_no_session_that_could_end_the_doubt(node):
+    module = run_path(str(REPOSITORY / "examples/python/raftkv_client.py"))
+
+    def put(address, seconds, repeatable=True):
+        with module["Client"](endpoints=address, timeout=seconds) as store:
+            with pytest.raises(module["Error"]) as raised:
+                store.call("put", key=b"key", repeatable=repeatable)
+        return raised.value.code, raised.value.outcome_unknown, str(raised.value)
+
+    assert_doubt_after_each(CODES, node, LOSE_ANSWER, put)
+    assert_doubt(*meet(node, [LAST_WORD], lambda *where: put(*where, repeatable=False)))
+
+
+def test_a_lock_deletes_a_key_that_it_may_have_put(node):
+    fates = LOSE_ANSWER, CODES["NoSpace"], PASS
+    with Relay(node.client_port, *fates) as relay, Console(relay.address) as user:
+        user.send("session", "lock locks/a")
+        assert user.next("lock").startswith("unknown Unavailable")
+        wait_until("the queue is empty", lambda: not node.contents(b"locks/"))
+
+
+# ---- commands with several writes ----
+
+
+@pytest.mark.parametrize("command", ["import", "push", "revert"])
+@pytest.mark.parametrize(
+    "fates", [(PASS, CODES["NoLeader"]), (PASS, CODES["Busy"]), (LOSE_ANSWER, CODES["NoSpace"])], ids=str
+)
+def test_a_command_that_has_written_does_not_deny_it(node, tmp_path, command, fates):
+    ctl, prefix = over_tcp(node), f"{tmp_path.name}/"
+    source = write_tree(tmp_path / "source", {f"{number}": "" for number in range(501)})
+    ctl("push", source, prefix, "--yes")
+    (tmp_path / "export").write_text(ctl("list", "--output=json", prefix).stdout)
+    words = {
+        "import": [tmp_path / "export"],
+        "push": [source, prefix, "--yes"],
+        "revert": [f"--prefix={prefix}", f"--to={node.status().applied_index}", "--yes"],
+    }
+
+    def write(address, seconds):
+        ctl("delete", f"--prefix={prefix}")
+        return run(RAFTKVCTL, f"--endpoints={address}", f"--timeout={seconds}", command, *words[command])
+
+    result = meet(node, fates, write)
+    assert node.contents(prefix.encode())
+    assert result.returncode - 10 in CODES_OF_DOUBT and not DENIAL.search(result.stderr), result.stderr
+
+
+# ---- pairs of faults ----
+
+
+def second_faults(cluster, node, relay):
+    """What can happen between the first attempt of a write at this node, and its retry."""
+    others = [other for other in cluster.nodes if other is not node]
+    leader = cluster.leader()
+
+    def revoke_session():
+        run(RAFTKVCTL, f"--endpoints={node.client_address}", "lease", "revoke", relay.requests[-1].session)
+
+    def refuse(name):
+        relay.fates = [CODES[name]]
+
+    return {
+        "the leader crashes": leader.kill,
+        "the others crash": lambda: [other.kill() for other in others],
+        "the others hang": lambda: [other.pause() for other in others],
+        "all crash": cluster.kill_all_at_once,
+        "the session ends": revoke_session,
+        "the disks are full": lambda: refuse("NoSpace"),
+        "the node is busy": lambda: refuse("Busy"),
+    }
+
+
+def claims_refusal(report):
+    outcome, _, rest = report.partition(" ")
+    if outcome == "ok":
+        return False
+    return outcome == "failed" or CODES[rest.split()[0]] not in CODES_OF_DOUBT or DENIAL.search(rest)
+
+
+def write_through_faults(cluster, node, first, number):
+    """Returns what the library reports for a write that meets both faults, and for one after them."""
+    with Relay(node.client_port, first, PASS) as relay, Console(relay.address) as program:
+        name, strike = list(second_faults(cluster, node, relay).items())[number]
+        key, pending, striking = f"pair/{first}/{name}".replace(" ", "-"), [strike], threading.Lock()
+
+        def strike_once():
+            with striking:
+                if pending:
+                    pending.pop()()
+
+        relay.before_loss = strike_once
+        program.send(f"timeout {LIMIT * 1000}", "session", "timeout 2000")
+        assert program.next("session") == "ok"
+        reports = {key: program.put(key)}
+        strike_once()  # on a slow machine, the put may have timed out first
+        program.send("timeout 500")
+        return reports | {f"{key}/later": program.put(f"{key}/later")}
+
+
+@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 12))])
+def test_each_write_that_is_reported_as_refused_is_absent(make_cluster, seed):
+    cluster, chance, reports = make_cluster(), random.Random(seed), {}
+    for number in chance.sample(range(7), 7):
+        node = chance.choice([cluster.leader(), *cluster.followers()])
+        first = chance.choice([LOSE_REQUEST, LOSE_ANSWER, LOSE_ANSWER, DOUBT])
+        reports |= write_through_faults(cluster, node, first, number)
+        for node in cluster.nodes:
+            node.resume()
+            if not node.is_running():
+                node.start()
+        cluster.wait_until_all_have_met()
+    cluster.wait_until_all_are_equal()
+    with cluster.leader().client() as client:
+        versions = {item.key.decode(): item.version for item in client.list_all(b"pair/")}
+    refused = {key for key, report in reports.items() if claims_refusal(report)}
+    assert not {key: reports[key] for key in refused & versions.keys()}
+    assert {key for key, report in reports.items() if report == "ok"} <= versions.keys()
+    assert set(versions.values()) == {1}
+    assert refused and any(reports[key].startswith("unknown") for key in versions)
