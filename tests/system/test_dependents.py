@@ -129,3 +129,21 @@ def test_a_singleton_enters_neither_a_rehearsal_nor_a_cluster_after_a_purge(mach
     other.run("systemctl", "enable", "raftkv-singleton@a.timer.service", "raftkv-singleton@b.timer.service")
     other.run("systemctl", "start", "raftkv-singleton@a.timer.service")
     wait_for_status(other, "a.timer", ".*b.timer has a singleton too.*")
+
+
+def test_a_running_singleton_has_its_lock_again_after_a_restore(machines):
+    member, host = machines
+    member.run("raftkvctl", "init")
+    ctl(host, "join", member.run("raftkvctl", "invite", "--user=web", "--role=admin").strip())
+    host.write(f"{UNITS}/usual.service", SLEEP)
+    host.run("systemctl", "start", USUAL)
+    wait_for_status(host, "usual", "active here")
+    ctl(member, "backup", "/root/backup")
+    host.run("systemctl", "restart", USUAL)  # the backup now has a key that nobody holds
+    wait_for_status(host, "usual", "active here")
+    before = host.show("usual", "MainPID")
+
+    member.run("systemctl", "stop", "raftkv.target")
+    ctl(member, "init", "--replace", "--restore=/root/backup", "--force", "--yes")
+    wait_until("the unit is started again", lambda: host.show("usual", "MainPID") not in (before, "0"))
+    assert overview(member)["usual.service"]["host"] == host.name
