@@ -116,6 +116,17 @@ static const char *skip_to(const char *at, char stop) {
     return at;
 }
 
+/* Checks the unquoted part of a value. A backslash at the end of a line only continues the line. */
+static void check_backslashes(struct settings_file *file, const char *at, const char *end) {
+    for (; at < end; at++)
+        if (*at == '\\' && !strchr("\r\n", at[1])) {
+            report_at(file, at, false,
+                      "systemd removes this backslash, even between quotes inside the value. To "
+                      "keep it, put the whole value in one pair of quotes.");
+            return;
+        }
+}
+
 /* A value has quoted parts, and then an unquoted rest. `key` may be -1. Returns the value's end. */
 static const char *check_value(struct settings_file *file, const char *start, int key) {
     const char *at = start + strspn(start, BLANKS), *end;
@@ -129,6 +140,7 @@ static const char *check_value(struct settings_file *file, const char *start, in
         }
     }
     end = skip_to(at, '\n');
+    check_backslashes(file, at, end);
     if ((key == PREPARE || key == COMMAND) && !(is_quoted && *at == '#'))
         return end; /* the shell skips the comment */
     for (; at < end; at++)

@@ -37,6 +37,8 @@ def start(cluster, directory):
         ("PREPARE='true\nCOMMAND=true", USAGE, "the closing quote is missing"),
         ("CHECK=true", 0, "unknown key CHECK=, which only sets a variable"),
         ("PREFIX2=other/", 0, "unknown key PREFIX2=; did you mean"),
+        (r"PREPARE=! grep 'a\|b' a", 0, "systemd removes this backslash"),
+        (r"COMMAND='find' -exec true \;", 0, "systemd removes this backslash"),
         ("[Pull]", 0, "the line has no effect"),
         ("# old \\\nPREPARE=true", 0, "the comment ends with a backslash"),
     ],
