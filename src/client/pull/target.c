@@ -18,6 +18,7 @@
 
 #include "base/cleanup.h"
 #include "client/input/walk.h"
+#include "client/output/text.h"
 #include "client/pull/manifest.h"
 #include "client/pull/tree_modes.h"
 
@@ -58,6 +59,29 @@ static int save_permissions(const struct pull_target *target,
     return fd < 0 ? fd : file_permissions_copy(permissions, fd);
 }
 
+/* Moves PERMISSIONS to the place of the target, which must be missing or empty. overlayfs refuses
+ * to move a directory of a container's image, so such a directory is first created again. */
+static int install_empty_directory(const struct pull_target *target) {
+    _cleanup_(file_permissions_deinit) struct file_permissions permissions = {0};
+    _cleanup_close_ int fd = -1;
+    int r;
+
+    if (renameat(target->work, PERMISSIONS, target->parent, target->name) == 0)
+        return 0;
+    if (errno != EXDEV)
+        return -errno;
+    fd = open_directory_at(target->work, PERMISSIONS);
+    r = fd < 0 ? fd : file_permissions_read(&permissions, fd);
+    if (r < 0)
+        return r;
+    if (unlinkat(target->work, PERMISSIONS, AT_REMOVEDIR) < 0)
+        return -errno;
+    r = save_permissions(target, &permissions);
+    if (r < 0)
+        return r;
+    return renameat(target->work, PERMISSIONS, target->parent, target->name) < 0 ? -errno : 0;
+}
+
 static int open_target(const struct pull_target *target) {
     const struct file_permissions *last = private_paths_find(&target->private, ".", S_IFDIR);
     int fd = open_directory_at(target->parent, target->name), r;
@@ -67,8 +91,9 @@ static int open_target(const struct pull_target *target) {
     r = last ? save_permissions(target, last) : 0;
     if (r < 0)
         return r;
-    if (renameat(target->work, PERMISSIONS, target->parent, target->name) < 0 && errno != ENOENT)
-        return -errno;
+    r = install_empty_directory(target);
+    if (r < 0 && r != -ENOENT)
+        return r;
     return open_or_create(target->parent, target->name, 0755);
 }
 
@@ -359,12 +384,21 @@ int pull_target_new_candidate(const struct pull_target *target, int *ret_fd,
 }
 
 static int exchange_directories(const struct pull_target *target) {
-    if (renameat2(target->work, CANDIDATE, target->parent, target->name, RENAME_EXCHANGE) == 0)
-        return 0;
-    if (errno != EXDEV)
-        return -errno;
-    /* overlayfs cannot move a directory of a container's image, but can replace an empty one. */
-    return renameat(target->work, CANDIDATE, target->parent, target->name) < 0 ? -EXDEV : 0;
+    int r = renameat2(target->work, CANDIDATE, target->parent, target->name, RENAME_EXCHANGE);
+
+    return r < 0 ? -errno : 0;
+}
+
+/* mv(1) copies a directory that it cannot rename, and the copy is not part of the image. */
+static int refuse_image(const struct pull_target *target, struct failure *failure) {
+    _cleanup_free_ char *path =
+        text_shell_word((const uint8_t *)target->path, strlen(target->path));
+
+    return failure_set(failure, ERROR_UNSUPPORTED,
+                       "The directory comes from a container's image, so overlayfs cannot exchange "
+                       "it. Leave it empty in the image, or run this when the container starts: "
+                       "mv -T %s %s.copy && mv -T %s.copy %s",
+                       path, path, path, path);
 }
 
 /* `r` is the result of creating NEXT. */
@@ -375,7 +409,12 @@ static int switch_to_next(struct pull_target *target, int r, uint64_t revision,
     if (r < 0)
         return fail_in_work(target, r, NEXT, failure);
     r = exchange_directories(target);
-    if (r == -EINVAL || r == -EXDEV)
+    /* overlayfs cannot move a directory of a container's image, but can replace an empty one. */
+    if (r == -EXDEV && install_empty_directory(target) == 0)
+        r = exchange_directories(target);
+    if (r == -EXDEV)
+        return refuse_image(target, failure);
+    if (r == -EINVAL)
         return failure_set(failure, ERROR_UNSUPPORTED,
                            "The file system of %s cannot exchange it with another directory. Use a "
                            "local one, such as ext4, XFS, Btrfs or tmpfs.",
