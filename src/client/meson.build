@@ -114,6 +114,7 @@ lib_client = static_library(
     'rollout/record.c',
     'rollout/reporter.c',
     'rollout/rollout.c',
+    'rollout/rules.c',
     'rollout/scan.c',
     'rollout/show.c',
     'rollout/turn.c',

@@ -7,13 +7,15 @@ import re
 from contextlib import suppress
 from pathlib import Path
 
-from lib.cluster import RAFTKVCTL, assert_no_complaint, environment, run
+from lib.cluster import RAFTKVCTL, RAFTKVD, assert_no_complaint, environment, run
 from lib.processes import start_child
 from lib.pulling import Site
 from lib.waiting import LIMIT, wait_until
 
 INCOMPLETE, NOT_FOUND = 6, 12
 # A "bad" version fails, and a "slow" one waits to be released. Two first starts at once are recorded.
+# A "fatal" version also breaks the machine: all starts fail while the file NAME.broken exists.
+# One start fails for the file NAME.stumbles. A backend fails while the file BACKEND.starting exists.
 RESTART = """
 cd "${0%/*}"
 version=none
@@ -23,8 +25,11 @@ exec 3> restarting
 echo "$1 $version" >> runs
 case $version in
 *bad*) echo "cannot start with $version"; exit 1 ;;
+*fatal*) : > $1.broken ;;
 *slow*) until [ -e released-$version ]; do sleep 0.05; done ;;
 esac
+[ ! -e $1.stumbles ] || { rm $1.stumbles; exit 1; }
+for backend in $1/backends/*; do [ ! -e "${backend##*/}.starting" ] || exit 1; done
 [ ! -e $1.broken ] && [ ! -e $1/backends/bad ]
 """
 
@@ -33,6 +38,7 @@ class Machine:
     def __init__(self, fleet, name, words, program, where, prefix):
         self.fleet, self.name, self.directory = fleet, name, fleet.directory / name
         self.output = fleet.directory / f"{name}.output"
+        self.broken = fleet.directory / f"{name}.broken"
         self.command = [program, *where, "pull", prefix, self.directory, "--follow", *words]
         self.start()
 
@@ -75,6 +81,9 @@ class Machine:
         with suppress(FileNotFoundError):
             return (self.directory / "version").read_text().strip()
 
+    def backends(self):
+        return {path.name for path in self.directory.glob("backends/*")}
+
     def starts(self):
         return [version for name, version in self.fleet.starts() if name == self.name]
 
@@ -114,6 +123,15 @@ class Fleet(Site):
 
     def register(self, backend):
         return self.ctl.json("put", f"{self.prefix}backends/{backend}", "up", "--ttl=1h")["revision"]
+
+    def restore(self, backup):
+        """The cluster must have one node."""
+        (node,) = self.cluster.nodes
+        node.stop()
+        node.wipe()
+        run(RAFTKVD, *node.command()[1:], f"--restore={backup}", check=True)
+        node.start()
+        self.cluster.leader()
 
     def release(self, version):
         (self.directory / f"released-{version}").touch()

@@ -1,6 +1,7 @@
 #include "client/pull/held_version.h"
 
 #include <inttypes.h>
+#include <sys/stat.h>
 
 #include "base/cleanup.h"
 #include "base/file.h"
@@ -9,6 +10,7 @@
  * read.
  */
 #define HELD_VERSION "version"
+#define TRIAL_MARK "trial" /* an empty file in the work directory */
 
 void held_version_save(const struct pull_target *target, struct version_id id) {
     _cleanup_close_ int fd =
@@ -29,4 +31,15 @@ struct version_id held_version_load(const struct pull_target *target) {
     if (strtoull(text, &rest, 10) >= target->revision && strlen(rest) == sizeof id.text)
         memcpy(id.text, rest + 1, sizeof id.text);
     return id;
+}
+
+void trial_mark_set(const struct pull_target *target, bool exists) {
+    if (exists)
+        (void)mknodat(target->work, TRIAL_MARK, S_IFREG | 0600, 0);
+    else if (trial_mark_exists(target))
+        (void)unlinkat(target->work, TRIAL_MARK, 0);
+}
+
+bool trial_mark_exists(const struct pull_target *target) {
+    return faccessat(target->work, TRIAL_MARK, F_OK, 0) == 0;
 }

@@ -1,36 +1,36 @@
 /*
- * A turn:
+ * A bad version must stop at the first machine, even if it takes that machine off the network. No
+ * other failure may stop other machines. A turn therefore has these steps:
  *
- * 1. The machine gets the lock, and then reads the trials and the newest keys.
- * 2. A trial of this version is from a turn that has not succeeded, so the machine leaves.
- * 3. It writes its own trial. From now on, the rollout stops unless step 5 is reached.
- * 4. It prepares, exchanges, and runs the command.
- * 5. It deletes the trial, on condition that it still has the lock. That also shows that the new
- *    files have not cut it off.
+ * 1. The machine gets the lock, and reads the newest keys and the rollout's records.
+ * 2. If the version is untried (rollout/rules.h), the machine leaves when it finds a trial of that
+ *    version, or a machine that must go first. Otherwise it writes its own trial, which stops the
+ *    rollout unless the machine deletes it again.
+ * 3. The machine runs --prepare=, exchanges the directory, and runs the command.
+ * 4. It opens a new connection to the cluster, which shows that the files have not cut it off.
+ * 5. It deletes its trial, on condition that it still has the lock.
  *
- * If step 4 or 5 fails, it puts the previous files back, and adds the reason to its trial.
+ * After a failure, the machine puts its previous files back. If an untried version may be the
+ * cause, the machine adds the reason to its trial. Otherwise it reports the reason and tries again
+ * later.
  */
 #include "client/pull/one_at_a_time.h"
 
 #include <inttypes.h>
 #include <poll.h>
 
+#include "base/defect.h"
+#include "base/saved_endpoints.h"
+#include "client/pull/held_version.h"
 #include "library/internal.h"
-
-/* Deliberate defects exist only in a program of the tests, which must find each of them. */
-#ifdef RAFTKV_DEFECTS
-#define TURN_DEFECT(name) (strcmp(getenv("TURN_DEFECT") ?: "", name) == 0)
-#else
-#define TURN_DEFECT(name) false
-#endif
 
 struct attempt {
     struct pull *pull;
     struct pull_update update;
-    enum trial_kind kind;
+    bool is_trial; /* the version is untried */
     struct rollout_report trial;
-    bool is_announced;          /* the trial may be in the cluster */
-    struct job_outcome outcome; /* of the command */
+    bool is_announced;          /* the trial may have been written to the cluster */
+    struct job_outcome outcome; /* the command's exit status and output */
     struct failure failure;
 };
 
@@ -38,7 +38,7 @@ static bool is_ending(const struct pull *pull) {
     return poll(&(struct pollfd){.fd = pull->signals, .events = POLLIN}, 1, 0) > 0;
 }
 
-/* Also ends the turn. */
+/* Ends the turn, and schedules another one. `problem` may be NULL. */
 static void try_again_later(struct pull *pull, const char *problem) {
     turn_leave(&pull->turn);
     pull_report_problem(&pull->report, PULL_TURN, problem);
@@ -47,74 +47,118 @@ static void try_again_later(struct pull *pull, const char *problem) {
 
 /* ---- stops ---- */
 
-static bool is_stopped_by(const struct attempt *attempt, enum trial_kind kind) {
-    const struct rollout_report *own = &attempt->trial, *other = &attempt->pull->turn.trials[kind];
-    bool has_same_leased = version_equal(other->leased, own->leased);
+/* Whether this machine knows that an unfinished trial of its own is no failure. Either an outage
+ * has kept it from withdrawing the trial, or it has installed a later revision, and a restore of
+ * the cluster has brought the trial back. */
+static bool is_void(const struct pull *pull, const struct rollout_report *trial) {
+    const struct rollout_report *own = &pull->reporter.report;
 
-    if (!version_equal(other->wanted, own->wanted))
-        return false;
-    if ((TURN_DEFECT("vanishing-ignored") && other->state == MACHINE_UPDATING) ||
-        (TURN_DEFECT("failure-ignored") && other->state == MACHINE_FAILED) ||
-        (TURN_DEFECT("backend-ends-stop") && !has_same_leased))
-        return false;
-    /* A machine that already runs the version keeps following the leased keys. */
-    if (kind == TRIAL_VERSION)
-        return attempt->kind == TRIAL_VERSION;
-    /* No push removes a bad leased key, so the machine that has failed tries each later set. */
-    return has_same_leased || !report_is_same_machine(other, own);
+    return version_equal(trial->id, own->id) && trial->state == MACHINE_UPDATING &&
+           (trial->token == pull->withdrawn_token || trial->token <= own->revision) &&
+           !pull->keeps_failed_files && !DEFECT(PULL_RESTORED_TRIAL_STOPS);
 }
 
-static void wait_for_end_of_stop(struct pull *pull, const struct rollout_report *stop) {
-    _cleanup_free_ char *problem = xasprintf("The rollout of version %s has stopped at %s: %s",
-                                             stop->wanted.text, stop->host, report_reason(stop));
+/* Returns the failed trial that stops the current version, or NULL. */
+static const struct rollout_report *find_stop(const struct pull *pull) {
+    const struct rollout *records = &pull->turn.records;
+    const struct rollout_report *trial = &records->trials[TRIAL_VERSION].report;
 
+    if (!version_equal(trial->wanted, pull->version.id))
+        return NULL;
+    if ((DEFECT(PULL_VANISHING_IGNORED) && trial->state == MACHINE_UPDATING) ||
+        (DEFECT(PULL_FAILURE_IGNORED) && trial->state == MACHINE_FAILED) ||
+        (DEFECT(PULL_BACKEND_ENDS_STOP) &&
+         raftkv_mirror_next(pull->mirror, raftkv_text(""))->lease != 0))
+        return NULL;
+    return rollout_needs_trial(records, trial) || DEFECT(PULL_EVERY_FAILURE_STOPS) ? trial : NULL;
+}
+
+/* Ends the turn and returns true if this machine may not take the untried version yet. */
+static bool wait_for_others(struct pull *pull) {
+    const struct rollout_report *stop = find_stop(pull);
+    const struct rollout_report *earlier =
+        rollout_find_earlier(&pull->turn.records, &pull->reporter.report);
+    _cleanup_free_ char *problem = NULL;
+
+    if (stop)
+        problem = xasprintf("The rollout of version %s has stopped at %s: %s", stop->wanted.text,
+                            stop->host, report_reason(stop));
+    else if (!earlier || DEFECT(PULL_BROKEN_MACHINE_IGNORED))
+        return false;
+    else
+        problem =
+            xasprintf("Version %s goes to %s first, because %s has failed.", pull->version.id.text,
+                      earlier->host,
+                      earlier->place == PLACE_FIRST ? "its rollback" : "this machine's last turn");
     pull_report_problem(&pull->report, PULL_TURN, problem);
     pull_set_state(pull, MACHINE_WAITING);
+    pull_schedule(pull, PULL_TURN, !stop); /* the watch does not see a report that changes */
     turn_leave(&pull->turn);
-    turn_watch_trials(&pull->turn);
+    turn_watch_records(&pull->turn);
+    return true;
 }
 
 /* ---- the update ---- */
 
 static int announce(struct attempt *attempt, struct failure *failure) {
     attempt->is_announced = true;
-    return turn_set_trial(&attempt->pull->turn, attempt->kind, &attempt->trial, failure);
+    return turn_set_trial(&attempt->pull->turn, TRIAL_VERSION, &attempt->trial, failure);
 }
 
-/* With a version that the machine already runs, as after each boot, only an exchange is a trial. */
+/* Looks for a stray file first, so that a machine that cannot install anything writes no trial. */
 static int before_prepare(void *data, struct failure *failure) {
+    _cleanup_(tree_listing_deinit) struct tree_listing files = {0};
     struct attempt *attempt = data;
+    struct pull *pull = attempt->pull;
+    int r = attempt->is_trial ? pull_target_examine(&pull->target, &files, failure) : 0;
 
-    if (attempt->kind != TRIAL_VERSION)
-        return 0;
-    pull_set_state(attempt->pull, MACHINE_UPDATING);
-    return announce(attempt, failure);
+    if (r != 0)
+        return r;
+    if (attempt->is_trial || pull->reporter.report.state == MACHINE_WAITING)
+        pull_set_state(pull, MACHINE_UPDATING);
+    return attempt->is_trial ? announce(attempt, failure) : 0;
 }
 
 static int before_switch(void *data, const struct tree_listing *old_files,
                          struct failure *failure) {
     struct attempt *attempt = data;
-    int r = announce(attempt, failure); /* the turn may have been lost during --prepare= */
+    struct pull *pull = attempt->pull;
+    int r = turn_verify(&pull->turn, failure); /* the turn may have been lost during --prepare= */
 
-    return r != 0 ? r : pull_target_keep_previous(&attempt->pull->target, old_files, failure);
+    if (r != 0)
+        return r;
+    if (attempt->is_trial)
+        trial_mark_set(&pull->target, true);
+    return pull_target_keep_previous(&pull->target, old_files, failure);
 }
 
-/* Also deletes the trials of other versions, so that a later push of one is tried again. */
-static int confirm(struct attempt *attempt) {
+/* Most firewalls keep established connections, so only a new one shows that a machine is cut off.
+ */
+static int connect_again(struct pull *pull, struct failure *failure) {
+    _cleanup_free_ char *endpoints = pull->endpoints
+                                         ? xstrdup(pull->endpoints)
+                                         : transport_tcp_endpoints(pull->invocation->transport);
+    struct raftkv_client *fresh;
+    int r;
+
+    endpoint_list_merge(&endpoints, client_known_members(pull->client));
+    r = login_new_client(&pull->invocation->route->login, endpoints, &fresh, failure);
+    return r != 0 ? r : turn_probe(&pull->turn, fresh, failure);
+}
+
+/* Deletes this machine's trial, and any trial that is not a stop of the current version. A version
+ * that has once failed is therefore tried again if it is pushed again later. */
+static int delete_trials(struct attempt *attempt) {
     struct rollout_turn *turn = &attempt->pull->turn;
+    const struct rollout_entry *trials = turn->records.trials;
+    int r = 0;
 
-    for (enum trial_kind kind = 0; kind < TRIAL_KIND_COUNT; kind++) {
-        const struct rollout_report *found = &turn->trials[kind];
-        bool is_own = kind == attempt->kind && attempt->is_announced;
-        bool is_obsolete =
-            found->token > 0 &&
-            (kind == TRIAL_LEASED || !version_equal(found->wanted, attempt->trial.wanted));
-        int r = is_own || is_obsolete ? turn_set_trial(turn, kind, NULL, &attempt->failure) : 0;
-
-        if (r != 0 && !TURN_DEFECT("lost-turn-ignored"))
-            return r;
-    }
-    return 0;
+    if (trials[TRIAL_LEASED].key)
+        r = turn_set_trial(turn, TRIAL_LEASED, NULL, &attempt->failure);
+    if (r == 0 &&
+        (attempt->is_announced || (trials[TRIAL_VERSION].key && !find_stop(attempt->pull))))
+        r = turn_set_trial(turn, TRIAL_VERSION, NULL, &attempt->failure);
+    return DEFECT(PULL_LOST_TURN_IGNORED) ? 0 : r;
 }
 
 /* Returns the machine's new state, which is MACHINE_CURRENT after a success. */
@@ -124,17 +168,19 @@ static enum machine_state install(struct attempt *attempt) {
     bool runs_command;
 
     attempt->update.guard = (struct update_guard){before_prepare, before_switch, attempt};
-    attempt->update.is_trial = true;
+    attempt->update.may_be_undone = true;
     if (pull_update_run(&attempt->update, &attempt->failure) != 0)
         return MACHINE_REJECTED;
     pull_report_update(&pull->report, &attempt->update, NULL);
     runs_command = target->command_due;
     if (runs_command && pull_try_command(pull, &attempt->outcome, &attempt->failure) != 0)
         return MACHINE_FAILED;
+    if (runs_command && connect_again(pull, &attempt->failure) != 0)
+        return MACHINE_FAILED;
     if (pull->version.key_count > 0 &&
         key_files_note_pushed(attempt->update.keys, &attempt->failure) != 0)
         return MACHINE_FAILED;
-    if (confirm(attempt) != 0)
+    if (delete_trials(attempt) != 0)
         return MACHINE_FAILED;
     if (runs_command && pull_finish_command(pull, &attempt->failure) != 0)
         return MACHINE_FAILED;
@@ -153,6 +199,7 @@ static const char *put_files_back(struct pull *pull) {
     if (r != 0) {
         pull_report_problem(&pull->report, PULL_UPDATE, failure.message);
         pull->reporter.report.held = (struct version_id){0};
+        pull->keeps_failed_files = true;
         return "The previous files cannot be put back; see the machine's journal.";
     }
     return pull->target.revision > 0 ? "The previous files are back."
@@ -160,16 +207,18 @@ static const char *put_files_back(struct pull *pull) {
 }
 
 void pull_undo_interrupted_turn(struct pull *pull) {
-    const char *result = TURN_DEFECT("restart-keeps-files") ? NULL : put_files_back(pull);
+    const char *result = DEFECT(PULL_RESTART_KEEPS_FILES) ? NULL : put_files_back(pull);
 
     if (result)
         service_log(LOG_WARNING, NULL, "The last turn was interrupted. %s", result);
+    if (pull->target.command_due && trial_mark_exists(&pull->target))
+        pull->reporter.report.place = PLACE_FIRST;
 }
 
 /* Returns the malloc'd reason for the report. */
 static char *roll_back(struct attempt *attempt) {
     struct pull *pull = attempt->pull;
-    const char *result = TURN_DEFECT("no-rollback") ? NULL : put_files_back(pull), *command = "";
+    const char *result = DEFECT(PULL_NO_ROLLBACK) ? NULL : put_files_back(pull), *command = "";
 
     pull_schedule(pull, PULL_COMMAND, true);
     if (!result)
@@ -183,66 +232,98 @@ static char *roll_back(struct attempt *attempt) {
     return xasprintf("%s %s%s", attempt->failure.message, result, command);
 }
 
+/* Before the exchange, only --prepare= judges the version, unless pull's own stop has killed it. */
+static bool blames_version(const struct attempt *attempt, enum machine_state state) {
+    const struct job_outcome *prepared = &attempt->update.prepared;
+
+    return attempt->is_announced &&
+           (state == MACHINE_FAILED ||
+            ((prepared->wait_status != 0 || prepared->timed_out) && !is_ending(attempt->pull)));
+}
+
 static void handle_failure(struct attempt *attempt, enum machine_state state) {
     struct pull *pull = attempt->pull;
     const struct job_outcome *outcome =
         state == MACHINE_REJECTED ? &attempt->update.prepared : &attempt->outcome;
     _cleanup_free_ char *reason = roll_back(attempt);
-    struct rollout_report failed = attempt->trial;
+    struct rollout_report *report = &pull->reporter.report, failed = attempt->trial;
+    bool stops = blames_version(attempt, state);
 
     if (state == MACHINE_REJECTED)
         pull_report_update(&pull->report, &attempt->update, &attempt->failure);
-    if (!attempt->is_announced) {
-        pull_describe(pull, &pull->reporter.report, state, reason, outcome);
-        try_again_later(pull, state == MACHINE_FAILED ? reason : NULL);
-    } else if (state == MACHINE_REJECTED &&
-               is_ending(pull)) { /* that was not the version's fault */
-        pull_set_state(pull, MACHINE_WAITING);
-        (void)turn_set_trial(&pull->turn, attempt->kind, NULL, &attempt->failure);
-    } else {
+    if (stops) {
         pull_describe(pull, &failed, state, reason, outcome);
-        pull_set_state(pull, MACHINE_WAITING);
-        turn_amend_trial(&pull->turn, attempt->kind, &attempt->trial, &failed);
-        try_again_later(pull, reason); /* which finds the stop, if that has been written */
+        pull_set_state(pull, MACHINE_WAITING); /* readers take the failure from the trial */
+        if (state == MACHINE_FAILED && (pull->target.command_due || pull->keeps_failed_files))
+            report->place = PLACE_FIRST;
+    } else {
+        pull_describe(pull, report, state, reason, outcome);
+        if (report->place != PLACE_FIRST)
+            report->place = PLACE_LAST;
+        if (attempt->is_announced)
+            pull->withdrawn_token = attempt->trial.token;
     }
+    reporter_flush(&pull->reporter); /* the next machine in the queue must see the new place */
+    if (attempt->is_announced)
+        turn_amend_trial(&pull->turn, &attempt->trial, stops ? &failed : NULL);
+    try_again_later(pull, stops || state == MACHINE_FAILED ? reason : NULL);
 }
 
 /* ---- the turn ---- */
 
-static void attempt_version(struct attempt *attempt) {
-    struct pull *pull = attempt->pull;
-    const struct rollout_report *report = &pull->reporter.report;
-    enum machine_state state;
+static void handle_success(struct pull *pull) {
+    struct failure ignored;
 
-    attempt->kind = version_equal(report->held, report->wanted) ? TRIAL_LEASED : TRIAL_VERSION;
-    attempt->trial = *report;
-    attempt->trial.token = pull->turn.token;
-    attempt->trial.leased = version_of_mirror(pull->mirror, LEASED_KEYS).id;
-    pull_describe(pull, &attempt->trial, MACHINE_UPDATING, NULL, NULL);
-    for (enum trial_kind kind = 0; kind < TRIAL_KIND_COUNT; kind++) {
-        if (is_stopped_by(attempt, kind)) {
-            wait_for_end_of_stop(pull, &pull->turn.trials[kind]);
-            return;
-        }
-    }
-    pull_report_problem(&pull->report, PULL_TURN, NULL);
-    pull_report_status(&pull->report, NULL);
-    state = install(attempt);
-    pull->reporter.report.seen = attempt->update.revision;
-    if (state != MACHINE_CURRENT) {
-        handle_failure(attempt, state);
-        return;
-    }
+    pull->keeps_failed_files = false;
+    pull->reporter.report.place = PLACE_NORMAL;
     pull_note_installed(pull);
+    /* This machine may have completed the version. After an error, a later turn records that. */
+    if (!version_equal(pull->turn.records.completed.report.held, pull->version.id))
+        (void)turn_read_records(&pull->turn, &pull->version, &ignored);
     pull_schedule(pull, PULL_TURN, false);
     turn_leave(&pull->turn);
 }
 
+static void attempt_version(struct attempt *attempt) {
+    struct pull *pull = attempt->pull;
+    struct rollout_report *report = &pull->reporter.report;
+    enum machine_state state;
+
+    attempt->is_trial =
+        rollout_needs_trial(&pull->turn.records, report) || DEFECT(PULL_EVERY_FAILURE_STOPS);
+    if (attempt->is_trial && wait_for_others(pull))
+        return;
+    attempt->trial = *report;
+    attempt->trial.token = pull->turn.token;
+    pull_describe(pull, &attempt->trial, MACHINE_UPDATING, NULL, NULL);
+    pull_report_problem(&pull->report, PULL_TURN, NULL);
+    pull_report_status(&pull->report, NULL);
+    state = install(attempt);
+    report->seen = attempt->update.revision;
+    if (state == MACHINE_CURRENT)
+        handle_success(pull);
+    else
+        handle_failure(attempt, state);
+}
+
+static int read_records(struct pull *pull, struct failure *failure) {
+    struct rollout_turn *turn = &pull->turn;
+    int r = turn_read_records(turn, &pull->version, failure);
+
+    if (r != 0 || !is_void(pull, &turn->records.trials[TRIAL_VERSION].report))
+        return r;
+    r = turn_set_trial(turn, TRIAL_VERSION, NULL, failure);
+    return r != 0 ? r : turn_read_records(turn, &pull->version, failure);
+}
+
 static void use_turn(struct pull *pull) {
     struct attempt attempt = {.pull = pull};
+    struct rollout *records = &pull->turn.records;
     const struct raftkv_failure *unreadable;
 
-    if (turn_begin(&pull->turn, &attempt.failure) != 0) {
+    /* The records are read before the keys, because any request lets the mirror change. */
+    if (turn_begin(&pull->turn, &attempt.failure) != 0 ||
+        read_records(pull, &attempt.failure) != 0) {
         try_again_later(pull, attempt.failure.message);
         return;
     }
@@ -253,7 +334,11 @@ static void use_turn(struct pull *pull) {
     } else if (pull_begin_update(pull, &attempt.update, &attempt.failure) != 0) {
         pull_end_update(pull, &attempt.update, &attempt.failure);
         turn_leave(&pull->turn);
+    } else if (version_equal(records->version.id, records->completed.report.held) &&
+               !version_equal(records->version.id, pull->version.id)) {
+        return; /* a new version needs the machines' reports, so the same turn begins again */
     } else {
+        records->version = pull->version;
         attempt_version(&attempt);
     }
 }
@@ -262,9 +347,10 @@ void pull_request_turn(struct pull *pull) {
     struct failure failure = {0};
     struct pull_update update;
 
-    if (TURN_DEFECT("no-turn")) {
+    if (DEFECT(PULL_NO_TURN)) {
         pull_update_directory(pull);
-        pull_set_state(pull, pull->target.command_due ? MACHINE_UPDATING : MACHINE_CURRENT);
+        if (!pull->target.command_due || pull_run_command(pull) == 0)
+            pull_set_state(pull, MACHINE_CURRENT);
     } else if (pull_begin_update(pull, &update, &failure) != 0) {
         pull_end_update(pull, &update, &failure);
     } else {
@@ -277,7 +363,10 @@ uint64_t pull_turn_due_time(const struct pull *pull) {
         return turn_is_due(&pull->turn) ? 0 : LOOP_NEVER;
     if (!pull->reporter.session || pull->reporter.obstacle)
         return LOOP_NEVER;
-    return pull->turn.trials_have_changed ? 0 : pull->due[PULL_TURN];
+    /* A session ends at a restore, which may have brought back a trial of this machine. */
+    if (pull->turn.session_count > 0 && pull->turn.session_count != pull->reporter.session_count)
+        return 0;
+    return pull->turn.may_continue ? 0 : pull->due[PULL_TURN];
 }
 
 void pull_advance_turn(struct pull *pull) {

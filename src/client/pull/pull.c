@@ -143,6 +143,8 @@ static void join_rollout(struct pull *pull) {
         pull->hooks.command_timeout_ms =
             arguments->command_timeout_ms ?: COMMAND_TIMEOUT_DEFAULT_MS;
         pull_undo_interrupted_turn(pull);
+    } else {
+        pull->reporter.report.place = PLACE_NONE;
     }
     pull->reporter.report.held = held_version_load(&pull->target);
     pull->reporter.report.revision = pull->target.revision;

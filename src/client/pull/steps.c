@@ -94,7 +94,7 @@ int pull_begin_update(struct pull *pull, struct pull_update *ret, struct failure
                                 .keys = {pull->mirror, pull->prefix, pull->target.work_path},
                                 .revision = pull->revision};
     pull->burst_end = pull->due[PULL_UPDATE] = LOOP_NEVER;
-    pull->version = version_of_mirror(pull->mirror, PUSHED_KEYS);
+    pull->version = version_of_mirror(pull->mirror);
     if (!version_equal(report->wanted, pull->version.id) || report->state == MACHINE_DENIED) {
         report->wanted = pull->version.id;
         report->seen = pull->revision;
@@ -161,9 +161,17 @@ int pull_finish_command(struct pull *pull, struct failure *failure) {
     r = pull->leaves_command ? 0 : pull_target_note_command_done(&pull->target, failure);
     if (r != 0)
         return r;
+    trial_mark_set(&pull->target, false);
     pull_report_problem(&pull->report, PULL_COMMAND, NULL);
     pull_schedule(pull, PULL_COMMAND, false);
     return 0;
+}
+
+/* Whether the report's state is about the files in the directory, and not about newer ones. */
+static bool is_about_held_files(const struct rollout_report *report) {
+    return version_equal(report->held, report->wanted) &&
+           (report->state == MACHINE_UPDATING || report->state == MACHINE_CURRENT ||
+            report->state == MACHINE_FAILED);
 }
 
 int pull_run_command(struct pull *pull) {
@@ -177,10 +185,13 @@ int pull_run_command(struct pull *pull) {
         pull_report_problem(&pull->report, PULL_COMMAND, failure.message);
         pull_schedule(pull, PULL_COMMAND, pull->target.revision > 0); /* not without files */
     }
-    /* In the other states, these are not the files that the report is about. */
-    if (version_equal(report->held, report->wanted) &&
-        (report->state == MACHINE_UPDATING || report->state == MACHINE_CURRENT ||
-         report->state == MACHINE_FAILED)) {
+    if (pull->invocation->arguments->one_at_a_time) {
+        /* This was the command of a rollback. Only a turn can make the machine current. */
+        if (r == 0 && report->place == PLACE_FIRST && !pull->keeps_failed_files)
+            report->place = PLACE_NORMAL;
+        if (r == 0 && pull->due[PULL_TURN] != LOOP_NEVER)
+            pull->due[PULL_TURN] = 0;
+    } else if (is_about_held_files(report)) {
         if (r != 0)
             pull_describe(pull, report, MACHINE_FAILED, failure.message, &outcome);
         else

@@ -25,6 +25,9 @@ struct pull {
     struct rollout_version version; /* of the last update that has begun */
     struct reporter reporter;
     struct rollout_turn turn;
+    uint64_t
+        withdrawn_token; /* the token of the last trial that ended without testing its version */
+    bool keeps_failed_files; /* a rollback could not put the previous files back */
 };
 
 /* Replaces the mirror with one that has yet to read the keys. */

@@ -100,7 +100,7 @@ static int run_steps(struct pull_candidate *candidate, struct pull_update *updat
                      struct failure *failure) {
     const struct update_guard *guard = &update->guard;
     struct pull_target *target = update->target;
-    bool notes_pushed = !update->is_trial && key_files_are_pushed(update->keys);
+    bool notes_pushed = !update->may_be_undone && key_files_are_pushed(update->keys);
     int r = write_candidate(candidate, update->keys, failure);
 
     if (r != 0)

@@ -20,7 +20,7 @@ struct pull_update {
     struct key_files keys; /* checked */
     uint64_t revision;
     struct update_guard guard;
-    bool is_trial; /* it may be undone, so key_files_note_pushed() is left to the caller */
+    bool may_be_undone; /* if so, the caller calls key_files_note_pushed() after its checks */
 
     bool changed;
     size_t files;

@@ -1,7 +1,5 @@
 #include "client/rollout/fleet.h"
 
-#include <sys/param.h>
-
 #include "base/starts_with.h"
 #include "client/rollout/scan.h"
 
@@ -16,30 +14,8 @@ static struct rollout *find_or_add(struct fleet *fleet, const char *prefix) {
     return &fleet->rollouts[fleet->count++];
 }
 
-static char *key_text(const struct raftkv_item *item) {
-    return xasprintf("%.*s", (int)item->key.size, (const char *)item->key.data);
-}
-
-static bool decode_entry(const struct raftkv_item *item, struct fleet_entry *entry) {
-    if (entry->key || !report_decode(item->value, &entry->report))
-        return false;
-    entry->key = key_text(item);
-    entry->modify_revision = item->modify_revision;
-    return true;
-}
-
-static void add_machine(struct rollout *rollout, const struct raftkv_item *item) {
-    struct fleet_entry entry = {.state = item->lease != 0 ? MACHINE_WAITING : MACHINE_ABSENT};
-
-    if (!decode_entry(item, &entry))
-        return;
-    rollout->machines = xrealloc(rollout->machines, (rollout->machine_count + 1) * sizeof entry);
-    rollout->machines[rollout->machine_count++] = entry;
-}
-
 static void take_key(void *fleet, const struct raftkv_item *item) {
-    _cleanup_free_ char *key = key_text(item);
-    struct rollout *rollout;
+    _cleanup_free_ char *key = record_key_text(item);
     char *prefix, *name = NULL;
 
     if (!starts_with(key, ROLLOUT_ROOT))
@@ -50,16 +26,7 @@ static void take_key(void *fleet, const struct raftkv_item *item) {
     if (!name)
         return;
     name[-1] = '\0';
-    rollout = find_or_add(fleet, prefix);
-    if (starts_with(name, ROLLOUT_RUNNING) || starts_with(name, ROLLOUT_LAST))
-        add_machine(rollout, item);
-    else if (starts_with(name, ROLLOUT_QUEUE "/"))
-        rollout->token = MIN(rollout->token ?: UINT64_MAX, item->create_revision);
-    else if (strcmp(name, ROLLOUT_PUSH) == 0)
-        push_record_decode(item->value, &rollout->push);
-    for (enum trial_kind kind = 0; kind < TRIAL_KIND_COUNT; kind++)
-        if (strcmp(name, trial_key_name(kind)) == 0)
-            decode_entry(item, &rollout->trials[kind]);
+    rollout_add_record(find_or_add(fleet, prefix), name, item);
 }
 
 static int read_range(struct fleet *fleet, const char *range, struct failure *failure) {
@@ -126,7 +93,7 @@ static int read_version(const struct fleet *fleet, struct rollout *rollout) {
 /* ---- conclusions ---- */
 
 static int compare_machines(const void *left, const void *right) {
-    const struct fleet_entry *a = left, *b = right;
+    const struct rollout_entry *a = left, *b = right;
 
     return strverscmp(a->report.host, b->report.host)
                ?: strcmp(a->report.directory, b->report.directory)
@@ -135,7 +102,7 @@ static int compare_machines(const void *left, const void *right) {
 
 /* Sorts the machines, and drops the second report of those that are running. */
 static void merge_reports(struct rollout *rollout) {
-    struct fleet_entry *machines = rollout->machines;
+    struct rollout_entry *machines = rollout->machines;
     size_t kept = 1;
 
     if (rollout->machine_count == 0)
@@ -158,13 +125,27 @@ static bool is_up_to_date(const struct fleet *fleet, const struct rollout *rollo
            (report->seen > fleet->changed_after || !starts_with(fleet->prefix, rollout->prefix));
 }
 
+/* A pull of 0.8.0 also stops for a change of backends, and for the completed version. */
+static bool has_waiting_old_pull(const struct rollout *rollout) {
+    for (size_t i = 0; i < rollout->machine_count; i++) {
+        const struct rollout_entry *machine = &rollout->machines[i];
+
+        if (machine->state != MACHINE_ABSENT && !*machine->report.id.text &&
+            machine->report.state == MACHINE_WAITING)
+            return true;
+    }
+    return false;
+}
+
 static void find_stops(struct rollout *rollout) {
     for (enum trial_kind kind = 0; kind < TRIAL_KIND_COUNT; kind++) {
-        struct fleet_entry *entry = &rollout->trials[kind];
+        struct rollout_entry *entry = &rollout->trials[kind];
         const struct rollout_report *trial = &entry->report;
         bool is_running = trial->state == MACHINE_UPDATING && trial->token == rollout->token;
+        bool stops_all = kind == TRIAL_VERSION && rollout_needs_trial(rollout, trial);
 
-        if (entry->key && !is_running && version_equal(trial->wanted, rollout->version.id))
+        if (entry->key && !is_running && version_equal(trial->wanted, rollout->version.id) &&
+            (stops_all || has_waiting_old_pull(rollout)))
             entry->problem = trial;
     }
 }
@@ -174,8 +155,9 @@ const struct rollout_report *rollout_stop(const struct rollout *rollout) {
 }
 
 static void judge_running(const struct fleet *fleet, const struct rollout *rollout,
-                          struct fleet_entry *machine) {
+                          struct rollout_entry *machine) {
     const struct rollout_report *report = &machine->report, *stop = rollout_stop(rollout);
+    const struct rollout_report *earlier = rollout_find_earlier(rollout, report);
 
     if (is_up_to_date(fleet, rollout, report) || report->state == MACHINE_DENIED) {
         machine->state = report->state;
@@ -184,13 +166,14 @@ static void judge_running(const struct fleet *fleet, const struct rollout *rollo
     if (stop && report_is_same_machine(report, stop)) {
         machine->state = stop->state == MACHINE_REJECTED ? MACHINE_REJECTED : MACHINE_FAILED;
         machine->problem = stop;
-    } else if (stop && machine->state == MACHINE_WAITING) {
+    } else if (machine->state == MACHINE_WAITING &&
+               (stop || (earlier && rollout_is_stuck(rollout, earlier)))) {
         machine->state = MACHINE_STOPPED;
     }
 }
 
 static void judge_machine(struct fleet *fleet, const struct rollout *rollout,
-                          struct fleet_entry *machine) {
+                          struct rollout_entry *machine) {
     const struct rollout_report *report = &machine->report;
 
     if (machine->state == MACHINE_ABSENT) {
@@ -205,50 +188,57 @@ static void judge_machine(struct fleet *fleet, const struct rollout *rollout,
     fleet->running++;
     fleet->current += machine->state == MACHINE_CURRENT;
     fleet->pending += machine->state == MACHINE_WAITING || machine->state == MACHINE_UPDATING;
+    /* A broken machine counts as pending until its turn, but is shown as failed. */
+    if (report->place == PLACE_FIRST &&
+        (machine->state == MACHINE_WAITING || machine->state == MACHINE_STOPPED)) {
+        machine->state = MACHINE_FAILED;
+        machine->problem = report;
+    }
     if (fleet->revision > 0 && rollout->files == FILES_READ && report->seen > fleet->revision &&
         !version_equal(report->wanted, rollout->version.id))
         fleet->is_superseded = true;
 }
 
-/* ---- all ---- */
+static void judge_rollout(struct fleet *fleet, struct rollout *rollout) {
+    size_t running_before = fleet->running;
 
-static void drop_reports(struct rollout *rollout) {
+    find_stops(rollout);
+    fleet->is_stopped |= rollout_stop(rollout) != NULL;
     for (size_t i = 0; i < rollout->machine_count; i++)
-        free(rollout->machines[i].key);
-    for (enum trial_kind kind = 0; kind < TRIAL_KIND_COUNT; kind++)
-        free(rollout->trials[kind].key);
-    free(rollout->machines);
-    *rollout = (struct rollout){
-        .prefix = rollout->prefix, .files = rollout->files, .version = rollout->version};
+        judge_machine(fleet, rollout, &rollout->machines[i]);
+    if (!*fleet->prefix && rollout->machine_count > 0 && fleet->running == running_before)
+        fleet->deserted = rollout->prefix;
 }
+
+/* ---- the fleet ---- */
 
 int fleet_read(struct fleet *fleet) {
     int status;
 
     ROLLOUT_EACH(rollout, fleet) {
-        drop_reports(rollout);
+        rollout_drop_records(rollout);
     }
     fleet->running = fleet->current = fleet->pending = fleet->vanished = 0;
     fleet->is_stopped = fleet->is_superseded = false;
+    fleet->deserted = NULL;
     status = read_reports(fleet);
     if (status != 0)
         return status;
     ROLLOUT_EACH(rollout, fleet) {
+        if (fleet->only_trials && !rollout->trials[TRIAL_VERSION].key)
+            continue;
         merge_reports(rollout);
         status = read_version(fleet, rollout);
         if (status != 0)
             return status;
-        find_stops(rollout);
-        fleet->is_stopped |= rollout_stop(rollout) != NULL;
-        for (size_t i = 0; i < rollout->machine_count; i++)
-            judge_machine(fleet, rollout, &rollout->machines[i]);
+        judge_rollout(fleet, rollout);
     }
     return 0;
 }
 
 void fleet_deinit(struct fleet *fleet) {
     ROLLOUT_EACH(rollout, fleet) {
-        drop_reports(rollout);
+        rollout_drop_records(rollout);
         free(rollout->prefix);
     }
     free(fleet->rollouts);

@@ -2,44 +2,24 @@
 #pragma once
 
 #include "client/core/invocation.h"
-#include "client/rollout/record.h"
+#include "client/rollout/rules.h"
 
-/* A report as it is stored. */
-struct fleet_entry {
-    struct rollout_report report;
-    char *key;
-    uint64_t modify_revision;
-    enum machine_state state; /* with regard to the current version */
-    /* The report that has the reason and the output for that state; NULL: there is no problem. */
-    const struct rollout_report *problem;
-};
-
-struct rollout {
-    char *prefix;
-    enum { FILES_UNREAD, FILES_READ, FILES_DENIED } files;
-    struct rollout_version version; /* if they are denied, only the ID that the reports name */
-
-    struct push_record push; /* zeroed: none */
-    struct fleet_entry *machines;
-    size_t machine_count;
-    struct fleet_entry trials[TRIAL_KIND_COUNT]; /* those with a problem stop the rollout */
-    uint64_t token;                              /* of the running turn; 0: none */
-};
-
-/* Set the first two members, for a push also the next two, and zero the rest. */
+/* The caller sets the first group of members, and zeroes the rest. */
 struct fleet {
     struct invocation *invocation;
-    const char *prefix;     /* selects all rollouts that share keys with it; may be empty */
-    uint64_t revision;      /* that has the current versions; 0: the latest */
-    uint64_t changed_after; /* the keys of the prefix have changed after this revision */
+    const char *prefix; /* selects all rollouts that share keys with it; empty: all rollouts */
+    uint64_t revision;  /* the revision whose versions the machines should have; 0: the latest */
+    uint64_t changed_after; /* a push has changed the prefix after this revision; 0: no push */
+    bool only_trials;       /* judge only the rollouts that have a trial, which saves reads */
 
     struct rollout *rollouts;
     size_t count;
-    size_t denied_size; /* of the longest shorter prefix whose reports may not be read */
+    size_t denied_size; /* the reports of enclosing prefixes up to this length may not be read */
 
     /* Counts of machines. The running ones that are neither current nor pending are stuck. */
     size_t running, current, pending;
-    size_t vanished; /* while they were installing the push */
+    size_t vanished;      /* machines that became absent while they were installing the push */
+    const char *deserted; /* only without `prefix`: a prefix whose machines are all absent */
     bool is_stopped;
     bool is_superseded; /* a machine has seen a later version than that of `revision` */
 };
@@ -54,7 +34,7 @@ void fleet_deinit(struct fleet *fleet);
 
 static inline bool fleet_is_complete(const struct fleet *fleet) {
     return fleet->running > 0 && fleet->current == fleet->running && fleet->vanished == 0 &&
-           !fleet->is_stopped;
+           !fleet->is_stopped && !fleet->deserted;
 }
 
 /* The trial that stops the rollout, or NULL. */

@@ -10,6 +10,10 @@ char *rollout_key(const char *prefix, const char *name) {
     return xasprintf(ROLLOUT_ROOT "%s/%s", prefix, name);
 }
 
+char *record_key_text(const struct raftkv_item *item) {
+    return xasprintf("%.*s", (int)item->key.size, (const char *)item->key.data);
+}
+
 bool rollout_is_own_prefix(const char *prefix) {
     return starts_with(prefix, ROLLOUT_ROOT);
 }
@@ -34,8 +38,11 @@ bool report_is_same_machine(const struct rollout_report *a, const struct rollout
 }
 
 const char *report_reason(const struct rollout_report *report) {
-    return *report->reason ? report->reason
-                           : "It vanished during its update, possibly because of the new files.";
+    if (*report->reason)
+        return report->reason;
+    if (report->place == PLACE_FIRST && report->state != MACHINE_UPDATING)
+        return "Its rollback has failed.";
+    return "It vanished during its update, possibly because of the new files.";
 }
 
 /* ---- JSON ---- */
@@ -50,22 +57,22 @@ struct record_field {
 #define TEXT(type, member) #member, offsetof(struct type, member), sizeof((struct type *)0)->member
 
 static const struct record_field report_fields[] = {
-    {TEXT(rollout_report, host)},
-    {TEXT(rollout_report, directory)},
-    {TEXT(rollout_report, held)},
-    {NUMBER(rollout_report, revision)},
-    {TEXT(rollout_report, wanted)},
-    {NUMBER(rollout_report, seen)},
-    {TEXT(rollout_report, reason)},
-    {TEXT(rollout_report, output)},
-    {NUMBER(rollout_report, token)},
-    {TEXT(rollout_report, leased)},
-    {0},
+    {TEXT(rollout_report, host)},    {TEXT(rollout_report, directory)},
+    {TEXT(rollout_report, held)},    {NUMBER(rollout_report, revision)},
+    {TEXT(rollout_report, wanted)},  {NUMBER(rollout_report, seen)},
+    {TEXT(rollout_report, reason)},  {TEXT(rollout_report, output)},
+    {NUMBER(rollout_report, token)}, {TEXT(rollout_report, id)},
+    {NUMBER(rollout_report, place)}, {0},
 };
 
 static const struct record_field push_fields[] = {
-    {TEXT(push_record, user)},       {TEXT(push_record, host)},    {NUMBER(push_record, time)},
-    {NUMBER(push_record, revision)}, {TEXT(push_record, version)}, {0},
+    {TEXT(push_record, user)},
+    {TEXT(push_record, host)},
+    {NUMBER(push_record, time)},
+    {NUMBER(push_record, revision)},
+    {TEXT(push_record, version)},
+    {NUMBER(push_record, undo)},
+    {0},
 };
 
 /* Adds the fields to the object, and frees it. */

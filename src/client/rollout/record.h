@@ -8,14 +8,24 @@
 #include "client/compare/rollout_root.h"
 #include "client/rollout/version.h"
 
-#define ROLLOUT_RUNNING "running/" /* the report of each pull, with its lease */
-#define ROLLOUT_LAST "last/"       /* the same without a lease, so that it stays listed */
+#define ROLLOUT_RUNNING "running/" /* the report of each pull, attached to its lease */
+#define ROLLOUT_LAST "last/"       /* copies without a lease, which keep absent machines listed */
 #define ROLLOUT_QUEUE "queue"      /* the lock whose holder has the turn */
-#define ROLLOUT_TRIALS "trial/"    /* reports of turns that have not succeeded, or not yet */
-#define ROLLOUT_PUSH "push"
+#define ROLLOUT_TRIALS "trial/"    /* the reports of trials that are running or have failed */
+#define ROLLOUT_COMPLETED "completed" /* a report whose `held` is the completed version */
+#define ROLLOUT_PUSH "push"           /* a struct push_record */
 
-/* What a machine tries in its turn: another version, or only other leased keys. */
+/* Only pulls of 0.8.0 write and honour TRIAL_LEASED, which is about a change of backends. */
 enum trial_kind { TRIAL_VERSION, TRIAL_LEASED, TRIAL_KIND_COUNT };
+
+/* A machine's place in the order in which machines take an untried version. Reports store these
+ * numbers. */
+enum machine_place {
+    PLACE_NORMAL,
+    PLACE_FIRST, /* a version has broken the machine, and the rollback has not repaired it */
+    PLACE_LAST,  /* the machine fails for reasons of its own, so it is a poor test of a version */
+    PLACE_NONE,  /* the pull runs without --one-at-a-time */
+};
 
 enum machine_state {
     MACHINE_WAITING,
@@ -33,29 +43,31 @@ enum { REPORT_OUTPUT_MAX = 1000 };
 
 struct rollout_report {
     char host[256], directory[1024];
-    struct version_id held; /* by the directory */
-    uint64_t revision;      /* of the directory */
+    struct version_id id;   /* tells machines with one name apart; empty for a pull of 0.8.0 */
+    struct version_id held; /* the version that is in the directory */
+    uint64_t revision;      /* the revision that is in the directory */
+    uint64_t place;         /* an enum machine_place */
 
-    struct version_id wanted; /* the newest version that it has seen; the rest is about that */
-    uint64_t seen;            /* a revision that had that version */
-    enum machine_state state;
+    struct version_id wanted; /* the newest version that the machine has seen */
+    uint64_t seen;            /* a revision at which the prefix had the wanted version */
+    enum machine_state state; /* the machine's progress with the wanted version */
     char reason[1024];
-    char output[2 * REPORT_OUTPUT_MAX]; /* of version_encrypt() */
+    char output[2 * REPORT_OUTPUT_MAX]; /* a failed hook's output, from version_encrypt() */
 
-    /* Only in a trial. */
-    uint64_t token; /* of the lock */
-    struct version_id leased;
+    uint64_t token; /* only in a trial: the fencing token of the turn's lock */
 };
 
 struct push_record {
     char user[256], host[256];
     uint64_t time, revision;
+    uint64_t undo; /* the revision in the revert command that the push has printed; 0: unknown */
     struct version_id version;
 };
 
 /* Functions that return a char * return a malloc'd string. */
 
 char *rollout_key(const char *prefix, const char *name);
+char *record_key_text(const struct raftkv_item *item);
 /* Whether the folder is below the prefix itself, so that writing it would change the version. */
 bool rollout_is_own_prefix(const char *prefix);
 const char *trial_key_name(enum trial_kind kind);

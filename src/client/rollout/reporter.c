@@ -18,15 +18,19 @@
 
 enum { OUTAGE_RETRY_MS = 1000 };
 
-static char *key_of_machine(const struct reporter *reporter, const char *folder, sd_id128_t id) {
-    const struct rollout_report *report = &reporter->report;
-    _cleanup_free_ char *place = xasprintf("%s:%s", report->host, report->directory), *name = NULL;
+static struct version_id id_of_machine(const struct rollout_report *report, sd_id128_t id) {
+    _cleanup_free_ char *place = xasprintf("%s:%s", report->host, report->directory);
     struct version_builder builder = {0};
 
     version_add(&builder, &(struct raftkv_item){.key = raftkv_text(place),
                                                 .value = raftkv_bytes(&id, sizeof id)});
-    name = xasprintf("%s%s", folder, version_finish(&builder).id.text);
-    return rollout_key(reporter->prefix, name);
+    return version_finish(&builder).id;
+}
+
+static char *key_of_machine(const char *prefix, const char *folder, struct version_id id) {
+    _cleanup_free_ char *name = xasprintf("%s%s", folder, id.text);
+
+    return rollout_key(prefix, name);
 }
 
 void reporter_init(struct reporter *reporter, const char *prefix, const char *directory,
@@ -42,8 +46,9 @@ void reporter_init(struct reporter *reporter, const char *prefix, const char *di
     escape_line(report->directory, sizeof report->directory, directory);
     /* Two running machines may have one name, but a reinstalled one must not be listed twice. */
     (void)sd_id128_get_machine(&machine);
-    reporter->running_key = key_of_machine(reporter, ROLLOUT_RUNNING, machine);
-    reporter->last_key = key_of_machine(reporter, ROLLOUT_LAST, SD_ID128_NULL);
+    report->id = id_of_machine(report, machine);
+    reporter->running_key = key_of_machine(prefix, ROLLOUT_RUNNING, report->id);
+    reporter->last_key = key_of_machine(prefix, ROLLOUT_LAST, id_of_machine(report, SD_ID128_NULL));
 }
 
 static void end_session(struct reporter *reporter) {
@@ -113,6 +118,7 @@ static void take_own_key(void *data, const struct raftkv_answer *answer) {
         raftkv_call_async(reporter->client, raftkv_revoke_lease(item->lease), ignore_answer, NULL);
     reporter->has_ended_predecessor = true;
     reporter->session = raftkv_session_new(reporter->client, reporter->ttl_ms, NULL, NULL);
+    reporter->session_count++;
     session_end_at_restore(reporter->session); /* a backup may have an earlier report */
 }
 
@@ -162,4 +168,17 @@ uint64_t reporter_advance(struct reporter *reporter) {
     else if (raftkv_session_lease(reporter->session) != 0)
         write_if_changed(reporter);
     return LOOP_NEVER;
+}
+
+static bool is_idle(const void *data) {
+    const struct reporter *reporter = data;
+
+    return !reporter->call;
+}
+
+void reporter_flush(struct reporter *reporter) {
+    do
+        reporter_advance(reporter);
+    while (reporter->session && reporter->call &&
+           client_wait_until(reporter->client, is_idle, reporter, (int)reporter->ttl_ms) == 0);
 }

@@ -12,6 +12,7 @@ struct reporter {
 
     struct raftkv_client *client;
     struct raftkv_session *session; /* NULL: none yet */
+    uint64_t session_count;         /* how many sessions have been started */
     struct raftkv_pending *call;
     char *sent;        /* the value in the cluster, or on its way; NULL: none */
     uint64_t retry_at; /* as loop_now(); 0: not waiting */
@@ -28,4 +29,6 @@ void reporter_set_client(struct reporter *reporter, struct raftkv_client *client
 /* Call it after the client's events and after changes of the report. Returns the latest time for
  * the next call, as loop_now(). */
 uint64_t reporter_advance(struct reporter *reporter);
+/* Sends a changed report, and waits until the write has succeeded, failed or timed out. */
+void reporter_flush(struct reporter *reporter);
 void reporter_deinit(struct reporter *reporter);

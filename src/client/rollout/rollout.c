@@ -1,13 +1,16 @@
 #include "client/rollout/rollout.h"
 
+#include <inttypes.h>
 #include <poll.h>
 #include <pwd.h>
 #include <sys/param.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "base/starts_with.h"
 #include "client/compare/selection.h"
 #include "client/output/json.h"
+#include "client/output/text.h"
 #include "client/rollout/scan.h"
 #include "client/rollout/show.h"
 #include "client/transport/outage.h"
@@ -32,6 +35,14 @@ static int judge(const struct fleet *fleet) {
             "No running machine has reported. Each needs \"pull --follow\" of 0.8.0 or "
             "later, and a role with read-write:" ROLLOUT_ROOT "%s.",
             *fleet->prefix ? fleet->prefix : "PREFIX");
+    if (fleet->deserted && fleet->current == fleet->running && !fleet->is_stopped) {
+        _cleanup_free_ char *prefix = text_cell(fleet->deserted);
+
+        return fail_code(invocation, ERROR_NOT_FOUND,
+                         "All machines that pull %s are absent. Start their pulls, or remove them "
+                         "with \"raftkvctl rollout PREFIX --forget=HOST\".",
+                         prefix);
+    }
     return fail_status(invocation, EXIT_STATUS_DIFFERS,
                        "The rollout is %s: %zu of %zu machines are current.",
                        fleet->is_stopped ? "stopped" : "incomplete", fleet->current,
@@ -47,7 +58,7 @@ static void show(const struct fleet *fleet) {
 /* ---- rollout ---- */
 
 /* The condition protects a turn or a machine that has started since the entry was read. */
-static int delete_entry(struct invocation *invocation, const struct fleet_entry *entry) {
+static int delete_entry(struct invocation *invocation, const struct rollout_entry *entry) {
     Raftkv__V1__DeleteRequest body = RAFTKV__V1__DELETE_REQUEST__INIT;
     Raftkv__V1__Compare unchanged = RAFTKV__V1__COMPARE__INIT;
     _cleanup_(response_free) Response *response = NULL;
@@ -90,7 +101,7 @@ static int forget(const struct fleet *fleet, const char *host) {
 
     ROLLOUT_EACH(rollout, fleet) {
         for (size_t i = 0; i < rollout->machine_count; i++) {
-            const struct fleet_entry *machine = &rollout->machines[i];
+            const struct rollout_entry *machine = &rollout->machines[i];
             int status;
 
             if (strcmp(machine->report.host, host) != 0)
@@ -139,6 +150,79 @@ int run_rollout(struct invocation *invocation, const struct arguments *arguments
     return judge(&fleet);
 }
 
+/* ---- the way back from a stop ---- */
+
+static void discard_failure(struct command_failure *failure) {
+    free(failure->message);
+    *failure = (struct command_failure){.advice = failure->advice};
+}
+
+/* Returns `revision` if the history shows that it had the completed version, and otherwise 0. */
+static uint64_t if_completed_at(const struct fleet *fleet, const struct rollout *rollout,
+                                uint64_t revision) {
+    struct rollout_version version;
+    struct failure ignored;
+
+    if (revision == 0 ||
+        scan_version(fleet->invocation, rollout->prefix, revision, &version, &ignored) != 0)
+        return 0;
+    return version_equal(version.id, rollout_completed(rollout)->held) ? revision : 0;
+}
+
+/* Returns a revision that had the completed version, or 0. The revision that the last push has
+ * printed is preferred, because the machines' own may be weeks old and compacted. */
+static uint64_t find_completed_revision(const struct fleet *fleet, const struct rollout *stopped,
+                                        uint64_t printed) {
+    uint64_t revision = if_completed_at(fleet, stopped, printed);
+
+    ROLLOUT_EACH(rollout, fleet) {
+        revision = revision ?: if_completed_at(fleet, stopped, rollout->push.undo);
+    }
+    /* For a wider prefix, an old revision would also undo the pushes for other services. */
+    if (revision > 0 || !starts_with(fleet->prefix, stopped->prefix))
+        return revision;
+    return if_completed_at(fleet, stopped, rollout_completed(stopped)->revision);
+}
+
+/* Returns the revision to revert to if a rollout is stopped, and otherwise 0. `printed` is the
+ * revision in this push's revert command, or 0. */
+static uint64_t find_way_back(const struct fleet *fleet, uint64_t printed) {
+    ROLLOUT_EACH(rollout, fleet) {
+        struct version_id completed = rollout_completed(rollout)->held;
+        uint64_t revision;
+
+        if (!rollout_stop(rollout) || !*completed.text ||
+            version_equal(completed, rollout->version.id))
+            continue;
+        revision = find_completed_revision(fleet, rollout, printed);
+        if (revision == 0)
+            warning("No revision was found that has version %s, the last one that the machines "
+                    "have completed. To go back to it, push its files instead of reverting.",
+                    completed.text);
+        return revision;
+    }
+    return 0;
+}
+
+uint64_t rollout_undo_revision(struct invocation *invocation, const char *prefix) {
+    _cleanup_(fleet_deinit) struct fleet fleet = {
+        .invocation = invocation, .prefix = prefix, .only_trials = true};
+
+    if (fleet_read(&fleet) == 0)
+        return find_way_back(&fleet, 0);
+    discard_failure(&invocation->failure); /* a push needs no permission to read the reports */
+    return 0;
+}
+
+static void advise_revert(const struct fleet *fleet, uint64_t printed) {
+    _cleanup_free_ char *selection = selection_words(fleet->invocation->arguments);
+    uint64_t revision = find_way_back(fleet, printed);
+
+    if (revision > 0 && revision != printed)
+        notice("To go back to the completed version: raftkvctl revert --to=%" PRIu64 " %s",
+               revision, selection);
+}
+
 /* ---- push ---- */
 
 /* Without access control, the cluster knows no user, so the local account stands in. */
@@ -158,14 +242,16 @@ static void describe_pusher(struct invocation *invocation, struct push_record *r
 }
 
 /* The push has succeeded even without its record, and a role need not allow one. */
-static void record_push(struct invocation *invocation, const char *prefix, uint64_t revision) {
-    struct push_record record = {.time = (uint64_t)time(NULL), .revision = revision};
+static void record_push(struct invocation *invocation, const char *prefix,
+                        struct push_revisions push) {
+    struct push_record record = {
+        .time = (uint64_t)time(NULL), .revision = push.written, .undo = push.undo};
     _cleanup_free_ char *key = rollout_key(prefix, ROLLOUT_PUSH), *value = NULL;
     Raftkv__V1__PutRequest put = RAFTKV__V1__PUT_REQUEST__INIT;
     struct rollout_version version;
     struct failure ignored;
 
-    if (scan_version(invocation, prefix, revision, &version, &ignored) != 0)
+    if (scan_version(invocation, prefix, push.written, &version, &ignored) != 0)
         return;
     record.version = version.id;
     describe_pusher(invocation, &record);
@@ -193,14 +279,13 @@ static int read_despite_outage(struct fleet *fleet, uint64_t start) {
         if (is_first)
             notice("waiting: The keys are pushed, but the reports cannot be read: %s",
                    failure->message);
-        free(failure->message);
-        *failure = (struct command_failure){.advice = failure->advice};
+        discard_failure(failure);
         poll(NULL, 0, POLL_MAX_MS);
     }
 }
 
 /* It polls, because one list is cheaper than the events of a large fleet's turns. */
-static int wait_for_machines(struct fleet *fleet) {
+static int wait_for_machines(struct fleet *fleet, uint64_t undo_revision) {
     uint64_t start = transport_now(), told_at = start, return_by = 0;
     size_t told = SIZE_MAX, most_running = 0;
 
@@ -234,6 +319,7 @@ static int wait_for_machines(struct fleet *fleet) {
         poll(NULL, 0, (int)MIN(POLL_MIN_MS + (now - start) / 10, POLL_MAX_MS));
     }
     show(fleet);
+    advise_revert(fleet, undo_revision);
     return judge(fleet);
 }
 
@@ -243,15 +329,15 @@ int rollout_before_push(struct invocation *invocation, const char *prefix) {
     return invocation->arguments->wait ? fleet_read(&fleet) : 0;
 }
 
-int rollout_after_push(struct invocation *invocation, const char *prefix, uint64_t changed_after,
-                       uint64_t revision) {
+int rollout_after_push(struct invocation *invocation, const char *prefix,
+                       struct push_revisions push) {
     _cleanup_(fleet_deinit) struct fleet fleet = {.invocation = invocation,
                                                   .prefix = prefix,
-                                                  .revision = revision,
-                                                  .changed_after = changed_after};
+                                                  .revision = push.written,
+                                                  .changed_after = push.changed_after};
 
     fflush(invocation->output.file);
-    if (changed_after > 0 && !rollout_is_own_prefix(prefix))
-        record_push(invocation, prefix, revision);
-    return invocation->arguments->wait ? wait_for_machines(&fleet) : 0;
+    if (push.changed_after > 0 && !rollout_is_own_prefix(prefix))
+        record_push(invocation, prefix, push);
+    return invocation->arguments->wait ? wait_for_machines(&fleet, push.undo) : 0;
 }

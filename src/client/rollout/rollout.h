@@ -11,7 +11,16 @@ int run_rollout(struct invocation *invocation, const struct arguments *arguments
 
 /* Refuses --wait if the reports cannot be read. */
 int rollout_before_push(struct invocation *invocation, const char *prefix);
-/* Records who has pushed, and carries out --wait. The keys are as pushed at `revision`, and were
- * changed after `changed_after`, which is 0 if the push has changed nothing. */
-int rollout_after_push(struct invocation *invocation, const char *prefix, uint64_t changed_after,
-                       uint64_t revision);
+/* If a rollout of the prefix is stopped, returns a revision that had the completed version, so that
+ * undoing the next push does not install the stopped version again. Otherwise returns 0. */
+uint64_t rollout_undo_revision(struct invocation *invocation, const char *prefix);
+
+struct push_revisions {
+    uint64_t changed_after; /* the push has changed keys after this revision; 0: it changed none */
+    uint64_t written;       /* a revision at which the keys were equal to the pushed files */
+    uint64_t undo;          /* the revision in the printed revert command; 0: none was printed */
+};
+
+/* Records who has pushed. With --wait, then waits for the machines and shows their reports. */
+int rollout_after_push(struct invocation *invocation, const char *prefix,
+                       struct push_revisions push);

@@ -70,7 +70,7 @@ static struct json_object *json_rollout(const struct rollout *rollout) {
         json_object_object_add(object, "stopped_by", json_machine(rollout, stop, stop));
     machines = json_add_array(object, "machines");
     for (size_t i = 0; i < rollout->machine_count; i++) {
-        const struct fleet_entry *machine = &rollout->machines[i];
+        const struct rollout_entry *machine = &rollout->machines[i];
         struct json_object *row = json_machine(rollout, &machine->report, machine->problem);
 
         json_add_string(row, "state", machine_state_name(machine->state));
@@ -146,9 +146,19 @@ static void print_problems(FILE *file, const struct rollout *rollout) {
         if (problem && !(stop && report_is_same_machine(problem, stop)))
             print_problem(file, rollout, problem);
     }
+    if (stop)
+        print_problem(file, rollout, stop);
+    for (size_t i = 0; i < rollout->machine_count; i++) {
+        const struct rollout_entry *machine = &rollout->machines[i];
+
+        if (machine->state != MACHINE_ABSENT && machine->report.place == PLACE_FIRST)
+            fprintf(file,
+                    "%s takes each new version first, because its rollback has failed. Repair "
+                    "its service, or stop its pull.\n",
+                    machine->report.host);
+    }
     if (!stop)
         return;
-    print_problem(file, rollout, stop);
     fprintf(file,
             "The rollout is stopped. Push a fix, revert, or run: raftkvctl rollout --retry %s%s\n",
             *prefix == '-' ? "-- " : "", prefix);

@@ -1,40 +1,51 @@
 /*
- * A machine's place in the queue of a rollout, and the trials that it reads and writes in its turn.
- * Functions that return an int wait for the cluster, for at most the reporter's TTL. They return 0,
- * or another value with the failure.
+ * A machine's place in the queue of a rollout, and the records that it reads and writes in its
+ * turn. Functions that return an int wait at most the reporter's TTL for each request. They return
+ * 0, or nonzero with `failure` set.
  */
 #pragma once
 
 #include "base/error.h"
 #include "client/rollout/reporter.h"
+#include "client/rollout/rules.h"
 
-/* Set the first member, and zero the rest. */
+/* The caller sets `reporter`, and zeroes the rest. */
 struct rollout_turn {
     struct reporter *reporter;
-    struct raftkv_lock *lock; /* NULL: not in the queue */
+    struct raftkv_lock *lock; /* NULL: the machine is not in the queue */
+    uint64_t session_count;   /* the reporter's count when the machine last joined the queue */
+    uint64_t token;           /* the lock's fencing token; 0: the turn has not begun */
 
-    /* Set by turn_begin(). */
-    uint64_t token, revision;
-    struct rollout_report trials[TRIAL_KIND_COUNT]; /* zeroed: none */
+    struct rollout records; /* from turn_read_records(); valid until turn_leave() */
+    uint64_t revision;      /* the revision at which the records were read */
 
     struct raftkv_pending *watch;
-    bool trials_have_changed;
+    bool may_continue; /* see turn_watch_records() */
 };
 
-/* The reporter must have a session. */
+/* Joins the queue without waiting for the turn. The reporter must have a session. */
 void turn_join_queue(struct rollout_turn *turn);
-/* Whether waiting is over, because the turn has come or the place is lost. */
+/* Whether the wait in the queue is over, because the turn has come or the lock is lost. */
 bool turn_is_due(const struct rollout_turn *turn);
-/* Reads the trials. Fails if the place is lost. */
+/* Begins a turn that is due. Fails if the lock is lost. */
 int turn_begin(struct rollout_turn *turn, struct failure *failure);
+/* Reads the trials and the completed version. Unless that is `current`, also reads the reports of
+ * the running machines, and records the version that they have completed. */
+int turn_read_records(struct rollout_turn *turn, const struct rollout_version *current,
+                      struct failure *failure);
+/* Asks the cluster whether this machine still has the turn, and fails if not. */
+int turn_verify(struct rollout_turn *turn, struct failure *failure);
 /* Writes a trial, or with NULL deletes it. Fails unless this machine still has the turn. */
 int turn_set_trial(struct rollout_turn *turn, enum trial_kind kind,
                    const struct rollout_report *trial, struct failure *failure);
-/* Replaces a trial of this machine, even after its turn, unless it has been changed. If that is not
- * possible, the trial stops the rollout all the same. */
-void turn_amend_trial(struct rollout_turn *turn, enum trial_kind kind,
-                      const struct rollout_report *before, const struct rollout_report *after);
-/* Leaves the queue, and ends the watch. */
+/* Replaces this machine's trial `before` with `after`, or with NULL deletes it, even if the turn is
+ * lost. Does nothing if the trial has changed, or if the cluster cannot be reached. */
+void turn_amend_trial(struct rollout_turn *turn, const struct rollout_report *before,
+                      const struct rollout_report *after);
+/* Fails unless the cluster answers `fresh`, a client that has no connection yet. Frees `fresh`. */
+int turn_probe(struct rollout_turn *turn, struct raftkv_client *fresh, struct failure *failure);
+/* Leaves the queue, and ends the watch of turn_watch_records(). */
 void turn_leave(struct rollout_turn *turn);
-/* Sets `trials_have_changed` once a trial may have been deleted since turn_begin(). */
-void turn_watch_trials(struct rollout_turn *turn);
+/* Sets `may_continue` once a trial or a running machine may have gone since the records were read.
+ */
+void turn_watch_records(struct rollout_turn *turn);

@@ -41,13 +41,12 @@ struct rollout_version version_finish(struct version_builder *builder) {
     return version;
 }
 
-struct rollout_version version_of_mirror(const struct raftkv_mirror *mirror,
-                                         enum version_keys which) {
+struct rollout_version version_of_mirror(const struct raftkv_mirror *mirror) {
     struct version_builder builder = {0};
 
     for (const struct raftkv_item *item = raftkv_mirror_next(mirror, (struct raftkv_bytes){0});
          item; item = raftkv_mirror_next(mirror, item->key))
-        if ((item->lease != 0) == (which == LEASED_KEYS))
+        if (item->lease == 0)
             version_add(&builder, item);
     return version_finish(&builder);
 }

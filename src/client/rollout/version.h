@@ -31,9 +31,7 @@ void version_add(struct version_builder *builder, const struct raftkv_item *item
 struct rollout_version version_finish(struct version_builder *builder);
 
 /* The version of a prefix is that of its pushed keys, which are those without a lease. */
-enum version_keys { PUSHED_KEYS, LEASED_KEYS };
-struct rollout_version version_of_mirror(const struct raftkv_mirror *mirror,
-                                         enum version_keys which);
+struct rollout_version version_of_mirror(const struct raftkv_mirror *mirror);
 
 /* Encrypts text for the readers of a version. Returns malloc'd base64, or NULL if the version has
  * no keys, and so no secret. */

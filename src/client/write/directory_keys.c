@@ -46,7 +46,8 @@ static bool is_private(const struct walk_entry *file) {
     return !(file->status.stx_mode & S_IROTH);
 }
 
-static void note_surprises(struct directory_reader *reader, const struct walk_entry *file) {
+static void note_surprises(struct directory_reader *reader, const struct walk_entry *file,
+                           const char *key) {
     const char *pattern = exclusions_find_missed(&reader->keys->exclusions, file->path);
 
     reader->missing_pattern = reader->missing_pattern ?: pattern;
@@ -54,8 +55,10 @@ static void note_surprises(struct directory_reader *reader, const struct walk_en
         name_file(&reader->missed, file->path);
     if (file->status.stx_mode & (S_IXUSR | S_IXGRP | S_IXOTH))
         name_file(&reader->executable, file->path);
-    if ((reader->top_mode & S_IXOTH) && is_private(file))
+    if ((reader->top_mode & S_IXOTH) && is_private(file)) {
         name_file(&reader->private, file->path);
+        buffer_append(&reader->keys->private_keys, key, strlen(key) + 1);
+    }
 }
 
 static void warn_of(const struct named_files *files, const char *fact, const char *advice) {
@@ -142,7 +145,7 @@ static int read_entry(void *data, struct walk_entry *entry, struct failure *fail
         return failure_set(failure, ERROR_TOO_LARGE,
                            "%s/%s is larger than %d MiB, the limit for a value.", reader->top,
                            entry->path, VALUE_SIZE_MAX >> 20);
-    note_surprises(reader, entry);
+    note_surprises(reader, entry, key);
     keys->count++;
     return sorter_add(keys->sorted, text_bytes(key), buffer_bytes(&reader->value), failure);
 }
@@ -176,7 +179,17 @@ int directory_keys_read(struct directory_keys *keys, const struct arguments *arg
                        path, prefix);
 }
 
+bool directory_keys_is_private(const struct directory_keys *keys, struct bytes key) {
+    const char *names = (const char *)keys->private_keys.data;
+
+    for (size_t at = 0; at < keys->private_keys.size; at += strlen(names + at) + 1)
+        if (bytes_compare(text_bytes(names + at), key) == 0)
+            return true;
+    return false;
+}
+
 void directory_keys_deinit(struct directory_keys *keys) {
+    buffer_deinit(&keys->private_keys);
     exclusions_deinit(&keys->exclusions);
     sorter_free(keys->sorted);
 }

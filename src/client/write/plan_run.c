@@ -80,7 +80,7 @@ static void note_progress(const struct plan_writer *writer, bool may_have_writte
         interruption_set("raftkvctl: No key was written.\n");
         return;
     }
-    revision = writer->plan->whole_revision ?: revision ?: writer->plan->preview_revision;
+    revision = writer->plan->undo_revision ?: revision ?: writer->plan->preview_revision;
     undo = revert_undo_describe(writer->result.selection, revision);
     interruption_set(
         "raftkvctl: At least %" PRIu64 " of %" PRIu64 " keys are done.%s\nTo finish: %s\n%s",
@@ -215,8 +215,8 @@ static int write_between_markers(struct plan_writer *writer) {
     if (status == 0 && writer->plan->pushes)
         result->to_revision =
             (marking ?: writer->batch)->revision ?: writer->plan->preview_revision;
-    if (result->undo_revision > 0 && writer->plan->whole_revision > 0)
-        result->undo_revision = writer->plan->whole_revision;
+    if (result->undo_revision > 0 && writer->plan->undo_revision > 0)
+        result->undo_revision = writer->plan->undo_revision;
     return status;
 }
 
@@ -238,6 +238,7 @@ static int carry_out(struct plan_writer *writer) {
     result->preview_revision = writer->plan->preview_revision;
     result->finished = status == 0;
     writer->plan->to_revision = result->to_revision;
+    writer->plan->undo_revision = result->undo_revision;
     output_revert_end(&writer->changes, result);
     if (status != 0)
         writer->invocation->failure.advice = xstrdup(interruption_text());

@@ -23,13 +23,16 @@ static char *describe_command(const struct arguments *arguments) {
 }
 
 static int finish_push(const struct write_plan *plan, int status, const char *prefix) {
-    uint64_t changed_after =
-        plan->to_revision > plan->preview_revision ? plan->preview_revision : 0;
+    const struct push_revisions revisions = {
+        .changed_after = plan->to_revision > plan->preview_revision ? plan->preview_revision : 0,
+        .written = plan->to_revision,
+        .undo = plan->undo_revision,
+    };
 
     if (plan->invocation->arguments->dry_run || (status != 0 && status != EXIT_STATUS_INCOMPLETE))
         return status;
     interruption_set("raftkvctl: All keys are written, and the rollout continues.\n");
-    return rollout_after_push(plan->invocation, prefix, changed_after, plan->to_revision) ?: status;
+    return rollout_after_push(plan->invocation, prefix, revisions) ?: status;
 }
 
 static int push_keys(struct invocation *invocation, struct directory_keys *keys,
@@ -41,6 +44,8 @@ static int push_keys(struct invocation *invocation, struct directory_keys *keys,
 
     if (status == 0)
         status = exclusions_warn_unused(&keys->exclusions, invocation);
+    if (status == 0 && plan.writes > 0 && plan.undo_revision == 0)
+        plan.undo_revision = rollout_undo_revision(invocation, keys->selection.prefix);
     if (batch_holds(plan.writes, plan.writes_size))
         options.write = push_write_atomically;
     else if (status == 0)

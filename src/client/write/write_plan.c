@@ -8,6 +8,7 @@
 #include "client/compare/comparison.h"
 #include "client/compare/unfinished.h"
 #include "client/core/point.h"
+#include "client/output/text.h"
 
 /* Stored before the value of each step. */
 struct step_header {
@@ -131,7 +132,7 @@ static void note_marker(struct write_plan *plan, const Raftkv__V1__KeyValue *old
         return;
     }
     write_plan_add_marker(plan, bytes_in(current->key), current->modify_revision);
-    plan->whole_revision = MIN(plan->whole_revision ?: UINT64_MAX, current->create_revision - 1);
+    plan->undo_revision = MIN(plan->undo_revision ?: UINT64_MAX, current->create_revision - 1);
 }
 
 /* Standard output has room for only one JSON document. */
@@ -139,8 +140,16 @@ static void show_lines(const struct write_plan *plan, const Raftkv__V1__KeyValue
                        const Raftkv__V1__KeyValue *file) {
     const struct output *output = &plan->invocation->output, errors = {.file = stderr};
     struct output_changes changes = {.output = output->json ? &errors : output};
+    const struct bytes key = bytes_in((file ?: current)->key);
+    _cleanup_free_ char *name = text_escape(key.data, key.size);
 
-    output_difference(&changes, current, file, false);
+    if (directory_keys_is_private(plan->files, key))
+        fprintf(changes.output->file, "Private file %s differs (contents not shown)\n", name);
+    else if (!file && plan->files->private_keys.size > 0) /* a private file may have been renamed */
+        fprintf(changes.output->file, "Deleted file %s may be private (contents not shown)\n",
+                name);
+    else
+        output_difference(&changes, current, file, false);
     fflush(changes.output->file);
 }
 
@@ -225,6 +234,7 @@ int write_plan_make_push(struct write_plan *plan, struct invocation *invocation,
 
     *plan = (struct write_plan){
         .invocation = invocation,
+        .files = files,
         .pushes = true,
         .preview_revision = comparison.after.revision,
         .store = sorter_new(temporary_directory(), SORTER_MEMORY_DEFAULT),

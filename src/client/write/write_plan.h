@@ -21,7 +21,8 @@ struct plan_step {
 /* Zeroed, it is empty. */
 struct write_plan {
     struct invocation *invocation;
-    uint64_t to_revision; /* for a push, once it is written */
+    const struct directory_keys *files; /* what a push writes; NULL for a revert */
+    uint64_t to_revision;               /* for a push, once it is written */
     bool has_points; /* the old keys are from the history or an archive, and not from a backup */
     bool foreign;    /* they are another cluster's */
     bool pushes;     /* they are files, and current keys with a lease are left alone */
@@ -42,7 +43,10 @@ struct write_plan {
         uint64_t revision; /* of its last write before the preview, or 0 */
     } * markers;
     size_t marker_count;
-    uint64_t whole_revision; /* the last one before an unfinished run; 0: there is no such run */
+
+    /* Where the printed revert command leads. It is set beforehand if the keys are those of an
+     * unfinished run or a stopped rollout. Otherwise plan_run() sets it, if it writes a key. */
+    uint64_t undo_revision;
 
     struct sorter *store, *postponed;
     uint64_t postponed_steps;

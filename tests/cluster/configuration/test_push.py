@@ -144,6 +144,18 @@ def test_the_changed_lines_are_shown_before_the_question(site):
     assert json.loads(result.stdout)["finished"] and "\n-old\n+new\n" in result.stderr
 
 
+def test_the_lines_of_private_files_are_not_shown(site):
+    site.push({"changed.key": "secret 1", "renamed.key": "secret 2"})
+    files = {"changed.key": "secret 3", "closed/new.key": "secret 2", "public": "visible"}
+    source = write_tree(site.source, files)
+    for name, mode in {".": 0o755, "public": 0o644, "changed.key": 0o600, "closed": 0o700}.items():
+        (source / name).chmod(mode)
+    for words in (["--dry-run"], ["--yes", "--output=json"]):
+        result = site.ctl("push", source, site.prefix, "--diff", *words)
+        said = result.stdout + result.stderr
+        assert "secret" not in said and "+visible" in said and said.count("contents not shown") == 3
+
+
 def test_keys_with_a_lease_are_left_alone(site):
     for name in ("backend", "clash"):
         site.ctl("put", site.prefix + name, "leased", "--ttl=1h")

@@ -1,7 +1,9 @@
-"""Whatever happens during rollouts, no two machines take a version that has failed."""
+"""Whatever happens during rollouts, no two machines take a version that has failed.
+After all other faults, the fleet recovers without a command."""
 
 import itertools
 import random
+import time
 from collections import Counter
 
 import pytest
@@ -13,12 +15,16 @@ from lib.waiting import wait_until
 
 WITH_DEFECTS = BUILD / "tests/lib/programs/raftkvctl-defects"
 STEPS = ["good", "bad", "typo", "backend", "retry", "vanish", "lose_turn", "turmoil", "turmoil"]
+RECOVERY_STEPS = ["slow_backend", "slow_start", "single_failure", "visitor", "stray_file", "restore"]
+RECOVERY_SECONDS = 90  # the longest pause between two attempts is 60 s
+SEEDS = [1, *(pytest.param(n, marks=pytest.mark.long) for n in range(2, 21))]
 
 
 class Model:
     """It judges by what the services were started with. Each version has a name of its own."""
 
-    def __init__(self, fleet, seed, program=RAFTKVCTL):
+    def __init__(self, fleet, seed, program=RAFTKVCTL, recovery_seconds=RECOVERY_SECONDS):
+        self.program, self.recovery_seconds = program, recovery_seconds
         self.fleet, self.random, self.numbers = fleet, random.Random(seed), itertools.count()
         self.failed = {}  # for each such version, the symptom if a further machine takes it
         self.retries = Counter()
@@ -185,6 +191,110 @@ class Model:
                     self.wait("a turn has begun", lambda: self.fleet.takers(version))
         self.settle(self.push("good"))
 
+    def wrong_fixes(self):
+        for _ in range(3):
+            self.bad("fatal")
+            broken = [machine for machine in self.machines if machine.broken.exists()]
+            assert len(broken) == 1, "a wrong fix has broken another machine"
+        broken[0].broken.unlink()
+
+    # ---- faults from which the fleet must recover by itself ----
+
+    def expect_recovery(self, version, but=None):
+        """Only waits, until the files and the services have the version and exactly the live backends."""
+        live = {key.removeprefix("backends/") for key in self.fleet.keys()} - {"version"}
+        deadline = time.monotonic() + self.recovery_seconds
+        machines = [machine for machine in self.running() if machine is not but]
+
+        def has_recovered():
+            assert time.monotonic() < deadline, "the fleet does not recover"
+            return all(
+                each.version() == each.starts()[-1] == version and each.backends() == live
+                for each in machines
+            ) and all(self.fleet.states()[each.name] == "current" for each in machines)
+
+        wait_until("the fleet has recovered", has_recovered, 2 * self.recovery_seconds)
+        if not but:
+            self.wait("the last turn is over", lambda: not self.fleet.records("queue/"))
+        self.check()
+
+    def wait_for_failure(self):
+        def reports():
+            return self.fleet.records("running/") + self.fleet.records("trial/")
+
+        self.wait("a machine fails", lambda: any(b'"failed"' in item.value for item in reports()))
+
+    def replace_backends(self, name=None):
+        self.fleet.ctl("delete", f"--prefix={self.fleet.prefix}backends/")
+        self.fleet.register(name or next(self.numbers))
+
+    def slow_backend(self):
+        starting = self.fleet.directory / f"late-{next(self.numbers)}.starting"
+        starting.touch()
+        self.replace_backends(starting.stem)
+        self.wait_for_failure()
+        starting.unlink()
+        self.expect_recovery(self.good_version)
+
+    def slow_start(self):
+        """Machines miss a push, and their pulls start before their services."""
+        late = self.random.sample(self.machines, self.random.randint(1, 2))
+        for machine in late:
+            machine.stop()
+        self.settle(self.push("good"))
+        for machine in late:
+            machine.broken.touch()
+            machine.start()
+        self.wait_for_failure()
+        for machine in late:
+            machine.broken.unlink()
+        self.expect_recovery(self.good_version)
+
+    def single_failure(self):
+        stumbles = self.random.choice(self.machines).broken.with_suffix(".stumbles")
+        stumbles.touch()
+        self.fleet.register(next(self.numbers))
+        self.wait("the command has failed", lambda: not stumbles.exists())
+        self.expect_recovery(self.good_version)
+
+    def visitor(self):
+        """A new machine never works, and leaves for good."""
+        name = f"visitor-{next(self.numbers)}"
+        (self.fleet.directory / f"{name}.broken").touch()
+        visitor = self.fleet.add(name, "--one-at-a-time", program=self.program)
+        self.wait_for_failure()
+        version = self.push("good")
+        self.expect_recovery(version, but=visitor)
+        self.replace_backends()
+        visitor.kill()
+        visitor.expire()
+        self.expect_recovery(version)
+
+    def stray_file(self):
+        machine = self.random.choice(self.machines)
+        (machine.directory / "stray").touch()
+        version = self.push("good")
+        self.expect_recovery(version, but=machine)
+        (machine.directory / "stray").unlink()
+        self.expect_recovery(version)
+
+    def restore(self):
+        """The backup has a running trial, a full queue, and reports that are out of date."""
+        off = self.random.choice(self.machines)
+        off.stop()
+        version, _ = self.hold_turn()
+        backup = self.fleet.directory / f"{version}.backup"
+        self.fleet.ctl("backup", backup)
+        self.fleet.release(version)
+        self.settle(version)
+        if self.random.random() < 0.5:
+            self.replace_backends()
+            self.settle(self.push("good"))
+        self.fleet.restore(backup)
+        off.start()
+        self.expect_recovery(version)
+        self.settle(version)
+
     def run(self, steps):
         for step in self.random.sample(steps, len(steps)):
             print("----", step)
@@ -192,10 +302,16 @@ class Model:
             self.recover()
 
 
-@pytest.mark.parametrize("seed", [1, *(pytest.param(n, marks=pytest.mark.long) for n in range(2, 21))])
+@pytest.mark.parametrize("seed", SEEDS)
 def test_a_failed_version_never_reaches_a_second_machine(make_cluster, directory, seed):
     with Fleet(make_cluster(3), directory) as fleet:
         Model(fleet, seed).run(STEPS)
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_the_fleet_recovers_unless_an_untried_version_has_failed(make_cluster, directory, seed):
+    with Fleet(make_cluster(1), directory) as fleet:
+        Model(fleet, seed).run([*RECOVERY_STEPS, "wrong_fixes"])
 
 
 @pytest.mark.parametrize(
@@ -208,8 +324,12 @@ def test_a_failed_version_never_reaches_a_second_machine(make_cluster, directory
         ("vanishing-ignored", "vanish", "although a machine has vanished"),
         ("restart-keeps-files", "vanish", "survives a restart"),
         ("lost-turn-ignored", "lose_turn", "the cluster has not confirmed"),
+        ("broken-machine-ignored", "wrong_fixes", "has broken another machine"),
+        ("every-failure-stops", "slow_backend", "does not recover"),
+        ("restored-trial-stops", "restore", "does not recover"),
     ],
 )
-def test_a_deliberate_defect_is_found(cluster, directory, defect, step, symptom):
-    with Fleet(cluster, directory, TURN_DEFECT=defect) as fleet, pytest.raises(AssertionError, match=symptom):
-        Model(fleet, 1, WITH_DEFECTS).run([step] * 5)
+def test_a_deliberate_defect_is_found(make_cluster, directory, defect, step, symptom):
+    with Fleet(make_cluster(1), directory, DEFECT=f"pull-{defect}") as fleet:
+        with pytest.raises(AssertionError, match=symptom):
+            Model(fleet, 1, WITH_DEFECTS, recovery_seconds=10).run([step] * 5)

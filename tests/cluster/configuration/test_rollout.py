@@ -2,6 +2,7 @@
 
 import base64
 import json
+import math
 import re
 import signal
 import socket
@@ -11,7 +12,7 @@ from contextlib import ExitStack, contextmanager
 
 import pytest
 
-from lib.cluster import RAFTKVCTL, environment
+from lib.cluster import RAFTKVCTL, environment, run
 from lib.ctl import Ctl
 from lib.processes import start_child
 from lib.protocol import raftkv
@@ -125,11 +126,10 @@ def test_a_wait_gives_a_machine_that_has_lost_its_lease_time_to_return(fleet):
 
 def test_the_output_of_a_successful_check_is_not_shown_as_a_reason(fleet):
     fleet.deploy("first")
-    machine = fleet.add("a", IN_TURN, "--prepare=echo syntax is ok")
+    fleet.add("a", IN_TURN, "--prepare=echo syntax is ok; grep -q first version || mkfifo pipe")
     fleet.wait_for_states(a="current")
-    (machine.directory / "foreign").touch()
     shown = fleet.deploy("second", "--wait", status=INCOMPLETE).stdout
-    assert "would delete: foreign" in shown and "syntax is ok" not in shown
+    assert "a special file: pipe" in shown and "syntax is ok" not in shown
 
 
 def test_a_rollback_opens_nothing_that_was_closed_during_the_turn(fleet):
@@ -156,6 +156,22 @@ def test_an_absent_machine_blocks_nobody_and_is_listed_until_it_is_forgotten(fle
     fleet.ctl("rollout", fleet.prefix, "--forget=other", status=NOT_FOUND)
     assert fleet.ctl("rollout", fleet.prefix, f"--forget={HOST}").stdout == "forgot 1 report\n"
     assert fleet.states() == {"b": "current"}
+
+
+def test_a_healthy_prefix_does_not_hide_one_whose_machines_are_all_absent(own_fleet):
+    fleet = own_fleet
+    (machine,) = fleet.start("a")
+    for prefix in ("other/", "never-followed/"):
+        fleet.ctl("push", fleet.source, prefix, "--yes")
+    fleet.add("b", prefix="other/")
+    overview = [RAFTKVCTL, *fleet.ctl.where, "rollout"]
+    wait_until("both are current", lambda: run(*overview).stdout.count("current\n") == 2)
+    fleet.ctl("rollout")
+    machine.stop()
+    result = fleet.ctl("--output=json", "rollout", status=NOT_FOUND)
+    assert f"pull {fleet.prefix} are absent" in result.stderr and not json.loads(result.stdout)["complete"]
+    fleet.ctl("rollout", fleet.prefix, f"--forget={HOST}")
+    fleet.ctl("rollout")
 
 
 def test_the_last_push_is_not_credited_with_later_changes(fleet):
@@ -314,7 +330,8 @@ def test_a_pull_that_is_stopped_in_its_turn_leaves_the_previous_files(fleet):
     wait_until("the command runs again", lambda: machine.starts() == ["first", "slow", "first"])
 
 
-def test_a_machine_that_its_new_files_cut_off_puts_the_old_ones_back(make_cluster, directory):
+@pytest.mark.parametrize("cut", ["all connections", "new connections"])
+def test_a_machine_that_its_new_files_cut_off_puts_the_old_ones_back(make_cluster, directory, cut):
     with ExitStack() as stack:
         proxy = stack.enter_context(Proxy())
         cluster = make_cluster(1, settings=["[Node]", f"AdvertiseClients={proxy.address}"])
@@ -324,10 +341,15 @@ def test_a_machine_that_its_new_files_cut_off_puts_the_old_ones_back(make_cluste
         fleet.deploy("slow")
         first_taker(fleet, "slow")
         other = fleet.add("b", IN_TURN)
-        proxy.passes.clear()
+        if cut == "all connections":
+            proxy.passes.clear()
+        else:
+            proxy.swallows = math.inf
         fleet.release("slow")
         wait_until("it has gone back", lambda: machine.starts() == ["first", "slow", "first"])
-        wait_until("the other has had its turn", lambda: "It vanished" in other.said())
+        reason = "It vanished" if cut == "all connections" else "over a new connection"
+        wait_until("the other has had its turn", lambda: reason in other.said())
+        proxy.swallows = 0
         proxy.allow()
         fleet.wait_for_states(a="failed", b="stopped")
         assert not other.starts()
@@ -338,24 +360,26 @@ def test_a_new_machine_that_fails_does_not_freeze_the_backends_of_the_others(fle
     (fleet.directory / "new.broken").touch()
     new = fleet.add("new", IN_TURN)
     fleet.wait_for_states(a="current", new="failed")
-    assert not list(new.directory.iterdir())
+    wait_until("it is empty between its attempts", lambda: not list(new.directory.iterdir()))
     old.stop()
     old.start()
     fleet.register("web")
     wait_until("it has the backend", (old.directory / "backends/web").exists)
-    assert new.starts() == ["first", "none"]
+    assert new.starts()[:2] == ["first", "none"]
 
 
-def test_a_bad_backend_reaches_one_machine_and_its_stop_ends_when_it_leaves(fleet):
+def test_each_machine_rolls_a_bad_backend_back_until_it_leaves(fleet):
     machines = fleet.start("ab", IN_TURN)
     fleet.register("bad")
-    wait_until("both have stopped", lambda: all("has stopped at" in each.said() for each in machines))
+    fleet.wait_for_states(a="failed", b="failed")
+    shown = fleet.ctl("rollout", fleet.prefix, status=INCOMPLETE).stdout
+    assert shown.count("The previous files are back.") == 2 and not fleet.records("trial/")
+    wait_until("both try again", lambda: all(len(machine.starts()) >= 5 for machine in machines))
+    wait_until("both have gone back", lambda: not any(machine.backends() for machine in machines))
     fleet.register("good")
-    wait_until("there is a second attempt", lambda: len(fleet.starts()) >= 6)
-    assert sorted(len(machine.starts()) for machine in machines) == [1, 5]
     fleet.ctl("delete", f"{fleet.prefix}backends/bad")
     fleet.wait_for_states(a="current", b="current")
-    assert all((machine.directory / "backends/good").exists() for machine in machines)
+    assert all(machine.backends() == {"good"} for machine in machines)
 
 
 def test_a_failed_first_push_among_backends_can_be_undone(fleet):
@@ -387,3 +411,91 @@ def test_a_daemon_that_the_command_starts_can_still_print(fleet):
     (machine,) = fleet.start("a", IN_TURN)
     fleet.release("daemon")
     wait_until("its output arrives", lambda: "still here" in machine.said())
+
+
+# ---- the completed version ----
+
+
+def test_a_failure_of_the_last_machine_is_still_a_stop(fleet):
+    machines = fleet.start("ab", IN_TURN)
+    fleet.deploy("slow")
+    (last,) = set(machines) - {first_taker(fleet, "slow")}
+    last.broken.with_suffix(".stumbles").touch()
+    fleet.release("slow")
+    assert "The rollout is stopped" in fleet.deploy("slow", "--wait", status=INCOMPLETE).stderr
+
+
+def test_a_version_is_completed_if_the_last_machine_leaves_before_its_turn(fleet):
+    machines = fleet.start("ab", IN_TURN)
+    fleet.deploy("slow")
+    taker = first_taker(fleet, "slow")
+    (last,) = set(machines) - {taker}
+    last.process.send_signal(signal.SIGSTOP)
+    fleet.release("slow")
+    fleet.wait_for_states(**{taker.name: "current"})
+    last.kill()
+    last.broken.with_suffix(".stumbles").touch()
+    last.start()
+    fleet.wait_for_states(a="current", b="current")
+    assert last.starts() == ["first", "slow", "first", "slow"]
+
+
+def test_a_pull_without_turns_completes_no_version(fleet):
+    (careful,) = fleet.start("a", IN_TURN)
+    careful.stop()
+    fleet.deploy("typo")
+    fleet.add("plain")
+    fleet.wait_for_states(plain="current")
+    careful.start()
+    wait_until("the version stops", lambda: "has stopped at" in careful.said())
+
+
+def test_a_broken_machine_stays_failed_and_holds_the_others_until_its_pull_is_stopped(fleet):
+    machines = fleet.start("ab", IN_TURN)
+    push = fleet.deploy("fatal", "--wait", status=INCOMPLETE)
+    assert "takes each new version first" in push.stdout
+    broken = first_taker(fleet, "fatal")
+    (other,) = set(machines) - {broken}
+    fleet.undo(push)
+    fleet.wait_for_states(**{broken.name: "failed", other.name: "current"})
+    broken.stop()
+    broken.start()
+    fleet.wait_for_states(**{broken.name: "failed"})
+    (broken.directory / "stray").touch()  # so it cannot try the next version
+    fleet.deploy("second", "--wait", status=INCOMPLETE)
+    wait_until("the other waits", lambda: "because its rollback has failed" in other.said())
+    assert other.version() == "first" and fleet.states()[other.name] == "stopped"
+    broken.stop()
+    fleet.wait_for_states(**{other.name: "current"})
+
+
+def test_after_failed_fixes_the_printed_revert_leads_to_the_completed_version(own_fleet):
+    fleet = own_fleet
+    fleet.start("ab", IN_TURN)
+    fleet.ctl("compact", fleet.ctl.json("put", "other", "1")["revision"])  # the machines' revisions are gone
+    fleet.deploy("bad-1", "--wait", status=INCOMPLETE)
+    fleet.deploy("bad-2", "--wait", status=INCOMPLETE)
+    fleet.undo(fleet.deploy("bad-3"))
+    assert fleet.keys() == {"version": "first\n"}
+    fleet.deploy("bad-4", "--wait", status=INCOMPLETE)
+    fleet.ctl("compact", fleet.ctl.json("put", "other", "2")["revision"])
+    assert "push its files instead" in fleet.deploy("bad-5").stderr
+
+
+def test_a_wait_names_the_way_back_from_a_stop_that_a_put_has_caused(fleet):
+    fleet.start("a", IN_TURN)
+    fleet.ctl("put", f"{fleet.prefix}version", "bad\n")
+    said = fleet.deploy("bad", "--wait", status=INCOMPLETE).stderr
+    fleet.ctl(*re.search("completed version: raftkvctl (.*)", said)[1].split(), "--yes")
+    assert fleet.keys() == {"version": "first\n"}
+
+
+def test_a_restore_does_not_leave_an_old_report(own_fleet):
+    own_fleet.start("a")
+    own_fleet.deploy("slow")
+    own_fleet.wait_for_states(a="updating")
+    own_fleet.ctl("backup", own_fleet.directory / "backup")
+    own_fleet.release("slow")
+    own_fleet.wait_for_states(a="current")
+    own_fleet.restore(own_fleet.directory / "backup")
+    own_fleet.wait_for_states(a="current")

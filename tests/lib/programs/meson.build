@@ -63,6 +63,8 @@ executable(
   'raftkvctl-defects',
   '../../../src/client/raftkvctl.c',
   '../../../src/client/pull/one_at_a_time.c',
+  '../../sim/defects.c',
+  'defect_from_environment.c',
   c_args: '-DRAFTKV_DEFECTS',
   link_with: client_libraries,
   dependencies: [dep_proto, client_dependencies],

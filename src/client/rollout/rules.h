@@ -1,0 +1,51 @@
+/*
+ * The records of one prefix, and the rules that follow from them: which version is completed, and
+ * which machine has to wait for another. Pulls and the rollout command share these rules.
+ */
+#pragma once
+
+#include "client/rollout/record.h"
+
+/* A report with the key that it was read from. Zeroed, there is no such key. */
+struct rollout_entry {
+    struct rollout_report report;
+    char *key;
+    uint64_t create_revision, modify_revision;
+    /* MACHINE_ABSENT or MACHINE_WAITING, until fleet_read() has judged the running machines. */
+    enum machine_state state;
+    /* Set by fleet_read(): the report that explains a failure, or NULL. */
+    const struct rollout_report *problem;
+};
+
+struct rollout {
+    char *prefix;
+    enum { FILES_UNREAD, FILES_READ, FILES_DENIED } files;
+    /* The version that the prefix has now. With FILES_DENIED, only its ID is set. */
+    struct rollout_version version;
+
+    struct push_record push; /* zeroed: no push is recorded */
+    struct rollout_entry *machines;
+    size_t machine_count;
+    struct rollout_entry trials[TRIAL_KIND_COUNT], completed;
+    uint64_t token; /* the fencing token of the running turn; 0: no machine has the turn */
+};
+
+/* Adds a key of the rollout's folder, in which it has this name. Ignores an invalid record. */
+void rollout_add_record(struct rollout *rollout, const char *name, const struct raftkv_item *item);
+/* Frees all records, and keeps `prefix`, `files` and `version`. */
+void rollout_drop_records(struct rollout *rollout);
+
+/* Returns a report whose `held` and `revision` name the last version that the running machines have
+ * completed. That is the recorded report, unless the machines' reports show a later completion. Its
+ * `held` is empty if no version is completed. */
+const struct rollout_report *rollout_completed(const struct rollout *rollout);
+
+/* Whether the current version is untried for this machine, so that a failure stops the others. */
+bool rollout_needs_trial(const struct rollout *rollout, const struct rollout_report *machine);
+
+/* Whether the machine has reported that it cannot install the current version. */
+bool rollout_is_stuck(const struct rollout *rollout, const struct rollout_report *machine);
+
+/* Returns a running machine that must try the current version before this machine, or NULL. */
+const struct rollout_report *rollout_find_earlier(const struct rollout *rollout,
+                                                  const struct rollout_report *machine);

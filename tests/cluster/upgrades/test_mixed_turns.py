@@ -1,0 +1,63 @@
+"""Pulls of this version take turns with those of 0.8.0, for which every failure is a stop."""
+
+import pytest
+
+from lib.releases import build_release
+from lib.rollouts import INCOMPLETE, Fleet
+from lib.waiting import wait_until
+
+WITHOUT_COMPLETED_VERSION, IN_TURN = "32cdb90d", "--one-at-a-time"
+
+
+@pytest.fixture
+def fleet(cluster, directory):
+    released = build_release(WITHOUT_COMPLETED_VERSION) / "src/client/raftkvctl"
+    with Fleet(cluster, directory) as fleet:
+        fleet.start(["new"], IN_TURN)
+        fleet.start(["old"], IN_TURN, program=released)
+        yield fleet
+
+
+@pytest.mark.parametrize("order", [("old", "new"), ("new", "old")], ids="-".join)
+def test_both_releases_take_turns_and_honour_a_stop(fleet, order):
+    first, second = (fleet.machines[name] for name in order)
+
+    def push_in_order(version):
+        second.stop()
+        fleet.deploy(version)
+        wait_until("the first has its turn", lambda: fleet.takers(version))
+        second.start()
+
+    push_in_order("slow")
+    wait_until("the second waits", lambda: len(fleet.records("queue/")) == 2)
+    assert second.version() == "first"
+    fleet.release("slow")
+    fleet.deploy("slow", "--wait")
+    push_in_order("bad")
+    wait_until("the second has stopped", lambda: "has stopped at" in second.said())
+    assert fleet.takers("bad") == [first] and not (fleet.directory / "overlaps").exists()
+    fleet.undo(fleet.deploy("bad-fix", "--wait", status=INCOMPLETE))
+    assert fleet.keys() == {"version": "slow\n"}
+    fleet.wait_for_states(old="current", new="current")
+
+
+def test_a_new_pull_recovers_with_a_version_that_only_old_pulls_have_completed(fleet):
+    new = fleet.machines["new"]
+    new.stop()
+    fleet.deploy("second", "--wait")
+    new.broken.with_suffix(".stumbles").touch()
+    new.start()
+    fleet.wait_for_states(new="current")
+    assert new.starts() == ["first", "second", "first", "second"]
+
+
+def test_a_new_pull_ends_the_stop_of_an_old_one_for_a_backend(fleet):
+    old, new = fleet.machines["old"], fleet.machines["new"]
+    new.stop()
+    old.broken.with_suffix(".stumbles").touch()
+    fleet.register("web")
+    wait_until("the old pull has stopped", lambda: "has stopped at" in old.said())
+    fleet.wait_for_states(old="failed")
+    new.start()
+    fleet.wait_for_states(old="current", new="current")
+    assert old.backends() == new.backends() == {"web"}
