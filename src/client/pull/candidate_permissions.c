@@ -22,14 +22,15 @@ struct adoption {
     struct candidate_permissions *permissions;
     const struct pull_target *target;
     bool is_prepared;
-    size_t reduced; /* modes */
+    size_t reduced; /* how many modes have been reduced */
 };
 
 enum { WARNINGS_MAX = 5 };
 
 /* ---- what --prepare= may leave ---- */
 
-/* A ".." after another part could follow a second link, so only leading ones are allowed. */
+/* Allows ".." only at the start of the link's target. After another part, which may be a link too,
+ * it could lead outside. */
 static bool link_stays_inside(const struct walk_entry *entry) {
     char text[PATH_MAX + 1] = "", *rest = text;
     unsigned levels = entry->depth;
@@ -51,7 +52,8 @@ static const char *fault_of_entry(const struct walk_entry *entry) {
         return link_stays_inside(entry)
                    ? NULL
                    : "a symbolic link that is absolute or may lead outside the directory";
-    /* Its other name could be outside, and would get the directory's permissions too. */
+    /* A hard link could share its file with a path outside, whose permissions pull would then
+     * change. */
     if (S_ISREG(entry->status.stx_mode))
         return entry->status.stx_nlink > 1 ? "a hard link" : NULL;
     return S_ISDIR(entry->status.stx_mode) ? NULL : "a special file";
@@ -59,7 +61,7 @@ static const char *fault_of_entry(const struct walk_entry *entry) {
 
 /* ---- what --prepare= has changed ---- */
 
-/* A part that the file system does not have is 0. */
+/* A member of the result is 0 if the file system does not provide it. */
 static struct file_identity identity_of(int fd) {
     struct statx status = {0};
     long generation = 0;
@@ -71,7 +73,8 @@ static struct file_identity identity_of(int fd) {
                                       status.stx_btime.tv_nsec};
 }
 
-/* What the kernel gives to a new entry. The result borrows from `parent`. */
+/* Returns the permissions that the kernel gives to a new entry of `parent`, from which the result
+ * borrows. */
 static struct file_permissions as_created(const struct file_permissions *own,
                                           const struct file_permissions *parent, mode_t umask) {
     struct file_permissions created = {
@@ -87,7 +90,8 @@ static struct file_permissions as_created(const struct file_permissions *own,
     return created;
 }
 
-/* Takes from `own` whatever differs from `before`. The result borrows from the arguments. */
+/* Returns `result` with each attribute in which `own` differs from `before`. The result borrows
+ * from the arguments. */
 static struct file_permissions with_changes(struct file_permissions result,
                                             const struct file_permissions *before,
                                             const struct file_permissions *own) {
@@ -122,9 +126,9 @@ static mode_t limit_mode(struct adoption *adoption, const char *path, mode_t mod
     return mode & allowed;
 }
 
-/* ---- setting them ---- */
+/* ---- setting the permissions ---- */
 
-/* `usual` is what the path gets unless --prepare= has changed it. */
+/* Sets the permissions of one path. It gets `usual`, except for what --prepare= has changed. */
 static int adopt(struct adoption *adoption, int fd, const char *path,
                  const struct file_permissions *parent, struct file_permissions usual) {
     _cleanup_(file_permissions_deinit) struct file_permissions own = {0};
@@ -171,7 +175,7 @@ static int adopt_entry(void *data, struct walk_entry *entry, struct failure *fai
         return r;
     usual = kept ? *kept : file_permissions_inherit(&parent, &adoption->permissions->top, type);
     usual.label = parent.label;
-    if (kept && geteuid() != 0) /* --prepare= may write to it before it makes it read-only again */
+    if (kept && geteuid() != 0) /* --prepare= must be able to edit a read-only file */
         usual.mode |= S_IWUSR;
     return adopt(adoption, fd, entry->path, &parent, usual);
 }
@@ -181,7 +185,8 @@ int candidate_permissions_set(struct candidate_permissions *permissions, struct 
     struct adoption adoption = {permissions, target, .is_prepared = permissions->given.count > 0};
     const struct directory_walk walk = {
         .visit = adopt_entry, .data = &adoption, .top = target->path};
-    /* Also the second time, since the administrator may have restricted something meanwhile. */
+    /* Read them after --prepare= too, because the administrator may have restricted a path
+     * meanwhile. */
     int r = pull_target_read_permissions(target, &permissions->directory, failure);
 
     if (r != 0)

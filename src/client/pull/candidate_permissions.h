@@ -5,13 +5,13 @@
 
 /* Starts zeroed. */
 struct candidate_permissions {
-    struct file_permissions directory, top; /* of the current version, and of the new one */
-    struct permission_table given;          /* to each path, before --prepare= */
-    mode_t umask;                           /* of --prepare= */
+    struct file_permissions directory, top; /* those of the target, and of the candidate */
+    struct permission_table given;          /* what each path was given before --prepare= */
+    mode_t umask;                           /* the umask with which --prepare= runs */
 };
 
-/* Call it for the files of the keys, and again after --prepare=. Returns 0, or another value with
- * the failure. */
+/* Sets the permissions of all paths in the candidate. Call it after writing the keys, and again
+ * after --prepare=. Returns 0, or nonzero with `failure` set. */
 int candidate_permissions_set(struct candidate_permissions *permissions, struct pull_target *target,
                               int candidate, struct failure *failure);
 void candidate_permissions_deinit(struct candidate_permissions *permissions);

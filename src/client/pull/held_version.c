@@ -6,9 +6,8 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 
-/* "REVISION ID", in the work directory. It is not in the manifest, which 0.7.0 must be able to
- * read.
- */
+/* A file in the work directory, which holds "REVISION ID". The version is not part of the manifest,
+ * because 0.7.0 must be able to read the manifest. */
 #define HELD_VERSION "version"
 #define TRIAL_MARK "trial" /* an empty file in the work directory */
 
@@ -27,7 +26,7 @@ struct version_id held_version_load(const struct pull_target *target) {
 
     if (fd < 0 || read(fd, text, sizeof text - 1) < 0 || target->revision == 0)
         return id;
-    /* A later revision was installed by a pull that has not written this file. */
+    /* The file is out of date if another pull has installed a later revision without writing it. */
     if (strtoull(text, &rest, 10) >= target->revision && strlen(rest) == sizeof id.text)
         memcpy(id.text, rest + 1, sizeof id.text);
     return id;

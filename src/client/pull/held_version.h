@@ -1,4 +1,5 @@
-/* Remembers across restarts which version the directory holds. Errors only make it unknown. */
+/* Remembers across restarts which version the directory holds. After an I/O error, the version is
+ * unknown, and its ID is empty. */
 #pragma once
 
 #include "client/pull/target.h"

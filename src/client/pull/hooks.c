@@ -26,7 +26,7 @@ static int write_setting(const char *path, const char *text) {
     return fd < 0 ? -errno : fd_write(fd, text_bytes(text));
 }
 
-/* The process keeps its IDs; see user_namespaces(7). */
+/* Enters a user namespace in which the process keeps its user and group; see user_namespaces(7). */
 static int enter_user_namespace(void) {
     _cleanup_free_ char *user = xasprintf("%u %u 1", geteuid(), geteuid());
     _cleanup_free_ char *group = xasprintf("%u %u 1", getegid(), getegid());
@@ -43,8 +43,8 @@ static int enter_user_namespace(void) {
     return write_setting("/proc/self/gid_map", group);
 }
 
-/* Mounts the working directory at `path`, for this process and its children. In a user namespace,
- * root could not open the files of other users, so it does not use one. */
+/* Mounts the working directory at `path`, for this process and its children. Root does not enter a
+ * user namespace, because it could not open the files of other users there. */
 static int mount_privately(const char *path) {
     int r = geteuid() == 0 ? 0 : enter_user_namespace();
 
@@ -56,7 +56,7 @@ static int mount_privately(const char *path) {
     return 0;
 }
 
-/* Returns 0 or an errno. */
+/* Tries mount_privately() in a child process. Returns 0 or a positive errno. */
 static int try_namespace(const char *path, int work) {
     pid_t child;
     int status;
@@ -158,7 +158,8 @@ static int run_command_once(const struct pull_hooks *hooks, uint64_t revision,
     return run_hook("The command", "command-timeout", &command, outcome, failure);
 }
 
-/* The wait is limited, because the command may be what a hanging start needs. */
+/* First waits for services that are starting. That wait is limited, because a start that hangs may
+ * need the command to end it. */
 int pull_hooks_run_command(const struct pull_hooks *hooks, uint64_t revision,
                            struct job_outcome *outcome, struct failure *failure) {
     struct starting_services services;

@@ -6,17 +6,18 @@
 
 struct pull_hooks {
     const struct invocation *invocation;
-    const char *directory; /* absolute */
-    const char *prepare;   /* NULL: none */
-    char **command;        /* NULL: none */
-    sigset_t mask;         /* of both */
+    const char *directory; /* the absolute path of the pulled directory */
+    const char *prepare;   /* the shell command of --prepare=, or NULL */
+    char **command;        /* the words of the command, or NULL */
+    sigset_t mask;         /* the signal mask with which both hooks run */
     bool has_namespace;    /* --prepare= sees the candidate in place of the directory */
     bool shares_output;    /* as in struct job_command, for `command` */
     struct job_background background;
-    uint64_t command_timeout_ms; /* 0: none, and its output is not captured */
+    uint64_t command_timeout_ms; /* 0: no time limit, and the output is not captured */
 };
 
-/* Sets `has_namespace`, and warns if there is none. `work` is any directory to try it with. */
+/* Finds out whether --prepare= can have a private mount namespace, sets `has_namespace`, and warns
+ * if it cannot. `work` is a directory that is mounted as a test. */
 void pull_hooks_probe(struct pull_hooks *hooks, int work);
 
 struct prepare_options {
@@ -24,7 +25,8 @@ struct prepare_options {
     mode_t umask;
 };
 
-/* Both return 0, or another value with the failure. The outcome has the command's output. */
+/* These two functions run a hook, and store its exit status and output in `outcome`. They return 0,
+ * or nonzero with `failure` set. */
 int pull_hooks_prepare(const struct pull_hooks *hooks, uint64_t revision,
                        struct prepare_options options, struct job_outcome *outcome,
                        struct failure *failure);

@@ -10,10 +10,10 @@
 #include "client/compare/unfinished.h"
 #include "client/input/walk.h"
 
-/* Further keys are only counted, so that the message fits into a failure. */
+/* The space for naming invalid keys in a failure's message. Further keys are only counted. */
 enum { NAMED_SIZE_MAX = 440 };
 
-/* A file of the work directory. It has the prefix, once that has had a key without a lease. */
+/* A file in the work directory. It holds the prefix, once a key without a lease has been pulled. */
 #define PUSHED "pushed"
 
 #define KEY_EACH(item, mirror)                                                                    \
@@ -31,7 +31,7 @@ static const char *fault_of_part(const uint8_t *part, size_t size) {
     return memchr(part, '\0', size) ? "has a NUL byte" : NULL;
 }
 
-/* Returns a malloc'd phrase, or NULL if the key can be a file. */
+/* Returns a malloc'd phrase that says why the key cannot be a file, or NULL if it can. */
 static char *fault_of_key(struct key_files keys, struct bytes key) {
     size_t start = strlen(keys.prefix);
 

@@ -14,7 +14,7 @@ struct pull_manifest {
 /* Writes and syncs the file, but not its directory. */
 int pull_manifest_save(int at, const char *name, uint64_t revision,
                        const struct tree_listing *files);
-/* -EBADMSG: the file is incomplete, or not a manifest. */
+/* Reads a manifest. Returns -EBADMSG if the file is incomplete, or is not a manifest. */
 int pull_manifest_load(struct pull_manifest *manifest, int at, const char *name);
 /* The path of the first file that the manifest does not list, or NULL. */
 const char *pull_manifest_find_unlisted(const struct pull_manifest *manifest,

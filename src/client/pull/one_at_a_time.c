@@ -189,7 +189,8 @@ static enum machine_state install(struct attempt *attempt) {
 
 /* ---- failures ---- */
 
-/* Returns a sentence about the result, or NULL if there was nothing to undo. */
+/* Undoes the last exchange. Returns a sentence about the result, or NULL if there was nothing to
+ * undo. */
 static const char *put_files_back(struct pull *pull) {
     struct failure failure = {0};
     int r = pull_target_restore_previous(&pull->target, &failure);
@@ -215,7 +216,8 @@ void pull_undo_interrupted_turn(struct pull *pull) {
         pull->reporter.report.place = PLACE_FIRST;
 }
 
-/* Returns the malloc'd reason for the report. */
+/* Puts the previous files back, and runs the command for them. Returns the malloc'd reason for the
+ * report. */
 static char *roll_back(struct attempt *attempt) {
     struct pull *pull = attempt->pull;
     const char *result = DEFECT(PULL_NO_ROLLBACK) ? NULL : put_files_back(pull), *command = "";

@@ -1,14 +1,15 @@
-/* pull --one-at-a-time. */
+/* pull --one-at-a-time: the machines take turns, and undo an update that fails. */
 #pragma once
 
 #include "client/pull/steps.h"
 
-/* At the start: puts the previous files back if the last pull has ended in its turn. */
+/* Call it when pull starts. Puts the previous files back if the last pull has ended in its turn. */
 void pull_undo_interrupted_turn(struct pull *pull);
-/* The step PULL_UPDATE, which here only asks for a turn. */
+/* Runs the step PULL_UPDATE, which with --one-at-a-time checks the keys and schedules a turn. */
 void pull_request_turn(struct pull *pull);
-/* The step PULL_TURN, which joins the queue or uses the turn, and its time as loop_now(). */
+/* Runs the step PULL_TURN: joins the queue, or uses the turn if it has come. */
 void pull_advance_turn(struct pull *pull);
+/* Returns when the step PULL_TURN is due, as loop_now(), or LOOP_NEVER. */
 uint64_t pull_turn_due_time(const struct pull *pull);
-/* A sentence about what the machine waits for, or NULL. */
+/* Returns a sentence for the unit's status about what the machine waits for, or NULL. */
 const char *pull_turn_activity(const struct pull *pull);

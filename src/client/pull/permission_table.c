@@ -7,7 +7,7 @@
  */
 enum { OWNER, GROUP, MODE, PATH_SIZE, ACL_SIZE, DEFAULT_ACL_SIZE, NUMBER_COUNT };
 
-/* Of the first row that is not before the path. */
+/* Returns the index of the path's row, or the index at which that row would be inserted. */
 static size_t row_index(const struct permission_table *table, const char *path) {
     size_t low = 0, high = table->count;
 

@@ -1,4 +1,4 @@
-/* Permissions by path. */
+/* A table that maps paths to their permissions, and its encoding for a file. */
 #pragma once
 
 #include "client/pull/permissions.h"
@@ -11,7 +11,7 @@ struct file_identity {
 struct permission_row {
     char *path;
     struct file_permissions permissions;
-    struct file_identity identity; /* not encoded */
+    struct file_identity identity; /* kept only in memory */
 };
 
 /* Zeroed, it is empty. */
@@ -20,15 +20,15 @@ struct permission_table {
     size_t count;
 };
 
-/* A row is valid until the table changes. NULL: there is none. */
+/* Returns the path's row, which is valid until the table changes, or NULL. */
 const struct permission_row *permission_table_find(const struct permission_table *table,
                                                    const char *path);
-/* Copies the permissions, without the label. */
+/* Adds or replaces the path's row, with a copy of the permissions but without the SELinux label. */
 struct permission_row *permission_table_set(struct permission_table *table, const char *path,
                                             const struct file_permissions *permissions);
 void permission_table_remove(struct permission_table *table, const char *path);
-/* An empty table appends nothing. */
+/* Appends the rows to `encoded`. An empty table appends nothing. */
 void permission_table_encode(const struct permission_table *table, struct buffer *encoded);
-/* Returns 0 or -EBADMSG. */
+/* Adds the encoded rows to the table. Returns 0, or -EBADMSG if the encoding is invalid. */
 int permission_table_decode(struct permission_table *table, struct bytes encoded);
 void permission_table_deinit(struct permission_table *table);

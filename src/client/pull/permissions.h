@@ -13,16 +13,16 @@ struct file_permissions {
     struct buffer acl, default_acl, label; /* empty: none */
 };
 
-/* Replaces the contents of `permissions`, which starts zeroed. */
+/* Reads the permissions of `fd` into `permissions`, which is zeroed or holds an earlier result. */
 int file_permissions_read(struct file_permissions *permissions, int fd);
 /* Gives a file or directory exactly these permissions. */
 int file_permissions_copy(const struct file_permissions *permissions, int fd);
-/* Those of a new entry of `parent`, which is at or below `top`. The type is S_IFREG or S_IFDIR. The
- * result borrows from `parent`. */
+/* Returns the permissions that pull gives to a new entry of the directory `parent`. `top` is the
+ * pulled directory, and `type` is S_IFREG or S_IFDIR. The result borrows from `parent`. */
 struct file_permissions file_permissions_inherit(const struct file_permissions *parent,
                                                  const struct file_permissions *top, mode_t type);
 /* Compares the owner, group, mode and ACL. */
 bool file_permissions_equal(const struct file_permissions *a, const struct file_permissions *b);
-/* Ignores the rights that are also bits of the mode. */
+/* Compares two ACLs, but ignores the rights that are also bits of the mode. */
 bool file_acls_equal(const struct buffer *a, const struct buffer *b);
 void file_permissions_deinit(struct file_permissions *permissions);

@@ -104,7 +104,7 @@ static int save_record(struct private_paths *paths, struct failure *failure) {
 struct private_scan {
     struct private_paths *paths;
     struct file_permissions top;
-    size_t present; /* of the recorded paths */
+    size_t present; /* how many of the recorded paths exist */
 };
 
 static void record_unless_public(struct private_paths *paths, const char *path,
@@ -148,7 +148,8 @@ static int scan_entry(void *data, struct walk_entry *entry, struct failure *fail
         return r;
     if (type == S_IFREG) /* only --prepare= decides what is executable */
         own.mode &= S_IFMT | DEFFILEMODE;
-    /* Opening the directory does not open its subdirectories, which may be meant to stay closed. */
+    /* A wider mode of the directory does not reach its subdirectories, which may be meant to stay
+     * private. */
     if (type == S_IFDIR && (parent.mode & ~own.mode & ACCESSPERMS) != 0)
         former = NULL;
     if (!(known && file_permissions_equal(known, &own)) &&
@@ -160,7 +161,7 @@ static int scan_entry(void *data, struct walk_entry *entry, struct failure *fail
     return 0;
 }
 
-/* Files with ever new names must not fill the record. */
+/* Drops the rows of deleted files, so that changing file names cannot fill the record. */
 static void forget_absent_files(struct permission_table *table, int fd) {
     for (size_t i = table->count; i-- > 0;)
         if (S_ISREG(table->rows[i].permissions.mode) &&

@@ -1,7 +1,8 @@
 /*
- * The record of what is private in a pulled directory. It outlasts a version that lacks the path,
- * the deletion of the directory and, for a directory in memory, a reboot. Functions that return an
- * int return 0, or another value with the failure.
+ * Keys have no modes, so pull records which paths of its directory are private, and keeps them
+ * private in later versions. The record outlasts a version that lacks the path, the deletion of the
+ * directory and, for a directory in memory, a reboot. Functions that return an int return 0, or
+ * nonzero with `failure` set.
  */
 #pragma once
 
@@ -13,16 +14,17 @@ struct private_paths {
     struct permission_table table;
     const char *directory;
     char *file;
-    char *lasting_file; /* a copy on disk; NULL: none is kept */
+    char *lasting_file; /* a copy on disk, if `file` is in memory; otherwise NULL */
     struct buffer saved;
 };
 
-/* `directory` is borrowed. */
+/* Loads the record from the work directory, or from its copy on disk. `directory` is borrowed. */
 int private_paths_load(struct private_paths *paths, const char *directory, const char *work_path,
                        struct failure *failure);
-/* Records the present state of the directory `fd`. */
+/* Records and saves the permissions that the paths in the directory `fd` have now. */
 int private_paths_scan(struct private_paths *paths, int fd, struct failure *failure);
-/* Call it when the directory has a version that has inherited from `top`, and then scan it. */
+/* Records that the installed files have inherited their permissions from `top`. Call
+ * private_paths_scan() afterwards. */
 void private_paths_set_inherited(struct private_paths *paths, const struct file_permissions *top);
 /* The permissions that a path of this type (S_IFREG or S_IFDIR) keeps, or NULL if it inherits them.
  * The directory itself is ".". */

@@ -32,7 +32,8 @@ static int read_keys(struct pull *pull) {
     return fail_call(pull->invocation, r, NULL, &failure);
 }
 
-/* A command that is due from an earlier pull runs even if this one fails. */
+/* A command that is still due from an earlier pull runs even if this pull cannot update the
+ * files. */
 static int pull_once(struct pull *pull) {
     int status = read_keys(pull), command_status;
 
@@ -44,7 +45,8 @@ static int pull_once(struct pull *pull) {
 
 /* ---- --follow ---- */
 
-/* After a restore on other machines, the administrator corrects client.conf. */
+/* Switches to a new client if the endpoints in client.conf have changed, as they do when the
+ * cluster is restored on other machines. */
 static void reload_endpoints(struct pull *pull) {
     _cleanup_(client_options_deinit) struct client_options settings = {0};
     const struct route *route = pull->invocation->route;
@@ -67,7 +69,8 @@ static void reload_endpoints(struct pull *pull) {
     pull->client = client;
 }
 
-/* Even a refusal is waited out, because a role or a certificate can be corrected. */
+/* Reports the mirror's problems, and schedules a new mirror after a failure. Even a refusal is
+ * retried, because a role or a certificate can be corrected. */
 static void check_mirror(struct pull *pull) {
     const struct raftkv_failure *failure = raftkv_mirror_failure(pull->mirror);
 
@@ -95,7 +98,7 @@ static uint64_t due_time(const struct pull *pull, enum pull_step step) {
     return step == PULL_TURN ? pull_turn_due_time(pull) : pull->due[step];
 }
 
-/* The one that has been due for the longest time, so that none can starve another. */
+/* Returns the step with the earliest due time, so that no step can starve another. */
 static enum pull_step next_step(const struct pull *pull) {
     enum pull_step next = 0;
 

@@ -11,7 +11,7 @@
 
 enum { EXCERPT_MAX = 300, LINE_SIZE = 1024, STATUS_SIZE = 2048 };
 
-/* Returns whether the text is another one now. */
+/* Stores a copy of the text in `field`. Returns whether the text has changed. */
 static bool replace_text(char **field, const char *text) {
     bool differs = strcmp(*field ?: "", text ?: "") != 0;
 
@@ -58,7 +58,8 @@ static bool is_public(const char *directory) {
     return true;
 }
 
-/* Every user can read a unit's status, and a check may quote a secret file. */
+/* Returns the malloc'd end of a failed check's output, or NULL. The output for a private directory
+ * is withheld, because it may quote a secret, and every user can read a unit's status. */
 static char *excerpt_of(const struct job_outcome *outcome, const char *directory) {
     size_t size = outcome->output_size < EXCERPT_MAX ? outcome->output_size : EXCERPT_MAX;
     char *text;

@@ -12,14 +12,14 @@ struct pull_result {
     bool changed;
 };
 
-/* Set the first two members, and zero the rest. */
+/* The caller sets `output` and `target`, and zeroes the rest. */
 struct pull_report {
     const struct output *output;
     const struct pull_target *target;
 
-    char *problems[PULL_STEP_COUNT]; /* NULL: none */
-    char *excerpt;                   /* of the output of a failed --prepare= */
-    char *status;                    /* as last sent */
+    char *problems[PULL_STEP_COUNT]; /* why each step has failed; NULL: it has not */
+    char *excerpt;                   /* the end of the output of a failed --prepare= */
+    char *status;                    /* the status that was last sent to systemd */
 
     /* The command may write data to standard output, so the result of an update is held back until
      * the command has run. See job/shared_output.h. */
@@ -27,14 +27,15 @@ struct pull_report {
     struct pull_result unprinted;
 };
 
-/* Sets the step's problem, or with NULL ends it. Logs it unless it is the same as before. */
+/* Sets the step's problem, or clears it with NULL. Logs the problem unless it is unchanged. */
 void pull_report_problem(struct pull_report *report, enum pull_step step, const char *problem);
-/* `failure` is NULL if the update has succeeded. */
+/* Prints the result of an update, and the output of --prepare=. `failure` is NULL after a
+ * success. */
 void pull_report_update(struct pull_report *report, const struct pull_update *update,
                         const struct failure *failure);
 /* Call it after the command has run. Prints the result that was held back, if there is one. */
 void pull_report_command(struct pull_report *report, const struct job_outcome *outcome);
-/* Also reports that the unit is ready, if the directory holds a revision. `activity` is a sentence,
- * or NULL. */
+/* Sends the unit's status to systemd, and reports the unit as ready if the directory holds a
+ * revision. `activity` is a sentence about what pull is doing, or NULL. */
 void pull_report_status(struct pull_report *report, const char *activity);
 void pull_report_deinit(struct pull_report *report);

@@ -14,7 +14,7 @@
 
 enum { CALL_TIMEOUT_US = 10 * 1000 * 1000, POLL_MS = 200 };
 
-/* NULL: systemd cannot be reached. */
+/* Returns a connection to systemd, or NULL if systemd cannot be reached. */
 static sd_bus *connect_to_manager(void) {
     sd_bus *bus = NULL;
 
@@ -30,7 +30,8 @@ static int read_start_time(sd_bus *bus, const char *path, uint64_t *ret) {
                                        "InactiveExitTimestampMonotonic", NULL, 't', ret);
 }
 
-/* Not "auto-restart", which is also a state of an activating service. */
+/* An activating service in the state "auto-restart" does not count, because it has read no file
+ * yet. */
 static bool is_starting(const char *sub_state) {
     return starts_with(sub_state, "start");
 }
@@ -64,7 +65,8 @@ static bool is_ordered_after(sd_bus *bus, const char *path, const char *unit) {
     return false;
 }
 
-/* Such a service is starting for as long as it runs, and reads the files again next time. */
+/* A oneshot service without RemainAfterExit= counts as starting for as long as it runs. Pull does
+ * not wait for it, because its next run reads the files again. */
 static bool is_batch_job(sd_bus *bus, const char *path) {
     _cleanup_free_ char *type = NULL;
     int remains = false;

@@ -22,8 +22,9 @@ struct starting_services {
 enum start_state { START_REPLACED, START_FINISHED, START_RUNNING };
 
 void starting_services_find(struct starting_services *ret, char **command);
-/* Waits for at most this long or until an ending signal, and removes the starts that have ended. */
+/* Waits until the services have started, `limit_ms` has passed, or a signal ends pull. Removes the
+ * services whose starts have ended from the list. */
 void starting_services_wait(struct starting_services *services, uint64_t limit_ms,
                             struct job_background background);
-/* START_REPLACED: the service has been started again. */
+/* Returns what has become of the start. START_REPLACED means that a later start has replaced it. */
 enum start_state starting_service_state(const struct starting_service *service);

@@ -7,7 +7,7 @@
 #include "client/pull/held_version.h"
 #include "library/internal.h"
 
-/* An update waits for a pause in the changes, but a steady stream of them cannot prevent it. */
+/* An update waits for a pause in the changes, but at most BURST_MAX_MS. */
 enum { BURST_PAUSE_MS = 100, BURST_MAX_MS = 2000 };
 
 void pull_schedule(struct pull *pull, enum pull_step step, bool has_failed) {
@@ -15,7 +15,8 @@ void pull_schedule(struct pull *pull, enum pull_step step, bool has_failed) {
     pull->due[step] = has_failed ? loop_now() + pull->retry_ms[step] : LOOP_NEVER;
 }
 
-/* A failure that repeats itself changes nothing, even if its output has the time. */
+/* A repeated failure leaves the report unchanged, even if its output differs, as by a timestamp. A
+ * machine that keeps failing therefore does not keep writing its output. */
 void pull_describe(const struct pull *pull, struct rollout_report *report, enum machine_state state,
                    const char *reason, const struct job_outcome *outcome) {
     size_t size =
@@ -88,7 +89,7 @@ const struct raftkv_failure *pull_read_keys(struct pull *pull) {
 int pull_begin_update(struct pull *pull, struct pull_update *ret, struct failure *failure) {
     struct rollout_report *report = &pull->reporter.report;
 
-    check(pull->mirror && pull->revision > 0); /* the copy is one whole revision */
+    check(pull->mirror && pull->revision > 0); /* the mirror holds one whole revision */
     *ret = (struct pull_update){.target = &pull->target,
                                 .hooks = &pull->hooks,
                                 .keys = {pull->mirror, pull->prefix, pull->target.work_path},
@@ -138,7 +139,8 @@ int pull_update_directory(struct pull *pull) {
     if (status == 0 && pull_update_run(&update, &failure) != 0)
         status = EXIT_STATUS_LOCAL;
     pull_end_update(pull, &update, status != 0 ? &failure : NULL);
-    /* Keys that cannot be files would fail again. A change meanwhile has set its own time. */
+    /* Retry only a local failure, because keys that cannot be files would fail again. If the keys
+     * have changed meanwhile, the next update is already scheduled. */
     if (pull->burst_end == LOOP_NEVER)
         pull_schedule(pull, PULL_UPDATE, status == EXIT_STATUS_LOCAL);
     if (update.changed || pull->retry_ms[PULL_COMMAND] == 0)
@@ -149,7 +151,8 @@ int pull_update_directory(struct pull *pull) {
 /* ---- the command ---- */
 
 int pull_try_command(struct pull *pull, struct job_outcome *outcome, struct failure *failure) {
-    /* The command may wait for a service that is ordered after this unit, so that must be ready. */
+    /* Report the unit as ready first, because the command may wait for a service that is ordered
+     * after this unit. */
     pull_report_status(&pull->report, pull->hooks.command ? "The command is running." : NULL);
     return pull_hooks_run_command(&pull->hooks, pull->target.revision, outcome, failure);
 }

@@ -1,12 +1,16 @@
 /*
+ * After a crash, pull must know which version the directory holds, and whether the command has run
+ * for it. The name of the version's manifest records that.
+ *
  * A version's manifest is renamed as the version advances, which needs no free space:
  *
- * 1. NEXT is synced before the switch.
+ * 1. NEXT is synced before the exchange.
  * 2. One rename exchanges the candidate and the directory.
  * 3. NEXT becomes INSTALLED. After a crash, its digest tells whether step 2 has happened.
  * 4. INSTALLED becomes CURRENT once the command has succeeded.
  *
- * PREVIOUS exists while a switch may have to be undone. That is steps 1 to 3 with it as NEXT.
+ * PREVIOUS is the manifest of the old version while an exchange may have to be undone. A rollback
+ * links it as NEXT, and repeats steps 1 to 3.
  */
 #include "client/pull/target.h"
 
@@ -27,10 +31,11 @@
 #define INSTALLED "installed"
 #define CURRENT "current"
 #define PREVIOUS "previous"
-#define CANDIDATE "candidate"     /* after a switch, the old version, which readers may have open */
-#define PERMISSIONS "permissions" /* an empty directory with those of the target */
+#define CANDIDATE "candidate"     /* after an exchange, the old version, which may be in use */
+#define PERMISSIONS "permissions" /* an empty directory with the target's permissions */
 
-/* After a kill, the lock is held until the commands of that pull have been killed too. */
+/* How long to wait for the work directory's lock. A killed pull holds it until its hooks have been
+ * killed too. */
 enum { LOCK_WAIT_MS = 5000, LOCK_POLL_MS = 20 };
 
 static int open_directory_at(int at, const char *name) {
@@ -133,7 +138,8 @@ static int refuse_file(const struct pull_target *target, const char *path,
 
 /* ---- the manifests ---- */
 
-/* The switch must be on disk before the manifest says so. */
+/* Renames NEXT to INSTALLED. The exchange is synced first, so that the name is true after a
+ * crash. */
 static int note_installed(const struct pull_target *target) {
     if (fsync(target->parent) < 0 || renameat(target->work, NEXT, target->work, INSTALLED) < 0 ||
         fsync(target->work) < 0)
@@ -357,14 +363,15 @@ static int remove_candidate(const struct pull_target *target, struct failure *fa
     const struct directory_walk walk = {
         .visit = remove_file, .leave = remove_directory, .top = target->work_path};
 
-    /* Until the last switch is on disk, a power failure could bring the old version back. */
+    /* Sync the last exchange before deleting the old version, which a power failure could otherwise
+     * bring back. */
     if (faccessat(target->work, NEXT, F_OK, 0) == 0 && fsync(target->parent) < 0)
         return failure_at_path(failure, -errno, target->path, NULL);
     return directory_walk(target->work, &walk, failure);
 }
 
 void pull_target_drop_candidate(const struct pull_target *target) {
-    struct failure ignored; /* the next candidate reports it */
+    struct failure ignored; /* pull_target_new_candidate() meets the error again */
 
     remove_candidate(target, &ignored);
 }
@@ -401,7 +408,7 @@ static int refuse_image(const struct pull_target *target, struct failure *failur
                        path, path, path, path);
 }
 
-/* `r` is the result of creating NEXT. */
+/* Exchanges the directories, and records that. `r` is the caller's result of creating NEXT. */
 static int switch_to_next(struct pull_target *target, int r, uint64_t revision,
                           struct failure *failure) {
     if (r == 0 && fsync(target->work) < 0)
@@ -458,8 +465,8 @@ static bool has_files_of(int at, const char *name, const struct pull_manifest *m
            tree_listing_digests_equal(files.digest, manifest->digest);
 }
 
-/* The manifest covers the modes. It is written only if they change, because the disk may be full.
- */
+/* Applies to the previous files any mode that was restricted since the exchange. Their manifest
+ * covers the modes, but is rewritten only if one changes, because the disk may be full. */
 static int restrict_previous(const struct pull_target *target, const struct pull_manifest *previous,
                              struct failure *failure) {
     _cleanup_(tree_listing_deinit) struct tree_listing files = {0};

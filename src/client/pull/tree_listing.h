@@ -18,13 +18,13 @@ struct listed_file {
 struct tree_listing {
     struct listed_file *files; /* all but the directories, sorted by path */
     size_t count;
-    uint8_t digest[FILE_DIGEST_SIZE]; /* of everything, including the directories */
+    uint8_t digest[FILE_DIGEST_SIZE]; /* covers all files and subdirectories */
 };
 
-/* `top` names the directory in messages. Refuses a mount point below it. Returns as
+/* Lists the directory `fd`, which messages call `top`. Refuses a mount point below it. Returns as
  * directory_walk() does. */
 int tree_listing_read(struct tree_listing *list, int fd, const char *top, struct failure *failure);
-/* NULL: there is no such file. */
+/* Returns the file with this path, or NULL. */
 const struct listed_file *tree_listing_find(const struct tree_listing *list, const char *path);
 void tree_listing_deinit(struct tree_listing *list);
 

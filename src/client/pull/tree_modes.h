@@ -1,4 +1,4 @@
-/* Keeps a rollback from opening what has been closed since the exchange. */
+/* Keeps a rollback from making a path readable that was made private after the exchange. */
 #pragma once
 
 #include "base/error.h"

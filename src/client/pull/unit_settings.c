@@ -45,11 +45,12 @@ enum { KEY_COUNT = sizeof keys / sizeof *keys };
 
 struct settings_file {
     const char *path, *text;
-    const char *places[KEY_COUNT]; /* in the text; NULL: the file does not set the key */
+    const char *places[KEY_COUNT]; /* where `text` sets each key; NULL: nowhere */
     bool has_error;
 };
 
-/* `place` may be NULL. */
+/* Logs an error or a warning. `place` points into the text and gives the line number, or is
+ * NULL. */
 __attribute__((format(printf, 4, 5))) static void
 report_at(struct settings_file *file, const char *place, bool is_error, const char *format, ...) {
     char message[512], where[16] = "";
@@ -127,7 +128,8 @@ static void check_backslashes(struct settings_file *file, const char *at, const 
         }
 }
 
-/* A value has quoted parts, and then an unquoted rest. `key` may be -1. Returns the value's end. */
+/* Checks a value, which systemd reads as quoted parts followed by an unquoted rest. `key` is -1 for
+ * a variable that is not a setting. Returns the end of the value. */
 static const char *check_value(struct settings_file *file, const char *start, int key) {
     const char *at = start + strspn(start, BLANKS), *end;
     bool is_quoted = *at == '\'' || *at == '"';
@@ -186,7 +188,7 @@ static const char *check_comment(struct settings_file *file, const char *start) 
 
 /* ---- the values ---- */
 
-/* Returns 0 if the key is not set. */
+/* Returns the key's duration in milliseconds, or 0 if the key is not set or is invalid. */
 static uint64_t take_time(struct settings_file *file, int key) {
     const char *text = environment_value(keys[key]);
     uint64_t milliseconds = text ? time_parse(text) : 0;

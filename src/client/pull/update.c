@@ -1,8 +1,11 @@
 /*
+ * A service must never see a partial or unchecked version, so an update builds a candidate
+ * directory beside the real one:
+ *
  * 1. The keys are written to a new candidate.
- * 2. --prepare= checks and changes it.
- * 3. It gets its final permissions, and is compared with the directory.
- * 4. If they differ, it is synced, and the two are exchanged.
+ * 2. --prepare= checks the candidate, and may change it.
+ * 3. The candidate gets its final permissions, and is compared with the directory.
+ * 4. If the two differ, the candidate is synced, and they are exchanged.
  */
 #include "client/pull/update.h"
 
@@ -13,7 +16,7 @@
 #include "client/input/walk.h"
 #include "client/pull/candidate_permissions.h"
 
-/* Above this, one syncfs() is faster than an fsync() for each file and directory. */
+/* For more entries than this, one syncfs() is faster than an fsync() for each entry. */
 enum { SINGLE_SYNCS_MAX = 32 };
 
 struct pull_candidate {

@@ -5,27 +5,29 @@
 #include "client/pull/key_files.h"
 #include "client/pull/target.h"
 
-/* Lets the caller refuse the next step, by returning a failure. Zeroed, it allows all. The keys
- * have been written by then, so the mirror may change. */
+/* Optional callbacks with which the caller can end an update, by returning nonzero with `failure`
+ * set. They may run the client and so change the mirror, because the candidate is already
+ * written. */
 struct update_guard {
     int (*before_prepare)(void *data, struct failure *failure);
     int (*before_switch)(void *data, const struct tree_listing *old_files, struct failure *failure);
     void *data;
 };
 
-/* Set the first six members, and zero the rest. */
+/* The caller sets the first group of members, and pull_update_run() sets the second. */
 struct pull_update {
     struct pull_target *target;
     const struct pull_hooks *hooks;
-    struct key_files keys; /* checked */
+    struct key_files keys; /* accepted by key_files_check() */
     uint64_t revision;
     struct update_guard guard;
     bool may_be_undone; /* if so, the caller calls key_files_note_pushed() after its checks */
 
     bool changed;
     size_t files;
-    struct job_outcome prepared; /* with the output of --prepare= */
+    struct job_outcome prepared; /* the exit status and output of --prepare= */
 };
 
-/* Returns 0, or another value with the failure. */
+/* Builds and checks a candidate, and exchanges it with the directory if the two differ. Returns 0,
+ * or nonzero with `failure` set. */
 int pull_update_run(struct pull_update *update, struct failure *failure);

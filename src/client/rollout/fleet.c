@@ -33,7 +33,8 @@ static int read_range(struct fleet *fleet, const char *range, struct failure *fa
     return scan_prefix(fleet->invocation, (struct prefix_scan){range, 0, take_key, fleet}, failure);
 }
 
-/* Machines that pull a shorter prefix get these keys too, but a role may end at this one. */
+/* Also reads the reports of enclosing prefixes, whose machines get these keys too. Those are
+ * skipped if the user's role does not cover them. */
 static int read_reports(struct fleet *fleet) {
     _cleanup_free_ char *range = xasprintf(ROLLOUT_ROOT "%s", fleet->prefix);
     struct failure failure = {0};
@@ -59,7 +60,7 @@ static int read_reports(struct fleet *fleet) {
     return r != 0 ? fail_call(fleet->invocation, r, NULL, &failure) : 0;
 }
 
-/* It is unknown until a machine has seen the push. */
+/* Returns the newest reported version, or an empty ID if all reports predate the push. */
 static struct version_id newest_reported(const struct fleet *fleet, const struct rollout *rollout) {
     struct version_id id = rollout->push.version;
     uint64_t newest = rollout->push.revision;
@@ -100,7 +101,8 @@ static int compare_machines(const void *left, const void *right) {
                ?: (a->state == MACHINE_ABSENT) - (b->state == MACHINE_ABSENT);
 }
 
-/* Sorts the machines, and drops the second report of those that are running. */
+/* Sorts the machines. A running machine has two reports, of which the one without a lease is
+ * dropped. */
 static void merge_reports(struct rollout *rollout) {
     struct rollout_entry *machines = rollout->machines;
     size_t kept = 1;

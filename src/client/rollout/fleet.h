@@ -28,7 +28,8 @@ struct fleet {
     for (struct rollout * (rollout) = (fleet)->rollouts; \
          (rollout) && (rollout) < (fleet)->rollouts + (fleet)->count; (rollout)++)
 
-/* Returns an exit status. When it is repeated, it reads only the reports again. */
+/* Reads and judges the selected rollouts, and returns an exit status. A repeated call reads the
+ * reports again, but keeps the versions of the first call. */
 int fleet_read(struct fleet *fleet);
 void fleet_deinit(struct fleet *fleet);
 

@@ -47,7 +47,8 @@ const char *report_reason(const struct rollout_report *report) {
 
 /* ---- JSON ---- */
 
-/* A member of a record: a uint64_t, or with a size a string. Empty ones are left out. */
+/* A member of a record: a string of `size` bytes, or a uint64_t if `size` is 0. Empty strings and
+ * zeros are not encoded. */
 struct record_field {
     const char *name;
     size_t offset, size;
@@ -75,7 +76,7 @@ static const struct record_field push_fields[] = {
     {0},
 };
 
-/* Adds the fields to the object, and frees it. */
+/* Adds the record's fields to `object`, and frees the object. Returns its malloc'd JSON text. */
 static char *encode(struct json_object *object, const struct record_field *field,
                     const void *record) {
     char *text;
@@ -97,7 +98,8 @@ static const char *text_member(const struct json_object *object, const char *nam
     return json_object_get_string(json_object_object_get(object, name)) ?: "";
 }
 
-/* Returns the parsed value, or NULL. */
+/* Fills the record's fields from JSON. Returns the parsed value, which the caller releases, or
+ * NULL. */
 static struct json_object *decode(struct raftkv_bytes value, const struct record_field *field,
                                   void *record) {
     _cleanup_free_ char *text = NULL;

@@ -33,8 +33,8 @@ enum machine_state {
     MACHINE_CURRENT,
     MACHINE_REJECTED, /* the files were not exchanged */
     MACHINE_FAILED,   /* the command has failed */
-    MACHINE_DENIED,   /* it may not read the keys */
-    /* Only a reader of the reports concludes these. */
+    MACHINE_DENIED,   /* the machine may not read the keys */
+    /* No machine reports the following states; fleet_read() derives them. */
     MACHINE_STOPPED,
     MACHINE_ABSENT,
 };
@@ -68,13 +68,14 @@ struct push_record {
 
 char *rollout_key(const char *prefix, const char *name);
 char *record_key_text(const struct raftkv_item *item);
-/* Whether the folder is below the prefix itself, so that writing it would change the version. */
+/* Whether the prefix is below ROLLOUT_ROOT. Such a prefix gets no records, because writing them
+ * could change its version. */
 bool rollout_is_own_prefix(const char *prefix);
 const char *trial_key_name(enum trial_kind kind);
 const char *machine_state_name(enum machine_state state);
 
 bool report_is_same_machine(const struct rollout_report *a, const struct rollout_report *b);
-/* For a report of a failure, or of an update that has never ended. */
+/* Returns a sentence that explains a failure, or an update that has never ended. */
 const char *report_reason(const struct rollout_report *report);
 
 /* Decoding returns false if the value is no such record. Decoded texts are safe for a terminal. */

@@ -1,10 +1,13 @@
 /*
+ * A machine's report must be up to date while its pull runs, and must disappear when the pull ends.
+ * The reporter therefore attaches it to a session:
+ *
  * 1. It reads its own key. That tests the permission without a write, and finds the lease of a pull
  *    that was killed here, which would keep its place in the queue.
  * 2. It starts a session.
  * 3. It writes the report, one request at a time, so that an older one cannot overtake.
  *
- * When the session ends, it starts again.
+ * When the session ends, the reporter starts again at step 1.
  */
 #include "client/rollout/reporter.h"
 
@@ -44,7 +47,8 @@ void reporter_init(struct reporter *reporter, const char *prefix, const char *di
     gethostname(host, sizeof host - 1);
     escape_line(report->host, sizeof report->host, host);
     escape_line(report->directory, sizeof report->directory, directory);
-    /* Two running machines may have one name, but a reinstalled one must not be listed twice. */
+    /* Only the running key covers the machine ID. Two running machines may share a host name, but a
+     * reinstalled machine must not be listed twice. */
     (void)sd_id128_get_machine(&machine);
     report->id = id_of_machine(report, machine);
     reporter->running_key = key_of_machine(prefix, ROLLOUT_RUNNING, report->id);
@@ -82,7 +86,8 @@ static char *describe_obstacle(const struct reporter *reporter,
                      reporter->prefix);
 }
 
-/* An outage is not logged, because pull already does that for its keys. */
+/* Schedules the next attempt, and logs a refusal once. An outage is not logged here, because pull
+ * logs that it cannot read its keys. */
 static void retry_later(struct reporter *reporter, const struct raftkv_failure *failure) {
     bool is_refusal =
         failure->code == RAFTKV_ERROR_PERMISSION_DENIED || failure->code == RAFTKV_ERROR_NO_SPACE ||
@@ -113,7 +118,8 @@ static void take_own_key(void *data, const struct raftkv_answer *answer) {
         retry_later(reporter, failure);
         return;
     }
-    /* Only once, or two clones of a machine would keep ending each other's sessions. */
+    /* Revoke the lease of an earlier pull only once. Otherwise two clones of a machine would keep
+     * ending each other's sessions. */
     if (item && item->lease != 0 && !reporter->has_ended_predecessor)
         raftkv_call_async(reporter->client, raftkv_revoke_lease(item->lease), ignore_answer, NULL);
     reporter->has_ended_predecessor = true;

@@ -16,9 +16,10 @@
 #include "client/transport/outage.h"
 
 enum { POLL_MIN_MS = 50, POLL_MAX_MS = 500 };
-/* Outside a terminal, each report of progress is a line. */
+/* The shortest time between two lines of progress, when the output is not a terminal. */
 enum { PROGRESS_LINE_MS = 2000 };
-/* A pull that has lost its lease, as in an outage, looks absent until it reports again. */
+/* How long --wait waits for a machine that has become absent. After an outage, a pull looks absent
+ * until it has a new lease. */
 enum { RETURN_MS = 5000 };
 
 static int judge(const struct fleet *fleet) {
@@ -57,7 +58,8 @@ static void show(const struct fleet *fleet) {
 
 /* ---- rollout ---- */
 
-/* The condition protects a turn or a machine that has started since the entry was read. */
+/* Deletes the entry's key unless it has changed, which protects a turn or a machine that has
+ * started since the entry was read. */
 static int delete_entry(struct invocation *invocation, const struct rollout_entry *entry) {
     Raftkv__V1__DeleteRequest body = RAFTKV__V1__DELETE_REQUEST__INIT;
     Raftkv__V1__Compare unchanged = RAFTKV__V1__COMPARE__INIT;
@@ -241,7 +243,8 @@ static void describe_pusher(struct invocation *invocation, struct push_record *r
     gethostname(record->host, sizeof record->host - 1);
 }
 
-/* The push has succeeded even without its record, and a role need not allow one. */
+/* Writes the push record. Errors are ignored, because the keys are already pushed, and the user's
+ * role need not cover the record. */
 static void record_push(struct invocation *invocation, const char *prefix,
                         struct push_revisions push) {
     struct push_record record = {
@@ -284,7 +287,8 @@ static int read_despite_outage(struct fleet *fleet, uint64_t start) {
     }
 }
 
-/* It polls, because one list is cheaper than the events of a large fleet's turns. */
+/* Carries out --wait. It polls, because a list is cheaper than the events of a large fleet's
+ * turns. */
 static int wait_for_machines(struct fleet *fleet, uint64_t undo_revision) {
     uint64_t start = transport_now(), told_at = start, return_by = 0;
     size_t told = SIZE_MAX, most_running = 0;

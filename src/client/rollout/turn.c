@@ -40,7 +40,8 @@ static int call(const struct rollout_turn *turn, struct raftkv_request *request,
     struct raftkv_client *client = turn->reporter->client;
     int r;
 
-    /* The command may have restarted the network, or the only node. */
+    /* Wait for a node to come back, because the command may have restarted the network or the only
+     * node. */
     raftkv_client_set_wait_for_nodes(client, true);
     raftkv_request_set_timeout(request, turn->reporter->ttl_ms);
     r = raftkv_call(client, request, ret);

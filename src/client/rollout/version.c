@@ -53,7 +53,8 @@ struct rollout_version version_of_mirror(const struct raftkv_mirror *mirror) {
 
 /* ---- encryption ---- */
 
-/* Works in place. `size` includes the header. */
+/* Encrypts or decrypts `message` in place, and returns whether that has succeeded. `size` includes
+ * the header. */
 static bool run_cipher(const struct rollout_version *version, uint8_t *message, size_t size,
                        bool encrypts) {
     EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();

@@ -20,14 +20,14 @@ static inline bool version_equal(struct version_id a, struct version_id b) {
     return strcmp(a.text, b.text) == 0;
 }
 
-/* Zeroed, it has no keys. Add them in ascending order. */
+/* Computes a version from keys, which must be added in ascending order. It starts zeroed. */
 struct version_builder {
     EVP_MD_CTX *digest;
     size_t key_count;
 };
 
 void version_add(struct version_builder *builder, const struct raftkv_item *item);
-/* Also releases the builder. */
+/* Returns the version of the added keys, and releases the builder. */
 struct rollout_version version_finish(struct version_builder *builder);
 
 /* The version of a prefix is that of its pushed keys, which are those without a lease. */

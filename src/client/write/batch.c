@@ -1,6 +1,7 @@
 /*
- * Each item with a condition is a nested transaction, so that a conflict leaves out only that item.
- * A branch holds too few operations for a batch, so these are nested once more, in groups.
+ * A conflict on one key must not fail the whole batch, so each conditional item is a nested
+ * transaction. One branch cannot hold that many operations, so the items are nested once more, in
+ * groups.
  */
 #include "client/write/batch.h"
 
@@ -18,7 +19,7 @@ enum {
     GROUP_ITEMS = OPERATIONS_OF_TRANSACTION_MAX,
     GROUPS_MAX = (BATCH_ITEMS_MAX + GROUP_ITEMS - 1) / GROUP_ITEMS,
     COMPARES_MAX = 3,
-    ITEM_OVERHEAD = 80, /* bytes of its encoding */
+    ITEM_OVERHEAD = 80, /* the bytes that an encoded item needs beyond its key and value */
     CONDITIONAL_BYTES_MAX = ENTRY_SIZE_MAX - 512,
     PLAIN_BYTES_MAX = 1024 * 1024,
 };
@@ -211,7 +212,7 @@ int lease_look_up(struct invocation *invocation, uint64_t lease, struct lease_id
     int r, status;
 
     body.lease = lease;
-    body.keys_from = bytes_field_of("\xff\xff"); /* its keys are not wanted */
+    body.keys_from = bytes_field_of("\xff\xff"); /* skips the lease's keys */
     r = invocation_try(invocation, REQUEST_OF(LEASES, leases, &body), &response, &failure);
     *ret = (struct lease_identity){0};
     if (r == 0 && response_code(response) == ERROR_NOT_FOUND)
@@ -226,7 +227,8 @@ int lease_look_up(struct invocation *invocation, uint64_t lease, struct lease_id
     return status;
 }
 
-/* Only after a refusal, because a node with etcd's access rules lets users share leases. */
+/* Leaves out the items whose lease has ended or is another user's. This is checked only after the
+ * node has refused the batch, because a node with etcd's access rules lets users share leases. */
 static int drop_unusable_leases(struct batch *batch, bool *ret_any) {
     for (struct batch_item *item = batch->items; item < batch->items + batch->count; item++) {
         struct lease_identity lease;
@@ -245,7 +247,8 @@ static int drop_unusable_leases(struct batch *batch, bool *ret_any) {
     return 0;
 }
 
-/* Returns whether a condition needs the history. */
+/* Adds the items that are still to be written. Returns whether one of their conditions needs the
+ * history. */
 static bool add_writes(struct batch *batch, struct message *message) {
     bool needs_history = false;
 
@@ -270,7 +273,7 @@ static bool add_writes(struct batch *batch, struct message *message) {
     return needs_history;
 }
 
-/* Call it after finish(). */
+/* Adds the guard's condition and write to the transaction that finish() has built. */
 static void add_guard(struct batch *batch, struct message *message) {
     Transaction *transaction = &message->transaction;
     struct part *guard = &message->guard;
@@ -299,7 +302,8 @@ static const char *history_obstacle(enum error_code code) {
     }
 }
 
-/* The error of a transaction that is known to have had no effect. `r` is that of writes_try(). */
+/* Returns the error with which a transaction was refused, or ERROR_OK. `r` is the result of
+ * writes_try(). */
 static enum error_code refusal_of(int r, const Response *response) {
     /* The library does not send an option to a node that would ignore it. */
     if (r != 0)

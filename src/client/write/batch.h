@@ -16,7 +16,7 @@ enum batch_outcome {
     BATCH_NO_SPACE,
 };
 
-/* The key in the cluster, compared with the result of a write. */
+/* How the key in the cluster compares with what the item would write. */
 enum batch_state {
     BATCH_SAME,
     BATCH_DIFFERENT,
@@ -35,19 +35,19 @@ struct batch_item {
 
 struct batch {
     struct writes writes;
-    bool conditional; /* otherwise `expected` is ignored, and batches are smaller */
-    /* If not 0, a missing key must have been missing since this revision. Reset with a warning if
-     * the cluster cannot tell. */
+    bool conditional; /* if false, `expected` is ignored, and batches are smaller */
+    /* If not 0, a key that must be missing must have been missing since this revision. If the
+     * cluster cannot check that, batch_write() warns and sets this member to 0. */
     uint64_t absent_since;
-    bool tolerates_no_space; /* that refusal is an outcome, and no error */
-    /* Unless its key is empty, batch_write() fails if that has another value, and otherwise
-     * rewrites it. Borrowed. */
+    bool tolerates_no_space; /* NoSpace gives the outcome BATCH_NO_SPACE instead of an error */
+    /* A borrowed key and value, or an empty key. batch_write() fails unless the key has this value,
+     * and rewrites the key with each batch. */
     struct batch_item guard;
 
     struct batch_item items[BATCH_ITEMS_MAX];
     size_t count, bytes;
 
-    uint64_t revision;    /* of the last transaction */
+    uint64_t revision;    /* the revision of the last transaction */
     bool outcome_unknown; /* batch_write() has failed, but may have written */
 };
 
@@ -55,33 +55,38 @@ struct batch *batch_new(struct invocation *invocation, bool conditional);
 struct batch *batch_free(struct batch *batch);
 void batch_reset(struct batch *batch);
 
-/* What an item counts for in a conditional batch, and whether that holds so many. */
+/* batch_item_size() returns the bytes that an item takes in a conditional batch. batch_holds()
+ * returns whether one such batch has room for `count` items with this total size. */
 size_t batch_item_size(const struct batch_item *item);
 bool batch_holds(uint64_t count, uint64_t size);
 
 bool batch_has_key(const struct batch *batch, struct bytes key);
-/* An empty batch takes any item. No batch takes a key twice. */
+/* Whether the item fits into the batch. An empty batch takes any item, and no batch takes a key
+ * twice. */
 bool batch_can_take(const struct batch *batch, const struct batch_item *item);
-/* Copies the key and value. */
+/* Adds an item that fits, with copies of its key and value. */
 void batch_append(struct batch *batch, const struct batch_item *item);
 
-/* Writes all items atomically, except those whose outcome says otherwise. */
+/* Writes the items in one transaction, and sets each `outcome`, which says if an item was left
+ * out. */
 int batch_write(struct batch *batch);
-/* Writes nothing. */
+/* Compares the items with the keys in the cluster, and sets each `state`. Writes nothing. */
 int batch_compare(struct batch *batch);
 
-/* For a caller that builds its own transaction from the items. */
+/* The messages of one put or delete, for a caller that builds its own transaction from the
+ * items. */
 struct batch_operation {
     Raftkv__V1__TransactionOperation operation;
     Raftkv__V1__PutRequest put;
     Raftkv__V1__DeleteRequest delete;
 };
 
-/* The result points to the item's key and value. */
+/* Fills `write` for the item, and returns its operation, which borrows the item's key and value. */
 Raftkv__V1__TransactionOperation *batch_operation_set(struct batch_operation *write,
                                                       const struct batch_item *item);
-/* Like writes_try(), and sets `outcome_unknown`. */
+/* Sends a request with writes_try(), returns that function's result, and sets `outcome_unknown`. */
 int batch_send(struct batch *batch, Request *request, Response **ret, struct failure *failure);
 
-/* The result has the ID 0 if the lease does not exist, or is not visible to the user. */
+/* Looks up a lease. `ret` has the ID 0 if the lease does not exist, or is not visible to the
+ * user. */
 int lease_look_up(struct invocation *invocation, uint64_t lease, struct lease_identity *ret);

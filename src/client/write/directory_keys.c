@@ -10,7 +10,7 @@
 #include "client/input/walk.h"
 #include "client/output/text.h"
 
-enum { NAMED_FILES_MAX = 20 }; /* in one warning */
+enum { NAMED_FILES_MAX = 20 }; /* how many files one warning names */
 
 struct named_files {
     struct buffer names;
@@ -24,7 +24,7 @@ struct directory_reader {
     struct buffer value;
 
     struct named_files missed, executable, private;
-    const char *missing_pattern; /* of the first missed file */
+    const char *missing_pattern; /* the pattern that has missed the first of `missed` */
 };
 
 /* ---- warnings ---- */

@@ -11,13 +11,14 @@ struct directory_keys {
     struct exclusions exclusions;
     struct buffer
         private_keys; /* the keys of the files that were called private, each with a NUL */
-    /* The command line, with the keys selected as for revert: by --prefix, and by --exclude
-     * patterns that match whole keys. */
+    /* A copy of the arguments that selects the pushed keys as revert would: with --prefix=, and
+     * with --exclude= patterns that match whole keys. */
     struct arguments selection;
 };
 
-/* Reads the directory that the first argument names, and warns of files that may surprise. `prefix`
- * is borrowed. Returns 0, or another value with a failure that names the file. */
+/* Reads the directory that the first argument names. Warns of files whose modes are lost, or that
+ * --exclude= narrowly misses. `prefix` is borrowed. Returns 0, or nonzero with a failure that names
+ * the file. */
 int directory_keys_read(struct directory_keys *keys, const struct arguments *arguments,
                         const char *prefix, struct failure *failure);
 /* Whether directory_keys_read() has warned that the file of this key is private. */

@@ -25,7 +25,8 @@ static void exclude_keys(struct exclusions *exclusions, const char *literal, con
     list->words[list->count++] = (char *)text.data;
 }
 
-/* The pattern may name a directory. */
+/* Excludes the keys that match the pattern and, in case it names a directory, all keys below
+ * them. */
 static void exclude_tree(struct exclusions *exclusions, const char *literal, const char *pattern) {
     _cleanup_free_ char *folder = selection_folder(pattern), *below = NULL;
 
@@ -34,7 +35,7 @@ static void exclude_tree(struct exclusions *exclusions, const char *literal, con
     if (strcmp(folder, pattern) != 0)
         exclude_keys(exclusions, literal, pattern);
     below = xasprintf("%s*", folder);
-    /* For the prefix "conf.d/", the tree of "*.d" is not the whole prefix. */
+    /* A pattern must not match the prefix itself: "*.d" does not exclude all of "conf.d/". */
     if (!*literal && fnmatch(below, exclusions->prefix, 0) == 0)
         literal = exclusions->prefix;
     if (pattern[strlen(pattern) - 1] != '*')
@@ -45,7 +46,8 @@ static const char *without_dot(const char *path) {
     return starts_with(path, "./") ? path + 2 : path;
 }
 
-/* The rest of a path that leads through the directory `top` by any name, or NULL. */
+/* If `path` leads through the directory `top`, by any name, returns the part below `top`. Otherwise
+ * returns NULL. */
 static const char *path_below(int top, const char *path) {
     const char *rest = NULL;
     struct stat wanted, found;

@@ -5,7 +5,7 @@
 
 struct exclusion {
     const char *given;
-    size_t first, count; /* its part of `patterns` */
+    size_t first, count; /* the entries of `patterns` that were made from `given` */
     bool has_matched;
 };
 
@@ -17,7 +17,8 @@ struct exclusions {
     const char *prefix;
 };
 
-/* `top` is the directory that the first argument names. `prefix` is borrowed. */
+/* Converts the --exclude= options. `top` is a descriptor of the pushed directory, and `prefix` is
+ * borrowed. */
 void exclusions_init(struct exclusions *exclusions, const struct arguments *arguments,
                      const char *prefix, int top);
 /* Whether the key is left out. Records the patterns that match it. */

@@ -1,7 +1,7 @@
 /*
- * import: writes the keys of an export (input/export.h) or of src/backup in
- * transactions of many puts. Keys with a lease, such as those of locks, are skipped: the lease ends
- * with its owner, and without it they would never expire.
+ * import: writes the keys of an export (input/export.h), a backup or an archive, in transactions of
+ * many puts. Keys with a lease, such as those of locks, are skipped, because their leases are not
+ * imported, and the keys would never expire.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -21,15 +21,15 @@
 struct import {
     struct invocation *invocation;
     struct source source;
-    uint64_t size;              /* of the file; 0: not known */
+    uint64_t size;              /* the size of the input; 0: not known */
     uint64_t total;             /* keys that the check found */
     bool is_typed;              /* the input is a terminal */
     bool only_checks;           /* nothing is written yet */
     uint64_t skip;              /* keys to leave out, from the beginning */
-    uint64_t written;           /* keys, including skipped ones */
-    uint64_t batched;           /* the same, since the last batch */
+    uint64_t written;           /* the keys that are done, including skipped ones */
+    uint64_t batched;           /* the keys that were read since the last batch */
     int status;                 /* the exit status of a failed request */
-    uint64_t archived_revision; /* at which an archive was read; 0: the input is none */
+    uint64_t archived_revision; /* the revision read from an archive; 0: another input */
     struct batch *batch;
     struct output_changes changes;
     struct action_counts counts; /* only a dry run knows which keys are created */
@@ -50,8 +50,8 @@ static void note_progress(const struct import *import, uint64_t in_flight) {
     uint64_t written = import->changes.dry_run ? 0 : import->written;
     char unknown[80] = "", until[48] = "";
 
-    /* The end of an archive and a relative time move on, and --skip counts the keys of one state.
-     */
+    /* The hint names the revision, because --skip= counts the keys of one state, and the end of an
+     * archive or a relative time would select another state later. */
     if (import->archived_revision > 0)
         snprintf(until, sizeof until, "--until=%" PRIu64 " ", import->archived_revision);
     if (in_flight > 0)
@@ -105,7 +105,8 @@ static int write_batch(struct import *import) {
     return status;
 }
 
-/* -ECANCELED: the request failed. */
+/* Writes or previews the batch. Returns 0, or -ECANCELED with `status` set if the request has
+ * failed. */
 static int finish_batch(struct import *import) {
     import->status = import->changes.dry_run ? preview_batch(import) : write_batch(import);
     if (import->status != 0)
@@ -203,7 +204,7 @@ static int import_keys(struct import *import, struct backup_keys *keys, struct f
     return 0;
 }
 
-/* `directory` is that of an archive, or NULL for the input that is open. */
+/* Imports the archive in `directory`, or with NULL the backup that is already open. */
 static int import_backup(struct import *import, const char *directory, struct failure *failure) {
     const struct arguments *arguments = import->invocation->arguments;
     const struct backup_source_options options = {

@@ -10,7 +10,7 @@
 
 #include "base/check.h"
 
-/* The signal handler cannot format text, so it gets a finished one. */
+/* The report is formatted in advance, because a signal handler cannot do that safely. */
 static char *_Atomic report;
 static const char *command_name;
 static bool on_terminal;

@@ -1,4 +1,7 @@
 /*
+ * A large push or revert takes several transactions. Pulls must not install a state in between, and
+ * two such runs must not mix their keys. Markers ensure both:
+ *
  * 1. One transaction checks that the keys are as in the preview, and writes the top marker. It also
  *    overwrites the markers of other runs, which stops those.
  * 2. Each batch requires that the top marker still has this run's value. It also rewrites it, so
@@ -43,8 +46,8 @@ static int has_existed(struct invocation *invocation, const char *key, bool *ret
     return 0;
 }
 
-/* Programs may be unable to read a foreign key among their own, so revert marks only a folder that
- * is known to hold files, because it or one above it has been pushed. */
+/* Finds out whether the folder, or one above it, has ever been pushed. revert writes markers only
+ * there, because other programs may fail on an unknown key among their own. */
 static int was_pushed(struct invocation *invocation, const char *folder, bool *ret) {
     bool found = false;
 
@@ -63,7 +66,8 @@ static int was_pushed(struct invocation *invocation, const char *folder, bool *r
     return 0;
 }
 
-/* `folder` may be NULL. */
+/* Decides whether the plan writes or deletes markers. `folder` is NULL unless --prefix= selects the
+ * keys. */
 static int needs_markers(const struct write_plan *plan, const char *folder, bool *ret) {
     bool is_large = !batch_holds(plan->writes, plan->writes_size);
 
@@ -135,7 +139,8 @@ int markers_begin(struct markers *markers, struct write_plan *plan, struct batch
     markers->batch = batch_new(plan->invocation, false);
     if (!folder)
         return 0;
-    /* A revert may have to restore another run's marker, so its own has a new name. */
+    /* A revert may have to restore the marker of another run, so its own marker gets a unique
+     * name. */
     markers->name = plan->pushes ? xstrdup(UNFINISHED_PUSH)
                                  : xasprintf(UNFINISHED_REVERT "%" PRIu64, plan->preview_revision);
     markers->top = xasprintf("%s%s", folder, markers->name);

@@ -1,5 +1,5 @@
-/* Keeps pulls away from a plan that takes several transactions. Functions that return an int return
- * an exit status. */
+/* A marker is a key that makes pulls keep their files while a plan is written in several
+ * transactions. Functions that return an int return an exit status. */
 #pragma once
 
 #include "client/write/write_plan.h"
@@ -8,15 +8,16 @@
 struct markers {
     struct write_plan *plan;
     struct batch *batch; /* NULL: not in use */
-    char *name;          /* that follows a folder */
+    char *name;          /* the end of each marker's key, after the folder */
     char *top;           /* the marker of the whole prefix; NULL: there is none */
-    char token[33];      /* its value, which is unique to this run */
+    char token[33];      /* the markers' value, which is unique to this run */
 };
 
 /* Decides whether the plan needs markers. If so, writes the first one, and makes it the guard of
  * `writes`. Fails with CompareFailed if the keys have changed since the preview. */
 int markers_begin(struct markers *markers, struct write_plan *plan, struct batch *writes);
-/* Call it before a batch that ends with the key `last`, if another one starts with `next`. */
+/* Marks the deepest folder that two batches share. Call it before writing a batch that ends with
+ * the key `last`, if the next batch starts with `next`. */
 int markers_split(struct markers *markers, struct bytes last, struct bytes next);
 /* Deletes all markers, including those of earlier runs. */
 int markers_end(struct markers *markers);

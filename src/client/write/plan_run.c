@@ -181,7 +181,8 @@ static int write_steps(struct plan_writer *writer, uint64_t count) {
     return status != 0 ? status : write_batch(writer);
 }
 
-/* A batch for which there is no space waits until the end, since later ones may free some. */
+/* Writes all steps. A batch that is refused for lack of space is postponed to the end, because
+ * later batches may free space. */
 static int write_all(struct plan_writer *writer) {
     struct write_plan *plan = writer->plan;
     int status;

@@ -4,14 +4,15 @@
 #include "client/write/write_plan.h"
 
 struct plan_options {
-    const char *heading;  /* of the summary before the question */
+    const char *heading;  /* starts the summary before the confirmation prompt */
     const char *activity; /* for the progress line */
     const char *finish;   /* the command that completes an interrupted run */
-    /* Used instead of batch_write(), unless it is NULL. */
+    /* Writes one batch. NULL selects batch_write(). */
     int (*write)(struct batch *batch, const struct write_plan *plan);
 };
 
-/* Refuses a command line with which the question could not be asked. */
+/* Fails if the command would have to ask for confirmation, but standard input is not a terminal. */
 int plan_check_terminal(struct invocation *invocation);
-/* `status` is the result of making the plan. */
+/* Shows the plan for --dry-run, or asks for confirmation and writes it. `status` is the result of
+ * making the plan; if it is nonzero, nothing is written. */
 int plan_run(struct write_plan *plan, int status, const struct plan_options *options);

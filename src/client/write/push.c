@@ -1,4 +1,5 @@
-/* push: makes the keys below a prefix equal to a directory. It is a revert to the files. */
+/* push: makes the keys below a prefix equal to a directory. It uses revert's plan, with the files
+ * in place of the old keys. */
 #include <inttypes.h>
 
 #include "client/compare/selection.h"

@@ -1,10 +1,10 @@
 /*
- * The conditions must notice any other push, but keys that push leaves alone may change at any
- * time.
+ * Two pushes must not mix their files, but backends and excluded keys may change at any time. The
+ * conditions therefore cover only the keys that the push manages:
  *
- * 1. The keys are listed again. If push's own are not those of the preview, it fails.
- * 2. The transaction requires that since that list, no key was created and none of push's own has
- *    changed. If that is false, step 1 finds out whether it matters.
+ * 1. The keys are listed again. The push fails if a managed key has changed since the preview.
+ * 2. The transaction requires that no key was created since that list, and that no managed key has
+ *    changed. If it fails, step 1 is repeated, which finds out whether the change matters.
  *
  * A large prefix gets conditions on ranges, which cannot notice a deleted key. A push that only
  * deletes therefore rewrites one key there.
@@ -20,17 +20,17 @@ typedef Raftkv__V1__KeyValue KeyValue;
 
 enum {
     SPANS_MAX = 1000,
-    CONDITION_OVERHEAD = 32, /* bytes of its encoding */
+    CONDITION_OVERHEAD = 32, /* the bytes that an encoded condition needs beyond its keys */
     WRITES_MAX = BATCH_ITEMS_MAX + 1,
     CONDITIONS_MAX = BATCH_ITEMS_MAX + SPANS_MAX + 1,
 };
 
 _Static_assert(WRITES_MAX + CONDITIONS_MAX <= TRANSACTION_PARTS_MAX, "a push is one transaction");
 
-/* One of push's own keys, or a range of them. */
+/* A key that the push manages, or a range of such keys. */
 struct span {
     struct buffer first, end;
-    uint64_t modify_revision; /* of the first */
+    uint64_t modify_revision; /* the modify revision of the key `first` */
     Raftkv__V1__KeyRange range;
 };
 
@@ -41,8 +41,8 @@ struct spans {
 
 struct push_attempt {
     struct batch *batch;
-    uint64_t revision;          /* of the list */
-    uint64_t keys;              /* push's own */
+    uint64_t revision;          /* the revision at which the keys were listed */
+    uint64_t keys;              /* how many of them the push manages */
     struct spans singles, runs; /* `singles` is complete if it has `keys` entries */
     struct buffer kept;         /* the first key that is not in the batch */
 
@@ -72,7 +72,8 @@ static int refuse_changed(struct invocation *invocation) {
 
 /* ---- the list ---- */
 
-/* Adds nothing if the transaction has no room for `copies` of the key. */
+/* Starts a span at the item's key, unless the transaction has no room for `copies` copies of that
+ * key. */
 static void add_span(struct spans *spans, const struct batch *batch, const KeyValue *item,
                      size_t copies) {
     size_t bytes = spans->bytes + copies * item->key.len + CONDITION_OVERHEAD;
@@ -85,7 +86,8 @@ static void add_span(struct spans *spans, const struct batch *batch, const KeyVa
     buffer_set(&spans->list[spans->count++].first, bytes_in(item->key));
 }
 
-/* The lowest possible key after this one, which has a slash and therefore is not the highest. */
+/* Sets `successor` to the lowest possible key after `key`. One exists, because `key` contains a
+ * slash. */
 static void set_successor(struct buffer *successor, struct bytes key) {
     buffer_set(successor, key);
     if (key.size < KEY_SIZE_MAX) {
@@ -146,7 +148,8 @@ static Compare *add_condition(struct push_attempt *attempt, struct bytes key, ui
     return condition;
 }
 
-/* The caller fills in the range. */
+/* Adds the condition that no key of `range` was written after the list. The caller sets the range's
+ * bounds. */
 static Compare *add_range_condition(struct push_attempt *attempt, Raftkv__V1__KeyRange *range) {
     Compare *condition = add_condition(attempt, (struct bytes){0}, attempt->revision + 1);
 
@@ -225,7 +228,7 @@ int push_write_atomically(struct batch *batch, const struct write_plan *plan) {
 
     if (batch->count == 0)
         return 0;
-    batch->writes.repeatable = false; /* it would take its first attempt for another push */
+    batch->writes.repeatable = false; /* a retry would mistake its first attempt for another push */
     do {
         bool written = false;
         int status = try_push(batch, plan, &written);

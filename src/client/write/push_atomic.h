@@ -1,4 +1,5 @@
-/* The transaction of a push that fits into one, and the first of a plan with markers. */
+/* The transaction that detects a competing push. It writes a whole small push, or the first markers
+ * of a large push or revert. */
 #pragma once
 
 #include "client/write/write_plan.h"

@@ -6,8 +6,8 @@
 #include "client/write/plan_run.h"
 #include "client/write/write.h"
 
-/* A relative time or the end of an archive would be another revision later, so the command has the
- * number. */
+/* Returns the malloc'd command that finishes an interrupted revert. It names the revision, because
+ * a relative time or the end of an archive would select another one later. */
 static char *describe_command(const struct write_plan *plan, const struct arguments *arguments) {
     const char *path = arguments->source;
     _cleanup_free_ char *selection = selection_words(arguments);

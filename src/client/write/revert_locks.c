@@ -5,7 +5,7 @@
 #include "client/compare/selection.h"
 #include "client/output/text.h"
 
-/* "locks" or "elections", if the key is below that. Otherwise it is empty. */
+/* Returns the key's first part if that is "locks" or "elections", and otherwise an empty result. */
 static struct bytes own_folder(struct bytes key) {
     const uint8_t *slash = key.size > 0 ? memchr(key.data, '/', key.size) : NULL;
     const struct bytes folder = {key.data, slash ? (size_t)(slash - key.data) : 0};
@@ -15,8 +15,8 @@ static struct bytes own_folder(struct bytes key) {
     return is_own ? folder : (struct bytes){0};
 }
 
-/* A lock may have any name. libraftkv appends the lease in decimal, etcd's clients in hexadecimal.
- */
+/* Whether `text` is the ID of the lease, which ends the key of a lock with any name. libraftkv
+ * writes it in decimal, and etcd's clients in hexadecimal. */
 static bool is_lease(struct bytes text, uint64_t lease) {
     _cleanup_free_ char *decimal = xasprintf("%" PRIu64, lease),
                         *hex = xasprintf("%" PRIx64, lease);
@@ -52,7 +52,8 @@ static void print_exclusion(struct bytes folder) {
         else
             buffer_append(&pattern, &folder.data[i], 1);
     buffer_append_text(&pattern, "/*");
-    /* A shell that lacks $'...' would take that for another pattern, which excludes nothing. */
+    /* Prefer plain quotes. A shell without $'...' would read that syntax as a pattern that excludes
+     * nothing. */
     if (text_is_printable(pattern.data, pattern.size, false))
         word = xasprintf("'%.*s'", (int)pattern.size, (const char *)pattern.data);
     else

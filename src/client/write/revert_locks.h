@@ -12,9 +12,9 @@ struct broken_locks {
     bool has_more;
 };
 
-/* For a key that is deleted or loses its lease. Does nothing unless it is in the queue of a lock.
- */
+/* Call it for each key that a revert deletes or detaches from its lease. If the key is in the queue
+ * of a lock, that lock is added. */
 void broken_locks_add(struct broken_locks *locks, const Raftkv__V1__KeyValue *item);
-/* Names them on standard error, with the options that leave them out. */
+/* Names the locks on standard error, with the --exclude= options that would spare them. */
 void broken_locks_warn(const struct broken_locks *locks, const struct arguments *arguments);
 void broken_locks_deinit(struct broken_locks *locks);

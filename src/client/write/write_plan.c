@@ -42,7 +42,8 @@ static int find_out_if_foreign(struct write_plan *plan, const struct key_stream 
     return status;
 }
 
-/* Whether a lease of the cluster is the one that the old key had, and not only has its ID. */
+/* Whether the cluster's lease is the one that the old key had, and not another lease with the same
+ * ID. */
 static bool is_same_lease(const struct planner *planner, const Raftkv__V1__KeyValue *old,
                           const struct lease_identity *lease) {
     const struct write_plan *plan = planner->plan;
@@ -60,7 +61,8 @@ static bool is_same_lease(const struct planner *planner, const Raftkv__V1__KeyVa
            original->owner == lease->owner;
 }
 
-/* `old` may be NULL. */
+/* Finds out whether the old key can be written with its lease. It can if `old` is NULL or has no
+ * lease. */
 static int check_lease(struct planner *planner, const Raftkv__V1__KeyValue *old, bool *ret_usable) {
     const uint64_t lease = old ? old->lease : 0;
     __auto_type known = &planner->leases[lease % KNOWN_LEASES];
@@ -135,7 +137,8 @@ static void note_marker(struct write_plan *plan, const Raftkv__V1__KeyValue *old
     plan->undo_revision = MIN(plan->undo_revision ?: UINT64_MAX, current->create_revision - 1);
 }
 
-/* Standard output has room for only one JSON document. */
+/* Prints one key's changes for --diff. With JSON output they go to standard error, because standard
+ * output must be one JSON document. */
 static void show_lines(const struct write_plan *plan, const Raftkv__V1__KeyValue *current,
                        const Raftkv__V1__KeyValue *file) {
     const struct output *output = &plan->invocation->output, errors = {.file = stderr};
@@ -153,7 +156,8 @@ static void show_lines(const struct write_plan *plan, const Raftkv__V1__KeyValue
     fflush(changes.output->file);
 }
 
-/* Even --only-deleted removes the marker of a revert, or it could not finish its own run. */
+/* Even a revert with --only-deleted removes a revert's marker. Otherwise it could not finish its
+ * own interrupted run. */
 static bool is_marker_of_revert(struct bytes key) {
     size_t size = unfinished_folder_size(key);
 

@@ -22,25 +22,25 @@ struct plan_step {
 struct write_plan {
     struct invocation *invocation;
     const struct directory_keys *files; /* what a push writes; NULL for a revert */
-    uint64_t to_revision;               /* for a push, once it is written */
+    uint64_t to_revision; /* the target of a revert, or the revision of a finished push */
     bool has_points; /* the old keys are from the history or an archive, and not from a backup */
-    bool foreign;    /* they are another cluster's */
-    bool pushes;     /* they are files, and current keys with a lease are left alone */
-    uint64_t preview_revision;   /* at which the current keys were read */
-    uint64_t keys_without_lease; /* how many were selected then */
+    bool foreign;    /* the old keys are from another cluster */
+    bool pushes;     /* the old keys are files; current keys with a lease are left alone */
+    uint64_t preview_revision;   /* the revision at which the current keys were read */
+    uint64_t keys_without_lease; /* how many selected keys had no lease at that revision */
     struct action_counts counts;
     uint64_t steps;
-    uint64_t writes, writes_size; /* as for batch_holds() */
+    uint64_t writes, writes_size; /* the count and size that batch_holds() takes */
     struct {
         enum key_action action;
         struct buffer key;
     } examples[PLAN_EXAMPLES_MAX]; /* the first steps */
     struct broken_locks locks;
 
-    /* The keys of compare/unfinished.h that are to be deleted. */
+    /* The markers of unfinished runs (compare/unfinished.h), which are deleted at the end. */
     struct {
         struct buffer key;
-        uint64_t revision; /* of its last write before the preview, or 0 */
+        uint64_t revision; /* the marker's last write before the preview, or 0 */
     } * markers;
     size_t marker_count;
 
@@ -53,18 +53,19 @@ struct write_plan {
     struct buffer record;
 };
 
-/* Takes the keys and the point from the arguments. */
+/* These two functions make a plan for the keys that the invocation's arguments select. */
 int write_plan_make_revert(struct write_plan *plan, struct invocation *invocation);
 int write_plan_make_push(struct write_plan *plan, struct invocation *invocation,
                          struct directory_keys *files);
-/* Call it once for each step. They are in key order, and valid until the next call. */
+/* Returns the next step in `ret`, which is valid until the next call. Call it once for each step.
+ * The steps are in key order. */
 int write_plan_next(struct write_plan *plan, struct plan_step *ret);
 int write_plan_postpone(struct write_plan *plan, const struct batch_item *item);
 /* After the last step, makes write_plan_next() go on with the postponed ones. */
 void write_plan_resume(struct write_plan *plan);
-/* Returns false if the plan already has that marker. */
+/* Adds a marker to delete at the end. Returns false if the plan already has that marker. */
 bool write_plan_add_marker(struct write_plan *plan, struct bytes key, uint64_t revision);
 void write_plan_deinit(struct write_plan *plan);
 
-/* The action of an item that is written. */
+/* Returns what writing the item does to its key, such as ACTION_OVERWRITE. */
 enum key_action write_plan_action_of(const struct write_plan *plan, const struct batch_item *item);

@@ -7,18 +7,19 @@
 
 #include "client/core/invocation.h"
 
-/* Set the first two members, and zero the rest. */
+/* The caller sets `invocation` and `repeatable`, and zeroes the rest. */
 struct writes {
     struct invocation *invocation;
     bool repeatable;              /* safe to send twice, even without a session */
     struct raftkv_session *lease; /* NULL: not started yet */
-    bool plain;                   /* without a session */
+    bool plain;                   /* the writes are sent without a session */
     bool is_single;               /* the session is for one write */
 };
 
-/* Like invocation_call(), for a command's only put, delete or transaction. */
+/* Sends a command's only put, delete or transaction. Restarts the timeout, and returns as
+ * invocation_call() does. */
 int write_once(struct invocation *invocation, Request *request, Response **ret);
-/* Like invocation_try(), for one of several. Both functions restart the timeout. */
+/* Sends one of several writes. Restarts the timeout, and returns as invocation_try() does. */
 int writes_try(struct writes *writes, Request *request, Response **ret, struct failure *failure);
 /* Ends the session without waiting for the cluster. */
 void writes_end(struct writes *writes);
