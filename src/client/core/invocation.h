@@ -20,12 +20,12 @@ enum {
     EXIT_STATUS_INCOMPLETE = 7, /* revert has skipped a key, or verify a member */
 };
 
-/* Why a command has failed. It is recorded where that happens, and main() prints it. */
+/* Why a command has failed. The code that meets the error records it here, and main() prints it. */
 struct command_failure {
-    char *message; /* NULL: none */
+    char *message; /* NULL if the command has not failed */
     char *advice;  /* whole lines that follow the message and its hint; may be NULL */
 
-    /* These select the hint. */
+    /* The following fields decide which hint is printed after the message. */
     enum error_code code;
     bool unreachable;
     const char *endpoints_origin;
@@ -47,27 +47,32 @@ int fail_status(struct invocation *invocation, int status, const char *format, .
     __attribute__((format(printf, 3, 4)));
 #define fail_usage(invocation, ...) fail_status(invocation, EXIT_STATUS_USAGE, __VA_ARGS__)
 #define fail_local(invocation, ...) fail_status(invocation, EXIT_STATUS_LOCAL, __VA_ARGS__)
-/* The message starts with the name of the error, as in "NotFound: ...". */
+/* Records a failure whose message starts with the name of the error, as in "NotFound: ...". */
 int fail_code(struct invocation *invocation, enum error_code code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 int fail_with(struct invocation *invocation, const struct failure *failure);
-/* For the result `r` of a function that explains a negative errno too. Returns 0 for 0. */
+/* Records the failure of a function that has returned `r`, and that sets `failure` even for a
+ * negative errno. Returns an exit status, which is 0 if `r` is 0. */
 int fail_result(struct invocation *invocation, int r, const struct failure *failure);
-/* For the error `r` from reading a file. The message for a negative errno names the path. */
+/* Records the error `r` from reading a file. If `r` is a negative errno, the message names the
+ * path. */
 int fail_file(struct invocation *invocation, const char *path, int r,
               const struct failure *failure);
-/* For a result of transport_call(). Returns 0 if it is not an error. `response` may be NULL. */
+/* Records the error, if any, in a result of transport_call(). Returns an exit status, which is 0 if
+ * the call has succeeded. `response` may be NULL. */
 int fail_call(struct invocation *invocation, int r, const Response *response,
               const struct failure *failure);
 /* Prints the failure, if there is one, and clears it. */
 void command_failure_print(struct command_failure *failure, FILE *file);
 
-/* Fits backup_context.warn. */
+/* Prints the sentence as a warning. The signature is that of the callback backup_context.warn. */
 void report_warning(void *unused, const char *sentence);
 
-/* The transport connects at its first call. The route must outlive it. */
+/* Creates a transport for the route, which connects at its first call. The route must outlive the
+ * transport. */
 struct transport *route_connect(const struct route *route, uint32_t timeout_ms);
-/* Returns an exit status. *ret may be set in either case. */
+/* Sends a request, waits for the response, and records any failure. Returns an exit status. *ret
+ * may be set after a failure too. */
 int invocation_call(struct invocation *invocation, Request *request, Response **ret);
 /* Gives the following calls the whole --timeout= again. */
 void invocation_restart_timeout(struct invocation *invocation);
