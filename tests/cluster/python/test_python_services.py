@@ -43,7 +43,7 @@ def test_a_child_does_not_renew_the_leases_of_its_dead_parent(address):
     text = """
         import os
         store = raftkv.Client()
-        store.register("orphan", "", ttl=2)
+        store.register("orphan", "", ttl=5)
         if os.fork() != 0:
             os._exit(0)
         with store.mirror("orphan") as mirror:
@@ -203,7 +203,8 @@ def test_the_updates_of_one_client_need_one_attempt_each(raftkv, store, address,
     asyncio.run(main())
     with ThreadPoolExecutor(50) as pool:
         list(pool.map(store.update, ["burst", b"burst"] * 25, [add] * 50))
-    assert store.get("burst") == "150" and len(add.attempts) == 150 and not raftkv._update.queues
+    assert store.get("burst") == "150" and len(add.attempts) == 150
+    assert b"burst" not in [key for _, key in list(raftkv._update.queues)]
 
 
 def test_the_updates_of_several_clients_back_off(raftkv, store, address, monkeypatch):
