@@ -8,7 +8,7 @@ import re
 import sys
 from pathlib import Path
 
-SOURCES = ["src", "proto", "tests", "bench", "dbus", "debian", "systemd", "scripts", "man"]
+SOURCES = ["src", "proto", "tests", "bench", "dbus", "debian", "systemd", "scripts", "man", "python"]
 PRINTED_BY_RELEASES = """
     guide/certificates.md guide/disk-space.md guide/recovery.md guide/verify.md reference/damage.md
     reference/hazards.md reference/manual-certificates.md
