@@ -49,7 +49,7 @@ struct connection;
 
 /* How a layer above extends a call. Each hook may be NULL. */
 struct call_hooks {
-    /* Before each try. May change the frame and the fields of its head. */
+    /* Runs before each try of the call. May change the frame and the fields of its head. */
     void (*sending)(struct raftkv_pending *call);
     /* Returns true if it has consumed the response, or false to have it handled as usual. */
     bool (*answered)(struct raftkv_pending *call, Raftkv__V1__Response *response);
@@ -89,7 +89,7 @@ struct raftkv_pending {
     /* Chosen by the creator of the call. */
     enum call_retry retry;
     enum call_give_up give_up;
-    bool is_harmless;   /* the program need not know whether it has taken effect */
+    bool is_harmless;   /* a failure need not say that the call may have taken effect */
     bool send_on_close; /* still sent when the client is freed */
     bool streams;       /* has many responses, so silence is not a fault */
     struct receiver receiver;
@@ -103,7 +103,7 @@ struct raftkv_pending {
     size_t refusals; /* consecutive responses from nodes not worth retrying */
     unsigned tries;
     unsigned logins;        /* consecutive tries that were refused for an outdated login */
-    bool reached_node;      /* the last try did, even if the node refused it */
+    bool reached_node;      /* the last try reached a node, even if that refused it */
     bool outcome_unknown;   /* an earlier try may have taken effect */
     struct failure *reason; /* why the last try failed; NULL during the first */
 };
@@ -129,8 +129,8 @@ struct endpoint {
     unsigned port;
     char *name;            /* HOST, if it has to be looked up; otherwise NULL */
     struct lookup *lookup; /* in flight, or NULL */
-    struct source source;  /* of that */
-    uint64_t lookup_at;    /* when it started, or else when the last one ended; 0: never */
+    struct source source;  /* becomes readable when the lookup ends */
+    uint64_t lookup_at;    /* when the lookup started, or else the last one ended; 0: never */
 };
 
 /* One address of an endpoint. A name without known addresses has one candidate that is all zero. */
@@ -139,7 +139,7 @@ struct candidate {
     struct endpoint *endpoint;
     union socket_address address;
     struct dial dials[ATTEMPTS_MAX];
-    uint64_t tried; /* the lowest is next */
+    uint64_t tried; /* the candidate with the lowest number is tried next */
     uint64_t retry_at;
     unsigned failures; /* since the client last had a working node */
     bool is_exhausted; /* it has failed, and calls need not wait for another attempt */
@@ -150,16 +150,16 @@ struct candidate {
 #define CANDIDATES_EACH(item, client) \
     LIST_EACH (struct candidate, item, &(client)->candidates, entry)
 
-/* See trial.c. */
+/* The questions that a new connection must answer before it gets calls (trial.c). */
 struct trial {
     uint64_t started;
     struct raftkv_pending *members, *leader; /* its questions in flight */
     uint64_t ask_at;                         /* when the question for the leader may be repeated */
     uint64_t report_at;                      /* when to report that the node is silent */
-    bool is_wanted;                          /* it begins in this turn */
-    bool awaits_handshake;                   /* which is the whole trial */
+    bool is_wanted;                          /* the trial begins in this turn */
+    bool awaits_handshake;                   /* the trial consists only of the handshake */
     bool is_accepted;                        /* the answer about the members was acceptable */
-    bool lacks_leader;                       /* the node has failed to confirm one */
+    bool lacks_leader;                       /* the node has failed to confirm a leader */
     bool is_overdue;
 };
 
@@ -171,14 +171,14 @@ struct connection {
     char *address;
     union socket_address peer;
     struct call_list output; /* calls that are being sent */
-    size_t written;          /* bytes of the first of them */
+    size_t written;          /* bytes sent of the first call in `output` */
     bool blocked;            /* until the socket is writable */
     struct call_list sent;
     struct call_list watches; /* watches that have been sent */
     LIST_HEAD(, raftkv_pending) buckets[BUCKETS];
     uint64_t next_id;
     uint32_t protocol; /* the node speaks at least this version */
-    bool probing;      /* for its exact version */
+    bool probing;      /* the node is being asked for its exact version */
     struct buffer input;
     uint64_t heard;         /* when data last arrived, or a full socket drained */
     uint64_t received;      /* bytes in all */
@@ -186,7 +186,7 @@ struct connection {
     uint64_t served_at;     /* when a call that needs a leader last succeeded */
     uint64_t checked_at;    /* when the last leader check ended */
     uint64_t check_started; /* when the check in flight started; 0: none */
-    int unacknowledged;     /* bytes in the socket at that time */
+    int unacknowledged;     /* bytes in the socket when that check started */
     bool has_answered;      /* a response has arrived */
     bool check_due;         /* a leader check is due at once */
     bool abandoned;         /* kept only for calls that cannot be sent elsewhere */
@@ -197,17 +197,17 @@ struct connection {
     uint64_t kept_until; /* see client_keep(); 0: it has not been left that way */
 
     uint64_t members_at;    /* when to ask for the members again */
-    uint64_t members_heard; /* `heard` at the last answer to that */
-    bool in_no_cluster;     /* according to that answer */
+    uint64_t members_heard; /* `heard` when the node last listed the members */
+    bool in_no_cluster;     /* according to the node's last list of members */
 
     bool needs_cluster_id;       /* calls wait for it, because the cluster may be a replaced one */
     uint64_t cluster_id;         /* 0: unknown */
-    struct cluster_ids replaces; /* according to the node */
+    struct cluster_ids replaces; /* the clusters that the node's cluster replaces */
 
     uint64_t login_id;      /* calls from this id on were sent as the user; 0: not logged in */
     uint64_t login_started; /* if `logs_in` is set */
     bool logs_in;           /* a login or its probe is in flight */
-    bool login_is_outdated; /* it is repeated before the next call */
+    bool login_is_outdated; /* the login is repeated before the next call */
     bool accepts_passwords; /* it has TLS, or the probe succeeded */
 };
 
@@ -233,11 +233,11 @@ struct raftkv_client {
 
     /* The search for a node. */
     struct endpoint *preferred; /* to be dialed at once, or NULL */
-    uint64_t attempts;          /* so far */
-    uint64_t attempt_at;        /* none starts before this */
+    uint64_t attempts;          /* to connect, so far */
+    uint64_t attempt_at;        /* no attempt starts before this time */
     uint64_t recovered_at;      /* when a silent node last turned out to be only busy; 0: never */
     uint32_t jitter_percent;    /* of the delay before the next attempt */
-    bool seeks_leader;          /* the current or last node could not confirm one */
+    bool seeks_leader;          /* the current or last node could not confirm a leader */
     uint64_t refresh_at;        /* when to read the saved endpoints again */
     struct failure unreachable; /* the most telling error of the endpoints */
     uint64_t refused_since;     /* see fail_if_refused(); 0: it is not refused */
@@ -252,10 +252,10 @@ struct raftkv_client {
     struct call_list ended;   /* their callbacks are called at the end of the turn */
     size_t calls;
     size_t calls_bytes;
-    uint64_t deadline;            /* no call has an earlier one */
+    uint64_t deadline;            /* no call has an earlier deadline */
     uint64_t sent_at;             /* of the call whose receiver is running */
-    bool reached_node;            /* of the same call */
-    uint64_t revision;            /* of the same call, if it is a watch */
+    bool reached_node;            /* whether that call has reached a node */
+    uint64_t revision;            /* the last revision delivered, if that call is a watch */
     struct list unserved_watches; /* see watches_turn(); the oldest is first */
     LIST_HEAD(, raftkv_session) sessions;
     LIST_HEAD(, raftkv_mirror) mirrors;
@@ -264,20 +264,20 @@ struct raftkv_client {
 
     /* These keep the cost of a turn independent of the number of sessions and locks. */
     uint64_t sessions_at;  /* no session needs attention earlier */
-    struct list due_locks; /* those that may have to start or report a change */
+    struct list due_locks; /* locks that may have to start or report a change */
     bool all_locks_due;
-    void *started_locks; /* a tsearch(3) tree of those that have a key */
+    void *started_locks; /* a tsearch(3) tree of the locks that have a key */
 
     /* Runs after each callback of the program; NULL: nothing is that urgent. */
     void (*after_callback)(struct raftkv_client *client, uint64_t started);
     struct raftkv_client *spare; /* see spare.c; usually NULL */
-    uint64_t spare_at;           /* when it may run again */
+    uint64_t spare_at;           /* when the spare client may run again */
     uint64_t backlog_ms;         /* spent in callbacks since a renewal became overdue */
     const void *awaited;         /* by client_wait_until(); NULL once a callback has freed it */
 
     struct secure_files files;
     struct tls_choice tls_choice; /* from raftkv_client_configure() */
-    char *tls_directory;          /* owns its directory */
+    char *tls_directory;          /* owns the directory of `tls_choice` */
     char *user, *password;        /* NULL: it does not log in */
     unsigned failed_logins;       /* in a row */
     uint32_t timeout_ms;
@@ -291,7 +291,7 @@ struct raftkv_client {
     char *message;                 /* owns the text of `failure` */
 };
 
-/* These two surround a callback of the program. */
+/* Call callback_enter() before a callback of the program, and callback_leave() after it. */
 static inline uint64_t callback_enter(const struct raftkv_client *client) {
     return client->after_callback ? loop_now() : 0;
 }
@@ -317,12 +317,13 @@ static inline bool connection_in_handshake(const struct connection *connection) 
     return connection->tls && !tls_is_open(connection->tls);
 }
 
-/* A silent connection that the client has left is on trial too, but holds back no other attempt. */
+/* Whether the connection is a new attempt to find a node. A silent connection that the client has
+ * left is on trial too, but holds back no other attempt. */
 static inline bool connection_is_attempt(const struct connection *connection) {
     return connection->on_trial && !connection->abandoned;
 }
 
-/* A watch waits for nodes once it has a revision from the cluster. */
+/* Whether the call is a watch that has a revision from the cluster, and so waits for nodes. */
 static inline bool call_is_running_watch(const struct raftkv_pending *call) {
     return call->streams && !call->is_rest && call->give_up == GIVE_UP_AT_DEADLINE;
 }
@@ -348,19 +349,19 @@ uint64_t candidates_next_number(struct raftkv_client *client);
 void candidates_put_last(const struct connection *connection);
 /* Spreads the clients of a lost node over the others. Named endpoints keep their order. */
 void candidates_shuffle(const struct connection *lost);
-/* NULL: the address is no longer a candidate. */
+/* Returns the candidate with the connection's address, or NULL if it is no longer one. */
 struct candidate *candidate_of(const struct connection *connection);
-/* NULL: the endpoint has addresses. */
+/* Returns the placeholder candidate of a name without addresses, or NULL if the name has some. */
 struct candidate *candidate_unresolved(const struct endpoint *endpoint);
-/* The oldest connection to its address that is an attempt, or NULL. */
+/* Returns the oldest connection to the candidate that is still an attempt, or NULL. */
 struct connection *candidate_attempt(const struct candidate *candidate);
 void candidate_stop_dials(struct candidate *candidate);
 
 /* ---- endpoints.c ---- */
 
-/* Parses the list; NULL: the default. Returns 0 or -EINVAL. */
+/* Parses the list of endpoints, or uses the default if it is NULL. Returns 0 or -EINVAL. */
 int endpoints_init(struct raftkv_client *client, const char *text);
-/* For a client that has not started. The list must be valid. */
+/* Replaces the endpoints of a client that has not started. The list must be valid. */
 void endpoints_replace(struct raftkv_client *client, const char *text);
 /* Adds the endpoints of another client, and prefers its current node. */
 void endpoints_copy(struct raftkv_client *client, const struct raftkv_client *other);
@@ -369,14 +370,15 @@ void endpoints_refresh(struct raftkv_client *client);
 void endpoints_deinit(struct raftkv_client *client);
 struct endpoint *endpoints_find(const struct raftkv_client *client, const char *address);
 void endpoint_stop_lookup(struct endpoint *endpoint);
-/* Has this address dialed. The current node stays until that succeeds. False: it is invalid. */
+/* Dials this address, and keeps the current node until that succeeds. Returns false if the address
+ * is invalid. */
 bool endpoints_prefer(struct raftkv_client *client, const char *address);
 /* Leaves a node for the leader that it has reported. */
 void leader_follow(struct connection *connection, const char *address);
 /* Stops using the connection for new calls. */
 void client_release(struct connection *connection);
-/* The same, but a member's connection stays open for a while, so that the next attempt at that
- * member needs no handshake. */
+/* Stops using the connection for new calls. A connection to a member stays open for a while, so
+ * that the next attempt at that member needs no handshake. */
 void client_keep(struct connection *connection);
 /* Like client_keep(), but only if there is another candidate. */
 void client_leave(struct connection *connection);
@@ -386,23 +388,24 @@ void client_leave(struct connection *connection);
 /* Starts the lookups that are due. */
 void names_refresh(struct raftkv_client *client, bool is_searching, uint64_t now);
 void name_look_up(struct endpoint *endpoint);
-/* Until when its lookup is worth waiting for. */
+/* Returns the time until which the endpoint's lookup is worth waiting for. */
 uint64_t name_awaited_until(const struct endpoint *endpoint);
 
 /* ---- pace.c ---- */
 
 enum pace { PACE_PATIENT, PACE_NORMAL, PACE_URGENT };
 
-/* The earliest time for any attempt, and for one at this candidate. It may be LOOP_NEVER. */
+/* These return the earliest time for the next attempt to connect: to any candidate, and to this
+ * one. The time may be LOOP_NEVER. */
 uint64_t pace_next_attempt(const struct raftkv_client *client, enum pace pace);
 uint64_t pace_next_attempt_at(const struct candidate *candidate, enum pace pace);
 
 /* ---- trial.c ---- */
 
 void trial_begin(struct connection *connection);
-/* Call in each turn, before sending. */
+/* Call in each turn, before sending: starts and advances the trials of connections. */
 void trials_turn(struct raftkv_client *client, uint64_t now);
-/* Repeats the question to nodes that have not confirmed a leader. */
+/* Asks the nodes on trial that have not confirmed a leader to do so again. */
 void trials_ask_again(struct raftkv_client *client, uint64_t now);
 /* Cancels all attempts. Their connections are closed at the end of the turn. */
 void trials_stop(struct raftkv_client *client);
@@ -411,7 +414,7 @@ void trials_stop(struct raftkv_client *client);
 
 /* Call in each turn: starts the next attempt if one is needed and due. */
 void search_turn(struct raftkv_client *client, uint64_t now);
-/* Call whenever the loop is woken. */
+/* Call whenever the loop is woken: reports the dials that have ended. */
 void search_woken(struct raftkv_client *client);
 
 /* ---- failover.c ---- */
@@ -422,7 +425,8 @@ void client_dial_failed(struct candidate *candidate, enum stage stage,
 void client_attempt_is_overdue(const struct connection *connection, bool is_hopeless);
 /* Like client_release(), but calls that are safe to repeat move at once. */
 void client_abandon(struct connection *connection, const struct failure *failure);
-/* The same for a silent node, which may only be busy. It competes with the new attempts. */
+/* Abandons the connection to a silent node. The node may only be busy, so the connection goes on
+ * trial again, and competes with the new attempts. */
 void client_suspect(struct connection *connection, const struct failure *failure);
 /* Moves renewals that wait behind a slow upload to a new connection. */
 void client_divert_renewals(struct connection *connection, const struct failure *failure);
@@ -449,7 +453,7 @@ struct raftkv_pending *login_next_call(struct connection *connection);
 
 /* ---- leader.c ---- */
 
-/* To be called in each turn. */
+/* Call in each turn: looks for the leader, if the client follows it and a check is due. */
 void leader_check(struct raftkv_client *client, uint64_t now);
 
 /* ---- members.c ---- */
@@ -464,7 +468,7 @@ void members_learn(struct connection *connection, const Raftkv__V1__MembersRespo
 
 /* ---- replaced.c ---- */
 
-/* Call for a response that names replaced clusters. */
+/* Remembers and saves the replaced clusters that a response names. */
 void replaced_learn(struct connection *connection, const Raftkv__V1__Response *response);
 /* Whether the client may have to refuse a cluster. It also takes over those of a parent process. */
 bool replaced_are_known(struct raftkv_client *client);
@@ -477,12 +481,12 @@ void replaced_turn(struct raftkv_client *client);
 
 /* Stores the failure for raftkv_client_failure(). Returns its code, or 0 for NULL. */
 int client_note_failure(struct raftkv_client *client, const struct raftkv_failure *failure);
-/* The same for a negative errno, which it returns. */
+/* Stores a negative errno for raftkv_client_failure(), and returns it. */
 int client_note_errno(struct raftkv_client *client, int r);
 
 /* ---- connection.c ---- */
 
-/* Takes ownership of the descriptor. On failure, closes it and returns NULL. */
+/* Creates a connection that owns the socket. On failure, closes the socket and returns NULL. */
 struct connection *connection_new(struct raftkv_client *client, int fd, const char *address,
                                   bool can_wait, struct failure *failure);
 void connection_free(struct connection *connection);
@@ -495,8 +499,8 @@ struct raftkv_pending *connection_ask(struct connection *connection,
                                       struct receiver receiver);
 /* Asks the node to confirm its leader. `take` gets the connection as its data. */
 struct raftkv_pending *connection_ask_for_leader(struct connection *connection, call_taker take);
-/* Interprets the answer. Older nodes require a user for the question, but only a leader refuses it.
- */
+/* Interprets the answer to connection_ask_for_leader(). Older nodes require a user for that
+ * request, but only a leader checks this, so Unauthenticated confirms a leader too. */
 static inline bool leader_is_confirmed(const struct failure *failure) {
     return !failure || failure->code == ERROR_UNAUTHENTICATED;
 }
@@ -517,11 +521,12 @@ void call_set_deadline(struct raftkv_pending *call, uint64_t deadline);
 void call_move(struct raftkv_pending *call, struct call_list *list);
 /* A call_taker that ignores the result. */
 void call_ignore(void *data, Raftkv__V1__Response **response, const struct failure *failure);
-/* Consumes the response. If it does not match the request, returns false instead. */
+/* Ends or retries the call, and consumes the response. If the response does not match the request,
+ * does nothing and returns false. */
 bool call_answered(struct raftkv_pending *call, Raftkv__V1__Response *response);
 /* Ends the call. Its callback runs at the end of the turn. */
 void client_call_fail(struct raftkv_pending *call, const struct failure *failure);
-/* Whether any of its current try has been written. */
+/* Whether any byte of the call's current try has been written to the socket. */
 bool call_is_sent(const struct raftkv_pending *call);
 /* Whether this kind of request is a write that can belong to a session. */
 bool fits_a_session(Raftkv__V1__Request__BodyCase kind);
@@ -547,9 +552,10 @@ static inline struct raftkv_bytes bytes_of_field(ProtobufCBinaryData field) {
     return raftkv_bytes(field.data, field.len);
 }
 
-/* The result points into the argument. */
+/* Converts a failure to the public type. The result points into the argument. */
 struct raftkv_failure failure_for_program(const struct failure *failure);
-/* Takes ownership of the response, which may be NULL. `revision` is reported with a failure. */
+/* Creates an answer that owns the response, which may be NULL. `revision` is reported with a
+ * failure. */
 struct raftkv_answer *answer_new(Raftkv__V1__Response *response, const struct failure *failure,
                                  uint64_t revision);
 
@@ -563,7 +569,7 @@ bool probe_permits(struct connection *connection, const struct raftkv_pending *c
 
 /* Call in each turn: reports the watches that no node has served for some time. */
 void watches_turn(struct raftkv_client *client, uint64_t now);
-/* Whether it has no node, or one without a leader. */
+/* Whether the watch has no node, or a node without a leader. */
 bool watch_no_leader(const struct raftkv_pending *call);
 
 /* ---- session.c ---- */
@@ -583,7 +589,7 @@ void sessions_expire(struct raftkv_client *client, uint64_t now);
 bool sessions_any_alive(const struct raftkv_client *client);
 /* Whether a renewal should have been answered by now. */
 bool sessions_any_overdue(const struct raftkv_client *client, uint64_t now);
-/* Repeats those renewals through client->spare. */
+/* Repeats the overdue renewals through client->spare. */
 void sessions_renew_overdue(struct raftkv_client *client, uint64_t now);
 bool sessions_need_spare(const struct raftkv_client *client);
 
@@ -610,6 +616,6 @@ void mirrors_drop(struct raftkv_client *client);
 
 /* ---- registration.c ---- */
 
-/* Call whenever the loop is woken. */
+/* Call whenever the loop is woken: continues the registrations whose pause is over. */
 void registrations_woken(struct raftkv_client *client, uint64_t now);
 void registrations_drop(struct raftkv_client *client);

@@ -23,7 +23,8 @@ struct dial;
 /* Reports the connected socket or a negative errno. The dial has ended. */
 typedef void (*dial_cb)(struct dial *dial, int result);
 
-/* It is valid when zeroed, and can be started again after it has ended. */
+/* One attempt to connect. A dial is valid when zeroed, and can be started again after it has
+ * ended. */
 struct dial {
     dial_cb done; /* NULL: idle */
     void *data;   /* for its owner */
@@ -33,10 +34,10 @@ struct dial {
     int error; /* a negative errno that is still to be reported, or 0 */
 };
 
-/* Returns before done() is called. */
+/* Starts to connect. done() is called later, never from within this function. */
 void dial_address(struct dial *dial, struct loop *loop, const union socket_address *address,
                   dial_cb done);
-/* Must be called whenever the loop is woken. */
+/* Calls done() if the dial has ended. Call it whenever the loop is woken. */
 void dial_woken(struct dial *dial);
 /* Cancels the dial without calling done(). */
 void dial_stop(struct dial *dial);

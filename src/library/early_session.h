@@ -7,11 +7,13 @@
 
 #include "library/raftkv.h"
 
-/* Like raftkv_session_new(). The lease may not exist yet when the session has started. */
+/* Starts a session as raftkv_session_new() does, but lets the leader answer before the grant is
+ * committed. So the lease may not exist yet when the session has started. */
 struct raftkv_session *session_new_early(struct raftkv_client *client, uint64_t ttl_ms);
 /* Whether the leader did answer before the grant was committed. */
 bool session_began_early(const struct raftkv_session *session);
-/* Frees such a session after a write has failed with SESSION_ENDED, and starts an ordinary one. */
+/* Frees an early session whose write has failed with SESSION_ENDED, and starts an ordinary one. */
 struct raftkv_session *session_replace(struct raftkv_session *ended);
-/* Whether the replaced session certainly never existed, so that none of its writes took effect. */
+/* For a session from session_replace(): whether the early session certainly never existed, so that
+ * none of its writes took effect. */
 bool session_replaces_lost(const struct raftkv_session *session);

@@ -17,8 +17,8 @@
 
 /* ---- calls ---- */
 
-/* May take ownership of *response by setting it to NULL. *response is NULL for a failure within the
- * library. `failure` is NULL on success. */
+/* Receives a call's response, and may take ownership of it by setting *response to NULL. *response
+ * is NULL for a failure within the library. `failure` is NULL on success. */
 typedef void (*call_taker)(void *data, Raftkv__V1__Response **response,
                            const struct failure *failure);
 
@@ -35,7 +35,7 @@ struct receiver {
 enum call_retry {
     RETRY_IF_SAFE, /* if it was not executed, or is idempotent; the default */
     RETRY_ALWAYS,  /* also a write whose outcome is unknown */
-    RETRY_NEVER,   /* it concerns one connection */
+    RETRY_NEVER,   /* the call concerns only its own connection */
 };
 
 /* When the tries of a call end. Each value includes the cases before it. */
@@ -51,7 +51,7 @@ struct raftkv_pending *client_call_new(struct raftkv_client *client,
                                        const Raftkv__V1__Request *message, uint32_t timeout_ms,
                                        struct receiver receiver);
 void call_set_policy(struct raftkv_pending *call, enum call_retry retry, enum call_give_up give_up);
-/* Does not run its callback. */
+/* Frees a call without running its callback. */
 void call_free(struct raftkv_pending *call);
 /* The part of a timeout that is reserved for the node's response to arrive. The node's own error is
  * more informative than a local timeout. */
@@ -60,9 +60,10 @@ uint64_t answer_margin(uint64_t milliseconds);
 void watch_begin(struct raftkv_pending *call);
 /* Makes a started watch fail after this long without a node. By default it waits indefinitely. */
 void watch_set_limit(struct raftkv_pending *call, uint32_t milliseconds);
-/* Gives a watch without a node more time, because the caller has not run the client for so long. */
+/* Extends the limit of watch_set_limit() by a time during which the caller did not run the
+ * client. */
 void watch_extend_limit(struct raftkv_pending *call, uint64_t milliseconds);
-/* The result points into the message. */
+/* Converts a key and its value to the public type. The result points into the message. */
 struct raftkv_item item_of(const Raftkv__V1__KeyValue *message);
 
 /* ---- clients ---- */
@@ -71,14 +72,15 @@ struct client_status {
     bool is_connected;       /* to a node that has answered */
     uint64_t answered_at;    /* when a node last answered a call */
     const char *unreachable; /* why no endpoint can be reached */
-    bool reached_node;       /* the last call that has ended did */
-    uint64_t revision;       /* if that was a watch: all changes up to it were delivered */
+    bool reached_node;       /* the last call that has ended reached a node */
+    uint64_t revision;       /* if that call was a watch: the last revision that it delivered */
 };
 
 struct client_status client_status(const struct raftkv_client *client);
-/* Uses this choice, which must outlive the client, instead of the environment's. */
+/* Makes the client use this choice of TLS files instead of the environment's. The choice must
+ * outlive the client. */
 void client_set_tls_choice(struct raftkv_client *client, const struct tls_choice *choice);
-/* The addresses that it has learned by following the members, or NULL. */
+/* Returns the members' addresses that the client has learned, separated by spaces, or NULL. */
 const char *client_known_members(const struct raftkv_client *client);
 /* Sends new calls to the next endpoint, if there is one. */
 void client_change_node(struct raftkv_client *client);
@@ -97,28 +99,28 @@ struct replaced_memory {
     const char *fallback; /* as in struct replaced_places */
 };
 
-/* Uses this memory, which must outlive the client, instead of its own. With NULL, the client
- * neither remembers nor refuses replaced clusters. */
+/* Makes the client remember replaced clusters in `memory`, which must outlive it. With NULL, the
+ * client neither remembers nor refuses replaced clusters. */
 void client_set_replaced_memory(struct raftkv_client *client, struct replaced_memory *memory);
 struct cluster_ids response_replaced_clusters(const Raftkv__V1__Response *response);
 
 /* ---- sessions, locks and mirrors ---- */
 
-/* Applies to the request for the lease. Call it directly after raftkv_session_new(). */
+/* Sets when the session stops asking for its lease. Call it directly after raftkv_session_new(). */
 void session_set_give_up(struct raftkv_session *session, enum call_give_up give_up);
-/* Whether it failed to start because a node answered that request with an error. */
+/* Whether the session failed to start because a node answered its grant with an error. */
 bool session_was_refused(const struct raftkv_session *session);
 /* If the cluster did not confirm the session's start, replaces the failure with one that reports
  * that a write of this kind was not sent. */
 void session_explain_unsent(const struct raftkv_session *session,
                             Raftkv__V1__Request__BodyCase kind, struct failure *failure);
-/* For a client that does nothing else: it renews every sixth of the TTL. A renewal gets that long,
- * and is then retried on a new connection, without backing off. */
+/* Makes the session renew its lease every sixth of the TTL. A renewal without an answer in that
+ * time is retried at once on a new connection, so use this only if the client does nothing else. */
 void session_set_eager(struct raftkv_session *session);
 /* Makes the session end when the client finds that the cluster was restored or recovered. Use it if
  * older data may have keys on the session's lease that the session must not keep alive. */
 void session_end_at_restore(struct raftkv_session *session);
-/* The lease is valid for at least its TTL from this time (loop_now()). */
+/* Returns the time, as loop_now(), from which the lease is valid for at least its TTL. */
 uint64_t session_confirmed_at(const struct raftkv_session *session);
 /* Turns a newly created call into a write of the session. */
 void session_take(struct raftkv_session *session, struct raftkv_pending *call);
@@ -128,7 +130,7 @@ void session_take(struct raftkv_session *session, struct raftkv_pending *call);
 bool lock_key_is_nested(const struct raftkv_item *item, size_t folder_size);
 
 struct mirror_options {
-    uint32_t limit_ms; /* it fails after this long without a node; 0: never */
+    uint32_t limit_ms; /* the mirror fails after this long without a node; 0: never */
     /* Called between revisions, when the copy is exact. May be NULL. */
     void (*exact)(void *data, uint64_t revision);
 };

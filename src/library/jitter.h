@@ -3,10 +3,10 @@
 
 #include <stdint.h>
 
-/* From 0 to limit - 1. */
+/* Returns a random number from 0 to limit - 1. */
 uint32_t random_below(uint32_t limit);
-/* From three to five quarters of the value. */
+/* Returns a random number between 75% and 125% of the value. */
 uint32_t jitter(uint32_t value);
-/* Milliseconds to wait after a failure that follows `earlier` ones: 50, doubled for each of those
- * up to `max_ms`, less up to a quarter. */
+/* Returns the milliseconds to wait before a retry. The delay starts at 50, doubles with each of the
+ * `earlier` failures up to `max_ms`, and is then shortened at random by up to a quarter. */
 uint32_t backoff(unsigned earlier, uint32_t max_ms);

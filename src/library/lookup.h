@@ -5,11 +5,12 @@
 
 struct lookup;
 
-/* *ret_fd becomes readable when the lookup has finished. Returns 0 or a negative errno. */
+/* Starts to resolve a host name. *ret_fd becomes readable when the lookup has finished. Returns 0
+ * or a negative errno. */
 int lookup_new(const char *host, struct lookup **ret, int *ret_fd);
-/* Whether the process has forked since it started. It then never finishes in this one. */
+/* Whether the lookup was started before a fork. It never finishes in the child process. */
 bool lookup_is_inherited(const struct lookup *lookup);
-/* Only after it has finished. The result belongs to the lookup. */
+/* Returns the addresses, which belong to the lookup. The lookup must have finished. */
 const struct host_addresses *lookup_result(const struct lookup *lookup);
-/* May be called before it has finished. Takes NULL; returns NULL. */
+/* Frees the lookup, even if it has not finished. Takes NULL; returns NULL. */
 struct lookup *lookup_free(struct lookup *lookup);

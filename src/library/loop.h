@@ -35,18 +35,21 @@ struct loop {
     void (*turned)(struct loop *loop); /* at the end of each turn */
 };
 
-/* Returns 0 or a negative errno. */
+/* Creates the epoll set and the timer. Returns 0 or a negative errno. */
 int loop_init(struct loop *loop);
-/* Afterwards, removing sources and setting the timer have no effect in the kernel. */
+/* Closes the epoll set and the timer. Afterwards, removing sources and setting the timer have no
+ * effect in the kernel. */
 void loop_deinit(struct loop *loop);
-/* Milliseconds. Includes time in suspend, during which leases also run out. */
+/* Returns the time in milliseconds. The clock also counts a suspend, during which leases run
+ * out. */
 uint64_t loop_now(void);
 /* The timeout for poll(2) to wait until this time, which may be LOOP_NEVER. */
 int loop_timeout(uint64_t until);
-/* Returns 0 or a negative errno. */
+/* Waits for these epoll events of the source from now on. Returns 0 or a negative errno. */
 int loop_add(struct loop *loop, struct source *source, uint32_t events);
 void loop_change(struct loop *loop, struct source *source, uint32_t events);
-/* Both set source->fd to -1, and do nothing if it is already. loop_remove() does not close it. */
+/* Both functions remove the source from the loop and set source->fd to -1, unless it is -1 already.
+ * Only loop_close() closes the descriptor. */
 void loop_remove(struct loop *loop, struct source *source);
 void loop_close(struct loop *loop, struct source *source);
 /* Schedules woken() for this time at the latest. 0: as soon as possible. */

@@ -22,7 +22,8 @@ struct ordered {
     uint64_t random;
 };
 
-/* The first entry at or after the key, or with `behind` strictly after it. NULL: none. */
+/* Returns the first entry at or after the key, or NULL. With `behind`, the key itself is
+ * skipped. */
 struct ordered_entry *ordered_seek(const struct ordered *list, struct raftkv_bytes key,
                                    bool behind);
 /* Finds or adds the key's entry. A new one is marked as deleted at revision 0. */
@@ -31,6 +32,6 @@ void ordered_remove(struct ordered *list, struct ordered_entry *entry);
 void ordered_deinit(struct ordered *list);
 
 int keys_compare(struct raftkv_bytes a, struct raftkv_bytes b);
-/* A copy, with its own key and value. */
+/* Returns a copy of the item that owns its key and value. Free them with item_deinit(). */
 struct raftkv_item item_duplicate(const struct raftkv_item *item);
 void item_deinit(struct raftkv_item *item);

@@ -6,11 +6,11 @@
 struct position {
     uint64_t next;   /* all earlier revisions have arrived; 0: not known yet */
     uint64_t partly; /* a revision that may be incomplete */
-    size_t taken;    /* how many of its changes have arrived */
-    size_t seen;     /* how many of those the current connection has sent */
+    size_t taken;    /* how many changes of revision `partly` have arrived */
+    size_t seen;     /* how many changes of `partly` the current connection has sent */
 };
 
-/* Call before the watch is sent again, from position->next if that is known. */
+/* Prepares for a new connection, on which the watch starts at position->next if that is known. */
 void position_resume(struct position *position);
 /* Records the changes in a response. Returns how many at its start are duplicates. */
 size_t position_take(struct position *position, const Raftkv__V1__WatchResponse *answer);

@@ -153,9 +153,10 @@ void raftkv_client_set_user(struct raftkv_client *client, const char *user, cons
  * with RAFTKV_ERROR_UNAVAILABLE once all endpoints have been tried. A watch, mirror or lock that
  * has started always waits. */
 void raftkv_client_set_wait_for_nodes(struct raftkv_client *client, int wait);
-/* Whether all that waits for a node fails with RAFTKV_ERROR_UNAUTHENTICATED when, for 5 s, no
- * endpoint has worked and TLS has failed with at least half of them, as with an expired or revoked
- * certificate. By default (0), it waits for a new certificate. */
+/* Sets whether the client gives up when its certificate is refused, as an expired or revoked one
+ * is. That is assumed when, for 5 s, no endpoint has worked and TLS has failed with at least half
+ * of them. All calls and objects that wait for a node then fail with RAFTKV_ERROR_UNAUTHENTICATED.
+ * By default (0), they wait for a new certificate. */
 void raftkv_client_set_fail_if_refused(struct raftkv_client *client, int fail);
 /* Whether to find the leader and send requests to it. Every node accepts all requests, but writes
  * are faster on the leader. The default is 0. */
@@ -171,7 +172,8 @@ void raftkv_client_set_follow_members(struct raftkv_client *client, int follow);
  * close it.
  */
 int raftkv_client_descriptor(const struct raftkv_client *client);
-/* Returns 0 or a negative errno; -EDEADLK in a callback of this client. */
+/* Does the client's pending work without blocking, and runs callbacks. Returns 0 or a negative
+ * errno; -EDEADLK in a callback of this client. */
 int raftkv_client_process(struct raftkv_client *client);
 /* For programs without an event loop: waits for pending work, at most `milliseconds` (-1: no
  * limit), and does it. Returns as raftkv_client_process() does. */
@@ -187,9 +189,9 @@ struct raftkv_request;
  */
 struct raftkv_request *raftkv_put(struct raftkv_bytes key,
                                   struct raftkv_bytes value) RAFTKV_USE_RESULT;
-/* Fails with RAFTKV_ERROR_NOT_FOUND if the key does not exist. */
+/* Reads a key. Fails with RAFTKV_ERROR_NOT_FOUND if the key does not exist. */
 struct raftkv_request *raftkv_get(struct raftkv_bytes key) RAFTKV_USE_RESULT;
-/* Succeeds even if the key does not exist. */
+/* Deletes a key. Succeeds even if the key does not exist. */
 struct raftkv_request *raftkv_delete(struct raftkv_bytes key) RAFTKV_USE_RESULT;
 /* Deletes all keys of the range atomically. */
 struct raftkv_request *raftkv_delete_range(struct raftkv_range range) RAFTKV_USE_RESULT;
@@ -207,15 +209,16 @@ struct raftkv_request *raftkv_transaction(void) RAFTKV_USE_RESULT;
 struct raftkv_request *raftkv_watch(struct raftkv_range range) RAFTKV_USE_RESULT;
 /* Creates a watch to which keys and ranges still have to be added. */
 struct raftkv_request *raftkv_watch_keys(void) RAFTKV_USE_RESULT;
-/* The retained puts and deletes of a key, newest first: raftkv_answer_event(). Paged like a list;
- * takes RAFTKV_STALE and RAFTKV_KEYS_ONLY. */
+/* Lists the retained puts and deletes of a key, newest first; see raftkv_answer_event(). The answer
+ * is paged like a list. Takes RAFTKV_STALE and RAFTKV_KEYS_ONLY. */
 struct raftkv_request *raftkv_history(struct raftkv_bytes key) RAFTKV_USE_RESULT;
 /* Discards the history before a revision, on all members. */
 struct raftkv_request *raftkv_compact(uint64_t revision) RAFTKV_USE_RESULT;
-/* When a revision was written (0: the latest): raftkv_answer_time(). Takes RAFTKV_STALE. */
+/* Asks when a revision was written, or the latest one for 0; see raftkv_answer_time(). Takes
+ * RAFTKV_STALE. */
 struct raftkv_request *raftkv_revision_time(uint64_t revision) RAFTKV_USE_RESULT;
-/* The revision that has all changes before a time, in seconds since the epoch:
- * raftkv_answer_revision(). Takes RAFTKV_STALE. */
+/* Asks for the revision that has all changes before a time, which is in seconds since the epoch;
+ * see raftkv_answer_revision(). Takes RAFTKV_STALE. */
 struct raftkv_request *raftkv_revision_at(uint64_t time) RAFTKV_USE_RESULT;
 /* A lease expires unless it is renewed in time; the keys attached to it are then deleted. The TTL
  * is 1000 ms to 285 years. A session (see below) renews its lease automatically. */
@@ -271,7 +274,7 @@ void raftkv_request_set_limit(struct raftkv_request *request, uint32_t items);
 /* list, leases: continues after an earlier page; see raftkv_answer_continuation(). */
 void raftkv_request_set_continuation(struct raftkv_request *request,
                                      struct raftkv_bytes continuation);
-/* watch: at most 128 keys and ranges, which must not overlap. */
+/* watch: adds a key or a range. A watch can have at most 128, which must not overlap. */
 void raftkv_request_add_key(struct raftkv_request *request, struct raftkv_bytes key);
 void raftkv_request_add_range(struct raftkv_request *request, struct raftkv_range range);
 
@@ -285,14 +288,14 @@ enum raftkv_relation {
     RAFTKV_LESS = 2,
     RAFTKV_GREATER = 3
 };
-/* All are 0 for a missing key. */
+/* The numbers of a key that a condition can compare. All are 0 for a missing key. */
 enum raftkv_number {
     RAFTKV_CREATE_REVISION = 0, /* the write that created the key */
     RAFTKV_MODIFY_REVISION = 1, /* the last write to the key */
     RAFTKV_KEY_VERSION = 2      /* writes since its creation, from 1 */
 };
 void raftkv_request_if_exists(struct raftkv_request *request, struct raftkv_bytes key, int exists);
-/* Does not hold for a missing key. */
+/* Compares the key's value. The condition is false for a missing key. */
 void raftkv_request_if_value(struct raftkv_request *request, struct raftkv_bytes key,
                              enum raftkv_relation relation, struct raftkv_bytes value);
 void raftkv_request_if_number(struct raftkv_request *request, struct raftkv_bytes key,
@@ -317,7 +320,7 @@ struct raftkv_pending;
  */
 int raftkv_call(struct raftkv_client *client, struct raftkv_request *request,
                 struct raftkv_answer **ret);
-/* Why the last blocking function failed. Valid until the next one is called. */
+/* Why the last blocking function failed. The result is valid until the next blocking call. */
 const struct raftkv_failure *raftkv_client_failure(const struct raftkv_client *client);
 
 /* The answer, or the failure, is valid until the callback returns. */
@@ -355,7 +358,7 @@ struct raftkv_event {
     /* For a delete, only the key, and the delete's revision as modify_revision. */
     const struct raftkv_item *item;
     const struct raftkv_item *previous; /* NULL if not requested, or if the key did not exist */
-    int previous_lost;                  /* its value is no longer retained */
+    int previous_lost;                  /* the previous value is no longer retained */
     uint64_t ended_lease;               /* whose end deleted the key; 0: a client deleted it */
 };
 
@@ -385,16 +388,16 @@ struct raftkv_member {
 
 /* Frees an answer that raftkv_call() returned. Takes NULL; returns NULL. */
 struct raftkv_answer *raftkv_answer_free(struct raftkv_answer *answer);
-/* NULL: the request succeeded. */
+/* Why the request failed; NULL if it succeeded. */
 const struct raftkv_failure *raftkv_answer_failure(const struct raftkv_answer *answer);
 /* The revision of the write, or of the state that was read. For a watch, even a failed one: all
  * changes up to this revision have been delivered. 0: unknown. */
 uint64_t raftkv_answer_revision(const struct raftkv_answer *answer);
 /* For history, compact and status: the oldest revision that can be read and watched from. */
 uint64_t raftkv_answer_compacted_revision(const struct raftkv_answer *answer);
-/* In seconds since the epoch; 0: unknown. For history: when the event with this index happened.
- * For raftkv_revision_time() and raftkv_revision_at(), with index 0: when the last change up to the
- * revision was made. */
+/* Returns a time in seconds since the epoch, or 0 if it is unknown. For history, it is the time of
+ * the event with this index. For raftkv_revision_time() and raftkv_revision_at(), pass index 0 to
+ * get the time of the last change up to the revision. */
 uint64_t raftkv_answer_time(const struct raftkv_answer *answer, size_t number);
 /* For a watch: more events of the last event's revision may follow. For a range delete: it had more
  * keys than could be counted in time. For an encoded request: another answer follows. */
@@ -415,7 +418,7 @@ int raftkv_answer_existed(const struct raftkv_answer *answer);
 int raftkv_answer_conditions_held(const struct raftkv_answer *answer);
 /* How many keys were deleted, or counted on this page. */
 uint64_t raftkv_answer_count(const struct raftkv_answer *answer);
-/* For a list: empty if this is the last page. */
+/* For a list: the argument for raftkv_request_set_continuation(); empty on the last page. */
 struct raftkv_bytes raftkv_answer_continuation(const struct raftkv_answer *answer);
 /* The whole raftkv.v1.Response of raftkv.proto; empty when no node has answered. */
 struct raftkv_bytes raftkv_answer_encoded(const struct raftkv_answer *answer);
@@ -432,7 +435,7 @@ enum raftkv_session_state {
     RAFTKV_SESSION_ENDED = 3
 };
 
-/* Called whenever the state changes. */
+/* Called whenever the session's state changes. */
 typedef void (*raftkv_session_callback)(void *data, struct raftkv_session *session, int state);
 
 /*
@@ -452,7 +455,7 @@ int raftkv_session_wait(struct raftkv_session *session);
 int raftkv_session_get_state(const struct raftkv_session *session);
 /* Why the session has ended; NULL if it has not. */
 const struct raftkv_failure *raftkv_session_failure(const struct raftkv_session *session);
-/* The ID of its lease; 0 until the session has started. */
+/* The ID of the session's lease; 0 until the session has started. */
 uint64_t raftkv_session_lease(const struct raftkv_session *session);
 /* For writes, including those of leases: executes the request in the session, once that has
  * started. Its answer is limited to 64 KiB. */
@@ -477,7 +480,8 @@ struct raftkv_registration *raftkv_registration_new(struct raftkv_client *client
                                                     struct raftkv_bytes value, uint64_t ttl_ms,
                                                     raftkv_registration_callback callback,
                                                     void *data);
-/* Deletes the key, as raftkv_session_free() does. Takes NULL; returns NULL. */
+/* Frees the registration. Its key is deleted when the client's events are next processed or the
+ * client is freed. Takes NULL; returns NULL. */
 struct raftkv_registration *raftkv_registration_free(struct raftkv_registration *registration);
 /* Whether the key has been put, and its lease is known to exist. */
 int raftkv_registration_is_active(const struct raftkv_registration *registration);
@@ -487,7 +491,7 @@ int raftkv_registration_set_value(struct raftkv_registration *registration,
                                   struct raftkv_bytes value) RAFTKV_USE_RESULT;
 /* Whether the registration is active, and the key has been put with the latest value. */
 int raftkv_registration_is_current(const struct raftkv_registration *registration);
-/* The ID of its current lease; 0: it has none. */
+/* The ID of the registration's current lease; 0 while it has none. */
 uint64_t raftkv_registration_lease(const struct raftkv_registration *registration);
 /* Why the registration has failed; NULL if it has not. */
 const struct raftkv_failure *
@@ -505,7 +509,7 @@ enum raftkv_lock_state {
     RAFTKV_LOCK_LOST = 3 /* or it was never acquired; see raftkv_lock_failure() */
 };
 
-/* Called whenever the state changes. */
+/* Called whenever the lock's state changes. */
 typedef void (*raftkv_lock_callback)(void *data, struct raftkv_lock *lock, int state);
 
 /*
@@ -521,16 +525,17 @@ typedef void (*raftkv_lock_callback)(void *data, struct raftkv_lock *lock, int s
 struct raftkv_lock *raftkv_lock_new(struct raftkv_session *session, const char *name,
                                     struct raftkv_bytes value, raftkv_lock_callback callback,
                                     void *data);
-/* Releases the lock, at the same point at which raftkv_session_free() ends a session. Takes NULL;
- * returns NULL. */
+/* Frees the lock. It is released when the client's events are next processed or the client is
+ * freed. Takes NULL; returns NULL. */
 struct raftkv_lock *raftkv_lock_free(struct raftkv_lock *lock);
 /* Waits until the lock is held, at most `milliseconds` (-1: no limit). Returns as raftkv_call()
  * does. */
 int raftkv_lock_wait(struct raftkv_lock *lock, int milliseconds);
 int raftkv_lock_get_state(const struct raftkv_lock *lock);
-/* Whether it has found another contender ahead of it. No callback announces this. */
+/* Whether another contender is ahead of this lock in the queue. No callback announces this. */
 int raftkv_lock_is_contended(const struct raftkv_lock *lock);
-/* Its key in the queue, whose create revision is the token. NULL until its session has started. */
+/* The lock's key in the queue, whose create revision is the token. NULL until the lock's session
+ * has started. */
 const char *raftkv_lock_key(const struct raftkv_lock *lock);
 /* The fencing token, which increases with each holder; 0 until the lock is acquired. */
 uint64_t raftkv_lock_token(const struct raftkv_lock *lock);
@@ -555,15 +560,15 @@ typedef void (*raftkv_mirror_callback)(void *data, const struct raftkv_item *bef
  */
 struct raftkv_mirror *raftkv_mirror_new(struct raftkv_client *client, struct raftkv_range range,
                                         raftkv_mirror_callback callback, void *data);
-/* Takes NULL; returns NULL. */
+/* Stops and frees the mirror. Takes NULL; returns NULL. */
 struct raftkv_mirror *raftkv_mirror_free(struct raftkv_mirror *mirror);
 /* Waits until the copy is complete, at most `milliseconds` (-1: no limit). Returns as raftkv_call()
  * does. */
 int raftkv_mirror_wait(struct raftkv_mirror *mirror, int milliseconds);
 /* The revision that the copy reflects; 0 until it is complete. */
 uint64_t raftkv_mirror_revision(const struct raftkv_mirror *mirror);
-/* Returns NULL if the key does not exist. Items are valid until the client's events are next
- * processed. */
+/* Returns the item with this key from the copy, or NULL. Items are valid until the client's events
+ * are next processed. */
 const struct raftkv_item *raftkv_mirror_get(const struct raftkv_mirror *mirror,
                                             struct raftkv_bytes key);
 /* The first item after this key, or the very first for an empty key; NULL if there is none. */
@@ -574,8 +579,8 @@ const struct raftkv_item *raftkv_mirror_next(const struct raftkv_mirror *mirror,
 const struct raftkv_item *raftkv_mirror_oldest(const struct raftkv_mirror *mirror);
 /* Why the mirror has failed; NULL if it has not. */
 const struct raftkv_failure *raftkv_mirror_failure(const struct raftkv_mirror *mirror);
-/* Whether its node has no leader, or it has had no node for 5 s, so that the copy may be out of
- * date. No callback announces this. */
+/* Whether the copy may be out of date, because the mirror's node has no leader, or the mirror has
+ * had no node for 5 s. No callback announces this. */
 int raftkv_mirror_no_leader(const struct raftkv_mirror *mirror);
 
 #ifdef __cplusplus

@@ -15,19 +15,19 @@
 
 #define REPLACED_DIRECTORY "replaced-clusters"
 
-/* The paths may be NULL. */
+/* The caller's directories for records, which may be NULL, and the CA that the records concern. */
 struct replaced_places {
     const char *tls;
     bool only_reads_tls;
     const char *fallback;
-    uint64_t authority; /* from one of the next two functions */
+    uint64_t authority; /* from replaced_authority_of() or replaced_authority_in() */
 };
 
 /* Identifies the CA of a certificate, or of the tls.crt in a directory. 0: there is none. */
 uint64_t replaced_authority_of(X509 *certificate);
 uint64_t replaced_authority_in(const char *directory);
 
-/* False if there is certainly no record. */
+/* Whether any directory may have a record of a replaced cluster. */
 bool replaced_files_exist(const struct replaced_places *places);
 /* Returns the paths of this cluster's records for a message (malloc'd), or NULL if there is none.
  */

@@ -24,7 +24,7 @@ struct raftkv_request {
         Raftkv__V1__StatusRequest status;
     } body;
     Raftkv__V1__Request *encoded; /* if set, replaces `message` */
-    uint32_t timeout_ms;          /* 0: the client's */
+    uint32_t timeout_ms;          /* 0: the client's timeout */
     struct raftkv_session *session;
     struct failure *wrong; /* the first misuse of a setter; NULL: none */
 
@@ -34,7 +34,7 @@ struct raftkv_request {
     _Alignas(16) uint8_t arena_memory[256];
 };
 
-/* Memory that lives as long as the request. */
+/* Allocates memory that lives as long as the request. */
 void *request_alloc(struct raftkv_request *request, size_t size);
 ProtobufCBinaryData request_copy(struct raftkv_request *request, struct raftkv_bytes bytes);
 /* Makes space for one more pointer or ProtobufCBinaryData in an array that the request owns. */
@@ -43,5 +43,5 @@ void *request_grow(struct raftkv_request *request, void *array, size_t count);
 void request_adopt(struct raftkv_request *request, struct raftkv_request *operation);
 /* Marks the request as invalid. Only the first message is kept. */
 void request_refuse(struct raftkv_request *request, const char *message);
-/* Marks it as invalid because the setter applies only to the requests described by `of`. */
+/* Marks the request as invalid, because the setter applies only to the requests that `of` names. */
 void request_refuse_setter(struct raftkv_request *request, const char *setter, const char *of);

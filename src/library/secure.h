@@ -18,7 +18,7 @@ struct secure_files {
 
     /* Parsing the files takes longer than a handshake, so the result is kept. */
     struct tls_credentials *parsed;       /* may be NULL */
-    uint8_t digest[TLS_FINGERPRINT_SIZE]; /* of the files at that time */
+    uint8_t digest[TLS_FINGERPRINT_SIZE]; /* of the files when they were parsed */
 };
 
 void secure_files_set(struct secure_files *files, const char *authority, const char *certificate,
