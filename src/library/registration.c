@@ -79,7 +79,9 @@ static void take_deletes(void *data, Response **response, const struct failure *
     registration->call = NULL;
     if (failure->code == ERROR_COMPACTED)
         put_key(registration);
-    else if (failure->code != ERROR_PERMISSION_DENIED) /* a user may only be allowed to write */
+    else if (failure->code == ERROR_PERMISSION_DENIED) /* a user may only be allowed to write */
+        session_end_at_restore(registration->session); /* no watch will report a restore */
+    else
         take_failure(registration, failure);
 }
 
@@ -194,6 +196,7 @@ struct raftkv_registration *raftkv_registration_new(struct raftkv_client *client
                                                     void *data) {
     struct raftkv_registration *registration = xcalloc(1, sizeof *registration);
 
+    client->detects_restores = true;
     registration->client = client;
     registration->key = copy(key);
     registration->value = copy(value);

@@ -9,7 +9,9 @@ from lib.cluster import RAFTKVCTL
 from lib.console import Console
 from lib.documented import raftkvd
 from lib.locks import Program, ctl, endpoints, queue, waits_for
+from lib.protocol import raftkv
 from lib.pulling import Site
+from lib.relay import PASS, Relay
 from lib.waiting import wait_until
 
 
@@ -125,6 +127,22 @@ def test_a_registration_owns_its_key_again(store, has_new_lease):
         wait_until("it is put again", lambda: store.node.contents().get(b"service", (b"", 0))[1] > last)
         program.send("unregister")
         waits_for(store.cluster, "service", 0)
+
+
+class WithoutWatches(Relay):
+    def _fate_of(self, request):
+        return raftkv.ERROR_CODE_PERMISSION_DENIED if request.HasField("watch") else PASS
+
+
+def test_a_registration_that_may_not_watch_its_key_puts_it_again(store):
+    with WithoutWatches(store.node.client_port) as relay, Console(relay.address) as program:
+        program.send("register service")
+        assert program.next("registration").startswith("active") and program.put("other") == "ok"
+        store.save()
+        last = store.node.status().applied_index
+        store.restore()
+        wait_until("the client has reconnected", lambda: program.put("other") == "ok")
+        wait_until("it is put again", lambda: store.node.contents().get(b"service", (b"", 0))[1] > last)
 
 
 @from_both
