@@ -60,6 +60,9 @@ If _outcome_unknown_ is set, a write may or may not take effect: it was sent, bu
 retry such a write unless it belongs to a session. It does retry reads, requests that were not sent completely, and requests that
 a node refused for a temporary reason.
 
+With _outcome_unknown_, the code is Timeout, Unavailable, Internal or SessionEnded. If the retry of such a write is refused, for example
+with NoLeader or NoSpace, the outcome stays unknown: the code is Unavailable, and the message names the refusal.
+
 If no endpoint can be reached, requests fail immediately, unless *raftkv_client_set_wait_for_nodes*() was called. Watches, mirrors,
 sessions and locks that have already started wait until a node is back.
 
@@ -176,7 +179,11 @@ state becomes _RAFTKV_SESSION_UNSURE_.
 This leaves the program time to stop exclusive work before the lease expires.
 
 A write that belongs to a session takes effect at most once, however often it is retried. Its outcome is therefore known as soon
-as any node answers.
+as the cluster executes any of the attempts, and that answer arrives.
+
+When the cluster is restored or recovered, a session survives only if the data has its lease. A session that has ever released or lost a
+lock ends in any case, because the data may have that lock's key, which would block the queue. After the restore of an archive, a
+session ends at its next write. Free the ended session and its locks, and start a new one.
 
 Sessions are renewed only while the program is inside the library. Keep each callback, and each pause between calls of
 *raftkv_client_process*(), well below a third of the TTL.

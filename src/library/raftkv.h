@@ -86,6 +86,7 @@ enum raftkv_error {
     RAFTKV_ERROR_SESSION_ENDED = 19
 };
 
+/* With `outcome_unknown`, the code is TIMEOUT, UNAVAILABLE, INTERNAL or SESSION_ENDED. */
 struct raftkv_failure {
     int code;            /* enum raftkv_error */
     int outcome_unknown; /* the write may or may not take effect; 0: nothing happened */
@@ -443,7 +444,8 @@ typedef void (*raftkv_session_callback)(void *data, struct raftkv_session *sessi
  * the client's events. Keys that are put with raftkv_session_lease() are deleted when it ends.
  * Writes in the session (raftkv_request_set_session()) take effect once, however often they are
  * retried. The session ends when it is freed, when it could not be renewed for its TTL (1000 ms to
- * 285 years), or if it cannot start within the client's timeout. `callback` may be NULL.
+ * 285 years), or if it cannot start within the client's timeout. A restore of the cluster can
+ * end it too; see libraftkv(3). `callback` may be NULL.
  */
 struct raftkv_session *raftkv_session_new(struct raftkv_client *client, uint64_t ttl_ms,
                                           raftkv_session_callback callback, void *data);
