@@ -23,7 +23,7 @@ RAFT_FAULTS = {
     "replication.c": (r"(TrailSnapshot\(.*, )trailing", r"\1r->legacy.snapshot_trailing ?: 2048"),
     "convert.c": (r"(barrier.buf.base) = 0;", r"\1 = 0xa5a5a5a5a5a5a5a5;"),
     "configuration.c": (r"memset\(cursor, 0,", "memset(cursor, 0xa5,"),
-    "recv.c": (r"rv = recvAppendEntries.*", r"\g<0> if (rv && message->append_entries.n_entries) abort();"),
+    "recv.c": (r"recvAppendEntries\(.*", r"\g<0> if (rv && message->append_entries.n_entries) abort();"),
 }
 
 
