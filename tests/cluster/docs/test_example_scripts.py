@@ -48,6 +48,7 @@ def send_backup(cluster, directory, place, node=None):
     variables = with_programs(
         cluster, directory, age="cat", ssh=f'{unprivileged} sh -c "${{@: -1}}"',
         tar='[[ $* = *authority ]] || command -p tar "$@"',
+        date='command -p date "${@//%3N/%N}"',  # as in Ubuntu 26.04, which ignores that width
     )  # fmt: skip
     node = node or cluster.nodes[0]
     variables.update(KEEP="1", TMPDIR=str(directory), XDG_STATE_HOME=str(directory / node.name))
