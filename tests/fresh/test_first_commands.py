@@ -28,7 +28,7 @@ SYSTEMS = {
 }
 IMITATIONS = {"ubuntu-24.04": ubuntu.imitate_24_04, "ubuntu-26.04": ubuntu.imitate_26_04}
 # They depend on where CPython switches threads and delivers signals, so they run with each system's version.
-PYTHON_TESTS = "tests/cluster/python/test_python_{failures,package}.py"
+PYTHON_TESTS = "tests/cluster/python/test_python_{failures,locks,package,services}.py"
 DOWNLOAD = "/srv/my downloads"
 PACKAGES_MAX = 230
 
