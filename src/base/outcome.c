@@ -20,7 +20,7 @@ void failure_keep_doubt(struct failure *failure) {
     if (admits_doubt && failure->outcome_unknown && !strstr(failure->message, RETRY_FAILED))
         return;
     failure_set(failure, admits_doubt ? code : ERROR_UNAVAILABLE,
-                "The request was sent, but not confirmed; its last attempt failed with %s.",
+                "The request was not confirmed, but may have succeeded; the last error was %s.",
                 error_name(code));
     failure->outcome_unknown = true;
 }
