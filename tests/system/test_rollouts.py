@@ -111,3 +111,27 @@ def test_the_first_two_commands_of_the_guide(machines):
     write_site(member, "return 200 front-page;")
     member.run("script", "-qec", f"cd /root && {push_and_wait}", "/dev/null", input="y\n")
     assert fetch(web) == "front-page"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("reload", "status"),
+    [
+        ("kill -HUP $1; sleep 1.5; systemctl kill --signal=KILL nginx", 1),
+        ("sleep 20; kill -HUP $1", 0),
+        ("true", 1),
+    ],
+    ids=["dies", "slow", "hangs"],
+)
+def test_the_check_judges_an_nginx_that_misbehaves_after_the_reload(machines, reload, status):
+    web, drop_in = machines[-1], f"{UNITS}/nginx.service.d/reload.conf"
+    web.write("/root/reload", reload)
+    web.write(drop_in, "[Service]\nExecReload=\nExecReload=systemd-run sh /root/reload $MAINPID\n")
+    web.run("systemctl", "daemon-reload")
+    try:
+        web.run("sh", "-c", "reload-and-check || exit 1", ok=(status,))
+    finally:
+        web.run("rm", drop_in)
+        web.run("systemctl", "daemon-reload")
+        web.run("systemctl", "restart", "nginx")
+        wait_until("nginx serves again", lambda: isinstance(fetch(web), str))

@@ -9,8 +9,7 @@ struct directory_keys {
     struct sorter *sorted;
     uint64_t count;
     struct exclusions exclusions;
-    struct buffer
-        private_keys; /* the keys of the files that were called private, each with a NUL */
+    struct buffer private_keys; /* the keys of the private files, each with a NUL */
     /* A copy of the arguments that selects the pushed keys as revert would: with --prefix=, and
      * with --exclude= patterns that match whole keys. */
     struct arguments selection;

@@ -1,0 +1,105 @@
+"""The recipes that restart or watch a service, with services that die, start slowly or hang.
+The long variants wait as long as the guides say, and the others a fraction of that."""
+
+import re
+
+import pytest
+
+from hosts import Host, wait_until
+from singletons import UNITS, follow_text, guide_section
+
+INCOMPLETE = 6
+PROGRAM = """#!/bin/sh
+case $LEVEL in
+dies) sleep 1; exit 1 ;;
+slow) sleep $SLOW_SECONDS ;;
+hangs) exec sleep infinity ;;
+esac
+touch /run/report/ready
+exec sleep infinity
+"""
+CHECK = "#!/bin/sh\ntest -e /run/report/ready\n"
+UNIT = """[Unit]
+StartLimitIntervalSec=0
+[Service]
+ExecStart=/usr/local/bin/report
+RuntimeDirectory=report
+Restart=always
+"""
+SHORTER = {
+    "seq 10": "seq 3",
+    "sleep 5": "sleep 0.5",
+    "grace=60": "grace=12",
+    "ONE_AT_A_TIME=yes": "ONE_AT_A_TIME=yes\nCOMMAND_TIMEOUT=20",
+}
+at_both_speeds = pytest.mark.parametrize("real_time", [False, pytest.param(True, marks=pytest.mark.long)])
+
+
+@pytest.fixture
+def host(work, root, bare_hosts, packages, real_time):
+    host = Host(work, root, 147)
+    host.boot()
+    packages.install(host)
+    host.run("raftkvctl", "init")
+    for name, text in (("report", PROGRAM), ("check-report", CHECK)):
+        host.write(f"/usr/local/bin/{name}", text)
+        host.run("chmod", "+x", f"/usr/local/bin/{name}")
+    host.write(f"{UNITS}/report.service", f"{UNIT}Environment=SLOW_SECONDS={20 if real_time else 4}\n")
+    yield host
+    print(host.journal("--lines=60"))
+    host.scrap()
+
+
+def follow_alone(host, heading, real_time):
+    text = re.sub(r"db-\d#", "all#", guide_section(heading))
+    for slow, fast in {} if real_time else SHORTER.items():
+        text = text.replace(slow, fast)
+    follow_text(text, [host], {"all": [host]})
+
+
+def wait_for_answer(host):
+    wait_until("the service answers", lambda: host.complete("check-report", ok=(0, 1)).returncode == 0)
+
+
+@at_both_speeds
+def test_a_restart_succeeds_only_if_the_service_works(host, real_time):
+    def push(level, status):
+        host.write("/root/report/environment", f"LEVEL={level}\n")
+        shown = host.run("raftkvctl", "push", "/root/report", "report/", "--yes", "--wait", ok=(status,))
+        host.run("check-report")
+        return shown
+
+    follow_alone(host, "## Variables and secrets for an unchanged service", real_time)
+    push("info", 0)
+    assert "report has ended after its start" in push("dies", INCOMPLETE)
+    push("info", 0)
+    host.run("sed", "-i", "s/-check report/& check-report/", "/etc/raftkv/pull/report.conf")
+    host.run("systemctl", "restart", "raftkv-pull@report")
+    wait_until("it reports", lambda: "current" in host.run("raftkvctl", "rollout", ok=(0, INCOMPLETE, 12)))
+    assert "did not finish within" in push("hangs", INCOMPLETE)
+    push("slow", 0)
+
+
+@at_both_speeds
+def test_the_watch_waits_for_a_slow_start_and_gives_up_on_other_services(host, real_time):
+    def set_level(level):
+        host.write(f"{UNITS}/report.service.d/level.conf", f"[Service]\nEnvironment=LEVEL={level}\n")
+        host.run("systemctl", "daemon-reload")
+
+    def times_given_up():
+        return host.journal("--unit=report-check").count("status=1/FAILURE")
+
+    set_level("slow")
+    follow_alone(host, "## Move a service that hangs", real_time)
+    wait_for_answer(host)
+    host.write("/usr/local/bin/check-report", CHECK.strip() + " && touch /run/checked\n")
+    wait_until("the watch has an answer", lambda: "checked" in host.run("ls", "/run").split())
+    host.run("systemctl", "restart", "report")
+    wait_for_answer(host)
+    assert times_given_up() == 0
+    for level in ("dies", "hangs"):
+        host.run("systemctl", "stop", "raftkv-singleton@report")
+        before = times_given_up()
+        set_level(level)
+        host.run("systemctl", "start", "raftkv-singleton@report")
+        wait_until(f"the watch gives up on a service that {level}", lambda: times_given_up() > before)
