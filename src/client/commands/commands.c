@@ -204,7 +204,8 @@ const struct command commands[] = {
      "directory's owner, group and permissions. --prepare runs in the new version first, and may "
      "generate or delete files. If it fails or exceeds --timeout, the old version stays.\n\n"
      "COMMAND runs if the files have changed, and is repeated until it succeeds. "
-     "With --one-at-a-time, a failure puts the previous files back and stops the rollout. "
+     "With --one-at-a-time, a failure puts the previous files back, and a failure of an untried "
+     "version stops the rollout. "
      "raftkv-pull@.service runs pull as a service.",
      OPTIONS(OPTION_FOLLOW, OPTION_PREPARE, OPTION_SETTINGS, OPTION_ONE_AT_A_TIME, OPTION_COMMAND_TIMEOUT), 2, INT_MAX, run_pull, GROUP_KEYS,
      .examples = "raftkvctl pull nginx/ ./copy\n"

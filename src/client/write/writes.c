@@ -66,9 +66,9 @@ static int call(struct writes *writes, Request *request, uint64_t deadline, Resp
     return call_plainly(writes, request, deadline, ret, failure);
 }
 
-/* The write has found no session, usually because the early grant was lost with its leader. But the
- * lease may also have ended after an attempt took effect. Unless that is ruled out, the write keeps
- * its `result`, with the response or failure. */
+/* Repeats a write whose session the cluster did not know, usually because the early grant was lost
+ * with its leader. The lease may instead have ended after an attempt took effect. Unless that is
+ * ruled out, the write is not repeated, and `result` is returned with its response or failure. */
 static int call_in_new_session(struct writes *writes, Request *request, uint64_t deadline,
                                int result, Response **response, struct failure *failure) {
     bool outcome_unknown =
