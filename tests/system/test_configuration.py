@@ -125,9 +125,13 @@ def test_a_service_restarts_with_new_settings_on_one_machine_at_a_time(machines)
         runs = sorted(host.run("cat", "/run/report", ok=(0, 1)).split() for host in members)
         return all(run[3:] == [level, "hunter2"] for run in runs) and runs
 
+    def faster(text):
+        return text.replace("seq 10", "seq 1")
+
     each(lambda host: host.write(f"{UNITS}/report.service", REPORT), members)
-    follow("## Variables and secrets for an unchanged service", machines)
+    follow("## Variables and secrets for an unchanged service", machines, faster)
     wait_until("all have started", lambda: runs_with("info"))
+    members[0].run("raftkvctl", "push", "/root/report", "report/", "--yes", "--wait")
     members[2].shut_down()
     members[2].boot()  # pull starts before the machine's node
     members[0].run("raftkvctl", "put", "report/environment", "LEVEL=debug")
