@@ -1,5 +1,6 @@
 #include "backup/origin.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/address.h"
@@ -34,4 +35,16 @@ struct cluster_ids backup_clusters(const struct backup_source *source,
     cluster_ids_add(&clusters, header->cluster_id);
     cluster_ids_add(&clusters, source->point.last_cluster_id);
     return clusters;
+}
+
+char *backup_describe_origin(const struct backup_source *source,
+                             const struct backup_header *header) {
+    /* An archive has the header of its base, which may be much older than its data. */
+    uint64_t date =
+        source->kind == BACKUP_SOURCE_ARCHIVE ? source->point.position.time : header->taken;
+
+    if (header->cluster_id == 0)
+        return NULL;
+    return xasprintf("The data is that of cluster %016" PRIx64 " at %s.", header->cluster_id,
+                     date != 0 ? moment_format_utc((int64_t)date).text : "an unknown time");
 }

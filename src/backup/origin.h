@@ -15,3 +15,8 @@ size_t backup_members(const struct backup_header *header,
  * and the last one of an archive. */
 struct cluster_ids backup_clusters(const struct backup_source *source,
                                    const struct backup_header *header);
+
+/* Returns a sentence (malloc'd) with the cluster and the date of the data, so that the user can
+ * notice a wrong or an old backup. Returns NULL for data of etcd, which records neither. */
+char *backup_describe_origin(const struct backup_source *source,
+                             const struct backup_header *header);

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "backup/format/backup_read.h"
 #include "base/cleanup.h"
 #include "base/data_files.h"
 #include "base/journal.h"
@@ -46,6 +47,27 @@ static bool has_database(const char *path) {
     return stat(database, &status) == 0 && S_ISREG(status.st_mode);
 }
 
+/* etcd's tools copy a snapshot to its place before they open it, and then fail on raftkv's format.
+ */
+static int check_failed_restore(const char *top, const char *directory, struct failure *failure) {
+    _cleanup_free_ char *database = xasprintf("%s/member/snap/db", top);
+    _cleanup_close_ int fd = open(database, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    char magic[BACKUP_MAGIC_SIZE];
+
+    if (fd < 0 || read(fd, magic, sizeof magic) != sizeof magic ||
+        memcmp(magic, BACKUP_MAGIC, sizeof magic) != 0)
+        return 0;
+    return failure_set(
+        failure, ERROR_INVALID_ARGUMENT,
+        "%.140s/member was left by a failed `snapshot restore` of etcdutl or etcdctl, which cannot "
+        "read a raftkv backup; nothing was changed. Rename `member` to `member.failed`. %s",
+        top,
+        is_directory_of_node(directory)
+            ? "The node then starts with its earlier data. To restore instead, also move `raftkv` "
+              "away, and run `raftkv-etcd snapshot restore`."
+            : "Then run `raftkv-etcd snapshot restore` with the same file and flags.");
+}
+
 /* A --data-dir that is one level too deep would get an empty cluster next to the data. */
 static int check_level(const struct settings *settings, const char *top, struct failure *failure) {
     if (has_database(top))
@@ -68,7 +90,10 @@ int data_directory_check(const struct settings *settings, struct failure *failur
     _cleanup_free_ char *directory = translate_data_directory(settings);
     const char *wal = settings_text(settings, "wal-dir");
     struct stat status;
+    int r = check_failed_restore(top, directory, failure);
 
+    if (r != 0)
+        return r;
     for (size_t i = 0; i < 2; i++) {
         _cleanup_free_ char *path = xasprintf("%s/member/%s", top, i == 0 ? "snap" : "wal");
 

@@ -4,7 +4,8 @@
 #include "etcd_command/translation.h"
 
 /* Refuses a --data-dir or --wal-dir that holds etcd's data, and says how to move it. Also refuses a
- * --data-dir that is itself the data directory of a node. */
+ * --data-dir that is itself the data directory of a node, or in which etcd's tools have failed to
+ * restore a raftkv backup. */
 int data_directory_check(const struct settings *settings, struct failure *failure);
 /* Returns whether the node already belongs to a cluster or was restored, and fills *ret if so. */
 bool data_directory_read(const struct settings *settings, struct stored_member *ret);

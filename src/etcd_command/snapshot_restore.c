@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "backup/origin.h"
 #include "base/clock.h"
 #include "base/environment.h"
 #include "etcd_command/data_directory.h"
@@ -25,14 +26,18 @@ static char *choose_temporary_directory(const char *data_directory) {
 }
 
 static void report(const struct restored *restored, const struct translation *translation,
-                   const struct backup_context *context) {
+                   const struct backup_source *source) {
+    _cleanup_free_ char *origin = backup_describe_origin(source, &restored->backup.header);
+
     printf("Restored %" PRIu64 " keys of revision %" PRIu64 " to %s.\n", restored->backup.records,
            restored->backup.header.snapshot.index, translation->values[KEY_DATA_DIRECTORY]);
+    if (origin)
+        puts(origin);
     if (strchr(translation->values[KEY_INITIAL_CLUSTER], ' '))
         puts("Restore the same file on the other members. Stop all old members before you start "
              "the first new one.");
     if (restored->start.doubt != REVISION_NO_DOUBT)
-        backup_warn(context,
+        backup_warn(&source->context,
                     "The system clock does not fit this data, so new revisions may overlap "
                     "with those of another restore. See --bump-revision.");
 }
@@ -56,7 +61,7 @@ static int write_directory(const struct backup_source *source,
                                     &restored, failure);
     if (r != 0)
         return r;
-    report(&restored, translation, &source->context);
+    report(&restored, translation, source);
     backup_source_warn_if_stale(source, &restored.backup.header);
     backup_summary_deinit(&restored.backup);
     return 0;

@@ -3,6 +3,7 @@
 import gzip
 import json
 import os
+import re
 import shutil
 from types import SimpleNamespace
 
@@ -184,6 +185,29 @@ def test_a_restore_that_was_killed_prevents_the_start_until_it_is_repeated(old, 
     status, said = member.fails_to_start()
     assert status == 78 and "Run `raftkv-etcd snapshot restore` again" in said
     assert "Restored" in restore(member, old.file, [member])
+
+
+def test_the_remains_of_a_restore_with_etcds_tool_are_recognized(members, connect, directory):
+    member, file = members[0], directory / "nightly.db"
+    member.start()
+    etcdctl(member, "put", "key", "value")
+    etcdctl(member, "snapshot", "save", file)
+    [check] = blocks(section("docs/guide/move-from-etcd.md", "## Check the jobs around etcd"), "yaml")
+    words = json.loads(check.partition("test:")[2].replace("127.0.0.1:2379", member.etcd_address))[2:]
+    assert run(RAFTKVCTL, *words).returncode == 0
+    member.stop()
+    assert run(RAFTKVCTL, *words).returncode != 0
+    shutil.rmtree(member.data)
+
+    assert run(ETCDUTL, "snapshot", "restore", file, "--data-dir", member.data).returncode != 0
+    for said in member.fails_to_start()[1], restore(member, file, [member], status=1):
+        assert "Rename `member` to `member.failed`" in said and "snapshot save" not in said
+    (member.data / "member").rename(member.data / "member.failed")
+    assert "would create an empty cluster" in member.fails_to_start()[1]
+    said = restore(member, file, [member])
+    assert re.search(r"of cluster \w{16} at 2\d{3}-", said)
+    member.start()
+    assert [item.value for item in items(connect(member))] == [b"value"]
 
 
 def test_mistakes_are_refused(old, members, directory):

@@ -187,6 +187,8 @@ static void report_restored(const struct backup_source *source,
         printf(" of cluster %016" PRIx64 ".\n", backup->header.cluster_id);
     if (source->kind == BACKUP_SOURCE_ARCHIVE)
         report_point(&source->point);
+    else if (source->kind == BACKUP_SOURCE_BACKUP && backup->header.taken != 0)
+        printf("That is the state of %s.\n", moment_format_utc((int64_t)backup->header.taken).text);
 }
 
 static int restore(const struct tool_options *options, const struct backup_source *source) {
