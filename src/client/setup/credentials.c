@@ -8,6 +8,7 @@
 #include "client/certificates/issuer.h"
 #include "client/certificates/renewal.h"
 #include "client/setup/machine.h"
+#include "client/setup/old_certificate.h"
 #include "client/setup/units.h"
 #include "client/transport/invitation.h"
 
@@ -109,10 +110,13 @@ int credentials_issue_administrator(struct task *task, const char *directory, in
     const struct identity identity = {CERTIFICATE_USER, .name = without_const(ADMINISTRATOR)};
     _cleanup_(certificate_key_free) EVP_PKEY *key = NULL;
     int r = certificate_key_load(directory, &key, &task->failure);
+    bool is_new = r == ERROR_NOT_FOUND;
 
-    if (r == ERROR_NOT_FOUND)
+    if (is_new)
         r = certificate_key_new(&key, &task->failure);
-    return r != 0 ? r : credentials_issue(task, directory, &identity, key, lifetime);
+    if (r == 0)
+        r = credentials_issue(task, directory, &identity, key, lifetime);
+    return r == 0 && is_new ? old_certificate_record_host(directory, &task->failure) : r;
 }
 
 /* ---- from the cluster ---- */

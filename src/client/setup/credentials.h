@@ -6,8 +6,9 @@
 #include "client/setup/marker.h"
 #include "client/setup/plan.h"
 
-#define INVITE_AGAIN \
-    "These users need \"raftkvctl invite --user=NAME\", and \"join --force\" on their machines: "
+#define INVITE_AGAIN                                                                              \
+    "These users need \"raftkvctl invite --user=NAME\", and \"join --force\" on their machines, " \
+    "in the directory that they use for this cluster: "
 #define SAVE_AUTHORITY \
     "Backups hold no CA. Keep a copy of /etc/raftkv/authority in a safe place, for a restore."
 

@@ -11,9 +11,13 @@
 #define MOVE_FILE "Move it away first. Your own settings can go into /etc/raftkv/{node}.conf.d/."
 #define CHOOSE_DIRECTORY \
     "Move it away, or choose a directory for the administrator's with --directory=."
+/* Ends advice that changes other members, which on a clone are those of the original. */
+#define ON_CLONE " On a clone, run only \"raftkvctl leave --name={node} --force\"."
+#define ONLY_FORCE " On a cloned machine, use only --force."
+#define NO_REMOVAL " On a clone, do not remove the member."
 #define STOP_OTHERS                                                                        \
     "A restore here would split it. Stop the other members first, or rehearse on another " \
-    "machine. To bring keys back while it runs, see \"raftkvctl help revert\"."
+    "machine. To bring keys back while it runs, see \"raftkvctl help revert\"." ON_CLONE
 #define RETURN                                                                                  \
     "To return to that cluster, run \"raftkvctl member remove {node}\" and \"raftkvctl invite " \
     "{node}\" there, and join again. If it has no majority, run \"raftkvctl recover\" there "   \
@@ -45,15 +49,16 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
     /* Neither `init` nor `join` has set up this node, and it has data. */
     ROW(UNMANAGED_DATA, "unmanaged-data", NOT_FOUND, "The node has data.",
         REFUSES(LEAVE, "Use \"raftkvctl member remove {node}\", disable its unit, and move its "
-                       "files away. To delete only a user's files, use --directory=.")),
+                       "files away. To delete only a user's files, use --directory=." NO_REMOVAL)),
     ROW(UNMANAGED_NODE, "unmanaged-node", NOT_FOUND,
         "/etc/raftkv/{node}.conf was not written by init or join.",
         REFUSES(LEAVE, "To remove that node, use \"raftkvctl member remove {node}\", and "
-                       "disable its unit.")),
+                       "disable its unit." NO_REMOVAL)),
     /* There is nothing to recover. */
     ROW(NO_DATA, "no-data", NOT_FOUND, "{node} has no data in {}.",
-        REFUSES(RECOVER,
-                "Use another survivor, or \"raftkvctl init --restore=PATH\" with a backup.")),
+        REFUSES(
+            RECOVER,
+            "Use another survivor, or \"raftkvctl init --restore=PATH\" with a backup." ON_CLONE)),
     ROW(NOT_SPARE, "not-spare", ALREADY_EXISTS,
         "Node {node} already exists, and is not a rehearsal.",
         REFUSES(RESTORE, "Rehearse on another machine, or with another --name=.")),
@@ -69,7 +74,7 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
         "Node {node} already has data in {}. It may be the last copy, and newer than any backup.",
         REFUSES(INIT, SEE_STATUS), REFUSES(JOIN, SEE_STATUS),
         NEEDS_FORCE(RESTORE, "See \"raftkvctl help recover\". To set it aside and restore, stop "
-                             "the other members and use --force.")),
+                             "the other members and use --force." ON_CLONE)),
     /* The data is of a cluster with another CA. */
     ROW(UNRELATED_DATA, "unrelated-data", ALREADY_EXISTS,
         "Node {node} already has data of cluster {}, but the token is for another cluster, with "
@@ -79,9 +84,10 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
                           "sets this node's data aside.")),
     ROW(SET_UP_BEFORE, "set-up-before", ALREADY_EXISTS,
         "Node {node} was set up before, and has lost its data.",
-        REFUSES(INIT, "To get it back, remove the member from its cluster and invite it again. To "
-                      "create a new cluster, run \"raftkvctl leave --force\" first, which deletes "
-                      "this machine's copy of the CA, and any data that was set aside.")),
+        REFUSES(INIT,
+                "To get it back, remove the member from its cluster and invite it again. To "
+                "create a new cluster, run \"raftkvctl leave --force\" first, which deletes "
+                "this machine's copy of the CA, and any data that was set aside." NO_REMOVAL)),
     /* The node was configured by hand. */
     ROW(FILE, "file", ALREADY_EXISTS, "/etc/raftkv/{node}.conf already exists.",
         REFUSES(INIT, MOVE_FILE), REFUSES(RESTORE, MOVE_FILE), REFUSES(JOIN, MOVE_FILE)),
@@ -93,7 +99,8 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
         REFUSES(INIT, MOVE), REFUSES(RESTORE, MOVE), REFUSES(JOIN, MOVE)),
     /* The user's directory has a key. */
     ROW(USER_KEY, "user-key", ALREADY_EXISTS, "{} already has a key or certificate.",
-        NEEDS_FORCE(JOIN, "Replace them with --force, or use --directory=.")),
+        NEEDS_FORCE(JOIN, "Replace them with --force, or use --directory=. A second cluster, such "
+                          "as a staging copy, needs a directory of its own.")),
     ROW(CA_EXISTS, "ca-exists", ALREADY_EXISTS, "/etc/raftkv/authority already exists.",
         REFUSES(INIT, "init creates a new CA, and gives its key to all nodes. Unless a node uses "
                       "that directory, move it away first.")),
@@ -138,24 +145,24 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
     ROW(LOST_FILE, "lost-file", UNAVAILABLE,
         "/etc/raftkv/{node}.conf is missing, so {node} cannot leave its cluster.",
         NEEDS_FORCE(LEAVE, "Restore the file, or run \"raftkvctl member remove {node}\" on another "
-                           "node, stop this one, and use --force here.")),
+                           "node, stop this one, and use --force here." ONLY_FORCE)),
     ROW(LOST_DATA, "lost-data", UNAVAILABLE,
         "{node} has lost its data, so it cannot leave its cluster.",
-        NEEDS_FORCE(
-            LEAVE, "Run \"raftkvctl member remove {node}\" on another node and use --force here.")),
+        NEEDS_FORCE(LEAVE, "Run \"raftkvctl member remove {node}\" on another node and use --force "
+                           "here." ONLY_FORCE)),
     /* This node does not answer. */
     ROW(NODE_SILENT, "node-silent", UNAVAILABLE,
         "{node} does not answer. Its cluster may be running without it, or may have no other copy "
         "of the data.",
         NEEDS_FORCE(LEAVE, "Start it, or run \"raftkvctl member remove {node}\" on another node "
-                           "and use --force here. On a cloned machine, use only --force."),
-        NEEDS_FORCE(RECOVER, "Start the node, or use --force.")),
+                           "and use --force here." ONLY_FORCE),
+        NEEDS_FORCE(RECOVER, "Start the node, or use --force." ON_CLONE)),
     /* The cluster has a leader, and lists this node. */
     ROW(LEADER, "leader", ALREADY_EXISTS,
         "The cluster has the leader {}, and counts {node} as a member.",
         REFUSES(RESTORE, STOP_OTHERS),
         REFUSES(RECOVER, "It needs no recovery. To replace a lost machine, use \"raftkvctl member "
-                         "remove NAME\" and \"raftkvctl invite NAME\".")),
+                         "remove NAME\" and \"raftkvctl invite NAME\"." ON_CLONE)),
     ROW(OUTSIDER, "outsider", UNAVAILABLE,
         "{node} was removed or cannot take part in its cluster, which may be running without it.",
         NEEDS_FORCE(
@@ -217,7 +224,7 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
     /* Other nodes answer, as in a rehearsal. */
     ROW(ORIGINAL_RUNNING, "original-running", ALREADY_EXISTS,
         "The restored data forms a separate cluster, without these nodes that still answer: {}.",
-        WARNS(RESTORE)),
+        WARNS(RESTORE), WARNS(RECOVER)),
     /* Singletons or pulls would follow this machine away from a cluster that may still run. */
     ROW(DEPENDENT_UNITS, "dependent-units", ALREADY_EXISTS,
         "These units would follow this machine into another cluster: {}. A singleton could then "
@@ -333,9 +340,8 @@ const char *hazards_cost_of_force(enum setup_command command, hazard_set hazards
 
     if (!(hazards & HAZARD(USER_KEY)))
         return costs[command];
-    return "that certificate and all its copies are revoked, unless the cluster has recorded "
-           "another "
-           "host name for it. To keep the copies valid, delete tls.crt and tls.key first.";
+    return "that certificate and all its copies are revoked if it was issued to this host. To keep "
+           "the copies valid, delete tls.crt and tls.key first.";
 }
 
 static hazard_set with_verdicts(enum setup_command command, enum verdict first, enum verdict last) {

@@ -94,6 +94,8 @@ enum hazard {
 typedef uint64_t hazard_set;
 #define HAZARD_BIT(hazard) ((hazard_set)1 << (hazard))
 #define HAZARD(name) HAZARD_BIT(HAZARD_##name)
+/* With one of these hazards, leave deletes a node that its cluster may still list as a member. */
+#define HAZARDS_STILL_LISTED (HAZARD(LOST_FILE) | HAZARD(LOST_DATA) | HAZARD(NODE_SILENT))
 _Static_assert(HAZARD_COUNT <= 64, "a set has one bit for each hazard");
 
 enum verdict {

@@ -27,9 +27,6 @@
 /* How long a node may take to record a removal whose response was lost. */
 enum { NOTICE_MS = 2000, POLL_INTERVAL_US = 50 * 1000 };
 
-/* With these, the node is deleted although its cluster may still list it. */
-#define STAYS_LISTED (HAZARD(LOST_FILE) | HAZARD(LOST_DATA) | HAZARD(NODE_SILENT))
-
 struct leaving {
     struct new_node node;
     const char *own_directory; /* may be NULL */
@@ -87,10 +84,11 @@ static int leave_as_user(struct task *task, const char *directory) {
         return r;
     dependents_find(task, directory, false);
     if (!task->arguments->yes) {
-        fprintf(stderr,
-                "This revokes and deletes the key and certificate in %s. Copies stop working, "
-                "unless it was issued to another host. The user stays in the cluster.\n",
-                directory);
+        fprintf(
+            stderr,
+            "This deletes the key and certificate in %s. If the certificate was issued to this "
+            "host, it is revoked, and its copies stop working. The user stays in the cluster.\n",
+            directory);
         dependents_describe(task);
     }
     r = task_ask(task) ?: dependents_disable(task);
@@ -213,7 +211,8 @@ static int leave_cluster(struct leaving *leaving) {
     }
     if (!task->arguments->force) {
         notice("hint: If the cluster works without %s, run \"raftkvctl member remove %s\" on "
-               "another node. Once it is removed, use --force here to delete its data.",
+               "another node. Once it is removed, use --force here to delete its data. On a cloned "
+               "machine, use only --force.",
                task->name, task->name);
         return r;
     }
@@ -268,7 +267,7 @@ static const char *describe_membership(const struct plan *plan) {
         return "is a rehearsal. This stops it";
     if (plan->hazards & HAZARD(ONLY_VOTER))
         return "is the only voter, so ALL KEYS WILL BE LOST. This stops it";
-    if (plan->hazards & STAYS_LISTED)
+    if (plan->hazards & HAZARDS_STILL_LISTED)
         return "may still be a member, or even the only one. This stops it";
     return "is not in a cluster. This stops it";
 }
@@ -406,10 +405,11 @@ static int leave_as_node(struct task *task, struct leaving *leaving) {
         r = stop_units(task) ?: check_key_again(leaving);
     if (r == 0)
         r = delete_files(leaving);
-    if (r == 0 && (leaving->removal_failed || (leaving->node.plan.hazards & STAYS_LISTED)))
+    if (r == 0 && (leaving->removal_failed || (leaving->node.plan.hazards & HAZARDS_STILL_LISTED)))
         task_report(task,
                     "If the cluster still lists %s, run \"raftkvctl member remove %s\" on another "
-                    "node. Skip that if this machine is a clone.",
+                    "node. Skip that if this machine is a clone or a copy, because it would remove "
+                    "the original.",
                     task->name, task->name);
     return r;
 }

@@ -242,6 +242,13 @@ enum host_place machine_locate(const char *host) {
     return place;
 }
 
+bool machine_lacks_address(const char *address) {
+    char host[ADDRESS_MAX + 1];
+    unsigned port;
+
+    return address_split(address, host, &port) == 0 && machine_locate(host) == HOST_ELSEWHERE;
+}
+
 bool machine_port_is_taken(const char *address) {
     struct host_addresses found;
     size_t count = resolve_endpoint(address, &found);

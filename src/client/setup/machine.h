@@ -24,6 +24,8 @@ enum host_place {
 };
 
 enum host_place machine_locate(const char *host);
+/* Whether the host of this HOST:PORT is HOST_ELSEWHERE. */
+bool machine_lacks_address(const char *address);
 /* Whether a socket is already listening on HOST:PORT. */
 bool machine_port_is_taken(const char *address);
 /* Listens on HOST:PORT for this long, unless it is taken. Returns the IP address (malloc'd) of the

@@ -11,6 +11,7 @@
 #include "client/setup/credentials.h"
 #include "client/setup/machine.h"
 #include "client/setup/origin.h"
+#include "client/setup/removal.h"
 #include "client/setup/units.h"
 #include "config/parser.h"
 #include "tls/user.h"
@@ -77,17 +78,30 @@ bool new_node_is_on_bus(const struct new_node *node) {
     return response;
 }
 
+/* On a clone, the original answers at the node's address. Behind NAT, that address is not the
+ * machine's either, but there the running node has locked its data directory. */
+static bool endpoint_is_of_other_machine(const struct new_node *node) {
+    _cleanup_close_ int lock = -1;
+
+    return machine_lacks_address(node->options.endpoint) &&
+           lock_data(node->task, node->options.data_directory, false, &lock) == 0;
+}
+
 /* Root needs no certificate on D-Bus, and has one if the node is not there. */
 int new_node_call(const struct new_node *node, const char *own_directory, Request *request,
                   Response **ret) {
+    bool uses_bus = !own_directory || new_node_is_on_bus(node);
     struct transport *transport;
     int r;
 
+    if (!uses_bus && endpoint_is_of_other_machine(node))
+        return failure_set(&node->task->failure, ERROR_UNAVAILABLE,
+                           "%s is not running here, and %s is not an address of this machine.",
+                           node->task->name, node->options.endpoint);
     if (own_directory)
         new_authority_take_local(own_directory);
-    transport = new_node_is_on_bus(node) || !own_directory
-                    ? transport_bus_new("system", node->task->name, task_deadline(node->task))
-                    : new_node_connect(node, own_directory);
+    transport = uses_bus ? transport_bus_new("system", node->task->name, task_deadline(node->task))
+                         : new_node_connect(node, own_directory);
     r = transport_call_checked(transport, request, ret, &node->task->failure);
     transport_free(transport);
     return r;

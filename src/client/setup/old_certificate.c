@@ -5,14 +5,68 @@
 #include "base/environment.h"
 #include "base/saved_endpoints.h"
 #include "base/utf8.h"
+#include "base/without_const.h"
 #include "client/core/invocation.h"
 #include "client/setup/machine.h"
 #include "config/client_options.h"
+#include "config/local_nodes.h"
 #include "proto/user_certificates.h"
-#include "tls/certificates/files.h"
 #include "tls/certificates/serial.h"
 
 enum { TIMEOUT_MS = 5000 };
+
+/* ---- whose certificate it is ---- */
+
+static void format_host_record(X509 *certificate, struct buffer *text) {
+    _cleanup_free_ char *host = machine_name();
+    _cleanup_free_ char *lines =
+        xasprintf("key=%s\nhost=%s\n", certificate_key_id(certificate).text, host);
+
+    buffer_append_text(text, lines);
+}
+
+int old_certificate_record_host(const char *directory, struct failure *failure) {
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    int r = certificate_load(directory, &certificate, failure);
+
+    if (r != 0)
+        return r;
+    format_host_record(certificate, &text);
+    return file_replace(directory, KEY_HOST_FILE, 0644, &text, failure);
+}
+
+static bool is_recorded_for_this_host(const char *directory, X509 *certificate) {
+    _cleanup_(buffer_deinit) struct buffer expected = BUFFER_NULL, found = BUFFER_NULL;
+    _cleanup_free_ char *path = xasprintf("%s/" KEY_HOST_FILE, directory);
+    struct failure ignored;
+
+    format_host_record(certificate, &expected);
+    return certificate_file_read(path, &found, &ignored) == 0 &&
+           bytes_compare(buffer_bytes(&found), buffer_bytes(&expected)) == 0;
+}
+
+/* The clone of a member may have kept the host name, but cannot have the member's address. */
+static int check_local_nodes(const Raftkv__V1__MembersResponse *cluster, struct failure *failure) {
+    _cleanup_free_ struct local_node *nodes = NULL;
+    size_t count = local_nodes_list(&nodes);
+
+    for (size_t i = 0; i < count; i++)
+        for (size_t j = 0; nodes[i].is_readable && !nodes[i].is_rehearsal && j < cluster->n_members;
+             j++) {
+            const char *address = cluster->members[j]->client_address;
+
+            if (strcmp(cluster->members[j]->name, nodes[i].name) == 0 &&
+                (strcmp(address, nodes[i].advertise_clients) != 0 ||
+                 machine_lacks_address(address)))
+                return failure_set(failure, ERROR_COMPARE_FAILED,
+                                   "Member %s is at %.300s, so this machine may be a clone.",
+                                   nodes[i].name, address);
+        }
+    return 0;
+}
+
+/* ---- the revocation ---- */
 
 static char *find_endpoints(const char *directory, const char *members) {
     _cleanup_free_ char *path = xasprintf("%s/" SAVED_ENDPOINTS_FILE, directory);
@@ -30,6 +84,7 @@ static char *find_endpoints(const char *directory, const char *members) {
 void old_certificate_open(struct old_certificate *old, const char *directory, const char *members) {
     Raftkv__V1__MembersRequest body = RAFTKV__V1__MEMBERS_REQUEST__INIT;
     _cleanup_(certificate_free) X509 *certificate = NULL;
+    _cleanup_(response_free) Response *response = NULL;
     _cleanup_free_ char *endpoints = NULL;
 
     *old = (struct old_certificate){0};
@@ -42,8 +97,14 @@ void old_certificate_open(struct old_certificate *old, const char *directory, co
     old->transport = transport_tcp_new_with(endpoints, (struct tls_choice){.directory = directory},
                                             transport_now() + TIMEOUT_MS);
     /* This request finds a member that has a leader. */
-    old->result = transport_call_checked(old->transport, REQUEST_OF(MEMBERS, members, &body), NULL,
-                                         &old->failure);
+    old->result = transport_call_checked(old->transport, REQUEST_OF(MEMBERS, members, &body),
+                                         &response, &old->failure);
+    if (old->result == 0)
+        old->result = check_local_nodes(response->members, &old->failure);
+    if (old->result == 0 && old->id.invitation == 0 &&
+        !is_recorded_for_this_host(directory, certificate))
+        old->result = failure_set(&old->failure, ERROR_COMPARE_FAILED,
+                                  "It is not known to have been issued to this host.");
 }
 
 static int send_revocation(struct old_certificate *old) {
@@ -53,8 +114,10 @@ static int send_revocation(struct old_certificate *old) {
 
     raftkv__v1__update_certificates_request__init(&body);
     certificate.revoked = (uint64_t)time(NULL);
-    if (utf8_is_text((const uint8_t *)host, strlen(host)))
-        certificate.host = host; /* so that a clone does not lock out the original */
+    /* The leader compares the host with its record. An empty one would skip that check. */
+    if (old->id.invitation > 0)
+        certificate.host =
+            *host && utf8_is_text((const uint8_t *)host, strlen(host)) ? host : without_const("?");
     body.user = old->id.holder;
     body.certificate = &certificate;
     transport_set_deadline(old->transport, transport_now() + TIMEOUT_MS);
@@ -78,10 +141,9 @@ void old_certificate_revoke(struct old_certificate *old) {
     subject = old->id.invitation > 0 ? xasprintf("invitation %" PRIu64, old->id.invitation)
                                      : xasprintf("user %s", old->id.holder);
     warning("The old certificate of %s was not revoked: %s", old->id.holder, old->failure.message);
-    notice("If %s, run \"raftkvctl certificate revoke %s\" on a member.",
-           r == ERROR_COMPARE_FAILED ? "that machine no longer needs it"
-                                     : "its cluster still accepts it and no other machine needs it",
-           subject);
+    notice("If no other machine needs it, run \"raftkvctl certificate revoke %s\" on a member. "
+           "That locks out every machine with %s, so skip it on a clone.",
+           subject, old->id.invitation > 0 ? "this certificate" : "a certificate of that user");
 }
 
 void old_certificate_close(struct old_certificate *old) {

@@ -1,9 +1,18 @@
-/* Revokes a user's certificate that its owner replaces or gives up, since copies of it may exist.
+/*
+ * old_certificate: revokes a user's certificate that its owner replaces or gives up, because copies
+ * of it may exist.
+ *
+ * This machine may itself be such a copy, and must not lock out the original. So the certificate is
+ * revoked only if it is known to have been issued to this host. The cluster records the host of a
+ * certificate from an invitation. For root's certificate on a member, KEY_HOST_FILE records it.
  */
 #pragma once
 
 #include "base/cluster/certificate_id.h"
 #include "client/transport/transport.h"
+#include "tls/certificates/files.h"
+
+#define KEY_HOST_FILE "key-host"
 
 struct old_certificate {
     struct certificate_id id;
@@ -12,9 +21,13 @@ struct old_certificate {
     struct failure failure;
 };
 
-/* Connects with the certificate in `directory`, which is borrowed, if it is from init or join. The
- * files may be replaced afterwards. `members` are tried besides the saved ones, and may be NULL. */
+/* Records in `directory` that this host has created the key there. Returns as file_replace(). */
+int old_certificate_record_host(const char *directory, struct failure *failure);
+
+/* Connects to the cluster with the certificate in `directory`, if init or join has created it. The
+ * string is borrowed, but the files may be replaced afterwards. `members` are client addresses to
+ * try besides the saved ones, and may be NULL. */
 void old_certificate_open(struct old_certificate *old, const char *directory, const char *members);
-/* A failure is only a warning, because the cluster may be gone. */
+/* Revokes the certificate. A failure is only a warning, because the cluster may be gone. */
 void old_certificate_revoke(struct old_certificate *old);
 void old_certificate_close(struct old_certificate *old);

@@ -229,7 +229,7 @@ static struct plan plan_leave(const struct survey *survey) {
     plan.hazards |=
         HAZARD_IF(LAST_CA_KEY, survey->owns_authority && survey->key_copy == EVIDENCE_AGAINST);
     /* A rehearsal has only copies of the data and the CA. */
-    if (survey->was_rehearsal && (plan.hazards & (HAZARD(ONLY_VOTER) | HAZARD(NODE_SILENT))))
+    if (survey->was_rehearsal && (plan.hazards & (HAZARD(ONLY_VOTER) | HAZARDS_STILL_LISTED)))
         plan.hazards = HAZARD(REHEARSAL);
     plan.hazards |= HAZARD_IF(FORMER_DATA, survey->has_former_data);
     plan.steps |= STEP_IF(COPY_AUTHORITY, plan.hazards & HAZARD(UNCONFIRMED_CA_KEY)) |
@@ -238,10 +238,16 @@ static struct plan plan_leave(const struct survey *survey) {
     return plan;
 }
 
+/* A cluster that serves without this node is not lost, so its clients must not refuse it. */
+static bool recovers_copy(const struct survey *survey) {
+    return survey->original_serves && !survey->has_moved && survey->cluster <= CLUSTER_SILENT;
+}
+
 /* The data cannot return to the old cluster any more, but its node need not serve. */
 static struct plan plan_recovered(const struct survey *survey) {
     return (struct plan){
-        STEP_IF(WRITE_DATA, survey->data == DATA_HALF_WRITTEN) | STEP_IF(START, !survey->answers),
+        STEP_IF(WRITE_DATA, survey->data == DATA_HALF_WRITTEN) | STEP_IF(START, !survey->answers) |
+            STEP_IF(REPLACE_CLUSTER, !recovers_copy(survey)),
         HAZARD_IF(SECOND_CLUSTER, survey->has_moved || survey->cluster >= CLUSTER_MAJORITY) |
             HAZARD_IF(UNVERIFIED_MEMBER, survey->has_unverified && !survey->answers) |
             HAZARD_IF(VANISHED_MEMBER, survey->has_vanished && !survey->answers),
@@ -254,7 +260,8 @@ static struct plan plan_recover(const struct survey *survey) {
     if (survey->data_is_new)
         return plan_recovered(survey);
     return (struct plan){
-        STEP_STOP | STEP_IF(COPY_DATA, !survey->lacks_room) | STEP_WRITE_DATA | STEP_START,
+        STEP_STOP | STEP_IF(COPY_DATA, !survey->lacks_room) | STEP_WRITE_DATA | STEP_START |
+            STEP_IF(REPLACE_CLUSTER, !recovers_copy(survey)),
         HAZARD_IF(NODE_SILENT, !survey->answers && survey->unfinished != SETUP_RECOVER) |
             HAZARD_IF(LEADER,
                       survey->cluster == CLUSTER_LEADER || survey->cluster == CLUSTER_ALONE) |
@@ -264,7 +271,8 @@ static struct plan plan_recover(const struct survey *survey) {
             HAZARD_IF(VANISHED_MEMBER, survey->has_vanished) |
             HAZARD_IF(NEWER_DATA, survey->has_newer) |
             HAZARD_IF(NEWER_DAMAGED, survey->has_newer_damaged) |
-            HAZARD_IF(DAMAGED, survey->is_damaged) | HAZARD_IF(NO_ROOM, survey->lacks_room),
+            HAZARD_IF(DAMAGED, survey->is_damaged) | HAZARD_IF(NO_ROOM, survey->lacks_room) |
+            HAZARD_IF(ORIGINAL_RUNNING, recovers_copy(survey)),
     };
 }
 

@@ -195,9 +195,14 @@ static void invite_others(struct recovery *recovery) {
             warning("Cannot invite %s: %s", members->list[i].name, task->failure.message);
 }
 
+/* Returns NULL if no member is known. raftkvd then asks the members that are listed in the data. */
 static char *format_replaces_option(const struct recovery *recovery) {
     struct cluster_ids replaced = recovery->node.data.replaces;
 
+    if (!(recovery->node.plan.steps & STEP_REPLACE_CLUSTER))
+        return xstrdup("--replaces=none");
+    if (recovery->survivors.members.count == 0 && !recovery->survivors.peers)
+        return NULL;
     cluster_ids_add(&replaced, recovery->survivors.cluster_id);
     return xasprintf("--replaces=%s", cluster_ids_format(&replaced).text);
 }
@@ -205,15 +210,16 @@ static char *format_replaces_option(const struct recovery *recovery) {
 static int rewrite_data(struct recovery *recovery) {
     struct new_node *node = &recovery->node;
     struct task *task = node->task;
-    _cleanup_free_ char *daemon = NULL, *replaces = format_replaces_option(recovery);
+    _cleanup_free_ char *daemon = NULL, *replaces = NULL;
     int r = program_find_daemon(task, &daemon);
 
     if (r == 0 && (node->plan.steps & STEP_STOP))
         r = prepare(recovery);
     if (r != 0)
         return r;
+    replaces = format_replaces_option(recovery);
     r = program_run(
-        task, (const char *[]){daemon, "--recover", "--yes", replaces, task->name, NULL}, NULL);
+        task, (const char *[]){daemon, "--recover", "--yes", task->name, replaces, NULL}, NULL);
     if (r != 0)
         notice("hint: If the data is damaged, use another survivor or a backup. Or " SALVAGE("%s"),
                task->name);

@@ -11,6 +11,7 @@
 #include "base/store_text.h"
 #include "base/saved_endpoints.h"
 #include "base/text_join.h"
+#include "client/setup/old_certificate.h"
 #include "client/setup/units.h"
 #include "config/parser.h"
 #include "library/internal.h"
@@ -50,8 +51,11 @@ int remove_credentials(struct task *task, const char *directory, const char *wha
         FILE_KEY,    FILE_AUTHORITY_KEY, FILE_ROTATION,    FILE_CRLS,
         FILE_ISSUED, FILE_REPLACED,      FILE_CERTIFICATE, FILE_AUTHORITIES};
     _cleanup_free_ char *records = xasprintf("%s/" REPLACED_DIRECTORY, directory);
+    _cleanup_free_ char *host = xasprintf("%s/" KEY_HOST_FILE, directory);
     bool deleted = false;
 
+    if (unlink(host) < 0 && errno != ENOENT)
+        return task_fail_errno(task, host);
     for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
         _cleanup_free_ char *path = certificate_path(directory, files[i]);
 

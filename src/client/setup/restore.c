@@ -20,6 +20,10 @@
 /* In the marker, since a repeated command may not read the backup again. */
 #define HAS_ROLES "roles=enforced\n"
 #define NO_ORIGINAL "cluster=0\n" /* in the marker, for data from etcd */
+/* Their usual directories hold the certificates for the original, which they must keep. */
+#define INVITE_TO_COPY                                                                \
+    "To use the copy, these users need \"raftkvctl invite --user=NAME\", and \"join " \
+    "--directory=DIR\" with a new directory: "
 
 enum { BACKDATED_S = 3600 }; /* a new CA is valid from this long before its creation */
 
@@ -28,6 +32,7 @@ static bool has_note(const struct new_node *node, const char *line) {
 }
 
 void restore_deinit(struct restore *restore) {
+    free(restore->origin);
     backup_summary_deinit(&restore->summary);
     restored_access_deinit(&restore->access);
 }
@@ -127,6 +132,7 @@ static int check_source(struct restore *restore, char **ret_contents) {
     restore->is_archive = source.kind == BACKUP_SOURCE_ARCHIVE;
     restore->summary = source.keys.summary;
     restore->replaces = backup_clusters(&source, &summary->header);
+    restore->origin = backup_describe_origin(&source, &summary->header);
     source.keys.summary = (struct backup_summary){0};
     *ret_contents =
         xasprintf("cluster=%" PRIu64 "\nrevision=%" PRIu64 "\nbytes=%" PRIu64 "\n",
@@ -409,6 +415,8 @@ void restore_begin(const struct restore *restore) {
     }
     task_report(task, "Checked %s: %" PRIu64 " keys at revision %" PRIu64 ".", restore->label,
                 restore->summary.records, restore->summary.header.snapshot.index);
+    if (restore->origin)
+        task_report(task, "%s", restore->origin);
 }
 
 /* Options and drop-ins come first. So does an existing file, which may be newer than the backup. */
@@ -531,6 +539,7 @@ int restore_report(struct new_node *node, const char *own_directory) {
     _cleanup_(response_free) Response *response = NULL;
     _cleanup_free_ char *names = NULL;
     struct task *task = node->task;
+    const char *invite = node->plan.steps & STEP_REPLACE_CLUSTER ? INVITE_AGAIN : INVITE_TO_COPY;
     bool has_administrator = false;
     int r = new_node_call(node, own_directory, REQUEST_OF(ACCESS, access, &body), &response);
 
@@ -552,11 +561,10 @@ int restore_report(struct new_node *node, const char *own_directory) {
         task_report(task, "The CA was being replaced. Finish that with \"raftkvctl certificate "
                           "rotate\", so that all users can connect.");
     else if (node->survey.current_ca == EVIDENCE_AGAINST)
-        task_report(task, "The CA is not the cluster's latest. " INVITE_AGAIN "%s.",
-                    names ?: "none");
+        task_report(task, "The CA is not the cluster's latest. %s%s.", invite, names ?: "none");
     else if (node->survey.current_ca != EVIDENCE_NOT_NEEDED)
         task_report(task, "The CA is unchanged, so users keep their certificates.");
     else if (names)
-        task_report(task, "The CA is new. " INVITE_AGAIN "%s.", names);
+        task_report(task, "The CA is new. %s%s.", invite, names);
     return 0;
 }

@@ -9,6 +9,7 @@
 struct restore {
     struct new_node *node;
     const char *label; /* of the source, for messages */
+    char *origin;      /* the sentence from backup_describe_origin(); may be NULL */
     bool is_archive, is_stream;
     struct cluster_ids replaces;   /* if the plan has STEP_REPLACE_CLUSTER */
     struct backup_summary summary; /* zeroed if an unfinished run has made the backup unnecessary */

@@ -229,9 +229,16 @@ static void ask_members(struct search *search, const Response *listing) {
 
 /* ---- the cluster of a node that cannot name its members ---- */
 
-static bool lists_this_node(const struct new_node *node, const Raftkv__V1__StatusResponse *status) {
+/* A clone may have been given another address. It may be restored as a copy, but a recovery is
+ * meant to replace the cluster, so there the member's name is enough. */
+static bool lists_this_node(const struct search *search, const Raftkv__V1__StatusResponse *status) {
+    const struct task *task = search->node->task;
+    bool goes_by_name =
+        task->command == SETUP_RECOVER && status->self->cluster_id == search->survivors->cluster_id;
+
     for (size_t i = 0; i < status->n_members; i++)
-        if (survivors_is_this_node(node, status->members[i]->name,
+        if ((goes_by_name && strcmp(status->members[i]->name, task->name) == 0) ||
+            survivors_is_this_node(search->node, status->members[i]->name,
                                    status->members[i]->peer_address))
             return true;
     return false;
@@ -280,7 +287,7 @@ static void ask_addresses(struct search *search, const char *list, bool are_peer
             continue;
         if (member && node->survey.data_is_new && member->cluster_id == node->data.cluster_id)
             continue;
-        if (member && lists_this_node(node, response->status)) {
+        if (member && lists_this_node(search, response->status)) {
             search->knows_log &= member->cluster_id == node->data.cluster_id;
             search->survivors->cluster_id = member->cluster_id;
             ask_members(search, response);
@@ -289,6 +296,23 @@ static void ask_addresses(struct search *search, const char *list, bool are_peer
             note_other(search, &contact, classify(search, &contact, member), are_peers);
         }
     }
+}
+
+/* A clone's configuration still has the address of the original, which may be the only member. */
+static void ask_original(struct search *search) {
+    _cleanup_(response_free) Response *response = NULL;
+    struct new_node *node = search->node;
+    struct contact contact = contact_of_node(node);
+
+    strcpy(contact.address, node->options.client_address);
+    if (node->survey.has_file && machine_lacks_address(contact.address))
+        response = contact_status(node, &contact, true);
+    if (!response || !response->status->self || response->status->self->cluster_id == 0 ||
+        response->status->self->cluster_id != search->survivors->cluster_id)
+        return;
+    node->survey.original_serves |= has_majority(response->status);
+    note_other(search, &contact, SURVIVOR_RUNNING, true);
+    ask_members(search, response);
 }
 
 /* Returns whether a voter knows of a leader. */
@@ -311,6 +335,8 @@ static bool search_once(struct survivors *survivors, struct new_node *node) {
     survey->is_damaged = member && is_damaged(member);
     survey->is_outsider =
         member && survivors->members.count <= 1 && (!is_voter(member) || member->n_unlinked > 0);
+    if (!own)
+        ask_original(&search);
     /* A node that names its members knows better than a list from the past. */
     ask_addresses(&search, survivors->peers, !member || survey->is_outsider, false);
     ask_addresses(&search, survivors->strangers, false, false);

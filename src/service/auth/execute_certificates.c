@@ -141,17 +141,21 @@ static bool require_permission(struct call *call) {
     return false;
 }
 
-/* A cloned machine has the certificate of the original, which must keep its access. */
+/* A cloned machine has the certificate of the original, which must keep its access. A request that
+ * names a host therefore takes effect only if the certificate is recorded for that host. */
 static bool require_same_host(struct call *call, const Raftkv__V1__User *user) {
-    const Certificate *requested = call->request->update_certificates->certificate;
-    const Certificate *recorded =
-        gives_up_own(call) ? user_certificate_find(user, requested) : NULL;
+    const Certificate *requested = call->request->update_certificates->certificate, *recorded;
 
-    if (!recorded || !*recorded->host || !*requested->host ||
-        strcmp(recorded->host, requested->host) == 0 || DEFECT(CLONE_REVOKES_ORIGINAL))
+    if (!gives_up_own(call) || !*requested->host || DEFECT(CLONE_REVOKES_ORIGINAL))
         return true;
-    call_fail_with(call, ERROR_COMPARE_FAILED, "It was issued to the host %s, not to %s.",
-                   recorded->host, requested->host);
+    recorded = user_certificate_find(user, requested);
+    if (recorded && strcmp(recorded->host, requested->host) == 0)
+        return true;
+    if (recorded && *recorded->host)
+        call_fail_with(call, ERROR_COMPARE_FAILED, "It was issued to the host %s, not to %s.",
+                       recorded->host, requested->host);
+    else
+        call_fail_with(call, ERROR_COMPARE_FAILED, "The cluster has not recorded its host.");
     return false;
 }
 

@@ -202,9 +202,21 @@ def test_a_clone_does_not_lock_out_the_original(network):
         message = refusal(clone.ctl(*words), 0)
         assert f"not revoked: It was issued to the host {original.name}" in message
         original.ok("put", "app/x", "1")
-    [command] = re.findall('no longer needs it, run "raftkvctl (.*)"', message)
+    [command] = re.findall('no other machine needs it, run "raftkvctl (.*)"', message)
     member.ok(*command.split())
     assert_revoked(files_of(original), member)
+
+
+def test_a_certificate_whose_host_the_cluster_has_not_recorded_is_not_revoked(network, directory):
+    [member], clone = form_cluster(network, 1), network.add(with_bus=False)
+    member.ok("user", "set", "shop", "app")
+    member.ok("backup", directory / "backup")
+    original = add_user(network, member, "shop")
+    stop(member)
+    set_up(member, "init", f"--restore={directory}/backup", "--replace", "--force")
+    shutil.copytree(files_of(original), files_of(clone))
+    assert "has not recorded its host" in refusal(clone.ctl("leave", "--yes"), 0)
+    original.ok("put", "app/x", "1")
 
 
 def test_the_list_of_a_restored_cluster_says_how_to_revoke_what_it_lacks(network, directory):

@@ -69,6 +69,12 @@ TESTED = {
     ],
     "test_restore_and_join_say_which_cluster_the_clients_will_use": ["restore again with --replace --force"],
     "test_deleting_the_copied_node_of_a_clone_does_not_remove_the_original": ["use only --force"],
+    "test_nothing_done_on_a_clone_harms_the_original": [
+        'On a clone, run only "raftkvctl leave --name=* --force"',
+    ],
+    "test_nothing_done_on_a_staging_copy_harms_the_original": [
+        'need "raftkvctl invite --user=NAME", and "join --directory=DIR" with a new directory',
+    ],
     "test_a_wrong_guess_can_be_corrected": ["restore again with --copy --force"],
     "test_replace_overrules_a_member_that_hangs": ["If they are gone, add --replace"],
     "test_the_list_of_a_restored_cluster_says_how_to_revoke_what_it_lacks": [
@@ -101,6 +107,8 @@ OTHERS = [
     'start or restart "raftkvd *"', 'Run "raftkvctl join TOKEN"',
     # add_by_hand completes this one.
     'start its node, and run "raftkvctl member add"',
+    # raftkvd prints this one, for a recovery by hand.
+    "start again with --replaces=",
     # These advise no command.
     "--force does not", "--force also deletes", "which --force sets aside", "Without --force, a copy",
     'has no CA from "raftkvctl init"', 'set up with "raftkvctl init" or "raftkvctl join"',

@@ -132,6 +132,8 @@ class Model:
             self.clusters[cluster.id] = cluster
             replaced = command.backup.cluster if command.backup else command.words[0] == "recover" and old
             may_be_copy = command.backup and "--replace" not in command.words
+            if command.words[0] == "recover" and cluster.was_told("original-running"):
+                replaced = None
             if replaced and not (may_be_copy and cluster.was_told(SPLIT + "|original-running")):
                 cluster.replaces = {replaced} | replaced.replaces
             if cluster.was_told(r"newer (data|writes)|\[(node-silent|outsider|unverified-member)\]"):
