@@ -7,13 +7,12 @@
 int archive_write_pause(const struct archive *archive, uint64_t timeline, uint64_t from,
                         uint64_t to, struct failure *failure);
 
-/*
- * Keeps everything from the base on that a restore to `seconds` before the end would use, or else
- * the next one. That base is verified before anything is removed. Files that have lost their base
- * stay too, until they are that old. A base that is damaged gets that health.
- */
+/* Removes the files that are not needed to restore the last `seconds` of the archive. It keeps the
+ * base that a restore to the start of that period would use, or else the next base, and all later
+ * files. That base is verified before anything is removed, and is marked if it is damaged. Files
+ * that have lost their base stay until they are older than `seconds`. */
 int archive_expire(struct archive *archive, uint64_t seconds, struct failure *failure);
 
-/* The newest base of a span that is not later than this time, or else its first one. */
+/* Returns the span's newest base that is not later than `time`, or else the span's first base. */
 struct archive_file *archive_base_by(const struct archive *archive, const struct archive_span *span,
                                      uint64_t time);

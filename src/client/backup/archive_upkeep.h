@@ -12,7 +12,7 @@
 #include "client/backup/backup_rotation.h"
 #include "client/core/invocation.h"
 
-/* Times that are due are those of transport_now(). */
+/* The fields that end in _due are times of transport_now(). */
 struct upkeep {
     const struct arguments *arguments;
     const struct route *route;
@@ -26,8 +26,8 @@ struct upkeep {
     uint64_t advanced_at, answered_at;
     /* Only with a good base can the changes that are being archived be restored. */
     enum { BASE_NONE, BASE_UNVERIFIED, BASE_GOOD } base_state;
-    struct archive_file base; /* the newest one */
-    struct stat base_status;  /* when it was last looked at */
+    struct archive_file base; /* the newest base */
+    struct stat base_status;  /* of that base's file, at the last check */
     uint64_t stored_revision;
     uint64_t restorable_time; /* without a good base: the end of the last span; 0: not known */
 
@@ -44,22 +44,25 @@ void upkeep_init(struct upkeep *upkeep, const struct arguments *arguments,
                  struct archive *archive);
 void upkeep_deinit(struct upkeep *upkeep);
 
-/* The changes of this timeline are archived after this revision. `base` is their newest one, or
- * NULL. */
+/* Call it when the archiver starts to store the changes of this timeline after `revision`. `base`
+ * is the newest base to which those changes apply, or NULL. */
 void upkeep_begin_span(struct upkeep *upkeep, uint64_t cluster_id, uint64_t timeline,
                        uint64_t revision, const struct archive_file *base);
-/* Ends the job, and removes all temporary files, so the caller must have none. */
+/* Ends the running job, and removes all temporary files in the archive. The caller must not be
+ * writing a temporary file of its own. */
 void upkeep_cancel(struct upkeep *upkeep);
 
 /* Whether the next position should end a file even if there were no changes. */
 bool upkeep_wants_file(const struct upkeep *upkeep);
-/* The cluster has just confirmed the changes, and the last file ends at this position. */
+/* Call it when the cluster has just confirmed the archived changes. `position` is the end of the
+ * last file. */
 void upkeep_stored(struct upkeep *upkeep, struct archive_position position);
-/* Changes cannot be stored, because the disk is full. */
+/* Call it when changes cannot be stored because the disk is full, so that the upkeep frees
+ * space. */
 void upkeep_make_room(struct upkeep *upkeep);
 /* Takes the result of a job that has ended, and notices if the base is gone or changed. Lists the
  * archive again if the job has found damage. */
 void upkeep_collect(struct upkeep *upkeep);
-/* Starts checking the base, and combining and removing files, if that is due, which needs no
- * cluster. */
+/* Starts the job that checks the base, combines files and removes expired ones, if that job is due.
+ * The job needs no connection to the cluster. */
 void upkeep_tidy(struct upkeep *upkeep);

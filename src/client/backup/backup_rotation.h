@@ -20,10 +20,12 @@ struct backup_rotation {
 /* Creates and locks the directory, and removes what a killed run has left. Returns -EWOULDBLOCK if
  * another run has the lock. */
 int backup_rotation_open(struct backup_rotation *rotation, const char *directory);
-/* Removes the temporary files whose names go on as this pattern of fnmatch(3) does. */
+/* Removes the temporary files whose names, after ARCHIVE_INCOMPLETE, match this fnmatch(3)
+ * pattern. */
 int backup_rotation_remove_incomplete(const struct backup_rotation *rotation, const char *pattern);
-/* Names the new backup. The caller frees the path. */
+/* Chooses the name of the new backup, and returns its path (malloc'd). */
 char *backup_rotation_new_path(struct backup_rotation *rotation, uint64_t cluster_id);
-/* Keeps the new backup, even if the clock went back, and the newest keep - 1 others. */
+/* Removes the oldest backups of the new backup's cluster, so that `keep` remain. The new backup
+ * stays even if the clock went back. */
 int backup_rotation_prune(const struct backup_rotation *rotation, uint64_t keep);
 void backup_rotation_close(struct backup_rotation *rotation);

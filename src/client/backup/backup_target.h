@@ -4,18 +4,19 @@
 #include "backup/format/backup_read.h"
 #include "base/file.h"
 
-/* A file beside the one that is wanted, which it replaces when it is complete and on the disk. */
+/* The backup goes to a temporary file, which replaces `final` once it is complete and synced. */
 struct target {
     const char *path;     /* as the user has given it */
-    char *final;          /* the same behind symbolic links; NULL: standard output */
+    char *final;          /* `path` with symbolic links resolved; NULL: standard output */
     struct new_file file; /* for standard output, only its descriptor is set */
 };
 
-/* "-" is standard output. -ENOTSUP: that is a terminal. -EEXIST: the path is not a regular file. */
+/* Opens the target; "-" is standard output. Returns -ENOTSUP if standard output is a terminal, and
+ * -EEXIST if the path exists but is not a regular file. */
 int target_open(struct target *target, const char *path);
 /* Writes and empties the buffer. */
 int target_write(struct target *target, struct buffer *buffer);
-/* Verifies what is on the disk, not in the page cache. Returns as backup_read(). */
+/* Verifies the backup by reading it from the disk, not the page cache. Returns as backup_read(). */
 int target_read_back(struct target *target, const struct backup_visitor *visitor,
                      struct failure *failure);
 /* If the file to be replaced is a backup of another cluster, keeps it as FILE.CLUSTER. */

@@ -32,7 +32,7 @@ struct certificate_list {
 
 void certificate_list_begin(struct certificate_list *list, const struct output *output,
                             FILE *warnings);
-/* Also warns if the certificate expires soon. `path` is NULL if it is not in a file. */
+/* Adds a certificate to the list, and warns if it expires soon. `path` is its file, or NULL. */
 void certificate_list_add(struct certificate_list *list, const char *path,
                           const struct certificate_summary *summary);
 void certificate_list_end(struct certificate_list *list);
@@ -51,7 +51,8 @@ struct certificate_task {
     struct failure failure;
 };
 
-/* As certificate_directory(), but the user's may also be set in client.conf. */
+/* Finds the identity's directory as certificate_directory() does, except that client.conf may also
+ * set the directory of a user. */
 int certificate_task_directory(struct certificate_task *task, const struct identity *identity,
                                char **ret);
 /* Builds and validates an identity from the name and, for a node, --address=. */
@@ -79,5 +80,5 @@ int certificate_revoke(struct certificate_task *task);
 /* cluster_crl.c */
 int certificate_update_crl(struct certificate_task *task);
 
-/* Says that the cluster may not know all certificates of this user. */
+/* Prints a note that a restored cluster may not list all certificates of this user. */
 void certificate_note_unlisted(const char *user);

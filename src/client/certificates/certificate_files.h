@@ -13,10 +13,11 @@
  */
 int certificate_directory(const struct arguments *arguments, const struct identity *identity,
                           char **ret, struct failure *failure);
-/* The same for a user. `given` is as $RAFTKV_TLS, or NULL. */
+/* Sets *ret to the directory of the user's TLS files (malloc'd). `given` is a value as in
+ * $RAFTKV_TLS, or NULL for the default directory. */
 int certificate_directory_of_user(const char *given, char **ret, struct failure *failure);
-/* While the node of a certificate for db-1 has no configuration, it may yet be named db_1, and must
- * not start without TLS then. This links that name to its default directory. */
+/* A certificate for db-1 is also valid for a node named db_1. While neither node is configured,
+ * this links the directory of db_1 to that of db-1, so that db_1 would not start without TLS. */
 int certificate_directory_link(const char *common_name, struct failure *failure);
 /* Whether a node's directory of this name belongs to the CA or to the clients of this machine. */
 bool certificate_name_is_reserved(const char *name);

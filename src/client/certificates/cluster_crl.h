@@ -7,13 +7,14 @@
 #include "client/certificates/issuer.h"
 #include "proto/unpack.h"
 
-/* `certificates` are further ones that those revocations cover, or NULL. */
+/* Adds the revocations in `access` to the issuer's CRL. `certificates` are further certificates
+ * that those revocations cover, or NULL. */
 int cluster_crl_write(struct issuer *issuer, const Raftkv__V1__AccessResponse *access,
                       STACK_OF(X509) * certificates, struct failure *failure);
 /* Fails if there is a revocation that no CRL can express. */
 int cluster_crl_check(const Raftkv__V1__AccessResponse *access, struct failure *failure);
 
-/* Call it after the certificate in this directory (may be NULL) was refused. If it is root's on a
- * member, and was revoked on another machine, this updates the CRL, so that root works without it.
- */
+/* Call it after a node has refused the certificate in `directory`, which may be NULL. If that is
+ * root's certificate on a member, and another machine has revoked it, this adds it to the local
+ * CRL. Root's later commands then work without that certificate. */
 void cluster_crl_rescue_root(const char *directory);

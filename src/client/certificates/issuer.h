@@ -24,15 +24,17 @@ struct issuer {
 int authority_create(const char *directory, const char *name, unsigned days, bool replace,
                      X509 **ret, struct failure *failure);
 
-/* Needs issuer_close() even after a failure. */
+/* Locks the directory and loads the CA. Call issuer_close() afterwards, even after a failure. */
 int issuer_open(struct issuer *issuer, const char *directory, struct failure *failure);
-/* The same without the advice to create a CA, since a new one can revoke nothing. */
+/* As issuer_open(), but the error for a missing CA does not advise creating one. This is for
+ * revocations, where a new CA would not help. */
 int issuer_open_existing(struct issuer *issuer, const char *directory, struct failure *failure);
 void issuer_close(struct issuer *issuer);
 
-/* NULL: nothing has been revoked. */
+/* Returns the CA's CRL, or NULL if nothing has been revoked. */
 X509_CRL *issuer_crl(const struct issuer *issuer);
-/* During a rotation, both CAs count. */
+/* Whether the CA has signed the certificate. During a rotation, the old and the new CA both
+ * count. */
 bool issuer_has_signed(const struct issuer *issuer, X509 *certificate);
 /* Counts the recorded certificates for this key that are revoked, or those that are not. */
 int issuer_count(const struct issuer *issuer, const EVP_PKEY *key, bool revoked);

@@ -7,15 +7,16 @@
 
 /* Must not be moved once it is open. */
 struct local_cluster {
-    bool exists;                 /* this machine has such a node */
+    bool exists;                 /* this machine has a node that uses the CA */
     struct transport *transport; /* NULL: the cluster cannot be used, as `failure` says */
     Response *access, *invitations;
     struct failure failure;
     struct route route;
 };
 
-/* Finds the node that signs with the CA in this directory. If the directory has no key, any node
- * from init or join will do. Uses D-Bus, or else any member. */
+/* Connects to the cluster of the local node that signs with the CA in the directory `authority`. If
+ * that directory has no key, any node from init or join will do. It uses D-Bus, or else TCP to any
+ * member. */
 void local_cluster_open(struct local_cluster *cluster, const char *authority);
 void local_cluster_close(struct local_cluster *cluster);
 
@@ -36,5 +37,5 @@ struct holder_record local_cluster_look_up(struct local_cluster *cluster,
 /* Sends the request, and reads `access` again. An error is described in cluster->failure. */
 int local_cluster_update(struct local_cluster *cluster,
                          Raftkv__V1__UpdateCertificatesRequest *body);
-/* The members that are known to enforce only CRLs (malloc'd), or NULL. */
+/* Returns the names (malloc'd) of the members whose release enforces only CRLs, or NULL. */
 char *local_cluster_list_old_members(struct local_cluster *cluster);

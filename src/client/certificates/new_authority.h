@@ -4,9 +4,10 @@
 #include "client/transport/transport.h"
 #include "tls/rotation/rotation.h"
 
-/* Loads the unfinished rotation of a node of this machine, if there is one that it can read. */
+/* Loads an unfinished rotation from the files of a local node, if the user can read one. */
 void new_authority_find_rotation(struct rotation *rotation);
-/* On a member, root certifies its own key with the new CA. For others, this does nothing. */
+/* For root on a member: gives the key in `directory` a certificate of the new CA. For other users,
+ * this does nothing. */
 void new_authority_take_local(const char *directory);
 /*
  * Tells a node which CA the directory has, and adds the new CA to ca.crt or removes the old one.

@@ -8,15 +8,18 @@
 struct node_addresses {
     char *advertised_host;
     char *listened_hosts;           /* separated by spaces; NULL: all addresses of the machine */
-    char *settings;                 /* the lines of [Node] */
-    char *listeners;                /* every HOST:PORT that it listens on, separated by spaces */
-    char *peer_address;             /* the advertised one */
+    char *settings;                 /* the lines for [Node] in NAME.conf */
+    char *listeners;                /* every HOST:PORT of the node, separated by spaces */
+    char *peer_address;             /* as advertised to other nodes */
     char *by_port[NODE_PORT_COUNT]; /* the listeners of each port; NULL: it is closed */
 };
 
-/* `member` is the client address of a member of the cluster, or NULL for its first node. */
+/* Chooses the hosts and ports of a new node. Without --address=, it takes the address from which
+ * this machine reaches `member`. That is the client address of a member, or NULL for the first node
+ * of a cluster. */
 int node_addresses_choose(struct task *task, const char *member, struct node_addresses *ret);
-/* Adds the etcd and metrics ports of other members (0: none), unless the options name others. */
+/* Adds the etcd and metrics ports that the cluster uses (0: none), unless the command line names
+ * other ports. A port that is in use on this machine is left out, with a warning. */
 void node_addresses_inherit(struct task *task, struct node_addresses *addresses, unsigned etcd_port,
                             unsigned metrics_port);
 /* Whether a node with these options listens on all of the addresses. */

@@ -13,19 +13,19 @@ struct string_list {
     size_t count;
 };
 
-/* Adds a copy, unless the list already has that string. */
+/* Adds a copy of the string, unless the list already has it. */
 void string_list_add(struct string_list *list, const char *string);
 void string_list_deinit(struct string_list *list);
 
-/* These add to their lists. What cannot be read is left out. */
+/* The next three functions append to the caller's lists, and skip what systemd does not report. */
 
-/* `ours`: the singletons and pulls that are enabled or running. `foreign`: the running services
- * that are not from raftkv, but have raftkvctl as their program. */
+/* Lists the units that run raftkvctl. `ours` gets the singletons and pulls that are enabled or
+ * running. `foreign` gets the running services that raftkv has not installed. */
 void client_units_list(sd_bus *bus, struct string_list *ours, struct string_list *foreign);
-/* The variables of a service, as NAME=VALUE. */
+/* Reads the environment variables of a service, as NAME=VALUE. */
 void client_unit_read_environment(sd_bus *bus, const char *unit, struct string_list *variables);
-/* A property that lists other units, such as WantedBy. */
+/* Reads a property of the unit that lists other units, such as WantedBy. */
 void client_unit_read_relation(sd_bus *bus, const char *unit, const char *property,
                                struct string_list *units);
-/* Whether it is a singleton that reports on which machine its unit is active. */
+/* Whether the unit is a singleton whose status shows which machine holds the lock. */
 bool client_unit_knows_holder(sd_bus *bus, const char *unit);

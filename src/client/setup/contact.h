@@ -1,6 +1,6 @@
 /*
- * contact: asks one particular member, from the machine of a node. It needs neither a leader nor a
- * user's certificate. Functions return as direct_call() does.
+ * contact: sends a request to one particular member, from the machine of a node. Set-up commands
+ * must also work in a broken cluster, so this needs neither a leader nor a user's certificate.
  */
 #pragma once
 
@@ -12,7 +12,7 @@ struct contact {
     bool is_voter;
     bool is_running; /* the last call has reached a server, even if TLS has failed */
     bool hangs;      /* the last call has timed out after its connection was accepted */
-    /* The first call with TLS sets it. Later ones send nothing to the holder of another key. */
+    /* The member's key, as seen by the first call with TLS. Later calls refuse any other key. */
     struct certificate_text key_id;
 };
 
@@ -21,15 +21,18 @@ struct contacts {
     size_t count;
 };
 
-/* The node of this machine. */
+/* Returns the contact for this machine's own node. */
 struct contact contact_of_node(const struct new_node *node);
-/* Adds a member, unless the list is full or the name or address invalid. Returns whether it did. */
+/* Adds a member to the list. Returns false if the list is full, or the name or address is
+ * invalid. */
 bool contacts_add(struct contacts *contacts, const char *name, const char *address, bool is_voter);
 
-/* It signs itself a certificate with this machine's CA, or else with `spare`, which may be NULL.
- * Without either, it uses the node's certificate, or the user's. */
+/* Sends the request to the member, and returns as direct_call() does. It connects with a temporary
+ * certificate, signed by this machine's CA or else by `spare`, which may be NULL. Without a CA, it
+ * uses the certificate of the node or of the user. */
 int contact_call(const struct new_node *node, const struct authority *spare,
                  struct contact *contact, Request *request, Response **ret,
                  struct failure *failure);
-/* Returns NULL, and sets the task's failure, if there is no answer. */
+/* Requests the member's status, and with `cluster` also that of the other members. Returns NULL,
+ * and sets the task's failure, if there is no answer. */
 Response *contact_status(const struct new_node *node, struct contact *contact, bool cluster);

@@ -16,14 +16,15 @@
 bool credentials_exist(const char *directory);
 /* Whether the directory's ca.crt has the CA of the token. */
 bool credentials_trust(const char *directory, const struct invitation_token *token);
-/* Compares the caller's certificate with this machine's CA, or the one that it is to get from
- * --authority=. */
+/* Classifies the user's certificate in `directory`, by comparing it with the CA of --authority= or
+ * else with this machine's CA. */
 enum own_certificate credentials_examine(struct task *task, const char *directory);
-/* Once the machine has its CA: whether the caller's certificate is to be set aside. */
+/* Whether the user's certificate in `directory` is for an earlier cluster, and must be set aside.
+ * Call it after the machine has received its new CA. */
 bool credentials_are_leftover(struct task *task, const char *directory);
 
-/* Certifies a key with this machine's CA, and writes both to the directory. The certificate is
- * renewable. */
+/* Issues a renewable certificate for the key with this machine's CA, and writes the key and the
+ * certificate to the directory. `lifetime` is in seconds. */
 int credentials_issue(struct task *task, const char *directory, const struct identity *identity,
                       EVP_PKEY *key, int64_t lifetime);
 
@@ -38,7 +39,8 @@ int credentials_request(struct task *task, const struct invitation_token *token,
 int credentials_install(struct task *task, const struct marker *marker, enum certificate_kind kind,
                         const Raftkv__V1__UseInvitationResponse *response);
 
-/* Gives the caller a certificate for ADMINISTRATOR. A key that is already there is kept. */
+/* Writes a certificate for ADMINISTRATOR to the directory. If the directory has no key yet, it
+ * creates one, and records this host as its owner (see old_certificate.h). */
 int credentials_issue_administrator(struct task *task, const char *directory, int64_t lifetime);
 /* Starts the unit that renews a user's certificate, or reports how to renew it without systemd. */
 int credentials_keep_renewed(struct task *task, const char *directory);

@@ -16,14 +16,18 @@
  * root.
  */
 bool dependents_find(struct task *task, const char *directory, bool of_node);
-/* Whether units without settings could use another node than the task's. They use no rehearsal. */
+/* Whether the machine has another node than the task's, which units without settings could use. A
+ * rehearsal does not count, because such units never use one. */
 bool dependents_have_other_node(const struct task *task);
-/* Whether one of those that were found is in a cluster now, or a purge has deleted their node. */
+/* Whether a unit from dependents_find() is using a cluster now, or has used a node that a purge of
+ * the package has deleted. */
 bool dependents_had_cluster(const struct task *task);
 
 /* Tells the user what dependents_disable() will do. */
 void dependents_describe(const struct task *task);
-/* Disables and stops them, and the units that their locks have kept from starting. */
+/* Disables and stops the units from dependents_find(). That includes the services of the
+ * singletons, which could otherwise start without their lock. */
 int dependents_disable(struct task *task);
-/* Restarts those that run, without waiting, so that they use the new cluster. */
+/* Restarts the running units from dependents_find(), so that they use the new cluster. It does not
+ * wait for the restarts. */
 void dependents_restart(struct task *task);

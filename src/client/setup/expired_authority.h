@@ -1,13 +1,14 @@
 /*
- * expired_authority: the way back after the CA has expired. Each member extends its own copy of the
- * CA's certificate, so that the members can connect again, and replace it.
+ * expired_authority: once the CA has expired, the members cannot connect to each other, and so
+ * cannot replace it. Each member therefore first extends its own copy of the CA's certificate.
  */
 #pragma once
 
 #include "client/setup/new_node.h"
 
-/* Changes the files of the CA, the nodes and root. `own_directory` may be NULL. */
+/* Extends the CA's certificate, and updates the TLS files of the CA, of this machine's nodes and of
+ * root. `own_directory` has root's files, and may be NULL. */
 int expired_authority_extend(struct new_node *node, const char *own_directory);
-/* Has the node load those files, or sets the task's `awaits`. Then adds the members that have not
- * done so to the survey. */
+/* Makes the node load the extended CA, or sets the task's `awaits` if the user must restart the
+ * node. Then adds the members that still have the expired CA to the survey. */
 int expired_authority_load(struct new_node *node);

@@ -7,19 +7,20 @@
 
 #include "client/setup/new_node.h"
 
-/* Disables and stops the node's unit, so that a reboot does not start it on half of its data.
- * Busy: it runs in another way. */
+/* Disables and stops the node's unit, so that a reboot does not start the node on half of its data.
+ * Returns ERROR_BUSY if the node is running outside that unit. */
 int former_stop_node(struct new_node *node);
-/* Stops the node, and leaves its data directory as good as empty. */
+/* Stops the node, and moves its data to the subdirectory "former". The node then starts empty. */
 int former_move_data(struct new_node *node);
-/* The node must be stopped. */
+/* Copies the node's data to the subdirectory "former". The node must be stopped. */
 int former_copy_data(struct new_node *node);
-/* Whether the disk has room for that copy. */
+/* Whether the disk has room for former_copy_data(). */
 bool former_copy_fits(const struct new_node *node);
 
 /* Moves the keys and certificates in a directory, if it has any, to DIRECTORY.former-TIME. */
 int former_move_credentials(struct task *task, const char *directory);
-/* Copies them, and leaves the report to the caller. Sets ret_place only if there were any. */
+/* Copies the keys and certificates in a directory to DIRECTORY.former-TIME, without reporting a
+ * step. If there were any, *ret_place gets that path (malloc'd). */
 int former_copy_credentials(struct task *task, const char *directory, char **ret_place);
 
 /* Deletes the saved addresses of the members, so that no command fails over to the earlier cluster,
@@ -30,5 +31,6 @@ int former_forget_members(const struct new_node *node, const char *own_directory
 /* Makes the caller's commands refuse these clusters, even before they have met the new one. */
 void former_refuse_clusters(const struct new_node *node, const struct cluster_ids *replaced,
                             const char *own_directory);
-/* Warns if the caller's commands refuse the cluster that it has just joined in `directory`. */
+/* After a join: warns if the user's commands will refuse the cluster, because it is recorded as
+ * replaced. `directory` has the new TLS files, and `own_directory` those of the user. */
 void former_warn_if_refused(uint64_t cluster_id, const char *directory, const char *own_directory);

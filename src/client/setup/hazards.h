@@ -22,7 +22,7 @@ enum setup_command {
     SETUP_COMMAND_COUNT,
 };
 
-/* The first one in a refusal decides the exit status, so the order is part of the interface. */
+/* The first hazard of a refusal decides the exit status, so this order is part of the interface. */
 enum hazard {
     /* on this machine */
     HAZARD_UNFINISHED,
@@ -119,8 +119,9 @@ struct hazard_row {
 
 extern const struct hazard_row hazard_table[HAZARD_COUNT];
 
-/* The hazards that stop the command, and those that it prints when it goes on. */
+/* Returns the hazards that stop the command. */
 hazard_set hazards_blocking(enum setup_command command, bool force);
+/* Returns the hazards that do not stop the command, but are printed as warnings. */
 hazard_set hazards_announced(enum setup_command command, bool force);
 /* Completes the sentence "With --force, ..." of a refusal. */
 const char *hazards_cost_of_force(enum setup_command command, hazard_set hazards);

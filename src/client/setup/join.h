@@ -1,4 +1,4 @@
-/* The two halves of join. The task has the token's name. */
+/* join: sets up the node or the user that a token invites. The task's name must be the token's. */
 #pragma once
 
 #include "base/cluster/invitation_token.h"

@@ -1,4 +1,4 @@
-/* machine: the name, addresses and free ports of this machine. It connects to nobody. */
+/* machine: the name, addresses and free ports of this machine. It opens no connection. */
 #pragma once
 
 #include <stdbool.h>
@@ -23,8 +23,9 @@ enum host_place {
     HOST_HERE,      /* it has the address of another interface of this machine */
 };
 
+/* Resolves a host name or IP address, and compares it with the addresses of this machine. */
 enum host_place machine_locate(const char *host);
-/* Whether the host of this HOST:PORT is HOST_ELSEWHERE. */
+/* Whether the host in this HOST:PORT is another machine, or cannot be resolved. */
 bool machine_lacks_address(const char *address);
 /* Whether a socket is already listening on HOST:PORT. */
 bool machine_port_is_taken(const char *address);

@@ -19,14 +19,16 @@ struct marker {
 };
 
 bool marker_exists(const char *directory);
-/* Looks for the marker. Needs marker_deinit(). */
+/* Reads the marker in `directory`. A missing marker is no error. Call marker_deinit()
+ * afterwards. */
 int marker_load(struct task *task, const char *directory, struct marker *marker);
-/* Creates it with a new key, unless it exists. */
+/* Creates the marker with a new private key, unless this command has already created it. */
 int marker_create(struct task *task, struct marker *marker, enum certificate_kind kind);
 /* Writes an existing marker again, with its current notes. */
 int marker_save(struct task *task, const struct marker *marker);
-/* Whether its key has become tls.key. Until then, any data of the node is from before the task. */
+/* Whether the marker's key has been written to tls.key. Until then, the node cannot have started
+ * with the new files, so any data that it has is from before the task. */
 bool marker_key_is_installed(const struct marker *marker);
-/* Also removes the directory if that is then empty and belongs to a node. */
+/* Removes the marker. The directory of a node is removed too, if it is then empty. */
 int marker_remove(struct task *task, struct marker *marker, enum certificate_kind kind);
 void marker_deinit(struct marker *marker);

@@ -19,55 +19,58 @@
 struct data_identity {
     uint64_t cluster_id, member_id, incarnation;
     struct cluster_ids replaces;
-    bool is_foreign; /* it is damaged, or another node's */
+    bool is_foreign; /* the file is damaged, or belongs to another node */
 };
 
 struct new_node {
-    struct task *task; /* has the name */
+    struct task *task; /* has the node's name */
     struct marker marker;
     char *rehearsal; /* the directory of rehearsal.h, whether or not it exists */
-    char *file;
+    char *file;      /* the path of NAME.conf */
     struct setup_options options;
     struct data_identity data;
     struct survey survey;
     struct plan plan;
-    struct node_addresses addresses; /* without a file: all of it; with one: peer_address */
+    struct node_addresses addresses; /* if NAME.conf exists, only peer_address is set */
     struct identity identity;        /* for its certificate */
 };
 
 /* Returns 0, or ERROR_INVALID_ARGUMENT if init and join cannot use this name. */
 int new_node_check_name(const char *name, struct failure *failure);
-/* The name (malloc'd) of a node without TLS at the default endpoint that is in no cluster, or NULL.
- */
+/* Looks at the default endpoint for a node that runs without TLS and is in no cluster. Returns its
+ * name (malloc'd), or NULL. */
 char *new_node_find_waiting(void);
 
 /* Sets the task's name to that of --name=, or of the machine's only node, if it has one. */
 int new_node_choose(struct task *task);
 /* Examines what exists of the node, and changes nothing. Needs new_node_deinit(). */
 int new_node_open(struct new_node *node, struct task *task);
-/* The same for the node of --name=, or the only one. It also sets the task's name and lock. */
+/* Chooses the node with new_node_choose(), takes the task's lock, and calls new_node_open(). Fails
+ * if the machine has no node. */
 int new_node_open_local(struct new_node *node, struct task *task);
-/* Looks at the data again, after it was changed. */
+/* Reads the identity in the data directory again, and updates `data` and the survey. */
 int new_node_examine_data(struct new_node *node);
 void new_node_deinit(struct new_node *node);
-/* Makes the plan from the survey, and checks its hazards. `examined` is the result of the survey.
- * Its error is returned only if there is no refusal, because a hazard may be the cause. */
+/* Makes the plan from the survey, and checks the plan's hazards. `examined` is the error with which
+ * the survey has ended, or 0. A refusal takes precedence over that error, because the hazard may
+ * have caused it. */
 int new_node_decide(struct new_node *node, int examined);
 
-/* Chooses the addresses and checks that they are free. With an existing file, checks that the
- * options agree with it instead. `member` is as for node_addresses_choose(). */
+/* Chooses the node's addresses, and checks that they are free. If NAME.conf exists, it checks
+ * instead that the command line agrees with that file. `member` is as for
+ * node_addresses_choose(). */
 int new_node_choose_addresses(struct new_node *node, const char *member);
 /* Writes NAME.conf unless it exists, and gives it the cluster's shared settings. */
 int new_node_configure(struct new_node *node, const struct inheritance *inheritance);
 /* Starts the unit. Without systemd, sets the task's `awaits` unless the node is running. */
 int new_node_start(struct new_node *node);
 
-/* A transport to the node, with the TLS files of this directory. It sets $RAFTKV_TLS. */
+/* Returns a new transport to the node, which uses the TLS files in `directory`. */
 struct transport *new_node_connect(const struct new_node *node, const char *directory);
 bool new_node_is_on_bus(const struct new_node *node);
 /* Sends a request as an administrator: over D-Bus, or with the TLS files in `own_directory`, which
  * may be NULL. Returns as transport_call_checked(). */
 int new_node_call(const struct new_node *node, const char *own_directory, Request *request,
                   Response **ret);
-/* Whether it is running, is a voter, and knows a leader. */
+/* Whether the node is running, is a voter, and knows a leader. */
 bool new_node_is_voter(const struct new_node *node);

@@ -1,13 +1,15 @@
 /*
- * origin: a file in a node's directory that says whether init or join has written NAME.conf. That
- * file cannot say so itself, because administrators and their tools rewrite it.
+ * origin: a file in a node's directory that records whether init or join has written NAME.conf. A
+ * comment in NAME.conf would not last, because administrators and their tools rewrite that file.
  */
 #pragma once
 
 #include "client/setup/new_node.h"
 
-/* Gives SETUP_INIT, SETUP_JOIN or SETUP_NONE. Needs the survey's `has_file`. */
+/* Sets *ret to the command that has written NAME.conf: SETUP_INIT, SETUP_JOIN, or SETUP_NONE for
+ * neither. The survey's `has_file` must be set first. */
 int origin_load(const struct new_node *node, enum setup_command *ret);
-/* Call it before NAME.conf is written. An existing NAME.conf keeps its origin. */
+/* Records the task's command as the origin. Call it before NAME.conf is written. An existing
+ * NAME.conf keeps its earlier origin. */
 int origin_save(const struct new_node *node);
 int origin_remove(const struct new_node *node);

@@ -26,9 +26,9 @@ enum machine_ca {
 /* The caller's certificate. */
 enum own_certificate {
     OWN_NONE,
-    OWN_ADMINISTRATOR, /* this and the next are of the machine's CA */
-    OWN_USER,
-    OWN_LEFTOVER, /* from an earlier init or join, as after a purge */
+    OWN_ADMINISTRATOR, /* for admin, from the machine's CA */
+    OWN_USER,          /* for another user, from the machine's CA */
+    OWN_LEFTOVER,      /* from an earlier init or join, as after a purge */
     OWN_FOREIGN,
 };
 
@@ -37,7 +37,7 @@ enum old_cluster {
     CLUSTER_UNKNOWN,
     CLUSTER_SILENT,   /* no majority answers */
     CLUSTER_ALONE,    /* this node is its only voter, and answers */
-    CLUSTER_MAJORITY, /* of voters without a leader */
+    CLUSTER_MAJORITY, /* a majority of the voters answers, but has no leader */
     CLUSTER_LEADER,
 };
 
@@ -55,13 +55,14 @@ enum rotation_origin {
     ROTATION_FOREIGN, /* its new key may be known to a thief, so another rotation follows */
 };
 
-/* Members and users can fail during the stages, so rotate adds to this, and plans again. */
+/* What "certificate rotate" has found. Members and users can fail at any stage, so the command
+ * updates this survey and plans again. */
 struct rotation_survey {
     enum rotated_ca authority;
     enum rotation_origin origin;
     bool is_stolen;
     bool has_expired_member, has_unable_member, has_other_rotation, has_unconfirmed_key;
-    bool has_down_member, has_stuck_member; /* without and with a link to this node */
+    bool has_down_member, has_stuck_member; /* a stuck member still has a link to this node */
     bool crls_differ, hides_machines;
     bool locks_out, has_users_behind, has_unknown_users;
 };
@@ -71,11 +72,11 @@ struct survey {
     /* The machine: new_node_open() */
     enum node_origin origin;
     bool has_file;      /* NAME.conf */
-    bool is_joined;     /* that file is from join */
+    bool is_joined;     /* join has written NAME.conf */
     bool was_rehearsal; /* a rehearsal has created the node */
     enum node_data data;
     enum setup_command unfinished;
-    bool data_is_new; /* an unfinished run of this command has written it */
+    bool data_is_new; /* an unfinished run of this command has written the data */
     enum machine_ca authority;
     enum own_certificate own;
     bool admits_strangers, has_other_node;
@@ -90,23 +91,23 @@ struct survey {
     bool has_moved, has_unverified;        /* see enum survivor_state */
     bool has_vanished;                     /* a member has stopped since the command began */
     bool others_run;                       /* any other node has answered */
-    bool original_serves;                  /* those have a majority */
-    bool original_may_serve;               /* one of them cannot be asked about that */
+    bool original_serves;                  /* a majority of the original cluster answers */
+    bool original_may_serve;               /* an unidentified server has a member's address */
     bool is_called;                        /* another machine dials the peer port */
 
     /* init --restore */
-    bool is_other_backup;     /* than that of the unfinished run */
+    bool is_other_backup;     /* the unfinished run has restored another backup */
     enum evidence current_ca; /* that the CA has not been replaced */
-    bool omits_settings;      /* neither it nor the options give the ports and the lifetime */
+    bool omits_settings;      /* neither backup nor options give the ports and the lifetime */
     enum intent intent;
-    enum intent written_as; /* the data of the unfinished run; a rehearsal's is a copy */
-    bool names_authority, names_directory; /* with options */
+    enum intent written_as; /* the choice of the unfinished run; a rehearsal counts as a copy */
+    bool names_authority, names_directory; /* --authority= and --directory= were given */
     bool has_default_port;                 /* in NAME.conf */
     bool rehearsal_has_ca;                 /* an earlier rehearsal has put the CA on this machine */
     bool is_client; /* the caller or the machine has a client's files in the default places */
     /* join */
     bool is_user;
-    bool is_of_token;  /* the data is of the token's cluster; the user's certificate, from it */
+    bool is_of_token;  /* the node is in the token's cluster, or the user has used this token */
     bool trusts_token; /* the node trusts the token's CA */
     bool is_voter;
     bool was_replacing; /* the unfinished run was allowed to replace the files */
@@ -136,8 +137,8 @@ enum step {
     STEP_NEW_ROTATION = 1 << 11,
     STEP_COPY_AUTHORITY = 1 << 12,  /* --force omits it */
     STEP_REHEARSE = 1 << 13,        /* leave the caller's files alone */
-    STEP_REPLACE_CLUSTER = 1 << 14, /* make clients refuse the old one */
-    STEP_AVOID_PORTS = 1 << 15,     /* those on which the original's clients would arrive */
+    STEP_REPLACE_CLUSTER = 1 << 14, /* make clients refuse the old cluster */
+    STEP_AVOID_PORTS = 1 << 15,     /* avoid the ports that the original's clients use */
     STEP_CERTIFY_CALLER = 1 << 16,  /* in a rehearsal, if the caller's directory is empty */
     STEP_INSTALL_AUTHORITY = 1 << 17,
 };
@@ -147,4 +148,5 @@ struct plan {
     hazard_set hazards;
 };
 
+/* Returns the steps and the hazards of the command, for what the survey has found. */
 struct plan plan_make(enum setup_command command, const struct survey *survey);

@@ -3,7 +3,8 @@
 
 #include "client/setup/task.h"
 
-/* `words` ends with NULL. Root runs it as the owner of the file `owned`, unless that is NULL. */
+/* Runs the command in `words`, which ends with NULL, and fails unless its exit status is 0. If the
+ * caller is root and `owned` is not NULL, the command runs as the owner of that file. */
 int program_run(struct task *task, const char *const *words, const struct stat *owned);
-/* Looks next to this program, in ../sbin, and in $PATH. *ret is malloc'd. */
+/* Finds raftkvd next to this program, in ../sbin, or in $PATH. *ret gets its path (malloc'd). */
 int program_find_daemon(struct task *task, char **ret);

@@ -9,16 +9,19 @@
 
 #include "client/setup/new_node.h"
 
-/* Adds to the survey what decides about a rehearsal. */
+/* Adds to the survey the facts that decide whether a restore is a rehearsal, such as whether the
+ * machine has a client's files. */
 void rehearsal_examine(struct new_node *node);
 
-/* Writes the list, and so marks the node as a rehearsal. */
+/* Creates the rehearsal's directory, which marks the node as a rehearsal, and lists there the other
+ * directories that the rehearsal will fill. */
 int rehearsal_begin(struct new_node *node, const char *own_directory);
-/* Once the node is configured: writes its client.conf, and a certificate for the caller. */
+/* Writes the rehearsal's client.conf, and a certificate for the user if the plan has
+ * STEP_CERTIFY_CALLER. Call it after the node is configured. */
 int rehearsal_configure(struct new_node *node, int64_t lifetime);
-/* Says how to use and to end it. */
+/* Tells the user how to reach the rehearsal, and how to end it. */
 void rehearsal_report(const struct new_node *node);
 
 bool rehearsal_has_created_authority(const struct new_node *node);
-/* Deletes the administrator's files and the list, if the node has them. */
+/* If the node is a rehearsal, deletes the rehearsal's directory and its certificates for admin. */
 int rehearsal_end(struct new_node *node);

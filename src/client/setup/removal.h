@@ -13,14 +13,15 @@ int remove_directory(struct task *task, const char *path);
 /* Deletes a configuration file, unless the user has written it. */
 int remove_own_configuration(struct task *task, const char *directory, const char *name);
 
-/* Takes the lock of a data directory, if there is one, so that its node cannot start. Busy: the
- * node runs, and with `waits` has not stopped within the time limit. The caller closes *lock even
- * then. */
+/* Locks a data directory, if it exists, so that its node cannot start. Returns ERROR_BUSY if the
+ * node is running; with `waits`, it first waits until the task's time limit. The caller closes
+ * *lock, also after an error. */
 int lock_data(struct task *task, const char *directory, bool waits, int *lock);
-/* The paths (a malloc'd list, or NULL) in a data directory of which no member has a copy. */
+/* Lists the subdirectories with old data that no other member has: "former" and "diverged". Returns
+ * their paths as text for a message (malloc'd), or NULL if neither exists. */
 char *list_last_copies(const char *directory);
-/* Deletes the data of the node, and those paths only if HAZARD_FORMER_DATA was announced. The
- * directory stays if it is a mount point, or has other files. */
+/* Deletes the node's data. The paths of list_last_copies() are deleted only if HAZARD_FORMER_DATA
+ * was announced. The directory itself stays if it is a mount point, or has other files. */
 int remove_data(const struct new_node *node);
 /* Deletes the addresses of members that raftkvctl has saved beside a certificate. */
 int remove_saved_members(struct task *task, const char *directory);

@@ -5,7 +5,7 @@
 #include "client/setup/restored_access.h"
 #include "client/setup/survivors.h"
 
-/* Needs restore_deinit(). */
+/* The state of one restore. Release it with restore_deinit(). */
 struct restore {
     struct new_node *node;
     const char *label; /* of the source, for messages */
@@ -18,18 +18,21 @@ struct restore {
 
 void restore_deinit(struct restore *restore);
 
-/* These two complete the node's survey, and change nothing. The first reads the saved CA and the
- * whole backup. `caller` is the IP address that dials the peer port, or NULL. */
+/* Reads the saved CA and the whole backup, and adds the findings to the node's survey. */
 int restore_examine_source(struct restore *restore);
+/* Looks for running members of the original cluster, and adds the findings to the node's survey.
+ * `caller` is the IP address of a machine that dials this one's peer port, or NULL. */
 void restore_examine_cluster(struct restore *restore, const char *own_directory,
                              const char *caller);
-/* Reports the backup and what it cannot show, once the plan is accepted. */
+/* Once the plan is accepted: reports the backup's contents, cluster and date, and warns of later
+ * changes that the restore undoes. */
 void restore_begin(const struct restore *restore);
-/* For a new NAME.conf: adds the backup's ports, and says which of its settings to copy. */
+/* Fills `inheritance` with the backup's settings. If NAME.conf does not exist yet, it also adds the
+ * backup's etcd and metrics ports to the node's addresses. */
 void restore_inherit_settings(const struct restore *restore, struct inheritance *inheritance);
-/* Sets aside what is in the way, and installs the saved CA. */
+/* Sets aside the node's old data and any keys of another CA, and installs the saved CA. */
 int restore_prepare_files(struct new_node *node);
-/* Has raftkvd write the data. */
+/* Runs "raftkvd --restore=" to write the node's data. */
 int restore_data(const struct restore *restore);
-/* Once the node runs: says who can use the cluster. */
+/* Once the node runs: reports whether the users keep their certificates or need invitations. */
 int restore_report(struct new_node *node, const char *own_directory);

@@ -12,7 +12,7 @@ struct access_records {
 struct restored_access {
     struct access_records users, roles;
     bool is_disabled;
-    bool has_later_changes; /* its archive goes on */
+    bool has_later_changes; /* the archive continues after the restored point */
 };
 
 /* Runs backup_keys_verify() on the source, and keeps its users and roles. */
@@ -21,5 +21,6 @@ int restored_access_read(struct restored_access *access, struct backup_source *s
 void restored_access_deinit(struct restored_access *access);
 
 bool restored_access_is_enforced(const struct restored_access *access);
-/* Warns of the access that comes back. An archive at `path` is read to its end for that. */
+/* Warns that the restore undoes later changes of users and roles. If `path` is an archive with
+ * later changes, it reads the archive to its end, and names each such change. */
 void restored_access_warn(const struct restored_access *access, const char *path);

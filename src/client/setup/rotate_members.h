@@ -1,4 +1,4 @@
-/* rotate_members: the members in a rotation of the CA, and the waiting for them. */
+/* rotate_members: takes all members through the stages of replacing the CA, and waits for each. */
 #pragma once
 
 #include "client/setup/contact.h"
@@ -8,7 +8,7 @@ typedef Raftkv__V1__RotateAuthorityResponse Answer;
 
 struct participant {
     struct contact contact;
-    Response *answer;       /* the last one; NULL: it has failed */
+    Response *answer;       /* to the last request; NULL: that has failed */
     struct failure failure; /* of the last request */
     bool is_left_out;
     bool is_done; /* it signs with the new CA, and has no record of the rotation */
@@ -27,23 +27,23 @@ void rotate_deinit(struct rotate *rotate);
 /* Fails if the survey shows a hazard that stops the command, and otherwise warns of new ones. */
 int rotate_check(struct rotate *rotate);
 
-/* Lists the members with their keys, and adds to the survey whether they can take part. It sends
- * no secret, and changes nothing. Those that cannot be asked are marked as left out. */
+/* Lists the members with their keys, and adds to the survey whether they can take part. A member
+ * that cannot be reached gets `is_left_out`. This sends no secret, and changes nothing. */
 int rotate_find_members(struct rotate *rotate);
-/* Removes those members from the cluster. */
+/* Removes the members with `is_left_out` from the cluster. */
 int rotate_remove_left_out(struct rotate *rotate);
 /* Takes all members to a stage. With --force, it removes those that are down. */
 int rotate_reach(struct rotate *rotate, Raftkv__V1__RotationStage stage);
-/* Repeats the current stage once, for new responses. */
+/* Sends the current stage to the members once more, to update their `answer`. */
 void rotate_refresh(struct rotate *rotate);
 /* The member's last response, or NULL. */
 const Answer *participant_answer(const struct participant *member);
 /* Whether a member signs with the new CA, so that the time for users to move is over. */
 bool rotate_has_switched(const struct rotate *rotate);
-/* After rotate_find_members(): adds to the survey whether the CRLs in their files differ. */
+/* Adds to the survey whether the members' CRL files differ. Call rotate_find_members() first. */
 void rotate_compare_revocations(struct rotate *rotate);
-/* Compares them again, since a certificate may have been revoked, and calls rotate_check(). It
- * waits for each member as rotate_reach() does. */
+/* Compares the members' CRLs again, because a certificate may have been revoked meanwhile, and then
+ * calls rotate_check(). It waits for each member as rotate_reach() does. */
 int rotate_check_revocations(struct rotate *rotate);
 /* Fails if the cluster has a member that has not taken part. */
 int rotate_check_members(struct rotate *rotate);

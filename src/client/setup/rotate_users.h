@@ -7,15 +7,15 @@ struct rotate_users {
     Response *access, *invitations;
     struct renewing_user *list; /* sorted by name */
     size_t count;
-    /* Lists with commas; NULL: nobody. */
+    /* Names of users, separated by commas; NULL: none. */
     char *renewing, *locked_out;
-    char *behind;  /* those of the renewing ones with a machine that lacks the new CA */
-    char *unknown; /* those of whom no valid certificate is known */
+    char *behind;  /* renewing users with a machine that lacks the new CA */
+    char *unknown; /* users without a known valid certificate */
 };
 
 void rotate_users_deinit(struct rotate_users *users);
 
-/* Both add what they find to the survey. */
+/* Reads the cluster's users, sorts them into the lists, and adds the findings to the survey. */
 int rotate_find_users(struct rotate *rotate, struct rotate_users *users);
-/* Waits until no user is behind, or the time is up. */
+/* Waits until all renewing users have the new CA, or the time is up, and updates the survey. */
 void rotate_await_users(struct rotate *rotate, struct rotate_users *users);

@@ -16,5 +16,6 @@ int run_invite(struct invocation *invocation, const struct arguments *arguments)
 int run_invitation_list(struct invocation *invocation, const struct arguments *arguments);
 int run_invitation_revoke(struct invocation *invocation, const struct arguments *arguments);
 
-/* After the removal of a member of a cluster from init: says what its machine can still do. */
+/* After "member remove" in a cluster from init: warns that the member's machine can still
+ * administer the cluster, and advises running "leave" there. */
 void leave_advise(struct invocation *invocation, const char *member);

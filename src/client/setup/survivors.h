@@ -1,4 +1,5 @@
-/* survivors: what is left of the cluster of this machine's node. */
+/* survivors: finds out which members of a node's cluster still run. A recovery or a restore beside
+ * running members would create a second cluster. */
 #pragma once
 
 #include "client/setup/contact.h"
@@ -19,10 +20,10 @@ struct survivors {
     uint64_t cluster_id;     /* of the old cluster */
     struct contacts members; /* including this node */
     enum survivor_state states[MEMBERS_MAX + 1];
-    /* Client addresses at which to look for the cluster: of nodes that were members together with
-     * this one, and of any others. */
+    /* Client addresses at which to look for the cluster. `peers` were members together with this
+     * node, and `strangers` were not. */
     char *peers, *strangers;
-    char *endpoints; /* these may be proxies, so only the status of a node counts there */
+    char *endpoints; /* from client.conf; these may be proxies, so only a node's status counts */
     char *seen;      /* the names of the other members that were running in any search */
     bool settles;    /* wait until the members forget a leader that has no majority */
 };
@@ -34,8 +35,7 @@ void survivors_add_saved(char **list, const struct new_node *node, const char *o
 /* Whether a member with this name and peer address is the node of this machine. */
 bool survivors_is_this_node(const struct new_node *node, const char *name, const char *address);
 
-/*
- * Asks the node for its members, and then each of those. If the node does not answer, it asks the
- * members that are already in the list. It sets the cluster's part of the node's survey.
- */
+/* Asks this machine's node for the members, and then each member for its status. If the node does
+ * not answer, it uses the members and addresses that are already in `survivors`. The findings go
+ * into the node's survey. */
 void survivors_find(struct survivors *survivors, struct new_node *node);

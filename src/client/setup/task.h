@@ -28,7 +28,7 @@ struct task {
     char *subjects[HAZARD_COUNT];
     hazard_set announced;
     hazard_set refused; /* all hazards of the plan, once one of them has stopped the task */
-    bool has_changed;   /* anything; task_report() sets it */
+    bool has_changed;   /* the task has changed something; task_report() sets this */
     int lock;
     struct string_list dependents, other_clients; /* units; see dependents_find() */
 };
@@ -42,14 +42,16 @@ void hazard_set_subject(struct task *task, enum hazard hazard, const char *forma
     __attribute__((format(printf, 3, 4)));
 /* Fails if one of the hazards stops the command. task_end() then lists them all. */
 int task_refuse(struct task *task, hazard_set hazards);
-/* The same. If the command may go on, it warns of each hazard, once in a task. */
+/* Fails as task_refuse() does. If no hazard stops the command, it warns of each hazard that this
+ * task has not announced yet. */
 int task_check(struct task *task, hazard_set hazards);
 
 /* Reports what was done, as a sentence. */
 void task_report(struct task *task, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* Asks whether to continue, unless --yes was given. -ECANCELED: no. */
+/* Asks the user whether to continue, unless --yes was given. Returns -ECANCELED if the user
+ * declines. */
 int task_ask(struct task *task);
-/* Returns an exit status, which is not 0 if that question could not be asked. */
+/* Checks that task_ask() will work, which needs --yes or a terminal. Returns an exit status. */
 int task_require_terminal(struct invocation *invocation, const char *command);
 /* Reports that a system call has failed for a path. Returns -errno. */
 int task_fail_errno(struct task *task, const char *path);

@@ -12,7 +12,8 @@
  * manager or it lacks the unit, or ERROR_UNAVAILABLE.
  */
 int unit_enable_and_start(const char *unit, bool restart, struct failure *failure);
-/* The reverse. ERROR_NOT_FOUND also means that the unit is neither enabled nor active. */
+/* Disables and stops a unit. Returns as unit_enable_and_start() does, and also ERROR_NOT_FOUND if
+ * the unit is neither enabled nor active. */
 int unit_disable_and_stop(const char *unit, struct failure *failure);
 /* Whether systemd manages this machine. */
 bool units_are_available(void);
