@@ -57,8 +57,8 @@ bool upkeep_wants_file(const struct upkeep *upkeep);
 /* Call it when the cluster has just confirmed the archived changes. `position` is the end of the
  * last file. */
 void upkeep_stored(struct upkeep *upkeep, struct archive_position position);
-/* Call it when changes cannot be stored because the disk is full, so that the upkeep frees
- * space. */
+/* Call it when changes cannot be stored because the disk is full. It gives up a base that has been
+ * taken but is not part of the archive yet. */
 void upkeep_make_room(struct upkeep *upkeep);
 /* Takes the result of a job that has ended, and notices if the base is gone or changed. Lists the
  * archive again if the job has found damage. */

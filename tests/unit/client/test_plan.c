@@ -334,7 +334,11 @@ static void verify_recover(const struct survey *s, const struct outcome *o) {
     GUARDS(rewrites && !(o->steps & STEP_COPY_DATA), NO_ROOM);
     GUARDS(rewrites && !s->answers && s->unfinished != SETUP_RECOVER, NODE_SILENT);
     IMPLIES(s->data_is_new, o->runs_by_force && !(o->steps & (STEP_STOP | STEP_COPY_DATA)));
-    IMPLIES(s->data != DATA_NONE && s->cluster == CLUSTER_SILENT, o->runs == !o->printed);
+    IMPLIES(s->data != DATA_NONE && s->cluster == CLUSTER_SILENT,
+            o->runs == !(o->printed & ~HAZARD(ORIGINAL_RUNNING)));
+    IMPLIES(rewrites && !s->original_serves, o->steps & STEP_REPLACE_CLUSTER);
+    IMPLIES(rewrites && s->original_serves && !has_rival && s->cluster != CLUSTER_ALONE,
+            !(o->steps & STEP_REPLACE_CLUSTER) && (o->printed & HAZARD(ORIGINAL_RUNNING)));
 }
 
 static void recover_needs_force_for_every_sign_of_another_cluster(void **state) {
@@ -342,7 +346,8 @@ static void recover_needs_force_for_every_sign_of_another_cluster(void **state) 
     for_all(SETUP_RECOVER, (struct survey){0},
             FIELDS(STATE, CLUSTER, FLAG(data_is_new), FLAG(answers), FLAG(is_outsider),
                    FLAG(is_damaged), FLAG(has_newer), FLAG(has_newer_damaged), FLAG(has_moved),
-                   FLAG(has_unverified), FLAG(has_vanished), FLAG(lacks_room)),
+                   FLAG(has_unverified), FLAG(has_vanished), FLAG(lacks_room),
+                   FLAG(original_serves)),
             verify_recover);
 }
 
