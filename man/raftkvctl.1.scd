@@ -190,7 +190,7 @@ refusals, and what *--force* overrides.
 		For a user: where to save the files. They belong to the owner of the directory. Default: _$RAFTKV\_TLS_ or _~/.config/raftkv_.
 
 	*--force*
-		For a user: replace an existing key, certificate and _ca.crt_, and revoke the old certificate. For a node: set its data and keys aside even if its old cluster
+		For a user: replace an existing key, certificate and _ca.crt_, and revoke the old certificate as *leave* does. For a node: set its data and keys aside even if its old cluster
 		still has a majority, or has another CA.
 
 *leave*
@@ -201,7 +201,8 @@ refusals, and what *--force* overrides.
 	If no member confirms that it has the CA's key, a removed node keeps a copy in _/etc/raftkv/authority.former-TIME_.
 
 	Without a node, it deletes a user's key, certificate and _client.conf_, and stops their renewal. The user stays in the cluster.
-	In both cases, the user's certificate is revoked, so that no copy of it works.
+	In both cases, the user's certificate is revoked, so that no copy of it works. That happens only if it is known to have been
+	issued to this host, so that a clone does not lock out the original.
 
 	In both cases, root also disables and stops the singletons and pulls that use the node or the certificate, and the units of those singletons.
 
@@ -669,6 +670,9 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 
 	_COMMAND_ runs after the files have changed, without a time limit. If it fails, the exit status is 1. Until it has succeeded,
 	each later *pull* with a command runs that. Both commands find the revision in *$RAFTKV\_REVISION*.
+
+	Once _COMMAND_ has written to standard output, *pull* prints its own results on standard error, as *backup* does. With *--follow*,
+	a file or pipe that receives both streams counts as a log, and gets both.
 
 	systemd ignores the reload of a service that is starting. So _COMMAND_ waits for the start of each service that it names, or that is
 	ordered after the unit of *pull*. After *--timeout*=, it runs anyway, and runs again later unless it has restarted the service.
@@ -1141,6 +1145,9 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	do not count such a backup, nor one on a device. One in a pipe counts if the next command has read all of it, and is still running
 	a second later. That is a guess: raftkvctl cannot see a later failure, so prefer _COMMAND_.
 
+	If _COMMAND_ writes to standard output, the summary of the backup goes to standard error, so that "backup FILE -- gzip > COPY" gives
+	an intact copy. The summary is left out if standard error goes to that copy too. A terminal and the journal get both.
+
 	*--keep*=_NUMBER_
 		Treat _FILE_ as a directory, and create it if necessary. The backup is read back, verified, and named
 		_TIME_-_CLUSTER_.backup. Only then are the oldest backups of the same cluster removed, so that _NUMBER_ remain.
@@ -1189,7 +1196,8 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 
 *check* _PATH_
 	Verifies the backup in _PATH_, or on standard input for "-". Shows what it holds, when it was taken (in UTC) and whether it
-	is possibly stale. Needs no node. A damaged backup fails with _InvalidArgument_.
+	is possibly stale. Needs no node. A damaged backup fails with _InvalidArgument_. If the cluster has replaced others in a restore
+	or a recovery, the JSON output has their IDs in _replaces_, separated by commas.
 
 	_PATH_ may also be a snapshot of etcd, or _member/snap/db_ of a stopped member. It is converted in *$TMPDIR* or /var/tmp
 	as for a restore, with the same warnings.

@@ -173,7 +173,8 @@ def test_a_cluster_is_rebuilt_from_nothing_but_its_encrypted_copy(site):
     daily = section(COPIES, "## Send a copy every day").replace("KEEP=30", "KEEP=2")
     follow_text(daily, [member], {"db-1": [member]})
     fail_in_each_way(member, vault)
-    member.run("systemctl", "restart", "send-backup")
+    # The unit is waiting for its next attempt, which the guide's command must not wait for.
+    member.run("timeout", "120", *re.findall("^db-1# (.*)", daily, re.M)[-1].split())
     member.run("raftkvctl", "certificate", "rotate", "--yes")  # the next copy must have the new CA
     vault.run("raftkvctl", "join", "-", input=member.run("raftkvctl", "invite", "--user=shop", "--role=app"))
     vault.run("raftkvctl", "put", "app/colour", "secret-blue")
@@ -191,3 +192,8 @@ def test_a_cluster_is_rebuilt_from_nothing_but_its_encrypted_copy(site):
     type_command(new, rebuild)
     assert vault.run("raftkvctl", f"--endpoints={new.address}:4711", "get", "app/colour") == "secret-blue\n"
     new.run("raftkvctl", "invite", "db-2")
+
+    new.run("cp", "send-backup.recipients", "/etc")
+    lost = set(vault.run("ls", VAULT).split())
+    follow_text(daily, [new], {"db-1": [new]})
+    assert set(vault.run("ls", VAULT).split()) > lost
