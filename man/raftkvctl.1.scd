@@ -1509,7 +1509,7 @@ _RAFTKV_TLS_
 |  21
 :  Compacted: the requested revision is no longer retained
 |  22
-:  Unavailable: the node cannot serve the request now
+:  Unavailable: the node cannot serve the request now; a write may or may not take effect
 |  23
 :  Unauthenticated: a login or TLS is required, or the user name or password is invalid
 |  24
@@ -1524,6 +1524,9 @@ _RAFTKV_TLS_
 :  Internal: a bug or a disk failure; see the node's journal
 |  29
 :  SessionEnded: an earlier attempt of the write may or may not have taken effect
+
+If the outcome of a write is unknown, the message says so, and the status is 17, 22, 28 or 29. A command that fails after it has
+already written, as *import*, *push* and *revert* can, exits with 22 instead of 15, 16 or 19.
 
 *lock* and *elect* pass on the exit status of their command, which can be any of these values.
 
