@@ -143,7 +143,7 @@ def keys_marked(raftkvd, mark):
 def allowed_values(raftkvd, heading, key, directory):
     """What --check-config says is allowed, when a value is wrong."""
     file = Path(directory) / "wrong.conf"
-    file.write_text(f"[{heading}]\n{key}={'!' * 300}\n")
+    file.write_text(f"[{heading}]\n{key}={'!' * 5000}\n")
     return re.search(r"expected (.*)", output(raftkvd, f"--config={file}", "--check-config", "wrong", status=78))[1]
 
 
