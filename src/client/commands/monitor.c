@@ -87,11 +87,9 @@ static void print_table(const struct output *output, const Raftkv__V1__ClientsRe
 static char *describe_busiest(const Raftkv__V1__UserLoad *load) {
     _cleanup_free_ char *address = text_cell(load->address);
 
-    if (!load->address[0] || load->cost_microseconds == 0)
+    if (!load->address[0])
         return TAKE(address);
-    return xasprintf("%s (%.0f%%)", address,
-                     100 * (double)load->address_cost_microseconds /
-                         (double)load->cost_microseconds);
+    return xasprintf("%s (%.3fs)", address, (double)load->address_cost_microseconds / 1e6);
 }
 
 /* Scripts take every line of standard output for a connection. */

@@ -267,6 +267,10 @@ void load_count_call(const struct call *call, const Raftkv__V1__Response *respon
         work += refund_setup(call->caller.client, now);
     work += call->writes ? WRITE_WORK + received / RECEIVED_BYTES_PER_WORK : REQUEST_WORK;
     counts = add_work(call->service, call->caller.client, &call->caller.asker, name, work, now);
+    /* A correct password is hashed once for all machines of its user (auth/verified.h). That must
+     * not make the first of them outrank one that polls. */
+    if (logged_in)
+        refund(call->caller.client->machine_load.entry, call->cost.work);
     counts->requests++;
     counts->received_bytes += received;
     counts->read_bytes += call->cost.read_bytes;
