@@ -4,11 +4,14 @@
  * same program does the same work each time. It prints the number of requests of each work.
  *
  *   hot_path WORK...     puts | gets | pages | etcd-puts | etcd-gets | etcd-pages
+ *
+ * $LOG_WRITES is the leader's LogWrites=.
  */
 #include <stdlib.h>
 
 #include "kv.pb-c.h"
 #include "proto/bytes.h"
+#include "service/keys/write_log.h"
 #include "tests/cost/etcd_calls.h"
 #include "tests/support/as_root.h"
 #include "tests/support/worlds/node_world.h"
@@ -179,6 +182,8 @@ int main(int argc, char *argv[]) {
 
     world_has_default_sizes = true;
     world_start(NODES);
+    service_set_logged_prefixes(node_service(world_node(world_leader())),
+                                getenv("LOG_WRITES") ?: "");
     do_work(&all_keys, 0);
     etcd_calls_open();
     for (int i = 1; i < argc; i++)

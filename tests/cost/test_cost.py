@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """Counts the instructions of a request with valgrind, and fails when they have grown by more than 5 %.
+It also fails if LogWrites= adds more than 1 % to a put of a key that is not logged.
 
     test_cost.py HOT_PATH           compares with tests/cost/instructions.json
     test_cost.py HOT_PATH --record  writes that file anew, as `ninja -C build-test record-cost` does
@@ -22,6 +23,9 @@ FIGURES = Path(__file__).with_name("instructions.json")
 # One process does them all. The reads come first, so that they find the keys as they were loaded.
 WORKS = ["pages", "gets", "etcd-pages", "etcd-gets", "puts", "etcd-puts"]
 ALLOWED = 1.05
+# None of these covers the keys of hot_path, but two start as those do.
+OTHER_PREFIXES = "app/ config/secrets/ config/services/ nginx/"
+ALLOWED_FOR_LOG_WRITES = 1.01
 SKIPPED = 77
 # The C library chooses its copying functions by processor; these are on all of them.
 SAME_FUNCTIONS = "glibc.cpu.hwcaps=-AVX2,-AVX2_Usable,-AVX_Fast_Unaligned_Load,-ERMS,-AVX512F,-AVX512VL"
@@ -32,11 +36,11 @@ def system():
     return f"{release['ID']} {release.get('VERSION_ID', '')} {platform.machine()}"
 
 
-def count(program, directory):
+def count(program, directory, log_writes=""):
     """The instructions for one request of each work."""
     options = ["--tool=callgrind", f"--callgrind-out-file={directory}/part", "--dump-after=counted_work"]
     options += ["--toggle-collect=counted_work", "--toggle-collect=uncounted_*"]
-    environment = {**os.environ, "GLIBC_TUNABLES": SAME_FUNCTIONS}
+    environment = {**os.environ, "GLIBC_TUNABLES": SAME_FUNCTIONS, "LOG_WRITES": log_writes}
     environment.pop("MALLOC_PERTURB_", None)  # meson sets it, which adds a memset to each allocation
     command = ["valgrind", *options, program, *WORKS]
     result = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=600)
@@ -46,6 +50,15 @@ def count(program, directory):
     totals = [int(re.search(r"^totals: (\d+)", part, re.MULTILINE)[1]) for part in parts]
     requests = map(int, result.stdout.split())
     return {work: total // n for work, total, n in zip(WORKS, totals, requests, strict=True)}
+
+
+def log_writes_is_cheap(program, counted):
+    with tempfile.TemporaryDirectory() as directory:
+        with_setting = count(program, directory, OTHER_PREFIXES)
+    ratios = {work: with_setting[work] / counted[work] for work in ("puts", "etcd-puts")}
+    for work, ratio in ratios.items():
+        print(f"{work} outside LogWrites=: {ratio:.4f} times as many, at most {ALLOWED_FOR_LOG_WRITES}")
+    return max(ratios.values()) <= ALLOWED_FOR_LOG_WRITES
 
 
 def main():
@@ -70,7 +83,7 @@ def main():
         print(f"{work}: {instructions} instructions for each, {ratio:.3f} times the recorded {works[work]}")
     if grown:
         print("More than 5 % were added. Find what costs them; if it is worth that, record them (--record).")
-    return int(grown)
+    return int(not log_writes_is_cheap(program, counted) or grown)
 
 
 if __name__ == "__main__":
