@@ -512,6 +512,10 @@ Put "--" before an argument that starts with "-", unless it is a number.
 	that is older than the history has no time. The JSON output has _events_ (as for *watch*, and with _time_), _revision_,
 	_compacted\_revision_, _more_ and, if there are more, _next_: the value for *--revision*=.
 
+	On a terminal, it also shows the lease of each put, and the lease whose end caused a delete. The last line says where the
+	history starts: a key that was deleted before then has no rows. To learn who made a change, see _LogWrites_= in
+	*raftkv.conf*(5).
+
 	```
 	raftkvctl history greeting --limit=10
 	```
@@ -848,7 +852,7 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 		slow leader election in the cluster can make the holder lose the lock.
 
 	*--nonblock*
-		Exit with status 5 if the lock is held, instead of waiting.
+		Exit with status 5 if the lock is held, instead of waiting. The message names the holder, as it does after *--timeout*=.
 
 	*--retry*
 		Keep waiting while the cluster cannot be reached or cannot serve, also at the start. A refusal, such as a missing
@@ -1120,6 +1124,9 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	The load covers the last minute, including closed connections. In a pipe, it goes to standard error. The JSON output has
 	_users_, each with _user_, _cost_microseconds_ (an estimate of the nodes' work), _requests_, _received_bytes_, _read_bytes_,
 	_refused_writes_ and _connections_, and the _missing_members_ that did not report their load within 2 s.
+
+	The column BUSIEST names each user's machine with the highest cost, and that cost. In JSON, these are _address_ and
+	_address_cost_microseconds_.
 
 	*--limit*=_NUMBER_
 		Show at most this many connections, up to 5000, and as many users, up to 1024. The default is 1000.
