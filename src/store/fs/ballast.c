@@ -18,9 +18,17 @@
 /* Bytes freed at a time. Another program that fills the disk takes whatever the write leaves. */
 enum { PORTION = 1024 * 1024 };
 
+/* Either number identifies a file system, and neither is enough. One file system may have several
+ * mounts. One mount may have several devices: overlayfs has one for its directories and one for the
+ * files from each layer, and btrfs one for each subvolume. */
+struct location {
+    dev_t device;
+    uint64_t mount; /* 0: unknown, as before Linux 5.8 */
+};
+
 struct ballast {
     char *path;
-    dev_t device;
+    struct location location;
     uint64_t size, kept;
     /* btrfs frees an extent only as a whole, so each portion has to be one of its own. */
     bool needs_portions;
@@ -32,6 +40,18 @@ struct ballast {
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct ballast *all;
 static _Thread_local bool uses_more;
+
+static uint64_t mount_of(int at, const char *path) {
+    struct statx status;
+
+    if (statx(at, path, AT_EMPTY_PATH, STATX_MNT_ID, &status) < 0)
+        return 0;
+    return status.stx_mask & STATX_MNT_ID ? status.stx_mnt_id : 0;
+}
+
+static bool share_space(struct location a, struct location b) {
+    return a.device == b.device || (a.mount != 0 && a.mount == b.mount);
+}
 
 /* A copy of a data directory may have a file with holes. */
 static uint64_t allocated(const struct stat *status) {
@@ -53,7 +73,7 @@ struct ballast *ballast_open(const char *directory) {
 
     ballast->path = xasprintf("%s/ballast", directory);
     if (stat(directory, &status) == 0)
-        ballast->device = status.st_dev;
+        ballast->location = (struct location){status.st_dev, mount_of(AT_FDCWD, directory)};
     ballast->needs_portions =
         statfs(directory, &file_system) == 0 && (uint32_t)file_system.f_type == BTRFS_SUPER_MAGIC;
     look(ballast);
@@ -171,14 +191,14 @@ uint64_t ballast_available(const struct ballast *ballast) {
 
 /* ---- shrinking ---- */
 
-static bool give(dev_t device) {
+static bool give(struct location location) {
     bool given = false;
 
     pthread_mutex_lock(&lock);
     for (struct ballast *ballast = all; ballast && !given; ballast = ballast->next) {
         uint64_t portion = available(ballast);
 
-        if (ballast->device != device || portion == 0)
+        if (!share_space(ballast->location, location) || portion == 0)
             continue;
         given = cut(ballast, ballast->size - (portion < PORTION ? portion : PORTION));
     }
@@ -190,7 +210,8 @@ static bool give(dev_t device) {
 bool ballast_give(int descriptor) {
     int error = errno;
     struct stat status;
-    bool given = fstat(descriptor, &status) == 0 && give(status.st_dev);
+    bool given = fstat(descriptor, &status) == 0 &&
+                 give((struct location){status.st_dev, mount_of(descriptor, "")});
 
     errno = error;
     return given;
@@ -211,8 +232,8 @@ bool ballast_give_for(const char *path) {
 
     if (slash)
         *slash = '\0';
-    given =
-        slash && stat(directory, &status) == 0 && !lacks_inodes(directory) && give(status.st_dev);
+    given = slash && stat(directory, &status) == 0 && !lacks_inodes(directory) &&
+            give((struct location){status.st_dev, mount_of(AT_FDCWD, directory)});
     errno = error;
     return given;
 }

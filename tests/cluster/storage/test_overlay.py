@@ -1,0 +1,42 @@
+"""A data directory on overlayfs, whose directories and files have different device numbers."""
+
+import subprocess
+
+import pytest
+
+from lib.small_disks import MIB, needs_mounts, own_disk
+from lib.waiting import wait_until
+
+# The node's own disk holds the upper layer, and the overlay then hides it.
+MOUNT = """mkdir -m 700 "$0/upper" "$0/work" &&
+    mount -t overlay -o "lowerdir=$1,upperdir=$0/upper,workdir=$0/work,xino=off" overlay "$0" """
+
+
+@needs_mounts
+@pytest.mark.parametrize("has_data", [False, True], ids=["empty image", "image with data"])
+def test_a_node_on_an_overlay_of_two_file_systems_uses_its_ballast(make_node, has_data):
+    node = make_node(bootstrap=True, settings=["ReserveBytes=32M"])
+    lower = node.data.with_name("lower")
+    lower.mkdir()
+    if has_data:  # these files keep the device number of the lower layer when they are written
+        node.start()
+        node.stop()
+        (node.data / "ballast").unlink(missing_ok=True)
+        node.data.rename(lower)
+    with own_disk(node, 160 * MIB) as disk:
+        subprocess.run([*disk.inside, "sh", "-c", MOUNT, node.data, lower], check=True)
+        ballast = disk.path / "ballast"
+        node.start()
+        with node.client() as client:
+            client.put(b"kept", b"1")
+            client.put(b"deleted", b"2")
+        wait_until("space is set aside", lambda: ballast.exists() and ballast.stat().st_size >= 32 * MIB)
+        assert ballast.stat().st_dev != disk.path.stat().st_dev
+        node.stop()
+        disk.fill(leave=0)
+        node.start()
+        with node.client() as client:
+            client.delete(b"deleted")
+            assert client.get(b"kept") == b"1"
+        disk.empty()
+        node.stop()
