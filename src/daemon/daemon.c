@@ -460,7 +460,7 @@ static int open_node(struct daemon *daemon) {
     return 0;
 }
 
-static int open_ports(struct daemon *daemon, unsigned descriptors) {
+static int open_ports(struct daemon *daemon, struct descriptor_shares descriptors) {
     struct failure failure;
     int r = ports_open(&daemon->ports, daemon->node, descriptors, &failure);
 
@@ -576,7 +576,7 @@ static void record_address(const struct options *options) {
  * ports open when the node can answer. */
 static void start(struct daemon *daemon) {
     const struct options *options = daemon->options;
-    unsigned descriptors = ports_raise_descriptor_limit(options);
+    struct descriptor_shares descriptors = descriptors_divide(options);
     bool listening;
 
     signal(SIGHUP, SIG_IGN);

@@ -20,6 +20,7 @@ lib_whole = static_library(
     'host/process.c',
     'ports/bus_loop.c',
     'ports/certificates.c',
+    'ports/descriptors.c',
     'ports/etcd_port.c',
     'ports/metrics_port.c',
     'ports/ports.c',

@@ -12,7 +12,6 @@ enum {
     /* More than the kernel queues for a listener; reached only if listener_shut() had no effect. */
     LAST_ACCEPTED_MAX = 2 * LISTEN_BACKLOG,
     SILENCE_MS = 60 * 1000,     /* between two messages of a kind in the journal */
-    TURNED_AWAY_MAX = 256,      /* connections above the limit that get time to read the reason */
     CANDIDATE_MS = 10 * 1000,   /* to show a user */
     RESERVE_DIVISOR = 10,       /* of the limit, ... */
     SMALL_RESERVE = 32,         /* ... but so many slots if they are at most twice that */
@@ -145,7 +144,8 @@ static void close_oldest_without_slot(struct port *port) {
 }
 
 void port_admit(struct port *port, struct port_slot *slot) {
-    bool is_overrun = ++port->turned_away > TURNED_AWAY_MAX;
+    size_t turned_away_max = port->budget ? port->budget->turned_away_max : PORT_TURNED_AWAY_MAX;
+    bool is_overrun = ++port->turned_away > turned_away_max;
 
     *slot = (struct port_slot){.admission = PORT_CANDIDATE, .since = uv_now(port->network.loop)};
     list_init(&slot->link);

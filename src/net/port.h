@@ -51,9 +51,13 @@ struct port_events {
     void (*closed)(struct port *port);
 };
 
-/* The descriptors that several ports share. */
+/* Connections without a slot on one port: candidates, and those that get time to read a refusal. */
+enum { PORT_TURNED_AWAY_MAX = 256 };
+
+/* The descriptors that one or more ports may use. */
 struct port_budget {
-    size_t used, max;
+    size_t used, max;       /* by the admitted connections of all these ports */
+    size_t turned_away_max; /* for each port, in place of PORT_TURNED_AWAY_MAX */
 };
 
 struct port {

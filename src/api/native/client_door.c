@@ -9,7 +9,8 @@
 static void admit_session(struct client_door *door, struct client_session *session) {
     if (session->ended)
         return;
-    if (door->sessions.draining)
+    /* A drained connection stays open for a while, and an overrun port has no descriptor for that. */
+    if (door->sessions.draining && session->slot.admission != PORT_OVERRUN)
         client_session_drain(session);
     else if (port_slot_is_refused(&session->slot))
         client_session_turn_away(&session->slot);

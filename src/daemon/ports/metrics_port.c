@@ -2,19 +2,14 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <sys/param.h>
-#include <sys/resource.h>
 
 #include "api/etcd/etcd.h"
 #include "base/address.h"
-#include "base/check.h"
 #include "base/memory.h"
 #include "base/starts_with.h"
 #include "service/cluster/leader_probe.h"
 #include "service/condition.h"
 #include "service/monitor/probes.h"
-
-enum { CONNECTIONS_MAX = 1024, SHARE_OF_DESCRIPTORS = 16 };
 
 /* ---- /livez and /readyz, with the checks, subpages and parameters that etcd has ---- */
 
@@ -203,13 +198,6 @@ static unsigned public_port(const char *urls) {
     return 0;
 }
 
-unsigned metrics_port_connections_max(void) {
-    struct rlimit limit;
-
-    check(getrlimit(RLIMIT_NOFILE, &limit) == 0);
-    return (unsigned)MIN(limit.rlim_cur / SHARE_OF_DESCRIPTORS, CONNECTIONS_MAX);
-}
-
 int metrics_port_open(struct metrics_port *port, uv_loop_t *loop, const char *addresses,
                       const struct secure_rules *rules, struct failure *failure) {
     _cleanup_free_ char *urls = with_default_scheme(addresses);
@@ -218,7 +206,7 @@ int metrics_port_open(struct metrics_port *port, uv_loop_t *loop, const char *ad
         .name = "metrics",
         .listen = urls,
         .rules = *rules,
-        .max_connections = metrics_port_connections_max(),
+        .max_connections = (unsigned)port->budget.max,
     };
     int r;
 
@@ -227,6 +215,7 @@ int metrics_port_open(struct metrics_port *port, uv_loop_t *loop, const char *ad
     r = http_server_open(&port->http, &options, failure);
     if (r != 0)
         return r;
+    http_server_port(port->http)->budget = &port->budget;
     metrics_port_add_pages(port, port->http);
     etcd_add_health_page(port->http, port->service);
     service_set_metrics_port(port->service, public_port(urls));

@@ -5,16 +5,16 @@
 #pragma once
 
 #include "net/http/server.h"
+#include "net/port.h"
 #include "service/service.h"
 
-/* Zero-initialised is closed. Set `service` before use. */
+/* Zero-initialised is closed. Set `service` and `budget` before use. */
 struct metrics_port {
     struct service *service;
+    struct port_budget budget;
     struct http_server *http; /* NULL: not open, or closed */
 };
 
-/* How many connections the port accepts under the current limit of open files. */
-unsigned metrics_port_connections_max(void);
 /* Does nothing if the list is empty. The rules are for its https:// addresses. Returns 0, or an
  * error code with a failure. */
 int metrics_port_open(struct metrics_port *port, uv_loop_t *loop, const char *addresses,

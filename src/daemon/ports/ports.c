@@ -1,18 +1,9 @@
 #include "daemon/ports/ports.h"
 
-#include <errno.h>
-#include <inttypes.h>
-#include <string.h>
-#include <sys/param.h>
-#include <sys/resource.h>
-
 #include "api/native/client_door.h"
 #include "api/etcd/etcd.h"
 #include "base/address.h"
-#include "base/check.h"
 #include "net/peer/links.h"
-
-enum { DESCRIPTORS_KEPT = 512 }; /* for peers, files, the bus and the loop */
 
 /* ---- the handler of the links; `data` is the node ---- */
 
@@ -61,34 +52,11 @@ static void peer_describe(void *data, uint64_t member_id, struct journal_event *
 
 /* ---- opening ---- */
 
-/* Most clients usually come through one of the two ports, but must not lock out those of the other.
- */
-static unsigned connections_of_port(const struct options *options, unsigned descriptors) {
-    return (unsigned)MIN(options->max_connections,
-                         options->listen_etcd[0] ? descriptors * 7 / 8 : descriptors);
-}
-
-unsigned ports_raise_descriptor_limit(const struct options *options) {
-    uint64_t max_connections = options->max_connections, ports = options->listen_etcd[0] ? 2 : 1;
-    uint64_t kept, wanted;
-    unsigned left;
-    struct rlimit limit;
-
-    check(getrlimit(RLIMIT_NOFILE, &limit) == 0);
-    if (limit.rlim_cur < limit.rlim_max &&
-        setrlimit(RLIMIT_NOFILE, &(struct rlimit){limit.rlim_max, limit.rlim_max}) < 0)
-        journal(LOG_WARNING, "Cannot raise the limit of open files: %s", strerror(errno));
-    check(getrlimit(RLIMIT_NOFILE, &limit) == 0);
-    kept = DESCRIPTORS_KEPT + (options->listen_metrics[0] ? metrics_port_connections_max() : 0);
-    wanted = ports * max_connections + kept;
-    left = (unsigned)(MAX(MIN(limit.rlim_cur, wanted), kept + 2) - kept);
-    if (connections_of_port(options, left) == max_connections)
-        return left;
-    journal(LOG_WARNING,
-            "The limit of open files is %" PRIu64 ", below the %" PRIu64
-            " that MaxConnections=%" PRIu64 " needs; client connections are limited to %u",
-            (uint64_t)limit.rlim_cur, wanted, max_connections, connections_of_port(options, left));
-    return left;
+static void set_shares(struct ports *ports, struct descriptor_shares descriptors) {
+    ports->budget.max = descriptors.clients;
+    ports->metrics.budget.max = descriptors.metrics;
+    ports->budget.turned_away_max = ports->metrics.budget.turned_away_max = descriptors.turned_away;
+    links_limit_incoming(ports->links, descriptors.peers);
 }
 
 /* On the etcd port, the native protocol must not reveal what etcd's API withholds. */
@@ -108,10 +76,10 @@ static struct secure_rules metrics_rules(const struct certificates *certificates
     return rules;
 }
 
-int ports_open(struct ports *ports, struct node *node, unsigned descriptors,
+int ports_open(struct ports *ports, struct node *node, struct descriptor_shares descriptors,
                struct failure *failure) {
     const struct options *options = ports->options;
-    unsigned max_connections = connections_of_port(options, descriptors);
+    unsigned max_connections = descriptors.clients_per_port;
     const struct links_options links = {
         .loop = ports->loop,
         .listen = options->listen_peers,
@@ -152,7 +120,6 @@ int ports_open(struct ports *ports, struct node *node, unsigned descriptors,
     const struct secure_rules metrics = metrics_rules(ports->certificates, options);
     int r = links_open(&ports->links, &links, failure);
 
-    ports->budget.max = descriptors;
     ports->service = ports->metrics.service = node_service(node);
     if (options->etcd_access_rules)
         service_use_etcd_access_rules(ports->service);
@@ -163,6 +130,7 @@ int ports_open(struct ports *ports, struct node *node, unsigned descriptors,
         r = etcd_port_open(&ports->etcd, &etcd, failure);
     if (r != 0)
         return r;
+    set_shares(ports, descriptors);
     if (ports->etcd.http) {
         http_server_port(ports->etcd.http)->budget = &ports->budget;
         etcd_set_peer_tls(ports->etcd.etcd, links.rules.credentials != NULL);
@@ -236,10 +204,10 @@ void ports_set_rules(struct ports *ports, const struct certificates *certificate
 
 void ports_reload(struct ports *ports, const struct certificates *newer) {
     const struct options *options = ports->options;
-    unsigned descriptors = ports_raise_descriptor_limit(options);
-    unsigned max_connections = connections_of_port(options, descriptors);
+    struct descriptor_shares descriptors = descriptors_divide(options);
+    unsigned max_connections = descriptors.clients_per_port;
 
-    ports->budget.max = descriptors;
+    set_shares(ports, descriptors);
     client_door_set_limits(ports->clients, max_connections, (unsigned)options->max_in_flight);
     etcd_port_reload(&ports->etcd, options, max_connections);
     ports_set_rules(ports, newer);

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "daemon/ports/bus_loop.h"
+#include "daemon/ports/descriptors.h"
 #include "daemon/ports/etcd_port.h"
 #include "daemon/ports/metrics_port.h"
 #include "net/port.h"
@@ -24,11 +25,8 @@ struct ports {
     struct bus_loop bus; /* opened by the caller */
 };
 
-/* Raises the limit of open files to the hard limit. Returns how many client connections that allows
- * on the client port and the etcd port together; at least 2. */
-unsigned ports_raise_descriptor_limit(const struct options *options);
 /* Returns 0, or an error with a failure. Some ports may be open even then. */
-int ports_open(struct ports *ports, struct node *node, unsigned descriptors,
+int ports_open(struct ports *ports, struct node *node, struct descriptor_shares descriptors,
                struct failure *failure);
 /* Logs a warning if the client or peer port is unprotected or unreachable. */
 void ports_warn_of_listeners(const struct ports *ports);

@@ -12,10 +12,7 @@
 #include "net/peer/hello.h"
 #include "net/peer/links_private.h"
 
-enum {
-    DEAD_AFTER_S = 6,
-    TURNED_AWAY_MAX = 32, /* above PEER_CONNECTIONS_MAX, each being told so */
-};
+enum { DEAD_AFTER_S = 6 };
 
 static const bool allowed[][LINK_IN_CLOSED + 1] = {
     [LINK_IN_GREETING] = {[LINK_IN_UP] = true, [LINK_IN_CLOSED] = true},
@@ -386,9 +383,33 @@ static const struct connection_events events = {
     .closed = on_closed,
 };
 
+/* Closes the oldest connection that is not a member's link. If the newest were refused instead,
+ * clients that use the wrong port would keep the members out. */
+static void enforce_limit(struct links *links) {
+    struct link_in *oldest = NULL;
+    struct connection *connection;
+    size_t count = 0;
+
+    /* This list has the newest first. Unlike links->incoming, it includes refused connections. */
+    LIST_FOREACH(connection, &links->network.connections, entry) {
+        struct link_in *link;
+
+        if (connection->events != &events)
+            continue;
+        count++;
+        link = container_of(connection, struct link_in, connection);
+        if (link->state != LINK_IN_UP)
+            oldest = link;
+    }
+    if (count <= links->incoming_max || !oldest)
+        return;
+    complain_of(oldest, "Closed a connection from %s to the peer port, which is limited to %zu connections.",
+                oldest->address, links->incoming_max);
+    link_in_close(oldest);
+}
+
 void link_in_accept(struct links *links) {
     struct link_in *link = xcalloc(1, sizeof *link);
-    struct failure failure;
 
     link->links = links;
     link->deadline.passed = on_deadline;
@@ -398,16 +419,11 @@ void link_in_accept(struct links *links) {
     connection_init(&link->connection, &links->network, &events, FRAME_CHECKED,
                     LINK_FRAME_SIZE_MAX);
     if (listener_accept(&links->listener, &link->connection.tcp) < 0 ||
-        connection_start(&link->connection, CONNECTION_ACCEPTED, DEAD_AFTER_S) < 0 ||
-        links->incoming_count > PEER_CONNECTIONS_MAX + TURNED_AWAY_MAX) {
+        connection_start(&link->connection, CONNECTION_ACCEPTED, DEAD_AFTER_S) < 0) {
         link_in_close(link);
         return;
     }
     connection_describe(&link->connection, link->address, sizeof link->address);
     deadline_start(&links->network, &link->deadline, HELLO_TIMEOUT_MS);
-    if (links->incoming_count > PEER_CONNECTIONS_MAX) {
-        failure_set(&failure, ERROR_BUSY, "This node has %d connections to its peer port already.",
-                    PEER_CONNECTIONS_MAX);
-        refuse(link, &failure, NULL);
-    }
+    enforce_limit(links);
 }

@@ -263,6 +263,10 @@ static void on_network_closed(void *data) {
         closed(closed_data);
 }
 
+void links_limit_incoming(struct links *links, size_t connections) {
+    links->incoming_max = connections;
+}
+
 int links_open(struct links **ret, const struct links_options *options, struct failure *failure) {
     struct links *links;
     struct listen_sockets sockets;
@@ -273,6 +277,7 @@ int links_open(struct links **ret, const struct links_options *options, struct f
         return r;
     links = xcalloc(1, sizeof *links);
     links->handler = options->handler;
+    links->incoming_max = PEER_CONNECTIONS_MAX;
     LIST_INIT(&links->outgoing);
     LIST_INIT(&links->incoming);
     LIST_INIT(&links->inquiries);

@@ -49,6 +49,8 @@ struct links_options {
 
 /* Listens. ERROR_UNAVAILABLE with a failure that names the address and the reason. */
 int links_open(struct links **ret, const struct links_options *options, struct failure *failure);
+/* Limits the connections to the port, in place of PEER_CONNECTIONS_MAX. */
+void links_limit_incoming(struct links *links, size_t connections);
 /* Also applies to open links. Call it before the old credentials are freed. */
 void links_set_rules(struct links *links, const struct secure_rules *rules);
 /* Whether a link has yet to be reconnected with the current certificate. */

@@ -18,6 +18,7 @@ struct links {
     LIST_HEAD(, link_in) incoming;
     LIST_HEAD(, inquiry) inquiries;
     size_t incoming_count; /* those that are being closed included */
+    size_t incoming_max;   /* of open connections, refused ones included */
     size_t assembling;     /* bytes of messages that are not whole yet */
     struct complaints complaints;
     uint64_t epoch;  /* the last one that an outgoing link was given */

@@ -3,18 +3,17 @@
 
 #include <stdio.h>
 #include <sys/param.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 
 #include "store/fs/sync.h"
 #include "store/lsm/manifest.h"
 #include "store/state/current.h"
+#include "store/state/open_files.h"
 
 enum {
     CACHE_SIZE_DEFAULT = 16 * 1024 * 1024,
     MERGE_CACHE_SHARE = 4,
     MERGE_FILES_MAX = 32,
-    OPEN_FILES_MIN = 128,
 };
 
 #define FIRST_DIRECTORY "state-1"
@@ -58,18 +57,11 @@ static int check_files(struct state *state, const struct layout *layout, struct 
     return 0;
 }
 
-/* Under a low limit, connections may take all but a few hundred descriptors. */
-static size_t open_files_max(void) {
-    struct rlimit limit = {0};
-
-    (void)getrlimit(RLIMIT_NOFILE, &limit);
-    return MIN(MAX(limit.rlim_max / 64, OPEN_FILES_MIN), STATE_OPEN_FILES_MAX);
-}
-
 /* Takes the path over. */
 static void set_path(struct state *state, char *path) {
     state->path = path;
-    state->reader.pages = pages_new(state->path, open_files_max() - MERGE_FILES_MAX, &state->error);
+    state->reader.pages =
+        pages_new(state->path, state_open_files_max() - MERGE_FILES_MAX, &state->error);
     pages_share(state->reader.pages);
     state->maintenance.reader.pages = pages_new(state->path, MERGE_FILES_MAX, &state->error);
 }

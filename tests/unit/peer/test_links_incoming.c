@@ -5,6 +5,7 @@
 
 #include <cmocka.h>
 
+#include "net/peer/links_private.h"
 #include "tests/support/net/links_world.h"
 
 static struct node *one_node(void **state) {
@@ -139,17 +140,24 @@ static void half_a_hello_is_given_up_in_time(void **state) {
     expect_service(node);
 }
 
-static void one_connection_too_many_is_refused(void **state) {
+static void a_full_port_closes_its_oldest_stranger_for_a_member(void **state) {
     struct node *node = one_node(state);
     static struct wire wires[PEER_CONNECTIONS_MAX];
-    struct wire further;
+    struct wire member, further;
+    struct hello hello;
 
+    hello_init(&hello, 1);
+    wire_greet(&member, node, &hello);
     for (size_t i = 0; i < PEER_CONNECTIONS_MAX; i++) {
         wire_connect(&wires[i], node);
         run_turns(&node->world->loop, 2);
     }
-    wire_connect(&further, node);
-    wire_expect_refusal(&further, ERROR_BUSY, "256 connections");
+    assert_true(node->links->incoming_count <= PEER_CONNECTIONS_MAX);
+    wire_send_fragment(&member, false, true, 10);
+    node_await_messages(node, 1);
+    wire_greet(&further, node, &hello);
+    wire_await_end(&wires[0]);
+    wire_close(&member);
     wire_close(&further);
     for (size_t i = 0; i < PEER_CONNECTIONS_MAX; i++)
         wire_close(&wires[i]);
@@ -373,7 +381,7 @@ int main(void) {
         TEST(an_unknown_purpose_is_refused),
         TEST(the_same_refusal_is_said_once_to_the_journal),
         TEST(half_a_hello_is_given_up_in_time),
-        TEST(one_connection_too_many_is_refused),
+        TEST(a_full_port_closes_its_oldest_stranger_for_a_member),
         TEST(a_new_link_of_a_member_replaces_the_old_one),
         TEST(a_first_frame_that_is_no_hello_closes_the_connection),
         TEST(a_length_of_4_gib_closes_the_connection),

@@ -1,0 +1,18 @@
+/*
+ * descriptors: divides the limit of open files. A node ends if its store cannot open a file, so
+ * every connection that others can open belongs to a share, even one that is being refused.
+ */
+#pragma once
+
+#include "config/options.h"
+
+struct descriptor_shares {
+    unsigned clients;          /* admitted to the client port and the etcd port; at least 2 */
+    unsigned clients_per_port; /* admitted to one of these two */
+    unsigned metrics;          /* admitted to the metrics port */
+    unsigned turned_away;      /* not admitted, on each of these three ports */
+    unsigned peers;            /* all connections to the peer port */
+};
+
+/* Raises the limit to the hard limit first. Logs a warning if it is too low for MaxConnections=. */
+struct descriptor_shares descriptors_divide(const struct options *options);
