@@ -10,9 +10,10 @@
 
 /* Fractions of the election timeout. */
 enum {
-    GRACE_DIVISOR = 12, /* a live leader has this long to reconnect, or to be late */
-    RETRY_DIVISOR = 50, /* between requests; the others may notice the loss a little later */
-    PERIOD_DIVISOR = 2, /* then ordinary elections take over */
+    GRACE_DIVISOR = 12,  /* a live leader has this long to reconnect, or to be late */
+    RETRY_DIVISOR = 50,  /* between requests; the others may notice the loss a little later */
+    BACKLOG_DIVISOR = 4, /* a member with a backlog leaves this long to the others */
+    PERIOD_DIVISOR = 2,  /* then ordinary elections take over */
 };
 
 static bool can_run(const struct member *member) {
@@ -43,9 +44,14 @@ void failover_begin(struct member *member) {
         .until = now + member->election_timeout / PERIOD_DIVISOR,
         .due = now,
     };
-    /* A member with an impairment only votes. */
-    if (member->withdrawal.own.impairments == 0)
+    if (member->withdrawal.own.impairments == 0) {
         member->failover.best = own_candidacy(member);
+    } else if (!withdrawal_shuns_elections(member)) {
+        member->failover.runs_late = true;
+        member->failover.due += member->election_timeout / BACKLOG_DIVISOR;
+        /* If libraft's timer ran out first, the others would back a member that is not running. */
+        member_delay_election(member, member->failover.due - now);
+    }
 }
 
 static void watch_leader(struct member *member, uint64_t leader) {
@@ -105,7 +111,7 @@ uint64_t failover_timeout(const struct member *member) {
     uint64_t timeout = member->election_timeout;
 
     if (libraft_followed_leader(&member->raft) == 0 || !can_run(member) ||
-        member->withdrawal.own.impairments != 0)
+        withdrawal_shuns_elections(member))
         return 0;
     return libraft_election_timer_start(&member->raft) + timeout + timeout / GRACE_DIVISOR;
 }
@@ -118,6 +124,11 @@ bool failover_advance(struct member *member) {
         watch_leader(member, libraft_followed_leader(raft));
     if (libraft_followed_leader(raft) != 0 || failover->due == 0)
         return false;
+    if (failover->runs_late && failover->best.id == 0) {
+        if (member_now(member) < failover->due)
+            return false;
+        failover->best = own_candidacy(member);
+    }
     if (!is_active(member) || failover->best.id != member->id || !can_run(member)) {
         failover->due = failover->suspect = 0;
         return false;

@@ -2,6 +2,9 @@
  * Notices when a follower stays behind its leader, whatever the cause. It samples the leader's
  * commit index, and its lag is the age of the oldest sample that it has not applied. The distance
  * between two indexes alone would depend on the write rate.
+ *
+ * A new leader serves only when it has applied its whole log. So a lag that is too short to make a
+ * member unready is already a reason not to lead: a backlog.
  */
 #include <string.h>
 
@@ -9,7 +12,7 @@
 #include "base/journal.h"
 #include "raft/member_internal.h"
 
-enum { LAG_MAX_MS = 4000, SAMPLE_MS = LAG_MAX_MS / LAG_SAMPLES };
+enum { LAG_MAX_MS = 4000, BACKLOG_MS = 1000, SAMPLE_MS = LAG_MAX_MS / LAG_SAMPLES };
 
 static void set_lagging(struct member *member, bool lagging) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_LAG_CHANGED);
@@ -34,21 +37,39 @@ static void add_sample(struct lag *lag, uint64_t index, uint64_t now) {
         lag->samples[lag->count++] = (struct lag_sample){index, now};
 }
 
-void lag_note_commit(struct member *member, uint64_t leader_commit) {
+static void drop_applied_samples(struct member *member) {
     struct lag *lag = &member->lag;
-    uint64_t now = member_now(member), age;
-    bool lagging;
 
     while (lag->count > 0 && lag->samples[0].index <= member->applied_index)
         if (--lag->count > 0)
             memmove(lag->samples, lag->samples + 1, lag->count * sizeof *lag->samples);
+}
+
+/* A limit that was reached is halved, so that a member near it does not change back and forth. */
+static bool reaches(const struct member *member, uint64_t limit_ms, bool was_reached) {
+    const struct lag *lag = &member->lag;
+
+    return lag->count > 0 && !DEFECT(LAG_IGNORED) &&
+           member_now(member) - lag->samples[0].time >= (was_reached ? limit_ms / 2 : limit_ms);
+}
+
+void lag_note_commit(struct member *member, uint64_t leader_commit) {
+    struct lag *lag = &member->lag;
+
+    drop_applied_samples(member);
     if (leader_commit > member->applied_index)
-        add_sample(lag, leader_commit, now);
-    age = lag->count > 0 && !DEFECT(LAG_IGNORED) ? now - lag->samples[0].time : 0;
-    /* The lower limit keeps a member near the upper one from changing back and forth. */
-    lagging = age >= (lag->lagging ? LAG_MAX_MS / 2 : LAG_MAX_MS);
-    if (lagging != lag->lagging)
-        set_lagging(member, lagging);
+        add_sample(lag, leader_commit, member_now(member));
+    if (reaches(member, LAG_MAX_MS, lag->lagging) != lag->lagging)
+        set_lagging(member, !lag->lagging);
+}
+
+void lag_advance(struct member *member) {
+    bool had_backlog = member->withdrawal.own.impairments & IMPAIRMENT_BACKLOG;
+
+    drop_applied_samples(member);
+    member_set_impairment(member, IMPAIRMENT_BACKLOG,
+                          reaches(member, BACKLOG_MS, had_backlog) &&
+                              !DEFECT(LAGGING_SUCCESSOR_CHOSEN));
 }
 
 void lag_note_end(struct member *member, uint64_t last_index) {

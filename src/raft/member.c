@@ -92,6 +92,7 @@ static void follow_state(struct member *member) {
         member->propose.own_barrier_wanted = true;
         member->office_since = member_now(member);
         divergence_begin_term(member);
+        lag_note_end(member, member->entries.last_index);
         member->expelled_index = 0; /* 0.3.0 kept it after the node was added again */
         note_leader_known(member);
     }
@@ -151,6 +152,10 @@ static void note_sender(struct member *member, uint64_t from, const struct raft_
         member->leader_heard = member_now(member);
         libraft_restore_election_timer(&member->raft);
         note_leader_known(member);
+    }
+    if (message->type == RAFT_TIMEOUT_NOW) {
+        member->withdrawal.predecessor = from;
+        member->withdrawal.predecessor_term = message->timeout_now.term;
     }
     if (message->type == RAFT_APPEND_ENTRIES_RESULT && result->term == member->raft.current_term)
         send_heard_from(member, from, result,
@@ -401,6 +406,7 @@ uint64_t member_deadline(const struct member *member) {
 void member_flush(struct member *member) {
     if (member->failed)
         return;
+    lag_advance(member);
     if (failover_advance(member))
         fire_timeout(member);
     withdrawal_advance(member);

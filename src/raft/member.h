@@ -82,6 +82,7 @@ const struct server *configuration_find_vacancy(const struct configuration *c, c
  * together. The numbers are part of the peer protocol. */
 enum impairment {
     IMPAIRMENT_AVOIDS = 1 << 0, /* Leadership=avoid */
+    IMPAIRMENT_BACKLOG = 1 << 2, /* it would have to apply old entries before it could serve */
     IMPAIRMENT_FILE_DAMAGED = 1 << 4,
     /* Since protocol 8, these two say where that damage is. */
     IMPAIRMENT_LOG_DAMAGED = 1 << 5,

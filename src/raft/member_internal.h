@@ -136,6 +136,7 @@ struct failover {
     uint64_t due;          /* when its grace ends, or pre-votes are requested again; 0: never */
     uint64_t term, until;  /* the election lasts while the term is unchanged, until this time */
     struct candidate best; /* of those seen so far, including this member */
+    bool runs_late;        /* it becomes a candidate at `due`, if it has seen none by then */
 };
 
 /* Why and when this member leaves leadership to others (withdrawal.c). */
@@ -149,8 +150,8 @@ struct withdrawal {
     unsigned failures;      /* of transfers, since the last one that succeeded */
     bool election_deferred; /* since it last knew a leader */
     bool entries_lost;      /* a sender's `losses` has risen since the last check */
-    /* Of its transfers to a faster disk: the host time of the last, and the pause after it. */
-    uint64_t yielded_at, yield_pause;
+    /* The leader that last asked this member to take over, and that leader's term. */
+    uint64_t predecessor, predecessor_term;
 };
 
 /* How long the writes of the log take (sync_times.c). */
@@ -160,6 +161,10 @@ struct sync_times {
     uint64_t count, compared;       /* of all samples, and of those before the last comparison */
     uint64_t compared_at_us, median_us, durable_index; /* of a leader, at that comparison */
     bool voters_are_linked; /* with each other, in the one before */
+    /* The cluster's last transfer to a faster disk. `at` is a host time, modulo 2^64. */
+    struct disk_handover {
+        uint64_t number, at, pause_ms;
+    } handover;
 };
 
 /* lag.c */
@@ -406,6 +411,8 @@ bool follower_can_catch_up(const struct member *member, uint64_t id);
 void lag_note_commit(struct member *member, uint64_t leader_commit);
 /* For a new leader. After a restore of disk images, its log may end before the samples. */
 void lag_note_end(struct member *member, uint64_t last_index);
+/* Sets and clears IMPAIRMENT_BACKLOG. */
+void lag_advance(struct member *member);
 
 /* divergence.c */
 void divergence_load(struct member *member, const struct member_options *options);
@@ -455,14 +462,17 @@ static inline bool impairments_are_milder(unsigned these, unsigned than) {
 const char *withdrawal_describe(unsigned impairments);
 /* Leader: whether sending the state is left to a healthier successor. */
 bool withdrawal_withholds_state(struct member *member);
+/* Whether an impairment keeps this member from running in early elections, and delays its others. */
+bool withdrawal_shuns_elections(const struct member *member);
 /* The election timer has expired. Returns true if the election was postponed. */
 bool withdrawal_defers_election(struct member *member);
 /* For each completed write of the log. */
 void withdrawal_note_write(struct member *member, uint64_t took_ms);
-/* A member that only avoids leadership runs at once if it cannot vote for this candidate. */
+/* A member that only avoids leadership or has a backlog runs at once if it cannot vote for this
+ * candidate. */
 void withdrawal_note_candidate(struct member *member, const struct raft_request_vote *request);
-/* Leader: transfers leadership to this voter, unless this is a bad time for it. */
-void withdrawal_for_faster_disk(struct member *member, const struct sender *successor);
+/* Leader: transfers leadership to this voter. Returns false if this is a bad time for it. */
+bool withdrawal_for_faster_disk(struct member *member, const struct sender *successor);
 
 /* sync_times.c */
 /* How long a write of the log has recently taken, in microseconds. */
@@ -590,8 +600,11 @@ void transferring_start_named(struct member *member);
 void transferring_advance(struct member *member);
 /* Whether no entries are submitted, so that the target can catch up. */
 bool transferring_holds_submissions(const struct member *member);
-/* The voter to transfer leadership to: live, as healthy as any, and then as far as any. 0: none. */
-uint64_t transferring_successor(const struct member *member);
+/* The voter to transfer leadership to: live, as healthy as any, and then as far as any. 0: none.
+ * `except` is a voter to pass over, or 0. */
+uint64_t transferring_successor(const struct member *member, uint64_t except);
+/* Whether this voter could take over soon, and has no worse impairment than this leader. */
+bool transferring_is_harmless(const struct member *member, uint64_t id);
 
 /* adding.c */
 void adding_start(struct member *member);

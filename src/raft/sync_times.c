@@ -9,6 +9,7 @@
  * 3. A voter wins the comparison if it could clearly commit a write before the leader's disk has
  * it.
  * 4. A voter that keeps winning is the successor, to which withdrawal.c transfers leadership.
+ * 5. A pause follows. Requests and responses carry it, so that it binds every later leader.
  *
  * No write counts in two comparisons, so neither one stall nor noise can win many in a row.
  */
@@ -24,6 +25,16 @@ enum {
     SCORE_NEEDED = 12, /* a win adds 1 */
     LOSS_PENALTY = 4,
     USUAL_SAMPLES = 5,
+};
+
+/* A load that slows the disk of every leader would move leadership in a circle. So the pause grows
+ * with each handover that has not helped, fast enough to stay below the alert
+ * RaftkvLeaderChangesOften. */
+enum {
+    PAUSE_MIN_MS = 10 * 1000,
+    PAUSE_FACTOR = 5,
+    PAUSE_MAX_MS = 3600 * 1000,
+    HELPED_MS = 600 * 1000, /* it has helped if no other follows for this long after its pause */
 };
 
 static uint64_t now_us(const struct member *member) {
@@ -58,10 +69,30 @@ uint64_t sync_times_usual(const struct member *member) {
     return median(member, USUAL_SAMPLES);
 }
 
+static Raftkv__V1__DiskHandover encode_handover(const struct member *member) {
+    const struct disk_handover *last = &member->sync_times.handover;
+    Raftkv__V1__DiskHandover handover = RAFTKV__V1__DISK_HANDOVER__INIT;
+
+    handover.number = last->number;
+    handover.age_ms = member_now(member) - last->at;
+    handover.pause_ms = (uint32_t)last->pause_ms;
+    return handover;
+}
+
+static void learn_handover(struct member *member, const Raftkv__V1__DiskHandover *reported) {
+    struct disk_handover *last = &member->sync_times.handover;
+
+    if (reported && reported->number > last->number && !DEFECT(EACH_LEADER_WAITS_ALONE))
+        *last = (struct disk_handover){reported->number, member_now(member) - reported->age_ms,
+                                       MIN(reported->pause_ms, PAUSE_MAX_MS)};
+}
+
 static void ask_voters(struct member *member, uint64_t sent_at, uint64_t leader) {
     Raftkv__V1__SyncTimeRequest request = RAFTKV__V1__SYNC_TIME_REQUEST__INIT;
+    Raftkv__V1__DiskHandover handover = encode_handover(member);
 
     request.sent_at = sent_at;
+    request.handover = handover.number > 0 ? &handover : NULL;
     for (size_t i = 0; i < member->committed.count; i++) {
         const struct server *server = &member->committed.servers[i];
 
@@ -76,12 +107,15 @@ static void ask_voters(struct member *member, uint64_t sent_at, uint64_t leader)
 void sync_times_asked(struct member *member, uint64_t from,
                       const Raftkv__V1__SyncTimeRequest *request) {
     Raftkv__V1__SyncTimeResponse response = RAFTKV__V1__SYNC_TIME_RESPONSE__INIT;
+    Raftkv__V1__DiskHandover handover = encode_handover(member);
     struct member_view view;
 
+    learn_handover(member, request->handover);
     member_get_view(member, &view);
     if (view.leader == 0 || view.leader == member->id)
         return;
     response.sent_at = request->sent_at;
+    response.handover = handover.number > 0 ? &handover : NULL;
     if (from == view.leader) {
         response.microseconds = median_since_comparison(member);
         member->sync_times.compared = member->sync_times.count;
@@ -126,7 +160,8 @@ static bool is_faster(const struct member *member, const struct sender *successo
 static bool wins(const struct member *member, const struct sender *successor) {
     size_t faster = 0;
 
-    if (!is_faster(member, successor, successor))
+    if (!is_faster(member, successor, successor) ||
+        !transferring_is_harmless(member, successor->id))
         return false;
     for (size_t i = 0; i < member->committed.count; i++)
         faster += is_faster(member, successor, other_voter(member, i));
@@ -136,9 +171,17 @@ static bool wins(const struct member *member, const struct sender *successor) {
 static bool may_succeed(const struct member *member, const struct sender *voter) {
     return voter->syncs.has_won && member->sync_times.voters_are_linked &&
            (voter->syncs.score == SCORE_NEEDED || DEFECT(NOISE_MOVES_LEADER)) &&
-           !impairments_are_milder(withdrawal_condition(member, member->id).impairments,
-                                   withdrawal_condition(member, voter->id).impairments) &&
-           follower_can_catch_up(member, voter->id) && !DEFECT(SLOW_LEADER_STAYS);
+           transferring_is_harmless(member, voter->id) && !DEFECT(SLOW_LEADER_STAYS);
+}
+
+static void hand_over_unless_paused(struct member *member, const struct sender *successor) {
+    struct disk_handover *last = &member->sync_times.handover;
+    uint64_t now = member_now(member), age = now - last->at;
+    uint64_t pause = age < last->pause_ms + HELPED_MS ? PAUSE_FACTOR * last->pause_ms : 0;
+
+    if (age >= last->pause_ms && withdrawal_for_faster_disk(member, successor))
+        *last = (struct disk_handover){last->number + 1, now,
+                                       MIN(MAX(pause, PAUSE_MIN_MS), PAUSE_MAX_MS)};
 }
 
 static void update_scores(struct member *member) {
@@ -157,7 +200,7 @@ static void update_scores(struct member *member) {
             best = voter;
     }
     if (best)
-        withdrawal_for_faster_disk(member, best);
+        hand_over_unless_paused(member, best);
 }
 
 static void note_response(struct voter_syncs *syncs, uint64_t took_us) {
@@ -173,6 +216,7 @@ void sync_times_answered(struct member *member, uint64_t from,
     const struct sync_times *times = &member->sync_times;
     struct sender *voter = member_sender(member, from);
 
+    learn_handover(member, response->handover);
     if (!member_is_leader(member) || !voter || response->sent_at != times->compared_at_us)
         return;
     note_response(&voter->syncs, now_us(member) - response->sent_at);

@@ -4,6 +4,7 @@
  * when another leader is known. */
 #include <string.h>
 
+#include "base/defect.h"
 #include "raft/member_internal.h"
 
 /* Checks both the applied configuration and libraft's. libraft knows of a committed change before
@@ -29,6 +30,26 @@ static bool is_lost(const struct member *member, uint64_t id) {
            follower_silence(member, id) >= member->election_timeout;
 }
 
+static bool has_backlog(const struct member *member, uint64_t id) {
+    return member_impairments_of(member, id) & IMPAIRMENT_BACKLOG;
+}
+
+/* An impairment rules no voter out, because there may be no better one. */
+static bool is_eligible(const struct member *member, const struct server *server) {
+    if (DEFECT(LAGGING_MEMBER_NEVER_LEADS) && has_backlog(member, server->id))
+        return false;
+    return server->id != member->id && is_voter(member, server) &&
+           follower_is_live(member, server->id) && !is_lost(member, server->id);
+}
+
+bool transferring_is_harmless(const struct member *member, uint64_t id) {
+    const struct server *server = configuration_find(&member->committed, id);
+
+    return server && is_eligible(member, server) && follower_can_catch_up(member, id) &&
+           !impairments_are_milder(member_impairments_of(member, member->id),
+                                   member_impairments_of(member, id));
+}
+
 static bool is_better_successor(const struct member *member, uint64_t id, uint64_t than) {
     struct condition a = withdrawal_condition(member, id), b = withdrawal_condition(member, than);
 
@@ -43,14 +64,13 @@ static bool is_better_successor(const struct member *member, uint64_t id, uint64
     return follower_lag(member, id) < follower_lag(member, than);
 }
 
-uint64_t transferring_successor(const struct member *member) {
+uint64_t transferring_successor(const struct member *member, uint64_t except) {
     uint64_t best = 0;
 
     for (size_t i = 0; i < member->committed.count; i++) {
         const struct server *server = &member->committed.servers[i];
 
-        if (server->id != member->id && is_voter(member, server) &&
-            follower_is_live(member, server->id) && !is_lost(member, server->id) &&
+        if (server->id != except && is_eligible(member, server) &&
             (best == 0 || is_better_successor(member, server->id, best)))
             best = server->id;
     }
@@ -67,11 +87,27 @@ static bool is_delayed(const struct member *member) {
     return member->membership.transfers_delayed && member->withdrawal.disk.stall_ms == 0;
 }
 
+static bool names_target(const struct change *change) {
+    return change->kind == CHANGE_TRANSFER && change->name[0] != 0;
+}
+
+/* A voter that a client has named first has to apply its backlog, while this leader goes on
+ * serving. It need not if no other voter would do better. */
+static bool awaits_backlog(const struct member *member) {
+    uint64_t target = member->membership.target, other;
+
+    if (!names_target(member->change) || member->change == &member->withdrawal.transfer ||
+        !has_backlog(member, target))
+        return false;
+    other = transferring_successor(member, target);
+    return other != 0 && is_better_successor(member, other, target);
+}
+
 bool member_transfer_is_ready(const struct member *member) {
     return member->change && member->membership.phase == PHASE_TRANSFER &&
            member_is_leader(member) && follower_is_live(member, member->membership.target) &&
            !is_lost(member, member->membership.target) &&
-           follower_is_near(member, member->membership.target);
+           follower_is_near(member, member->membership.target) && !awaits_backlog(member);
 }
 
 /* Hazard L19: new entries would keep the target from ever catching up, so none are submitted once
@@ -82,7 +118,7 @@ bool transferring_holds_submissions(const struct member *member) {
 
 void transferring_start(struct member *member, uint64_t target) {
     if (target == 0)
-        target = transferring_successor(member);
+        target = transferring_successor(member, 0);
     if (target == 0) {
         membership_refuse(member, ERROR_WOULD_LOSE_QUORUM,
                           "Cannot transfer leadership: no other voter is responding.");
@@ -94,6 +130,13 @@ void transferring_start(struct member *member, uint64_t target) {
 
 static void transfer_failed(struct member *member) {
     member->statistics.transfers_failed++;
+    if (member_is_leader(member) && awaits_backlog(member)) {
+        membership_refuse(member, ERROR_TIMEOUT,
+                          "The leadership transfer timed out; %s is still the leader. Member %s "
+                          "is behind in applying the log.",
+                          member->identity->name, member->change->name);
+        return;
+    }
     membership_refuse(member, ERROR_TIMEOUT, "The leadership transfer timed out; %s%s.",
                       member_is_leader(member) ? member->identity->name
                                                : "another member may now be the leader",
@@ -119,9 +162,7 @@ static void advance_transfer_as_leader(struct member *member) {
 
 /* Replaces a lost target with another voter, unless the request named the target. */
 static void replace_target(struct member *member) {
-    const struct change *change = member->change;
-    bool named = change->kind == CHANGE_TRANSFER && change->name[0] != 0;
-    uint64_t target = named ? 0 : transferring_successor(member);
+    uint64_t target = names_target(member->change) ? 0 : transferring_successor(member, 0);
 
     /* libraft would wait for an election timeout, and refuse entries meanwhile. */
     libraft_cancel_transfer(&member->raft);
@@ -146,7 +187,7 @@ void transferring_advance(struct member *member) {
             transfer_failed(member); /* it stepped down and was elected again */
         else if (is_lost(member, member->membership.target))
             replace_target(member);
-        else if (!is_delayed(member))
+        else if (!is_delayed(member) && !awaits_backlog(member))
             advance_transfer_as_leader(member);
         return;
     }
@@ -163,10 +204,10 @@ void transferring_advance(struct member *member) {
 }
 
 /* An impaired target would transfer leadership straight back, or be unable to lead. A full disk
- * alone does not rule it out. */
+ * alone does not rule it out, and a backlog may end in time. */
 static void start_unless_impaired(struct member *member, const struct server *target) {
-    unsigned impairments =
-        withdrawal_condition(member, target->id).impairments & ~IMPAIRMENT_NO_SPACE;
+    unsigned impairments = withdrawal_condition(member, target->id).impairments &
+                           ~(IMPAIRMENT_NO_SPACE | IMPAIRMENT_BACKLOG);
 
     if (!follower_is_live(member, target->id) ||
         !impairments_are_milder(member->withdrawal.own.impairments, impairments)) {

@@ -13,6 +13,9 @@
  * Leadership=avoid is the mildest impairment. Such a member works well, so it is in no hurry to
  * hand over, and runs for election as soon as a candidate turns out to lack entries.
  *
+ * A backlog (lag.c) is the next. It ends by itself, and a heavy load can give one to all followers,
+ * so it delays only an early election, and briefly. A member that is elected with one hands over.
+ *
  * A disk that is only slower than the others is no impairment. sync_times.c detects it.
  *
  * This only changes when elections happen, so it cannot affect safety.
@@ -45,17 +48,10 @@ enum { AVOIDER_DOUBLINGS_MAX = 5 };
  * its first entry, and the requests that have waited. */
 enum { TAKEOVER_WRITES = 4 };
 
-/* A load that slows the disk of every leader would move leadership in a circle. So the pause after
- * a transfer to a faster disk doubles each time, until there has been none for a day. */
-enum {
-    YIELD_PAUSE_MIN_MS = 10 * 1000,
-    YIELD_PAUSE_MAX_MS = 3600 * 1000,
-    YIELD_MEMORY_MS = 24 * 3600 * 1000,
-};
-
 /* After this many connections in a row have delivered no entry, a follower is out of reach. */
 enum { LOSSES_MAX = 2 };
 
+enum { IMPAIRMENTS_WITHOUT_FAULT = IMPAIRMENT_AVOIDS | IMPAIRMENT_BACKLOG };
 enum { IMPAIRMENTS_OF_WRITING = IMPAIRMENT_DISK_SLOW | IMPAIRMENT_NO_SPACE };
 enum { IMPAIRMENTS_OF_DATA = IMPAIRMENT_DATA_DIFFERS | IMPAIRMENT_FILE_DAMAGED };
 
@@ -84,8 +80,14 @@ const char *withdrawal_describe(unsigned impairments) {
         return "its disk is slow or hangs";
     if (impairments & IMPAIRMENT_NO_SPACE)
         return "its disk is full";
-    return impairments & IMPAIRMENT_FILE_DAMAGED ? "it has a damaged file"
-                                                 : "it has Leadership=avoid";
+    if (impairments & IMPAIRMENT_FILE_DAMAGED)
+        return "it has a damaged file";
+    return impairments & IMPAIRMENT_BACKLOG ? "it is behind in applying the log"
+                                            : "it has Leadership=avoid";
+}
+
+static bool has_fault(const struct member *member) {
+    return impairments_of(member, member->id) & ~IMPAIRMENTS_WITHOUT_FAULT;
 }
 
 static bool only_avoids(const struct member *member) {
@@ -159,9 +161,18 @@ static bool is_healthier(const struct member *member, uint64_t id) {
            !DEFECT(DIFFERING_LEADER_STAYS);
 }
 
+/* A backlog is no reason to give leadership back: the predecessor may be stopping, or waiting for
+ * this member to remove it. Returns 0 if no voter is ruled out. */
+static uint64_t ruled_out(const struct member *member) {
+    const struct withdrawal *withdrawal = &member->withdrawal;
+    bool was_chosen = withdrawal->predecessor_term + 1 == member->raft.current_term;
+
+    return was_chosen && !has_fault(member) && !only_avoids(member) ? withdrawal->predecessor : 0;
+}
+
 /* Returns 0 if this leader should stay. */
 static uint64_t find_successor(struct member *member) {
-    uint64_t id = transferring_successor(member);
+    uint64_t id = transferring_successor(member, ruled_out(member));
 
     return id != 0 && follower_can_catch_up(member, id) && is_healthier(member, id) ? id : 0;
 }
@@ -221,18 +232,13 @@ static bool start_transfer(struct member *member, uint64_t target) {
     return true;
 }
 
-void withdrawal_for_faster_disk(struct member *member, const struct sender *successor) {
+bool withdrawal_for_faster_disk(struct member *member, const struct sender *successor) {
     struct withdrawal *withdrawal = &member->withdrawal;
     struct journal_event event = JOURNAL_EVENT(MESSAGE_LEADER_WITHDRAWS);
-    uint64_t since = member_now(member) - withdrawal->yielded_at;
-    uint64_t pause = since < YIELD_MEMORY_MS ? withdrawal->yield_pause : 0;
 
     /* A request that changes the membership could fail if the leader changed. */
-    if (since < pause || member->change || member->promotion.awaiting ||
-        !hand_over(member, successor->id))
-        return;
-    withdrawal->yielded_at = member_now(member);
-    withdrawal->yield_pause = MIN(MAX(2 * pause, YIELD_PAUSE_MIN_MS), YIELD_PAUSE_MAX_MS);
+    if (member->change || member->promotion.awaiting || !hand_over(member, successor->id))
+        return false;
     member_event(&event, member, withdrawal->transfer.name);
     journal_with(LOG_WARNING, event.fields,
                  "This node is transferring leadership to %s: a sync takes %.1f ms here, and "
@@ -240,6 +246,7 @@ void withdrawal_for_faster_disk(struct member *member, const struct sender *succ
                  withdrawal->transfer.name, (double)member->sync_times.median_us / 1000,
                  (double)successor->syncs.median_us / 1000);
     member_changed(member);
+    return true;
 }
 
 static void step_down(struct member *member) {
@@ -337,8 +344,12 @@ static void abandon_requests(struct member *member) {
     membership_fail(member, &failure);
 }
 
+bool withdrawal_shuns_elections(const struct member *member) {
+    return member->withdrawal.own.impairments & ~IMPAIRMENT_BACKLOG;
+}
+
 bool withdrawal_defers_election(struct member *member) {
-    if (member->withdrawal.own.impairments == 0 || member->raft.state != RAFT_FOLLOWER ||
+    if (!withdrawal_shuns_elections(member) || member->raft.state != RAFT_FOLLOWER ||
         (member->withdrawal.election_deferred && !repairing_lacks_state(member, member->id)))
         return false;
     libraft_forget_leader(&member->raft);
@@ -358,7 +369,8 @@ void withdrawal_note_candidate(struct member *member, const struct raft_request_
         (request->last_log_term == last_term && request->last_log_index < raft_last_index(raft));
     bool has_no_leader = raft->state == RAFT_FOLLOWER && libraft_followed_leader(raft) == 0;
 
-    if (!only_avoids(member) || !has_no_leader || !request->pre_vote || !lacks_entries)
+    if (member->withdrawal.own.impairments == 0 || has_fault(member) || !has_no_leader ||
+        !request->pre_vote || !lacks_entries)
         return;
     member->withdrawal.election_deferred = true;
     member->election_not_before = 0;

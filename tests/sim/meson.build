@@ -84,7 +84,7 @@ foreach name : [
   'service/lease/permission', 'service/lease/checkpoints', 'service/lease/execute_leases', 'service/lease/lease', 'service/monitor/collect',
   'service/watch/watch_feed', 'service/watch/watch_progress', 'service/watch/watch_slices', 'service/watch/watches',
   'store/log/log', 'store/log/log_open', 'store/lsm/file/pages', 'store/lsm/merge/keys', 'store/scrub/inventory',
-  'store/scrub/scrub_record', 'raft/confirm', 'raft/propose', 'raft/sync_times', 'service/lease/execute_grant',
+  'store/scrub/scrub_record', 'raft/confirm', 'raft/propose', 'raft/sync_times', 'raft/transferring', 'service/lease/execute_grant',
   'store/lsm/file/reader', 'store/state/get', 'store/state/loader', 'store/state/stage', 'store/state/transaction', 'store/state/view',
 ]
   defect_sources += files('../../src/@0@.c'.format(name))
@@ -311,6 +311,16 @@ endforeach
 
 # Each scenario has its number of seeds, the files with the hooks of its defects, and those defects in the form above.
 scenarios = {
+  'backlogs': {
+    'seeds': 12,
+    'hooks': ['raft/lag', 'raft/transferring'],
+    'defects': {
+      # Only the stored entries of a successor count.
+      'lagging-successor-chosen': [1, 'with a backlog leads, although another could'],
+      # A backlog rules a successor out.
+      'lagging-member-never-leads': [10, 'although no other can'],
+    },
+  },
   'clocks': {
     'seeds': 10,
     'hooks': ['service/history/clock'],
@@ -541,7 +551,7 @@ scenarios = {
     },
   },
   'slow_leader': {
-    'seeds': 9,
+    'seeds': 10,
     'hooks': ['raft/sync_times'],
     'defects': {
       # No voter becomes the successor.
@@ -550,6 +560,8 @@ scenarios = {
       'noise-moves-leader': [2, 'although the disks are alike'],
       # Only the disks are compared.
       'distance-ignored': [3, 'although the faster disks are far away'],
+      # A leader knows only the pauses after its own handovers.
+      'each-leader-waits-alone': [10, 'keeps moving in a circle'],
     },
   },
   'slow_links': {

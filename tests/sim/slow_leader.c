@@ -179,23 +179,46 @@ static void short_episode(void) {
     must(term() == before, "leadership moves although the disk was slow only briefly");
 }
 
-/* Without the growing pauses, it would move about 25 times in the second period. */
+/* The alert RaftkvLeaderChangesOften allows five changes in 15 minutes. The pause has to outlast
+ * restarts of the members that have handed over. */
 static void every_leader_is_slow(void) {
-    uint64_t before;
+    uint64_t before = term();
 
     story.leading_slows = true;
     story.pause_max = 1500 * MS;
-    write_for(400);
-    before = term();
-    write_for(350);
-    must(term() - before <= 2 * machine_count + 2, "leadership keeps moving in a circle");
+    write_for(450);
+    for (struct machine *machine = machines + 1; machine <= machines + machine_count; machine++) {
+        if (machine == oracle_leader())
+            continue;
+        machine_crash(machine, "the power fails");
+        machine_start(machine);
+        scenario_wait_for(oracle_agree, 60, "a restarted member does not catch up");
+    }
+    write_for(450);
+    must(term() - before <= 4, "leadership keeps moving in a circle: %" PRIu64 " times",
+         term() - before);
+}
+
+static void slow_down_present_leader(void) {
+    story.sync_times[story.leader->number] = FAST;
+    story.leader = oracle_leader();
+    story.sync_times[story.leader->number] = SLOW;
+    write_for(15);
+    must(oracle_leader() != story.leader, "a handover that has helped delays the next");
+}
+
+static void handover_helps(void) {
+    slow_down_present_leader();
+    scenario_pass(620 * (uint64_t)SECOND);
+    slow_down_present_leader();
+    slow_down_present_leader();
 }
 
 void scenario_run(void) {
     static void (*const cases[])(void) = {
         every_leader_is_slow,        one_slow_disk,    noisy_disks,    far_site,
         one_follower_avoids,         no_fast_majority, busy_processor, short_episode,
-        bad_links_between_followers,
+        bad_links_between_followers, handover_helps,
     };
 
     network_options.delay_high = 200;

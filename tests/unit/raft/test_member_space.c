@@ -280,7 +280,7 @@ static void a_leader_that_has_not_applied_a_demotion_hands_over_to_a_voter(void 
     (void)state;
     world_node(next)->hold_applies = true;
     world_change(was_leader, &change, CHANGE_DEMOTE, world_node(demoted)->identity.name);
-    world_pass(1000);
+    world_pass(300); /* a transfer would wait for an older backlog */
     assert_true(change.done && change.succeeded);
     change = (struct world_change){0};
     fill(was_leader);
