@@ -10,6 +10,7 @@ import pytest
 import isolation
 from cluster import Cluster, Node
 from hosts import Host, make_network
+from layers import root_with_layer
 from packages import build, build_once
 from roots import pristine_root
 
@@ -72,6 +73,12 @@ def bare_hosts(work, root):
         if host.is_on():
             host.power_off()
         host.record_crashes()
+
+
+@pytest.fixture(scope="session")
+def installed_root(work, root, bare_hosts, packages):
+    """A root file system that has the packages already, for tests that are not about installing them."""
+    return root_with_layer(work, root, work / "installed", packages.install)
 
 
 @pytest.fixture(scope="session")

@@ -5,13 +5,11 @@ import http.client
 import itertools
 import os
 import re
-import subprocess
-import tempfile
 import threading
 import time
 from pathlib import Path
 
-from hosts import Host
+from layers import root_with_layer
 from singletons import ADDRESS, ADDRESS_OF_NGINX, addresses
 
 PACKAGES = ["needrestart", "nginx", "postgresql", "redis-server"]
@@ -23,19 +21,8 @@ COMMAND_LINES = re.compile(
 def root_with_servers(work, root):
     """The lower directories of a host on which the servers are installed. They are cached beside `root`."""
     layer = root.with_name("-".join([root.name, *PACKAGES]))
-    if not layer.exists():
-        host = Host(work, root, 70)
-        host.boot()
-        host.run("env", "NEEDRESTART_SUSPEND=1", "apt-get", "-y", "--no-install-recommends", "install",
-                 *PACKAGES, limit=900)  # fmt: skip
-        host.shut_down()
-        with tempfile.TemporaryDirectory(dir=root.parent) as copy:
-            subprocess.run(["cp", "-a", host.directory / "upper", copy], check=True)
-            identity = "etc/machine-id var/log/journal etc/systemd/system/{,*/}host0.service"
-            subprocess.run(["bash", "-c", f"rm -rf {identity}"], cwd=f"{copy}/upper", check=True)
-            os.rename(f"{copy}/upper", layer)
-        host.scrap()
-    return f"{layer}:{root}"
+    command = ["env", "NEEDRESTART_SUSPEND=1", "apt-get", "-y", "--no-install-recommends", "install"]
+    return root_with_layer(work, root, layer, lambda host: host.run(*command, *PACKAGES, limit=900))
 
 
 def fetch(web, port=8080):

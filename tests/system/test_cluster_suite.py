@@ -36,10 +36,9 @@ SELECTED = {
 
 
 @pytest.fixture
-def host(work, root, bare_hosts, packages):
-    host = Host(work, root, 7)
+def host(work, installed_root):
+    host = Host(work, installed_root, 7)
     host.boot()
-    packages.install(host)
     tracked = subprocess.check_output([REPOSITORY / "scripts/list-sources"])
     archive = subprocess.check_output(["tar", "-C", REPOSITORY, "--null", "--files-from=-", "-cf", "-"], input=tracked)
     host.run("mkdir", "-p", PLACE)

@@ -5,18 +5,17 @@ import re
 import pytest
 
 from hosts import Host, wait_until
-from singletons import UNITS, each, overview
+from singletons import UNITS, overview
 
 USUAL, APART = "raftkv-singleton@usual.service", "raftkv-singleton@apart.service"
 SLEEP = "[Service]\nExecStart=sleep infinity\n"
 
 
 @pytest.fixture
-def machines(work, root, bare_hosts, packages):
-    hosts = [Host(work, root, number) for number in (125, 126)]
+def machines(work, installed_root):
+    hosts = [Host(work, installed_root, number) for number in (125, 126)]
     for host in hosts:
         host.boot()
-    each(packages.install, hosts)
     yield hosts
     for host in hosts:
         print(host.journal("--lines=40", "--output=short-precise"))

@@ -20,13 +20,11 @@ ROTATE = ["raftkvctl", "certificate", "rotate", "--yes"]
 
 
 @pytest.fixture(scope="module")
-def site(work, root, bare_hosts, packages):
-    hosts = {name: Host(work, root, number) for number, name in enumerate(NAMES, 81)}
+def site(work, installed_root):
+    hosts = {name: Host(work, installed_root, number) for number, name in enumerate(NAMES, 81)}
     for name, host in hosts.items():
         host.boot()
         host.write(f"/etc/raftkv/{name}.conf.d/patient.conf", "[Raft]\nElectionTimeoutSec=3s\n")
-    with ThreadPoolExecutor() as pool:
-        list(pool.map(packages.install, hosts.values()))
     yield hosts
     for host in hosts.values():
         host.scrap()

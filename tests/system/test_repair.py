@@ -24,11 +24,10 @@ def ctl(host, *words):
 
 
 @pytest.fixture
-def members(work, root, bare_hosts, packages):
-    hosts = {f"db-{number}": Host(work, root, 40 + number) for number in (1, 2, 3)}
+def members(work, installed_root):
+    hosts = {f"db-{number}": Host(work, installed_root, 40 + number) for number in (1, 2, 3)}
 
     def prepare(name, host):
-        packages.install(host)
         host.run("hostname", name)
         host.write("/etc/hosts", f"127.0.0.1 localhost\n127.0.1.1 {name}\n")
         host.write(f"/etc/raftkv/{name}.conf.d/patient.conf", "[Raft]\nElectionTimeoutSec=3s\n")

@@ -30,12 +30,11 @@ def follow(block, host, hosts, second="db2"):
 
 
 @pytest.fixture(scope="module")
-def machines(work, root, bare_hosts, packages):
-    hosts = [Host(work, root, number) for number in (11, 12, 13)]
+def machines(work, installed_root):
+    hosts = [Host(work, installed_root, number) for number in (11, 12, 13)]
     names = "".join(f"{host.address} db{number}.example\n" for number, host in enumerate(hosts, 1))
     for host in hosts:
         host.boot()
-        packages.install(host)
         host.write("/etc/hosts", "127.0.0.1 localhost\n" + names)
     for number, host in enumerate(hosts, 1):
         host.write(f"/etc/raftkv/db{number}.conf.d/patient.conf", "[Raft]\nElectionTimeoutSec=5s\n")
