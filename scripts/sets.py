@@ -45,6 +45,8 @@ SANITIZED_FILES = {
     "cluster": [
         *SHORT_FILES["cluster"],
         "tests/cluster/interfaces/test_library.py",
+        "tests/cluster/interfaces/test_library_options.py",
+        "tests/cluster/interfaces/test_library_registrations.py",
         "tests/cluster/security/test_churn.py",
     ],
     "etcd": SHORT_FILES["etcd"],
