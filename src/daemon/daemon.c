@@ -33,6 +33,7 @@
 #include "node/node.h"
 #include "config/shared_options.h"
 #include "service/cluster/shared_settings.h"
+#include "service/keys/write_log.h"
 #include "service/condition.h"
 #include "service/monitor/probes.h"
 #include "service/service.h"
@@ -412,6 +413,7 @@ static void configure_service(struct daemon *daemon) {
 
     service_set_slow_threshold(service, daemon->options->slow_request);
     service_set_verify_interval(service, daemon->options->verify_interval);
+    service_set_logged_prefixes(service, daemon->options->log_writes);
     shared_options_format(daemon->options, shared);
     service_set_shared_settings(service, shared);
 }

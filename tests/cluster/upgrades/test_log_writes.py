@@ -1,0 +1,78 @@
+"""A cluster with LogWrites= works with 0.8.0, which does not know that key."""
+
+import shutil
+
+import pytest
+
+from lib.cluster import RAFTKVCTL, RAFTKVD, environment
+from lib.ctl import over_tcp
+from lib.machines import set_up, stop, write
+from lib.processes import start_process
+from lib.releases import build_release
+from lib.small_disks import needs_mounts
+from lib.waiting import LIMIT, PATIENT, wait_until
+from lib.writers import Writers, assert_nothing_is_lost
+
+
+@pytest.fixture
+def released():
+    return build_release("32cdb90d") / "src"
+
+
+def test_a_cluster_goes_back_and_up_again_while_it_serves(make_cluster, released):
+    cluster = make_cluster(3, ["LogWrites=app/ w", *PATIENT])
+    writers = Writers(cluster.nodes, 1, 10**9)
+    writers.start()
+    try:
+        for program in released / "daemon/raftkvd", RAFTKVD:
+            for node in cluster.nodes:
+                node.stop()
+                node.program = program
+                node.start()
+                cluster.wait_until_all_have_met()
+                for asked in cluster.nodes:
+                    revision = cluster.put(asked, b"app/key", b"value").revision
+                    leader = cluster.leader()
+                    assert (f"put at revision {revision} " in leader.said()) == (leader.program == RAFTKVD)
+                    assert [row["user"] for row in over_tcp(asked).json("clients")["users"]] == ["127.0.0.1"]
+    finally:
+        writers.stop()
+    assert all("unknown key LogWrites= in [Node], ignored" in node.said() for node in cluster.nodes)
+    assert_nothing_is_lost(cluster, writers)
+
+
+@needs_mounts
+def test_0_8_takes_the_other_settings_from_a_member_a_backup_and_an_archive(network, directory, released):
+    def add_released():
+        machine = network.add()
+        machine.use_programs(released)
+        return machine
+
+    def assert_inherited(machine):
+        text = (machine.etc / f"{machine.name}.conf").read_text()
+        assert "HistorySec=3d" in text and "QuotaBytes" not in text and "LogWrites" not in text
+        assert machine.ok("get", "app/key")["value"] == "value"
+
+    first, second = network.add(), add_released()
+    longest = "/ QuotaBytes=1K app/ ".ljust(180, "x")  # that travels in full; one prefix looks like a setting
+    write(first.etc / "conf.d/local.conf", "[Node]", f"LogWrites={longest}", "[Raft]", "HistorySec=3d")
+    set_up(first, "init")
+    first.ok("put", "app/key", "value")
+    first.ok("backup", directory / "backup")
+    command = [RAFTKVCTL, "archive", directory / "archive"]
+    archiver = start_process(command, directory / "archiver", environment(**first.variables), first.enter)
+    wait_until("there is a base", lambda: list(directory.glob("archive/*.base")))
+    archiver.terminate()
+    archiver.wait(LIMIT)
+    set_up(second, "join", first.ok("invite", second.name)["token"])
+    assert_inherited(second)
+    assert all("LogWrites" not in machine.ctl("health").stderr for machine in (first, second))
+    authority = f"--authority={shutil.copytree(first.etc / 'authority', directory / 'saved')}"
+    stop(first, second)
+
+    for source in "backup", "archive":
+        restored = add_released()
+        restore = ["init", "--address=127.0.0.1", f"--restore={directory / source}", authority]
+        restored.launch(restored.ok(*restore)["name"])
+        assert restored.ok(*restore)["finished"]
+        assert_inherited(restored)
