@@ -81,6 +81,7 @@ foreach name : [
   'service/core/read_index', 'service/core/stream', 'service/core/write_queue', 'service/inspect/hash',
   'service/auth/execute_certificates', 'service/auth/user_record',
   'service/cluster/execute_status', 'service/history/clock', 'service/history/execute_changes', 'service/keys/totals',
+  'service/keys/write_log',
   'service/lease/permission', 'service/lease/checkpoints', 'service/lease/execute_leases', 'service/lease/lease', 'service/monitor/collect',
   'service/watch/watch_feed', 'service/watch/watch_progress', 'service/watch/watch_slices', 'service/watch/watches',
   'store/log/log', 'store/log/log_open', 'store/lsm/file/pages', 'store/lsm/merge/keys', 'store/scrub/inventory',
@@ -518,6 +519,16 @@ scenarios = {
       'last-entry-as-last-change': [1, 'but must include'],
       # Infinity lasts a year.
       'infinite-history-expires': [7, 'but must include'],
+    },
+  },
+  'logged_writes': {
+    'seeds': 6,
+    'hooks': ['service/keys/write_log'],
+    'defects': {
+      # A former leader takes another leader's entry for its own proposal.
+      'replaced-write-logged': [1, 'is logged twice'],
+      # Only the keys that the first entry of a range delete removes are logged.
+      'rest-of-range-not-logged': [1, 'is not logged'],
     },
   },
   'shared_leases': {
