@@ -617,7 +617,8 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 *push* _DIRECTORY_ _PREFIX_
 	Makes the keys below _PREFIX_ equal to the files, and writes only the differences. The summary, the question, the line on how
 	to undo it and the JSON output are those of *revert*. The JSON output also has _created_, and _to\_revision_ is the
-	revision of the push.
+	revision of the push. If a rollout is stopped, the undo line and _undo\_revision_ lead to the last version that the machines have
+	completed, provided that the user may read their reports.
 
 	Anything named _.git_ is left out, and so are the private directories of *pull*, empty subdirectories and file modes. Keys with a lease are left alone. If a
 	file has the name of such a key, it is skipped, and the exit status is 7. Nothing is written if there is no file, or if one
@@ -640,7 +641,8 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 		Push what symbolic links lead to, also outside _DIRECTORY_. A broken link or a loop is an error.
 
 	*--diff*
-		First show the changed lines, as *diff* does. With *--output=json*, they go to standard error.
+		First show the changed lines, as *diff* does. With *--output=json*, they go to standard error. The contents of files that a warning
+		calls private are left out. If there is such a file, so are the contents of deleted files, whose modes are unknown.
 
 	*--dry-run*
 		List what would be done to each key, and write nothing.
@@ -670,7 +672,7 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 	A new
 	_DIRECTORY_ is created with mode 755, less the umask. It must not be a mount point or a symbolic link, and its file system must
 	support RENAME\_EXCHANGE, which NFS does not. Its parent must be writable: there, the private directory _.NAME.raftkv_ holds the state and the previous
-	version. Delete that when you no longer pull.
+	version. Delete that when you no longer pull. On overlayfs, a _DIRECTORY_ that comes from a container's image must be empty.
 
 	_COMMAND_ runs after the files have changed, without a time limit. If it fails, the exit status is 1. Until it has succeeded,
 	each later *pull* with a command runs that. Both commands find the revision in *$RAFTKV\_REVISION*.
@@ -695,7 +697,13 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 
 	*--one-at-a-time*
 		With *--follow*: take turns with the other such pulls of _PREFIX_. If a turn fails or is interrupted, the previous files are put
-		back, _COMMAND_ runs again, and no further machine takes that version. A failed first copy leaves _DIRECTORY_ empty. All output of
+		back, and _COMMAND_ runs again. A turn also fails if no new connection reaches the cluster after _COMMAND_.
+
+		If *--prepare*=, _COMMAND_ or that connection fails with a new version, other than the last one that the running machines have
+		completed, no further machine takes that version. If the rollback fails too, the machine takes each new version first, until
+		_COMMAND_ succeeds or its pull is stopped. Any other failure stops no other machine, and is retried as described for *--follow*.
+
+		A failed first copy leaves _DIRECTORY_ empty. All output of
 		_COMMAND_ goes to standard error.
 
 	*--command-timeout*=_SECONDS_
@@ -704,7 +712,7 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 	*--unit-settings*=_FILE_
 		For the unit below: check _FILE_, which systemd has read as an *EnvironmentFile*=, and take the remaining settings from the environment. A
 		misspelled key, a wrong value or a comment that would become part of a value is an error. Other keys set variables for the commands, with a warning
-		unless _FILE_ uses them.
+		unless _FILE_ uses them. A backslash in an unquoted value causes a warning, because systemd removes it.
 
 	_raftkv-pull@NAME.service_ runs *pull --follow* as root. It reads _PREFIX=_, _DIRECTORY=_, and optionally _PREPARE=_, the shell
 	command _COMMAND=_, _TIMEOUT=_, _ONE\_AT\_A\_TIME=yes_, _COMMAND\_TIMEOUT=_ and the variables of *ENVIRONMENT* from _/etc/raftkv/pull/NAME.conf_. The unit has started
@@ -713,7 +721,7 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 *rollout* [_PREFIX_]
 	Shows the last push, and the report of each *pull --follow* whose prefix overlaps _PREFIX_. Both are stored below
 	_.rollouts/PREFIX_, if their roles may read and write there. Reports for a shorter prefix are left out if they may not be read. The exit status is 0 if all running machines are current, 6 if one is not
-	or the rollout is stopped, and 12 if none is running.
+	or the rollout is stopped, and 12 if none is running. Without _PREFIX_, it is also 12 if all machines of any one prefix are absent.
 
 	A machine is *current*, *waiting* for its turn, *updating*, or *stopped* by another's failure. It has *rejected* a version before the
 	exchange, has *failed* after it, or is *denied* access to the keys. It is *absent* once its pull has ended, or has been

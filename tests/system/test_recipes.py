@@ -48,6 +48,7 @@ def test_a_service_that_hangs_moves(site):
         host.run("chmod", "+x", "/usr/local/bin/check-report")
 
     def faster(text):
+        text = text.replace("grace=60", "grace=6")
         return text.replace("sleep 5", "sleep 0.2").replace("KILL 5", "KILL 1").replace("Sec=10", "Sec=2")
 
     follow("## Move a service that hangs", members, faster)
