@@ -57,8 +57,9 @@ def rotate(host):
 def change_settings(members):
     change, check = blocks(section("docs/guide/running.md", "## Change a setting"), "sh")
     [quota] = blocks(section("docs/guide/disk-space.md", "## Limit the size of the data"), "sh")
+    log_writes = blocks(section("docs/guide/on-call.md", "## Who changed this key?"), "sh")[0]
     for host in members:
-        host.run("sh", "-ec", quota + change)
+        host.run("sh", "-ec", log_writes + quota + change)
         wait_until("it is in effect", lambda: "HistorySec=1d is now" in host.run("sh", "-ec", check))
 
 
@@ -110,6 +111,7 @@ def test_an_upgrade_is_undone_and_repeated_under_writes_with_a_lock_and_a_single
         change_release(unit, released)
         assert_is_unchanged(members, web)
         first.run("raftkvctl", "check", "/root/new.backup")
+        assert "unknown key LogWrites=" in first.journal("--unit=raftkv@*")
         # A release before 0.5.0 lacks this unit, and leaves it active without a socket.
         socket = first.show("raftkv-rotate.socket", "FragmentPath")
         first.run("sh", "-c", f"rm {socket}; systemctl daemon-reload")
@@ -117,6 +119,8 @@ def test_an_upgrade_is_undone_and_repeated_under_writes_with_a_lock_and_a_single
         for host in members:
             assert host.run("sh", "-ec", f"{DELETE_LINKS}\nfind /etc/raftkv -type l") == ""
         assert_is_unchanged(members, web)
+        first.run("raftkvctl", "put", "app/upgraded", "again")
+        wait_until("it is logged", lambda: any(h.journal("RAFTKV_KEY=app/upgraded") for h in members))
         first.run("raftkvctl", "user", "remove", "alice")
         rotate(first)
 
