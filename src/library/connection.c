@@ -34,6 +34,18 @@ static ssize_t write_bytes(const struct connection *connection, struct iovec *pi
     return n < 0 ? -errno : n;
 }
 
+static size_t size_in_head(const uint8_t head[static 4]) {
+    return (size_t)head[0] << 24 | (size_t)head[1] << 16 | (size_t)head[2] << 8 | head[3];
+}
+
+/* Only the rest of a large frame may exceed READ_SIZE. The callbacks for a whole backlog of frames
+ * would hold up the program's event loop. */
+static size_t size_to_read(const struct buffer *input) {
+    size_t end = input->size >= 4 ? 4 + size_in_head(input->data) : 0;
+
+    return end > input->size + READ_SIZE && end <= input->capacity ? end - input->size : READ_SIZE;
+}
+
 /* Appends input to *ret. Returns a positive number, 0 if the node has closed the connection, or a
  * negative errno. */
 static ssize_t read_bytes(const struct connection *connection, struct buffer *ret) {
@@ -43,7 +55,7 @@ static ssize_t read_bytes(const struct connection *connection, struct buffer *re
     if (connection->tls)
         return secure_read(connection->tls, connection->source.fd, ret);
     end = buffer_reserve(ret, READ_SIZE);
-    n = recv(connection->source.fd, end, ret->capacity - ret->size, 0);
+    n = recv(connection->source.fd, end, size_to_read(ret), 0);
     if (n < 0)
         return -errno;
     ret->size += (size_t)n;
@@ -275,9 +287,7 @@ static void take_frames(struct connection *connection) {
     size_t taken = 0;
 
     while (connection->source.fd >= 0 && input->size - taken >= 4) {
-        const uint8_t *head = input->data + taken;
-        size_t size =
-            (size_t)head[0] << 24 | (size_t)head[1] << 16 | (size_t)head[2] << 8 | head[3];
+        size_t size = size_in_head(input->data + taken);
 
         if (size > CLIENT_FRAME_SIZE_MAX) {
             refuse_answer(connection, NULL);
