@@ -1,5 +1,6 @@
 """The blocking client."""
 
+import sys
 import weakref
 from collections.abc import Callable
 from typing import Self
@@ -36,6 +37,8 @@ class Client:
         self._drivers = Drivers(ThreadDriver, Settings(endpoints, config, user, password, timeout))
         self._getter = Getter(self._drivers)
         weakref.finalize(self, self._drivers.finalize)
+        if (3, 12) <= sys.version_info < (3, 12, 3):
+            self._drivers.current()  # these versions start no thread after the main thread has finished
 
     @property
     def _driver(self) -> ThreadDriver:

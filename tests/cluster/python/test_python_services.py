@@ -4,6 +4,7 @@ import asyncio
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from itertools import pairwise
 
 import pytest
 
@@ -150,7 +151,35 @@ def test_a_call_during_the_exit_works_or_raises(address):
     assert lines == ["worked", "Closed", "worked", "Closed", "Closed"]
 
 
+@pytest.mark.parametrize("version", [(3, 12, 0), (3, 12, 2)])
+def test_the_first_call_can_come_when_python_starts_no_more_threads(raftkv, address, monkeypatch, version):
+    with monkeypatch.context() as patch:
+        patch.setattr("sys.version_info", version)
+        store = raftkv.Client(address, timeout=LIMIT)
+        patch.delattr("threading.Thread.start")
+        with store:
+            assert store.put("first", "")
+
+
 # ---- the event loop ----
+
+
+def test_a_backlog_in_the_socket_is_taken_in_small_parts(raftkv, store, address):
+    count, value = 2000, bytes(1000)
+    puts = [raftkv.Put(f"backlog/{number}", value) for number in range(10)]
+    first = min(store.transaction(then=puts).revision for _ in range(count // len(puts)))
+
+    async def main():
+        async with raftkv.AsyncClient(address, timeout=LIMIT) as tasks:
+            watches = await asyncio.gather(*(tasks.watch("backlog/", from_revision=first) for _ in range(4)))
+            totals = []
+            while not totals or totals[-1] < count * len(watches):
+                totals.append(sum(len(watch._handle.events) for watch in watches))
+                time.sleep(0.005)  # the program's work
+                await asyncio.sleep(0)
+            return max(after - before for before, after in pairwise(totals))
+
+    assert asyncio.run(asyncio.wait_for(main(), LIMIT)) < 400  # an answer has up to 256 events
 
 
 @pytest.mark.parametrize("name", ["iterate", "get", "poll", "mirror", "lock"])
