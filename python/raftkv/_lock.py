@@ -12,6 +12,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
+from queue import Empty, SimpleQueue
 from typing import Any, Self
 
 from ._calls import Call, release
@@ -105,12 +106,15 @@ class LockHandle(Handle):
     def watch_clock(self) -> None:
         """Ends the process in time even if the driver is stuck, as in a blocked event loop. This can run in a
         thread of its own, because it only reads, and the driver holds the GIL while it is in the library."""
+        wakes: SimpleQueue[None] = SimpleQueue()
+        self.waiters.append(partial(wakes.put, None))
         while self.on_loss:
             with self.freeing:
                 is_unsure = self.pointer and lib.raftkv_lock_get_state(self.pointer) == LOCK_UNSURE
             if is_unsure:
                 self.lose(NOT_RENEWED)
-            time.sleep(self.claim.step_seconds)
+            with suppress(Empty):
+                wakes.get(timeout=self.claim.step_seconds)
 
     def take(self, lock: int, state: int) -> None:
         self.key = lib.raftkv_lock_key(lock) or b""

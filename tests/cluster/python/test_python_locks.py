@@ -3,6 +3,7 @@
 import asyncio
 import os
 import signal
+import threading
 import warnings
 from concurrent.futures import ThreadPoolExecutor
 
@@ -73,6 +74,13 @@ def test_a_release_by_another_thread_and_a_normal_exit_are_no_loss(store, addres
         print(lock.__enter__().token)
     """
     assert output_of(text, address) == [str(item.create_revision) for item in store.list("locks/exit/")]
+
+
+def test_a_released_lock_leaves_no_thread_behind(raftkv, store, monkeypatch):
+    monkeypatch.setattr(raftkv._lock.Claim, "step_seconds", 3600)
+    with store.lock("brief", ttl=3600, on_lost=raftkv.END_PROCESS):
+        [thread] = [each for each in threading.enumerate() if each.name == "raftkv-lock"]
+    wait_until("the thread has ended", lambda: not thread.is_alive())
 
 
 # ---- FINISH_BLOCK ----
