@@ -112,10 +112,10 @@ def test_long_values_are_shortened_only_on_a_terminal(cluster, words):
         client.put(b"long/a", value.encode())
     command = [RAFTKVCTL, f"--endpoints={node.client_address}", *words]
     with Terminal(*command) as terminal:
-        *_, row, remark = terminal.wait().splitlines()
+        *_, row, remark = terminal.wait().partition("The history starts")[0].splitlines()
     assert len(row) == 80 and row.endswith("xx...") and "--full" in remark
     with Terminal(*command, "--full") as terminal:
-        assert terminal.wait().rstrip().endswith(f" {value}")
+        assert terminal.wait().partition("The history starts")[0].rstrip().endswith(f" {value}")
     assert run(*command).stdout.endswith(f" {value}\n")
 
 
