@@ -1060,6 +1060,7 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 *transfer-leadership* [_NAME_]
 	Transfers leadership to _NAME_, or to the most up-to-date voter that responds, and returns when the new leader is known. If the
 	voter does not catch up in time or its connection breaks, the command fails with Timeout and the leader stays the same.
+	Catching up includes applying the log, unless no other follower is in better condition.
 
 *barrier*
 	Appends an empty log entry, waits until the leader has applied it and all earlier entries, and prints its index.
