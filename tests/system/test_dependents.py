@@ -143,6 +143,6 @@ def test_a_running_singleton_has_its_lock_again_after_a_restore(machines):
     before = host.show("usual", "MainPID")
 
     member.run("systemctl", "stop", "raftkv.target")
-    ctl(member, "init", "--replace", "--restore=/root/backup", "--force", "--yes")
+    ctl(member, "init", "--replace", "--restore=/root/backup", "--force")
     wait_until("the unit is started again", lambda: host.show("usual", "MainPID") not in (before, "0"))
     assert overview(member)["usual.service"]["host"] == host.name
