@@ -44,3 +44,18 @@ struct revision_span transaction_compared_revisions(const Raftkv__V1__Transactio
     transaction_any(request, add_nested_compares, &span);
     return span;
 }
+
+bool transaction_has_changes(const Raftkv__V1__TransactionResponse *transaction) {
+    for (size_t i = 0; i < transaction->n_results; i++)
+        if (transaction_result_has_changes(transaction->results[i]))
+            return true;
+    return false;
+}
+
+bool transaction_result_has_changes(const Raftkv__V1__TransactionResult *result) {
+    if (result->body_case == RAFTKV__V1__TRANSACTION_RESULT__BODY_TRANSACTION)
+        return transaction_has_changes(result->transaction);
+    if (result->body_case == RAFTKV__V1__TRANSACTION_RESULT__BODY_DELETE)
+        return result->delete_->deleted > 0;
+    return result->body_case == RAFTKV__V1__TRANSACTION_RESULT__BODY_PUT;
+}

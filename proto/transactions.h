@@ -27,6 +27,10 @@ typedef bool (*operation_test)(const Raftkv__V1__TransactionOperation *operation
 bool transaction_any(const Raftkv__V1__TransactionRequest *transaction, operation_test test,
                      void *data);
 
+/* Whether a transaction, or one of its operations, has changed any key. */
+bool transaction_has_changes(const Raftkv__V1__TransactionResponse *transaction);
+bool transaction_result_has_changes(const Raftkv__V1__TransactionResult *result);
+
 /* The oldest and newest of some revisions; both are 0 if there is none. */
 struct revision_span {
     uint64_t oldest, newest;

@@ -134,7 +134,7 @@ class Client(AbstractContextManager["Client"]):
         self._node_count = len(endpoints)
         return Connection(endpoints[self._node % len(endpoints)], directory, timeout)
 
-    def _leave_node(self, node: int, error: Error) -> None:
+    def _leave_node(self, node: int, error: Error, is_in_doubt: bool = False) -> None:
         """Raises the error if no retry can cure it. One node may have a bad certificate of its own."""
         if error.code not in TEMPORARY_ERRORS:
             raise error
@@ -142,7 +142,8 @@ class Client(AbstractContextManager["Client"]):
         if type(error.__cause__) in (ssl.SSLError, ssl.SSLCertVerificationError):
             self._tls_failures.add(node % self._node_count)
             if len(self._tls_failures) > self._node_count / 2:
-                raise Error(str(error), raftkv.ERROR_CODE_UNAUTHENTICATED, error.outcome_unknown) from None
+                code = raftkv.ERROR_CODE_UNAVAILABLE if is_in_doubt else raftkv.ERROR_CODE_UNAUTHENTICATED
+                raise Error(str(error), code, error.outcome_unknown) from None
         time.sleep(PAUSE)
 
     def _attempt(self, kind: str, fields: dict, timeout: float = ATTEMPT_TIMEOUT) -> Any:
@@ -177,7 +178,7 @@ class Client(AbstractContextManager["Client"]):
                     raise Error(message, outcome_unknown=True) from None
                 outcome_unknown |= is_sent and error.outcome_unknown
                 error.outcome_unknown = outcome_unknown
-                self._leave_node(node, error)
+                self._leave_node(node, error, is_in_doubt=outcome_unknown and kind not in READS)
                 if is_last or (outcome_unknown and not repeatable):
                     raise
 

@@ -145,6 +145,7 @@ struct raftkv_pending *client_call_new(struct raftkv_client *client,
         .client = client,
         .kind = message->body_case,
         .give_up = GIVE_UP_IF_UNREACHABLE,
+        .writes = request_writes(message),
         .idempotent = request_may_repeat(message),
         .may_move = request_may_move(message),
         .awaits_operation = request_awaits(message),
@@ -172,6 +173,10 @@ void call_set_policy(struct raftkv_pending *call, enum call_retry retry,
                      enum call_give_up give_up) {
     call->retry = retry;
     call->give_up = give_up;
+}
+
+void call_set_harmless(struct raftkv_pending *call) {
+    call->is_harmless = true;
 }
 
 void call_set_deadline(struct raftkv_pending *call, uint64_t deadline) {
@@ -216,6 +221,7 @@ static void finish(struct raftkv_pending *call, Raftkv__V1__Response *response,
         call->hooks->revision ? call->hooks->revision(call) : 0;
     call->client->sent_at = call->sent_at;
     call->client->reached_node = call->reached_node;
+    call->client->was_in_doubt = call->outcome_unknown;
     call_deinit(call);
     receiver_give(&receiver, &response, failure);
     free(call);
@@ -302,13 +308,12 @@ void call_lost(struct raftkv_pending *call, const struct failure *failure, bool 
         call_free(call);
         return;
     }
-    lost.outcome_unknown = !untouched && !call->idempotent;
+    lost.outcome_unknown = !untouched && call->writes && !call->is_harmless;
     call->reached_node = !untouched || failure->code != ERROR_UNAVAILABLE;
     if (call_missed(call))
         return;
-    if (call->retry == RETRY_ALWAYS)
-        call->outcome_unknown |= lost.outcome_unknown;
-    if (call_may_retry(call, !lost.outcome_unknown) && try_again(call, &lost))
+    call->outcome_unknown |= lost.outcome_unknown;
+    if (call_may_retry(call, untouched || call->idempotent) && try_again(call, &lost))
         return;
     client_call_fail(call, &lost);
 }
@@ -349,6 +354,13 @@ static bool retry_after_login(struct raftkv_pending *call, const struct failure 
     return call->retry != RETRY_NEVER && call->logins++ < LOGINS_MAX && try_again(call, failure);
 }
 
+/* Whether the error is the result of all tries. With RETRY_ALWAYS, a session ensures that, or else
+ * the creator of the call checks `was_in_doubt`. Any other write may fail because of its own first
+ * try. */
+static bool ends_doubt(const struct raftkv_pending *call, enum error_code code) {
+    return call->retry == RETRY_ALWAYS && error_ends_doubt(code);
+}
+
 /* Returns true if it has ended the call and consumed the response, or false if the call is
  * retried. */
 static bool take_failure(struct raftkv_pending *call, Raftkv__V1__Response *response) {
@@ -375,7 +387,7 @@ static bool take_failure(struct raftkv_pending *call, Raftkv__V1__Response *resp
             client_leave(connection);
         return false;
     }
-    if (failure.outcome_unknown || (call->outcome_unknown && !error_ends_doubt(failure.code))) {
+    if (failure.outcome_unknown || (call->outcome_unknown && !ends_doubt(call, failure.code))) {
         keep_doubt(call, &failure);
         response_set_failure(response, &failure); /* programs can read the response too */
     }
@@ -461,7 +473,7 @@ static void expire(struct raftkv_pending *call) {
     if (call_is_sent(call)) {
         failure_set(&failure, ERROR_TIMEOUT, "%s did not answer in time.",
                     call->connection->address);
-        failure.outcome_unknown = !call->idempotent;
+        failure.outcome_unknown = call->writes;
         call->reached_node = true;
         call->connection->check_due |= call->connection->heard < call->sent_at;
     } else if (call->reason) {

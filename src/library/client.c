@@ -301,6 +301,7 @@ struct client_status client_status(const struct raftkv_client *client) {
         .answered_at = client->answered_at,
         .unreachable = client->unreachable.message,
         .reached_node = client->reached_node,
+        .was_in_doubt = client->was_in_doubt,
         .revision = client->revision,
     };
 }

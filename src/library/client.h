@@ -80,6 +80,7 @@ struct raftkv_pending {
     /* Properties of the request (proto/requests.h). */
     Raftkv__V1__Request__BodyCase kind;
     struct request_option option; /* the newest option that it uses */
+    bool writes;
     bool idempotent;
     bool may_move; /* to another node, if the first one hangs */
     bool awaits_operation;
@@ -255,6 +256,7 @@ struct raftkv_client {
     uint64_t deadline;            /* no call has an earlier deadline */
     uint64_t sent_at;             /* of the call whose receiver is running */
     bool reached_node;            /* whether that call has reached a node */
+    bool was_in_doubt;            /* whether a try of that call had an unknown outcome */
     uint64_t revision;            /* the last revision delivered, if that call is a watch */
     struct list unserved_watches; /* see watches_turn(); the oldest is first */
     LIST_HEAD(, raftkv_session) sessions;

@@ -42,8 +42,10 @@ static void give_up_if_exhausted(struct raftkv_client *client) {
         struct raftkv_pending *call, *next;
 
         for (call = TAILQ_FIRST(lists[i]); call; call = next) {
+            bool awaits_outcome = call->outcome_unknown && call->retry == RETRY_ALWAYS;
+
             next = TAILQ_NEXT(call, entry);
-            if (call->give_up >= GIVE_UP_IF_UNREACHABLE && !call->outcome_unknown &&
+            if (call->give_up >= GIVE_UP_IF_UNREACHABLE && !awaits_outcome &&
                 !client->waits_for_nodes)
                 client_call_fail(call, &client->unreachable);
         }

@@ -51,6 +51,9 @@ struct raftkv_pending *client_call_new(struct raftkv_client *client,
                                        const Raftkv__V1__Request *message, uint32_t timeout_ms,
                                        struct receiver receiver);
 void call_set_policy(struct raftkv_pending *call, enum call_retry retry, enum call_give_up give_up);
+/* For the grant of a lease that only serves a later write. An unused lease expires, so a failure of
+ * the call never has an unknown outcome. */
+void call_set_harmless(struct raftkv_pending *call);
 /* Frees a call without running its callback. */
 void call_free(struct raftkv_pending *call);
 /* The part of a timeout that is reserved for the node's response to arrive. The node's own error is
@@ -73,6 +76,7 @@ struct client_status {
     uint64_t answered_at;    /* when a node last answered a call */
     const char *unreachable; /* why no endpoint can be reached */
     bool reached_node;       /* the last call that has ended reached a node */
+    bool was_in_doubt;       /* a try of that call had an unknown outcome */
     uint64_t revision;       /* if that call was a watch: the last revision that it delivered */
 };
 

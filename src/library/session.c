@@ -475,7 +475,7 @@ static struct raftkv_session *start(struct raftkv_client *client,
         client_call_new(client, REQUEST_OF(GRANT_LEASE, grant_lease, grant), client->timeout_ms,
                         (struct receiver){.take = take_granted, .data = session});
     session->call->retry = RETRY_ALWAYS;
-    session->call->is_harmless = true; /* an unused lease expires */
+    call_set_harmless(session->call);
     return session;
 }
 

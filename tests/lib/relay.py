@@ -32,13 +32,20 @@ def messages(connection, kind):
             yield kind.FromString(stream.read(*struct.unpack(">I", head)))
 
 
+def changes_keys(request):
+    """Also takes an operation of a transaction."""
+    nested = *request.transaction.operations, *request.transaction.otherwise
+    return request.WhichOneof("body") in ("put", "delete") or any(map(changes_keys, nested))
+
+
 class Relay(FakeNode):
     """A context manager. `fates` has one element for each attempt of a write, and its last one repeats. A
     fate is a constant of this module, or an error code with which the relay refuses the attempt. The member
-    list is hidden, so that clients cannot bypass the relay."""
+    list is hidden, so that clients cannot bypass the relay. `disturbs` selects the requests that count as
+    writes."""
 
-    def __init__(self, port, *fates):
-        self.port, self.fates = port, list(fates)
+    def __init__(self, port, *fates, disturbs=changes_keys):
+        self.port, self.fates, self.disturbs = port, list(fates), disturbs
         self.before_loss = lambda: None  # runs before the client notices that an attempt is in doubt
         super().__init__("relay")
 
@@ -50,7 +57,7 @@ class Relay(FakeNode):
         self.close()
 
     def _fate_of(self, request):
-        if request.WhichOneof("body") not in ("put", "delete", "transaction"):
+        if not self.disturbs(request):
             return PASS
         self.requests.append(request)
         return self.fates.pop(0) if len(self.fates) > 1 else self.fates[0]

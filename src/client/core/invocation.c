@@ -11,6 +11,7 @@
 #include "client/output/secrets.h"
 #include "client/output/text.h"
 #include "proto/bytes.h"
+#include "proto/transactions.h"
 
 int fail_status(struct invocation *invocation, int status, const char *format, ...) {
     va_list list;
@@ -158,7 +159,7 @@ void invocation_note_result(struct invocation *invocation, const Request *reques
     if (!response || response->error || !request_writes(request))
         return;
     invocation->has_written |= request->body_case != RAFTKV__V1__REQUEST__BODY_TRANSACTION ||
-                               response->transaction->succeeded || request->transaction->n_otherwise > 0;
+                               transaction_has_changes(response->transaction);
 }
 
 int invocation_call(struct invocation *invocation, Request *request, Response **ret) {

@@ -91,10 +91,13 @@ static int tcp_call(struct transport *base, Request *request, Response **ret,
     call = client_call_new(t->client, request, timeout_ms,
                            (struct receiver){.take = take, .data = &waiter});
     call_set_policy(call, base->repeats ? RETRY_ALWAYS : RETRY_IF_SAFE, GIVE_UP_IF_UNAVAILABLE);
+    if (base->repeats && request->body_case == RAFTKV__V1__REQUEST__BODY_GRANT_LEASE)
+        call_set_harmless(call);
     if (base->session)
         session_take(base->session, call);
     r = client_wait_until(t->client, is_done, &waiter, -1);
     check(r == 0); /* it has descriptors of its own, and no callback */
+    base->was_repeated |= base->repeats && client_status(t->client).was_in_doubt;
     if (waiter.response) {
         *ret = waiter.response;
         return 0;

@@ -37,6 +37,7 @@ int transport_call_again(struct transport *transport, uint64_t deadline, Request
     struct failure unknown = {0};
 
     transport_set_deadline(transport, deadline);
+    transport->was_repeated = false;
     for (;;) {
         int r;
 
@@ -55,6 +56,7 @@ int transport_call_again(struct transport *transport, uint64_t deadline, Request
             *failure = unknown;
             return unknown.code;
         }
+        transport->was_repeated = true;
         nanosleep(&delay, NULL);
     }
 }

@@ -32,6 +32,7 @@ struct transport {
     const struct login *login;      /* over TCP: who asks; NULL, or without a user: nobody */
     struct raftkv_session *session; /* over TCP: the call in flight is a write of this session */
     bool repeats; /* of the call under way: a write may be sent again, and is then, as a read */
+    bool was_repeated; /* see transport_call_again() */
 };
 
 /*
@@ -77,7 +78,8 @@ static inline int transport_call(struct transport *transport, Request *request, 
 /*
  * The same, until this deadline, for a write that does no harm when it is sent twice:
  * it is sent again while an earlier try may have taken effect and none was
- * answered.
+ * answered. It then sets `was_repeated`: the response is the last try's, whose conditions may have
+ * failed because an earlier try took effect.
  */
 int transport_call_again(struct transport *transport, uint64_t deadline, Request *request,
                          Response **ret, struct failure *failure);

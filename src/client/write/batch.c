@@ -361,6 +361,9 @@ static int try_write(struct batch *batch, bool *ret_again) {
     if (status != 0)
         return status;
     batch->revision = response->transaction->revision;
+    if (batch->conditional && batch->writes.was_repeated)
+        warning("A batch with an unknown outcome was sent again, so the counts may be inexact: its "
+                "first attempt may have written keys that are reported as kept or skipped.");
     for (size_t i = 0; batch->conditional && i < message->count; i++)
         if (!result_of_part(response, i)->succeeded)
             message->parts[i].item->outcome = BATCH_CONFLICT;

@@ -92,17 +92,31 @@ static int preview_batch(struct import *import) {
     return status;
 }
 
+/* A batch that was sent again finds the keys of its own first attempt, and tells them by their
+ * value. */
+static int count_kept(struct import *import) {
+    struct batch *batch = import->batch;
+    bool was_repeated = batch->writes.was_repeated;
+    int status = was_repeated ? batch_compare(batch) : 0;
+
+    for (size_t i = 0; status == 0 && i < batch->count; i++) {
+        const struct batch_item *item = &batch->items[i];
+        bool is_own = was_repeated && item->state == BATCH_SAME;
+
+        import->counts.of[ACTION_KEEP] += item->outcome == BATCH_CONFLICT && !is_own;
+    }
+    return status;
+}
+
 static int write_batch(struct import *import) {
     struct batch *batch = import->batch;
     int status;
 
     note_progress(import, batch->count > 0 ? import->batched : 0);
     status = batch_write(batch);
-    if (!batch->outcome_unknown)
+    if (status != 0 && !batch->outcome_unknown)
         note_progress(import, 0);
-    for (size_t i = 0; status == 0 && i < batch->count; i++)
-        import->counts.of[ACTION_KEEP] += batch->items[i].outcome == BATCH_CONFLICT;
-    return status;
+    return status == 0 && batch->conditional ? count_kept(import) : status;
 }
 
 /* Writes or previews the batch. Returns 0, or -ECANCELED with `status` set if the request has

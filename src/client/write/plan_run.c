@@ -119,7 +119,7 @@ static int write_batch(struct plan_writer *writer) {
         status = batch_compare(batch);
         batch->outcome_unknown = status != 0;
     }
-    if (is_first && batch->outcome_unknown)
+    if (is_first && (batch->outcome_unknown || batch->writes.was_repeated))
         result->undo_revision = writer->plan->preview_revision;
     for (size_t i = 0; status == 0 && i < batch->count; i++) {
         const struct batch_item *item = &batch->items[i];

@@ -1,5 +1,6 @@
 #include "client/write/writes.h"
 
+#include "base/outcome.h"
 #include "library/internal.h"
 
 static uint64_t ttl_of(const struct invocation *invocation) {
@@ -43,10 +44,21 @@ static int begin(struct writes *writes, const Request *request, uint32_t timeout
 static int call_plainly(struct writes *writes, Request *request, uint64_t deadline, Response **ret,
                         struct failure *failure) {
     struct transport *transport = writes->invocation->transport;
+    int r;
 
     transport_set_deadline(transport, deadline);
-    return writes->repeatable ? transport_call_again(transport, deadline, request, ret, failure)
-                              : transport_call(transport, request, ret, failure);
+    if (!writes->repeatable)
+        return transport_call(transport, request, ret, failure);
+    r = transport_call_again(transport, deadline, request, ret, failure);
+    writes->was_repeated = transport->was_repeated;
+    writes->invocation->has_written |= writes->was_repeated;
+    if (r != 0 || !writes->was_repeated || !(*ret)->error)
+        return r;
+    /* Without a session, even the state machine's refusal concerns only the last attempt. */
+    *failure = (struct failure){.code = response_code(*ret)};
+    failure_keep_doubt(failure);
+    response_free(ret);
+    return (int)failure->code;
 }
 
 static int call(struct writes *writes, Request *request, uint64_t deadline, Response **ret,
@@ -89,6 +101,7 @@ int writes_try(struct writes *writes, Request *request, Response **ret, struct f
     int r;
 
     progress_set_waiting(true);
+    writes->was_repeated = false;
     writes->plain |= invocation->route->bus || !request_writes(request);
     /* Nothing renews the lease while an import waits for its input. */
     if (writes->lease && raftkv_session_get_state(writes->lease) != RAFTKV_SESSION_ALIVE)

@@ -14,6 +14,9 @@ struct writes {
     struct raftkv_session *lease; /* NULL: not started yet */
     bool plain;                   /* the writes are sent without a session */
     bool is_single;               /* the session is for one write */
+    /* The last write was sent again without a session, so its conditions may have failed because
+     * its own first attempt took effect. */
+    bool was_repeated;
 };
 
 /* Sends a command's only put, delete or transaction. Restarts the timeout, and returns as

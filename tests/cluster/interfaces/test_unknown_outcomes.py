@@ -1,7 +1,9 @@
 """A write that may have taken effect is never reported as refused, whatever happens to its retry."""
 
+import json
 import random
 import re
+import ssl
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from runpy import run_path
@@ -12,7 +14,7 @@ from documents import REPOSITORY
 from lib import python_package
 from lib.cluster import RAFTKVCTL, run
 from lib.console import Console
-from lib.ctl import over_tcp
+from lib.ctl import Ctl, over_tcp
 from lib.protocol import raftkv
 from lib.pulling import write_tree
 from lib.relay import DOUBT, LAST_WORD, LOSE_ANSWER, LOSE_REQUEST, OLD_DOUBT, PASS, Relay
@@ -35,11 +37,11 @@ def assert_doubt(code, outcome_unknown, text):
     assert outcome_unknown and code in CODES_OF_DOUBT and not DENIAL.search(text), (code, text)
 
 
-def meet(node, fates, write):
+def meet(node, fates, write, **options):
     """Returns the result of write(address, timeout) through a relay. Some refusals are retried until the
     timeout, so that starts short, and grows if the machine is too slow for the write to meet each fate."""
     for seconds in 1, 4, 16, LIMIT:
-        with Relay(node.client_port, *fates) as relay:
+        with Relay(node.client_port, *fates, **options) as relay:
             result = write(relay.address, seconds)
             if len(relay.requests) >= len(fates):
                 return result
@@ -69,9 +71,15 @@ def session_put(address, seconds):
     return library_put(address, seconds, "session")
 
 
-def command_put(address, seconds):
-    result = run(RAFTKVCTL, f"--endpoints={address}", f"--timeout={seconds}", "put", "key", "value")
-    return result.returncode - 10, "outcome is unknown" in result.stderr, result.stderr
+def command_of(*words):
+    def write(address, seconds):
+        result = run(RAFTKVCTL, f"--endpoints={address}", f"--timeout={seconds}", *words)
+        return result.returncode - 10, "outcome is unknown" in result.stderr, result.stderr
+
+    return write
+
+
+command_put = command_of("put", "key", "value")
 
 
 @pytest.mark.parametrize("first", [LOSE_ANSWER, DOUBT])
@@ -123,6 +131,38 @@ def test_the_example_client_has_no_session_that_could_end_the_doubt(node):
     assert_doubt(*meet(node, [LAST_WORD], lambda *where: put(*where, repeatable=False)))
 
 
+def test_the_example_client_keeps_the_doubt_if_tls_then_fails(node, monkeypatch):
+    module = run_path(str(REPOSITORY / "examples/python/raftkv_client.py"))
+
+    def refuse(*_):
+        raise ssl.SSLError("the certificate has expired")
+
+    with Relay(node.client_port, LOSE_ANSWER) as relay, module["Client"](endpoints=relay.address) as store:
+        relay.before_loss = lambda: monkeypatch.setattr("socket.create_connection", refuse)
+        with pytest.raises(module["Error"], match="expired") as raised:
+            store.call("put", key=b"key", repeatable=True)
+    monkeypatch.undo()
+    assert_doubt(raised.value.code, raised.value.outcome_unknown, str(raised.value))
+
+
+def is_grant(request):
+    return request.HasField("grant_lease")
+
+
+@pytest.mark.parametrize("name", ["NoLeader", "NoSpace", "NotFound"])
+def test_a_write_that_is_safe_to_repeat_stays_in_doubt_too(node, name):
+    grant = command_of("lease", "grant", "1")
+    assert_doubt(*meet(node, [LOSE_ANSWER, CODES[name]], grant, disturbs=is_grant))
+
+
+@pytest.mark.parametrize("first", [LOSE_ANSWER, DOUBT])
+@pytest.mark.parametrize("options", [[], ["--ttl=1"]], ids=str)
+def test_a_put_that_was_never_sent_is_not_in_doubt(node, first, options):
+    put = command_of("put", "unsent", "value", "--if-absent", *options)  # a condition needs a new lease
+    assert not meet(node, [first, CODES["NoLeader"]], put, disturbs=is_grant)[1]
+    assert not node.contents(b"unsent")
+
+
 def test_a_lock_deletes_a_key_that_it_may_have_put(node):
     fates = LOSE_ANSWER, CODES["NoSpace"], PASS
     with Relay(node.client_port, *fates) as relay, Console(relay.address) as user:
@@ -156,6 +196,55 @@ def test_a_command_that_has_written_does_not_deny_it(node, tmp_path, command, fa
     result = meet(node, fates, write)
     assert node.contents(prefix.encode())
     assert result.returncode - 10 in CODES_OF_DOUBT and not DENIAL.search(result.stderr), result.stderr
+
+
+def through(relay):
+    return Ctl(f"--endpoints={relay.address}", f"--timeout={LIMIT}")
+
+
+def export_of(*keys):
+    return json.dumps({"items": [{"key": key, "value": "imported"} for key in keys]})
+
+
+def test_a_batch_that_has_changed_nothing_does_not_count_as_a_write(node):
+    export = export_of(*(f"kept/{number}" for number in range(501)))
+    over_tcp(node)("import", "-", input=export)
+    with Relay(node.client_port, PASS, CODES["NoSpace"]) as relay:
+        result = through(relay)("import", "-", "--keep-existing", input=export, status=20)
+    assert "nothing happened" in result.stderr
+
+
+class WithoutSessions(Relay):
+    def _fate_of(self, request):
+        return CODES["Busy"] if is_grant(request) else super()._fate_of(request)
+
+
+def prepare_revert(node, key):
+    """Returns the arguments of a revert that restores this key."""
+    revision = over_tcp(node).json("put", key, "old")["revision"]
+    over_tcp(node)("delete", key)
+    return "revert", key, f"--to={revision}", "--yes"
+
+
+@pytest.mark.parametrize("name", sorted(RESULTS))
+def test_without_a_session_no_error_ends_the_doubt(node, name):
+    with WithoutSessions(node.client_port, LOSE_ANSWER, CODES[name]) as relay:
+        assert_doubt(*command_of(*prepare_revert(node, name))(relay.address, LIMIT))
+    assert node.contents(name.encode())
+
+
+def test_a_repeated_revert_admits_that_it_may_have_written_a_skipped_key(node):
+    with WithoutSessions(node.client_port, LOSE_ANSWER, PASS) as relay:
+        relay.before_loss = lambda: over_tcp(node)("put", "skipped", "newer")
+        result = through(relay)(*prepare_revert(node, "skipped"), status=7)
+    assert "To undo this" in result.stdout and "may have written" in result.stderr
+
+
+def test_a_repeated_import_does_not_count_its_own_keys_as_kept(node):
+    over_tcp(node)("put", "own/c", "old")
+    with WithoutSessions(node.client_port, LOSE_ANSWER, PASS) as relay:
+        result = through(relay)("import", "-", "--keep-existing", input=export_of("own/a", "own/b", "own/c"))
+    assert result.stdout == "imported 2 keys, kept 1 existing\n"
 
 
 # ---- pairs of faults ----

@@ -2,6 +2,7 @@
 
 #include "api/etcd/kv/requests.h"
 #include "proto/encode.h"
+#include "proto/transactions.h"
 
 Etcd__RangeResponse *etcd_get_response(struct arena *arena, const Raftkv__V1__GetResponse *get) {
     Etcd__RangeResponse *response = ETCD_NEW(arena, range_response);
@@ -69,21 +70,6 @@ Etcd__DeleteRangeResponse *etcd_delete_response(struct arena *arena,
 
 /* ---- transactions ---- */
 
-static bool has_changes(const Raftkv__V1__TransactionResponse *transaction) {
-    for (size_t i = 0; i < transaction->n_results; i++)
-        if (etcd_result_has_changes(transaction->results[i]))
-            return true;
-    return false;
-}
-
-bool etcd_result_has_changes(const Raftkv__V1__TransactionResult *result) {
-    if (result->body_case == RAFTKV__V1__TRANSACTION_RESULT__BODY_TRANSACTION)
-        return has_changes(result->transaction);
-    if (result->body_case == RAFTKV__V1__TRANSACTION_RESULT__BODY_DELETE)
-        return result->delete_->deleted > 0;
-    return result->body_case == RAFTKV__V1__TRANSACTION_RESULT__BODY_PUT;
-}
-
 /* Operations before a transaction's first change report the previous revision. */
 struct conversion {
     struct arena *arena;
@@ -127,7 +113,7 @@ static Etcd__ResponseOp *convert_result(struct conversion *conversion,
     default:
         break;
     }
-    if (etcd_result_has_changes(result))
+    if (transaction_result_has_changes(result))
         conversion->before_changes = false;
     header->revision = (int64_t)(conversion->revision - conversion->before_changes);
     return operation;
@@ -147,7 +133,8 @@ static Etcd__TxnResponse *convert_level(struct conversion *conversion,
 
 Etcd__TxnResponse *etcd_txn_response(struct arena *arena,
                                      const Raftkv__V1__TransactionResponse *transaction) {
-    struct conversion conversion = {arena, transaction->revision, has_changes(transaction)};
+    struct conversion conversion = {arena, transaction->revision,
+                                    transaction_has_changes(transaction)};
 
     return convert_level(&conversion, transaction);
 }

@@ -21,5 +21,3 @@ uint64_t etcd_extent_size(const struct kv_extent *extent);
 
 /* Whether the request asks for more items than this page has. */
 bool etcd_list_is_partial(const Etcd__RangeRequest *range, const Raftkv__V1__ListResponse *list);
-/* Whether the operation has changed any key. */
-bool etcd_result_has_changes(const Raftkv__V1__TransactionResult *result);

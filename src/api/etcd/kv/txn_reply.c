@@ -23,6 +23,7 @@
 #include "api/etcd/kv/responses.h"
 #include "api/etcd/kv/txn_pieces.h"
 #include "proto/encode.h"
+#include "proto/transactions.h"
 
 /* An operation that has run, other than a nested transaction. */
 struct operation {
@@ -100,7 +101,7 @@ static uint64_t revision_seen(const struct completion *completion, const struct 
     for (size_t i = 0; i < completion->count; i++) {
         const struct operation *operation = &completion->operations[i];
 
-        if (!etcd_result_has_changes(operation->result) ||
+        if (!transaction_result_has_changes(operation->result) ||
             !etcd_write_overlaps(operation->request, range))
             continue;
         if (operation < reading)
@@ -309,7 +310,7 @@ void etcd_reply_txn(struct etcd_call *call, const Raftkv__V1__TransactionRespons
         return;
     }
     for (size_t i = 0; i < transaction->n_results; i++)
-        call->has_written |= etcd_result_has_changes(transaction->results[i]);
+        call->has_written |= transaction_result_has_changes(transaction->results[i]);
     if (etcd_reserve(call, etcd_copy_size(&transaction->base, LIST_ITEMS_MAX)))
         complete(call, transaction, deferred);
     else
