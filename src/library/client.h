@@ -37,8 +37,8 @@ enum {
     FRAME_HEAD_MAX = 64,
     BUCKETS = 1024,
     CALLS_MAX = 100000,
-    ATTEMPTS_MAX = 8,  /* at the same time, to one address */
-    OVERDUE_MS = 2000, /* an attempt or lookup is then reported as timed out, but continues */
+    ATTEMPTS_MAX = 8,  /* the most simultaneous connection attempts to one address */
+    OVERDUE_MS = 2000, /* a slower attempt or lookup is reported as timed out, but continues */
 };
 
 #define CALL_WITHOUT_TIMEOUT UINT32_MAX
@@ -51,9 +51,10 @@ struct connection;
 struct call_hooks {
     /* Runs before each try of the call. May change the frame and the fields of its head. */
     void (*sending)(struct raftkv_pending *call);
-    /* Returns true if it has consumed the response, or false to have it handled as usual. */
+    /* Runs for each response. Returns true if the hook has consumed the response, or false to have
+     * it handled as usual. */
     bool (*answered)(struct raftkv_pending *call, Raftkv__V1__Response *response);
-    /* An endpoint has failed. Returns true if it has ended the call. */
+    /* Runs when an endpoint has failed. Returns true if the hook has ended the call. */
     bool (*missed)(struct raftkv_pending *call);
     /* The revision to report with a failure. */
     uint64_t (*revision)(const struct raftkv_pending *call);
@@ -75,14 +76,14 @@ struct raftkv_pending {
     unsigned field; /* the body's field number; 0: the whole request is encoded */
     size_t begin;   /* the offset of the head, once it is written */
     uint64_t session, number, answered; /* fields of the head; 0: absent */
-    bool is_rest; /* only the frame of a call that ended while partly written */
+    bool is_rest; /* the call has ended, but the rest of its frame must be sent */
 
     /* Properties of the request (proto/requests.h). */
     Raftkv__V1__Request__BodyCase kind;
     struct request_option option; /* the newest option that it uses */
     bool writes;
     bool idempotent;
-    bool may_move; /* to another node, if the first one hangs */
+    bool may_move; /* the call may go to another node if its node hangs */
     bool awaits_operation;
     bool has_password;
     bool needs_leader;
@@ -98,7 +99,7 @@ struct raftkv_pending {
     void *owner;                    /* for the hooks */
 
     /* The tries so far. */
-    uint64_t id; /* on its connection */
+    uint64_t id; /* the request's id on its connection */
     uint64_t deadline, sent_at, not_before;
     uint64_t margin; /* milliseconds reserved for the response to arrive */
     size_t refusals; /* consecutive responses from nodes not worth retrying */
@@ -113,9 +114,9 @@ TAILQ_HEAD(call_list, raftkv_pending);
 
 /* Why an address is in the list of endpoints, from the least trusted to the most. */
 enum endpoint_origin {
-    ORIGIN_NONE,    /* it is dialed only once, for endpoints_prefer() */
-    ORIGIN_LEARNED, /* it is used only if its node is in the known cluster */
-    ORIGIN_SAVED,   /* by raftkvctl, and the program has named no endpoint */
+    ORIGIN_NONE,    /* the address is dialed only once, for endpoints_prefer() */
+    ORIGIN_LEARNED, /* a member's address; used only if its node is in the known cluster */
+    ORIGIN_SAVED,   /* saved by raftkvctl; used if the program has named no endpoint */
     ORIGIN_GIVEN,
 };
 
@@ -143,7 +144,7 @@ struct candidate {
     uint64_t tried; /* the candidate with the lowest number is tried next */
     uint64_t retry_at;
     unsigned failures; /* since the client last had a working node */
-    bool is_exhausted; /* it has failed, and calls need not wait for another attempt */
+    bool is_exhausted; /* the address has failed, and calls need not wait for a retry */
     enum stage stage;  /* of the last failure */
     struct failure failure;
 };
@@ -173,7 +174,7 @@ struct connection {
     union socket_address peer;
     struct call_list output; /* calls that are being sent */
     size_t written;          /* bytes sent of the first call in `output` */
-    bool blocked;            /* until the socket is writable */
+    bool blocked;            /* sending waits until the socket is writable */
     struct call_list sent;
     struct call_list watches; /* watches that have been sent */
     LIST_HEAD(, raftkv_pending) buckets[BUCKETS];
@@ -183,7 +184,7 @@ struct connection {
     struct buffer input;
     uint64_t heard;         /* when data last arrived, or a full socket drained */
     uint64_t received;      /* bytes in all */
-    uint64_t receipt_at;    /* of the last receipt; 0: a large request was answered since */
+    uint64_t receipt_at;    /* when the last receipt came; 0: its request is answered */
     uint64_t served_at;     /* when a call that needs a leader last succeeded */
     uint64_t checked_at;    /* when the last leader check ended */
     uint64_t check_started; /* when the check in flight started; 0: none */
@@ -191,22 +192,22 @@ struct connection {
     bool has_answered;      /* a response has arrived */
     bool check_due;         /* a leader check is due at once */
     bool abandoned;         /* kept only for calls that cannot be sent elsewhere */
-    enum stage stage;       /* to report if it fails */
+    enum stage stage;       /* the stage to report if the connection fails */
 
     bool on_trial;
     struct trial trial;
-    uint64_t kept_until; /* see client_keep(); 0: it has not been left that way */
+    uint64_t kept_until; /* when a connection from client_keep() closes; 0: not kept */
 
     uint64_t members_at;    /* when to ask for the members again */
     uint64_t members_heard; /* `heard` when the node last listed the members */
     bool in_no_cluster;     /* according to the node's last list of members */
 
-    bool needs_cluster_id;       /* calls wait for it, because the cluster may be a replaced one */
+    bool needs_cluster_id;       /* calls wait for the ID, as the cluster may have been replaced */
     uint64_t cluster_id;         /* 0: unknown */
     struct cluster_ids replaces; /* the clusters that the node's cluster replaces */
 
     uint64_t login_id;      /* calls from this id on were sent as the user; 0: not logged in */
-    uint64_t login_started; /* if `logs_in` is set */
+    uint64_t login_started; /* when the login in flight started */
     bool logs_in;           /* a login or its probe is in flight */
     bool login_is_outdated; /* the login is repeated before the next call */
     bool accepts_passwords; /* it has TLS, or the probe succeeded */
@@ -214,7 +215,7 @@ struct connection {
 
 struct raftkv_client {
     struct loop loop;
-    pid_t process;          /* that created the client or last ran its loop */
+    pid_t process;          /* the process that created the client or last ran its loop */
     clockid_t thread_clock; /* of the thread that last ran its loop */
     char *local_endpoint;   /* from raftkv_client_configure(), or NULL */
     bool has_default_endpoint;
@@ -223,41 +224,41 @@ struct raftkv_client {
     TAILQ_HEAD(, endpoint) endpoints; /* the given ones come first */
     struct list candidates;           /* in the order of the endpoints */
     uint64_t names_at;                /* when to check for lookups that are due */
-    char *members; /* their client addresses, separated by spaces; NULL: unknown */
-    uint64_t cluster_id, configuration_index;       /* of those members */
+    char *members; /* the members' client addresses, separated by spaces; NULL: unknown */
+    uint64_t cluster_id, configuration_index;       /* of the list in `members` */
     struct replaced_memory *replaced, own_replaced; /* see client_set_replaced_memory() */
 
     /* A restore shows as a change of the cluster's ID, also if the members are not followed. */
-    bool detects_restores;    /* each connection asks for that ID */
-    uint64_t last_cluster_id; /* that an accepted node has reported; 0: none */
-    bool was_restored;        /* the sessions have yet to learn of a change */
+    bool detects_restores;    /* each new connection asks for the cluster's ID */
+    uint64_t last_cluster_id; /* the last ID that an accepted node has reported; 0: none */
+    bool was_restored;        /* the sessions have yet to learn of a restore */
 
     /* The search for a node. */
     struct endpoint *preferred; /* to be dialed at once, or NULL */
-    uint64_t attempts;          /* to connect, so far */
+    uint64_t attempts;          /* the number of connection attempts so far */
     uint64_t attempt_at;        /* no attempt starts before this time */
     uint64_t recovered_at;      /* when a silent node last turned out to be only busy; 0: never */
-    uint32_t jitter_percent;    /* of the delay before the next attempt */
+    uint32_t jitter_percent;    /* scales the delay before the next attempt */
     bool seeks_leader;          /* the current or last node could not confirm a leader */
     uint64_t refresh_at;        /* when to read the saved endpoints again */
     struct failure unreachable; /* the most telling error of the endpoints */
-    uint64_t refused_since;     /* see fail_if_refused(); 0: it is not refused */
+    uint64_t refused_since;     /* see fail_if_refused(); 0: the client is not refused */
     uint64_t answered_at;       /* when a node last answered a call */
 
     struct connection *current; /* for new requests; NULL: none yet */
     TAILQ_HEAD(, connection) connections;
-    TAILQ_HEAD(, connection) closed; /* until the end of the turn */
+    TAILQ_HEAD(, connection) closed; /* connections to free at the end of the turn */
 
-    struct call_list waiting; /* for a connection */
-    struct call_list delayed; /* until their not_before */
-    struct call_list ended;   /* their callbacks are called at the end of the turn */
+    struct call_list waiting; /* calls that wait for a connection */
+    struct call_list delayed; /* calls that wait until their not_before */
+    struct call_list ended;   /* calls whose callbacks run at the end of the turn */
     size_t calls;
     size_t calls_bytes;
     uint64_t deadline;            /* no call has an earlier deadline */
-    uint64_t sent_at;             /* of the call whose receiver is running */
-    bool reached_node;            /* whether that call has reached a node */
-    bool was_in_doubt;            /* whether a try of that call had an unknown outcome */
-    uint64_t revision;            /* the last revision delivered, if that call is a watch */
+    uint64_t sent_at;             /* when the call whose receiver is running was sent */
+    bool reached_node;            /* whether the running receiver's call has reached a node */
+    bool was_in_doubt;            /* a try of the last ended call had an unknown outcome */
+    uint64_t revision;            /* the last revision delivered, if the receiver is a watch's */
     struct list unserved_watches; /* see watches_turn(); the oldest is first */
     LIST_HEAD(, raftkv_session) sessions;
     LIST_HEAD(, raftkv_mirror) mirrors;
@@ -270,24 +271,24 @@ struct raftkv_client {
     bool all_locks_due;
     void *started_locks; /* a tsearch(3) tree of the locks that have a key */
 
-    /* Runs after each callback of the program; NULL: nothing is that urgent. */
+    /* Does urgent work after each callback of the program; NULL if there is no such work. */
     void (*after_callback)(struct raftkv_client *client, uint64_t started);
     struct raftkv_client *spare; /* see spare.c; usually NULL */
     uint64_t spare_at;           /* when the spare client may run again */
     uint64_t backlog_ms;         /* spent in callbacks since a renewal became overdue */
-    const void *awaited;         /* by client_wait_until(); NULL once a callback has freed it */
+    const void *awaited;         /* what client_wait_until() waits for; NULL once it is freed */
 
     struct secure_files files;
     struct tls_choice tls_choice; /* from raftkv_client_configure() */
     char *tls_directory;          /* owns the directory of `tls_choice` */
-    char *user, *password;        /* NULL: it does not log in */
+    char *user, *password;        /* NULL: the client does not log in */
     unsigned failed_logins;       /* in a row */
     uint32_t timeout_ms;
     bool waits_for_nodes;
     bool fails_if_refused;
     bool follow_leader;
     bool looks_for_leader;
-    bool freed;                    /* by a callback; destroyed at the end of the turn */
+    bool freed;                    /* a callback has freed the client, which ends with the turn */
     uint64_t leader_at;            /* when to look for the leader again */
     struct raftkv_failure failure; /* of the last blocking call that failed */
     char *message;                 /* owns the text of `failure` */
@@ -319,8 +320,8 @@ static inline bool connection_in_handshake(const struct connection *connection) 
     return connection->tls && !tls_is_open(connection->tls);
 }
 
-/* Whether the connection is a new attempt to find a node. A silent connection that the client has
- * left is on trial too, but holds back no other attempt. */
+/* Whether the connection is a new attempt to find a node. An old connection that is being tested
+ * again after a silence does not count, so it delays no other attempt. */
 static inline bool connection_is_attempt(const struct connection *connection) {
     return connection->on_trial && !connection->abandoned;
 }
@@ -336,7 +337,8 @@ static inline bool candidate_is_resolved(const struct candidate *candidate) {
     return candidate->address.any.sa_family != AF_UNSPEC;
 }
 
-/* These replace the candidates of an endpoint. Those that remain keep their state. */
+/* These functions replace the candidates of an endpoint. An address that remains keeps its
+ * state. */
 void candidates_set(struct endpoint *endpoint, const union socket_address *addresses, size_t count);
 void candidates_set_found(struct endpoint *endpoint, const struct host_addresses *found);
 void candidates_copy(struct endpoint *endpoint, const struct endpoint *other);
@@ -351,7 +353,7 @@ uint64_t candidates_next_number(struct raftkv_client *client);
 void candidates_put_last(const struct connection *connection);
 /* Spreads the clients of a lost node over the others. Named endpoints keep their order. */
 void candidates_shuffle(const struct connection *lost);
-/* Returns the candidate with the connection's address, or NULL if it is no longer one. */
+/* Returns the candidate with the connection's address, or NULL if no candidate has it any more. */
 struct candidate *candidate_of(const struct connection *connection);
 /* Returns the placeholder candidate of a name without addresses, or NULL if the name has some. */
 struct candidate *candidate_unresolved(const struct endpoint *endpoint);
@@ -367,7 +369,8 @@ int endpoints_init(struct raftkv_client *client, const char *text);
 void endpoints_replace(struct raftkv_client *client, const char *text);
 /* Adds the endpoints of another client, and prefers its current node. */
 void endpoints_copy(struct raftkv_client *client, const struct raftkv_client *other);
-/* Brings the saved and learned endpoints up to date. It may free any that was not given. */
+/* Brings the saved and learned endpoints up to date. This may free any endpoint that the program
+ * has not named. */
 void endpoints_refresh(struct raftkv_client *client);
 void endpoints_deinit(struct raftkv_client *client);
 struct endpoint *endpoints_find(const struct raftkv_client *client, const char *address);
@@ -434,7 +437,8 @@ void client_suspect(struct connection *connection, const struct failure *failure
 void client_divert_renewals(struct connection *connection, const struct failure *failure);
 /* A better node was found: stops waiting for those that could not confirm a leader. */
 void client_evacuate(struct raftkv_client *client);
-/* The client has moved to another cluster: fails the watches that count in the old revisions. */
+/* Fails the watches after the client has moved to another cluster, because their revisions are
+ * those of the old cluster. */
 void client_fail_watches(struct raftkv_client *client, const struct failure *failure);
 /* A connection has ended. `untouched`: the node executed none of the unanswered requests. */
 void client_lost(struct connection *connection, const struct failure *failure, bool untouched);
@@ -460,7 +464,8 @@ void leader_check(struct raftkv_client *client, uint64_t now);
 
 /* ---- members.c ---- */
 
-/* Call before sending: asks for the members if that is due. */
+/* Asks the node for the cluster's members if the client's list is due for a refresh. Call it before
+ * sending on the connection. */
 void members_check(struct connection *connection);
 /* Asks the node for the members that it knows. `take` gets the connection as its data. */
 struct raftkv_pending *members_ask(struct connection *connection, uint32_t timeout_ms,
@@ -472,7 +477,8 @@ void members_learn(struct connection *connection, const Raftkv__V1__MembersRespo
 
 /* Remembers and saves the replaced clusters that a response names. */
 void replaced_learn(struct connection *connection, const Raftkv__V1__Response *response);
-/* Whether the client may have to refuse a cluster. It also takes over those of a parent process. */
+/* Whether the client may know of a replaced cluster, which it would have to refuse. Also takes over
+ * the replaced clusters that a parent process knows. */
 bool replaced_are_known(struct raftkv_client *client);
 /* Notes the node's cluster. If that was replaced, closes the connection and returns true. */
 bool replaced_refuse(struct connection *connection, uint64_t cluster_id);

@@ -72,12 +72,12 @@ struct raftkv_item item_of(const Raftkv__V1__KeyValue *message);
 /* ---- clients ---- */
 
 struct client_status {
-    bool is_connected;       /* to a node that has answered */
+    bool is_connected;       /* the client is connected to a node that has answered */
     uint64_t answered_at;    /* when a node last answered a call */
     const char *unreachable; /* why no endpoint can be reached */
     bool reached_node;       /* the last call that has ended reached a node */
     bool was_in_doubt;       /* a try of that call had an unknown outcome */
-    uint64_t revision;       /* if that call was a watch: the last revision that it delivered */
+    uint64_t revision;       /* if the last ended call was a watch: its last revision */
 };
 
 struct client_status client_status(const struct raftkv_client *client);

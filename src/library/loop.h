@@ -13,7 +13,7 @@
 
 struct source {
     int fd;
-    void (*ready)(struct source *source, uint32_t events); /* of epoll */
+    void (*ready)(struct source *source, uint32_t events); /* gets the epoll events */
 };
 
 #define LOOP_NEVER UINT64_MAX
@@ -25,7 +25,7 @@ struct loop {
     int epoll;
     int timer;
     uint64_t wake;     /* when woken() is due, as loop_now() */
-    uint64_t armed;    /* what the timer is set to */
+    uint64_t armed;    /* the time to which the timer is set */
     bool turning;      /* within loop_turn(): the timer is set at its end */
     unsigned expected; /* consecutive turns without epoll_wait() */
     enum loop_turn_start next_turn;

@@ -11,7 +11,7 @@ enum { ORDERED_LEVELS = 16 };
 
 struct ordered_entry {
     struct raftkv_item item; /* owns its bytes; has no value if deleted */
-    bool deleted;            /* at item.modify_revision */
+    bool deleted;            /* the key was deleted at item.modify_revision */
     unsigned round;          /* for the owner of the list */
     unsigned levels;
     struct ordered_entry *next[];

@@ -253,8 +253,8 @@ enum raftkv_flag {
     RAFTKV_COUNT_ONLY = 1 << 3, /* list: only count the keys */
     RAFTKV_REVERSE = 1 << 4,    /* list: in descending order */
     RAFTKV_WITHOUT_PUTS = 1 << 5,
-    RAFTKV_WITHOUT_DELETES = 1 << 6, /* watch */
-    RAFTKV_CLUSTER = 1 << 7          /* status */
+    RAFTKV_WITHOUT_DELETES = 1 << 6, /* watch: report no deletes */
+    RAFTKV_CLUSTER = 1 << 7          /* status: ask all members */
 };
 void raftkv_request_set_flags(struct raftkv_request *request, unsigned flags);
 /* Overrides the client's timeout; at most an hour. */
@@ -351,7 +351,7 @@ struct raftkv_item {
     uint64_t create_revision; /* the write that created the key */
     uint64_t modify_revision; /* the last write to the key */
     uint64_t version;         /* writes since its creation, from 1 */
-    uint64_t lease;           /* to which the key is attached; 0: none */
+    uint64_t lease;           /* the lease to which the key is attached; 0: none */
 };
 
 struct raftkv_event {
@@ -360,7 +360,7 @@ struct raftkv_event {
     const struct raftkv_item *item;
     const struct raftkv_item *previous; /* NULL if not requested, or if the key did not exist */
     int previous_lost;                  /* the previous value is no longer retained */
-    uint64_t ended_lease;               /* whose end deleted the key; 0: a client deleted it */
+    uint64_t ended_lease;               /* the lease whose end deleted the key; 0: a client did */
 };
 
 struct raftkv_lease {
@@ -381,7 +381,7 @@ struct raftkv_member {
     int is_leader;
     int is_voter;
     int answers;
-    const char *error;      /* why it does not answer */
+    const char *error;      /* why the member does not answer */
     uint64_t applied_index; /* the revision of its state */
     uint64_t commit_index;
     uint64_t term;
@@ -430,7 +430,7 @@ struct raftkv_session;
 
 enum raftkv_session_state {
     RAFTKV_SESSION_BEGINS = 0,
-    RAFTKV_SESSION_ALIVE = 1,  /* its lease is known to exist */
+    RAFTKV_SESSION_ALIVE = 1,  /* the session's lease is known to exist */
     RAFTKV_SESSION_UNSURE = 2, /* not renewed for five sixths of its TTL, so it may have expired;
                                   ALIVE or ENDED follows */
     RAFTKV_SESSION_ENDED = 3
@@ -459,8 +459,8 @@ int raftkv_session_get_state(const struct raftkv_session *session);
 const struct raftkv_failure *raftkv_session_failure(const struct raftkv_session *session);
 /* The ID of the session's lease; 0 until the session has started. */
 uint64_t raftkv_session_lease(const struct raftkv_session *session);
-/* For writes, including those of leases: executes the request in the session, once that has
- * started. Its answer is limited to 64 KiB. */
+/* For writes, including those of leases: executes the request in the session, once the session has
+ * started. The request's answer is limited to 64 KiB. */
 void raftkv_request_set_session(struct raftkv_request *request, struct raftkv_session *session);
 
 /* ---- registrations ---- */
@@ -508,7 +508,7 @@ enum raftkv_lock_state {
     RAFTKV_LOCK_HELD = 1, /* no other session holds it */
     RAFTKV_LOCK_UNSURE =
         2,               /* its session is unsure, so another may hold it; HELD or LOST follows */
-    RAFTKV_LOCK_LOST = 3 /* or it was never acquired; see raftkv_lock_failure() */
+    RAFTKV_LOCK_LOST = 3 /* lost or never acquired; see raftkv_lock_failure() */
 };
 
 /* Called whenever the lock's state changes. */
@@ -527,8 +527,8 @@ typedef void (*raftkv_lock_callback)(void *data, struct raftkv_lock *lock, int s
 struct raftkv_lock *raftkv_lock_new(struct raftkv_session *session, const char *name,
                                     struct raftkv_bytes value, raftkv_lock_callback callback,
                                     void *data);
-/* Frees the lock. It is released when the client's events are next processed or the client is
- * freed. Takes NULL; returns NULL. */
+/* Frees the lock object. The lock in the cluster is released when the client's events are next
+ * processed, or when the client is freed. Takes NULL; returns NULL. */
 struct raftkv_lock *raftkv_lock_free(struct raftkv_lock *lock);
 /* Waits until the lock is held, at most `milliseconds` (-1: no limit). Returns as raftkv_call()
  * does. */

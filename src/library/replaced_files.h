@@ -1,11 +1,14 @@
 /*
- * replaced_files: remembers across restarts which clusters were replaced. Each has a file,
- * replaced-clusters/ID, which the user deletes to go back. Its lines name the CAs of the clusters
- * that have claimed the replacement, and it applies only to nodes of those CAs. An empty file, as
- * 0.7.0 wrote it, applies to all.
+ * replaced_files: remembers across restarts which clusters a restore has replaced.
  *
- * All of these directories are read, and the first that the caller owns and can write gets the
- * record: that of the TLS files, the user's state directory, $STATE_DIRECTORY/raftkv, the fallback.
+ * Each replaced cluster has a file, replaced-clusters/ID, which the user deletes in order to use
+ * that cluster again. The file's lines name the CAs of the clusters that have claimed the
+ * replacement, and the file applies only to nodes of those CAs. An empty file, as 0.7.0 wrote it,
+ * applies to all nodes.
+ *
+ * The files are looked for in the directory of the TLS files, the user's state directory,
+ * $STATE_DIRECTORY/raftkv and the caller's fallback directory. A new file goes to the first of
+ * these directories that the caller owns and can write to.
  */
 #pragma once
 

@@ -20,11 +20,11 @@ struct upkeep {
     struct archive *archive;
 
     uint64_t cluster_id, timeline;
-    /* When the archive last advanced, or the archiver started; when the cluster last answered, or
-     * 0. The caller sets both. Files age between the two, so that they also expire on a full disk.
-     */
+    /* `advanced_at` is when the archive last advanced, or else when the archiver started.
+     * `answered_at` is when the cluster last answered, or 0. The caller sets both. The time between
+     * them counts toward the age of the files, so that files also expire on a full disk. */
     uint64_t advanced_at, answered_at;
-    /* Only with a good base can the changes that are being archived be restored. */
+    /* The state of the base backup. The archived changes can be restored only with a good base. */
     enum { BASE_NONE, BASE_UNVERIFIED, BASE_GOOD } base_state;
     struct archive_file base; /* the newest base */
     struct stat base_status;  /* of that base's file, at the last check */

@@ -14,7 +14,8 @@ struct issuer {
     struct authority authority;
     struct trust trust; /* the CA and its CRL, if it has one */
     STACK_OF(X509) * issued;
-    struct rotation rotation; /* from or to this CA, while the nodes trust both; may be empty */
+    /* A rotation from or to this CA while both are trusted; may be empty. */
+    struct rotation rotation;
 };
 
 #define ISSUER_NULL ((struct issuer){.lock = -1})

@@ -5,7 +5,7 @@
 #include "client/transport/transport.h"
 #include "tls/certificates/certificates.h"
 
-/* Must not be moved once it is open. */
+/* A connection to the local node's cluster. It must not be moved in memory once it is open. */
 struct local_cluster {
     bool exists;                 /* this machine has a node that uses the CA */
     struct transport *transport; /* NULL: the cluster cannot be used, as `failure` says */
@@ -23,7 +23,7 @@ void local_cluster_close(struct local_cluster *cluster);
 enum holder_state {
     HOLDER_UNCHECKED, /* no node has answered */
     HOLDER_UNKNOWN,
-    HOLDER_KNOWN, /* as a user or member, or from an invitation */
+    HOLDER_KNOWN, /* the name is that of a user or member, or from an invitation */
 };
 
 struct holder_record {

@@ -38,7 +38,7 @@ struct invocation {
     struct transport *transport; /* NULL for COMMAND_LOCAL */
     struct output output;
     struct command_failure failure;
-    bool has_written; /* so a later failure must not say that nothing was changed */
+    bool has_written; /* if set, a failure must not say that nothing was changed */
 };
 
 /* The fail_...() functions record the failure, and return the exit status for the caller to return.

@@ -9,8 +9,8 @@
 
 #include "base/error.h"
 
-/* The most levels of directories between the top and a pushed or pulled file. A walk holds a
- * descriptor for each level. */
+/* The maximum depth of a pushed or pulled file, in directories below the top one. It is limited
+ * because a walk holds a descriptor for each level. */
 enum { FILE_DEPTH_MAX = 64 };
 
 /* The suffix of the hidden work directory that pull keeps beside the pulled directory. Push leaves

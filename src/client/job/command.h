@@ -15,7 +15,7 @@ struct job_command {
     int input;    /* -1: the caller's standard input */
     sigset_t mask;
     uint64_t timeout_ms;   /* the command is killed after this time; 0: no limit */
-    bool kill_descendants; /* kill them even if the command exits normally */
+    bool kill_descendants; /* kill the descendants even if the command exits normally */
     bool captures_output;  /* collect stdout and stderr instead of passing them through */
     bool echoes_output;    /* also copy the captured output to standard error */
     bool shares_output;    /* a summary follows on standard output; see shared_output.h */
@@ -29,7 +29,7 @@ struct job_command {
 struct job_outcome {
     int wait_status; /* 0: success */
     bool timed_out;
-    bool has_written; /* to standard output; known only with `shares_output` */
+    bool has_written; /* the command wrote to stdout; known only with `shares_output` */
     size_t output_size;
     char output[JOB_OUTPUT_MAX]; /* the end of what was captured */
 };

@@ -11,7 +11,7 @@ struct descendants {
     pid_t root;
     pid_t only_group, except_group;
     pid_t only_session;
-    bool only_busy; /* running, or waiting for a CPU or a disk */
+    bool only_busy; /* only processes that run, or wait for a CPU or a disk */
     pid_t except_process;
     /* Excludes the children of `root` that are older than the process `first`, and their
      * descendants. `since_ms` is CLOCK_BOOTTIME just before that process was created. */

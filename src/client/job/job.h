@@ -3,11 +3,11 @@
  * raftkvctl is killed. It knows nothing of locks or watches. May use output and the library's loop.
  *
  *   front             the process that the user started (front.c)
+ *     supervisor      runs the caller's function (supervisor.c)
  *       command       the user's command
  *
  * With a terminal, the command is in the front's process group, so that the terminal treats both
  * alike. Without one, it gets a new group, so that its "kill 0" spares the caller.
- *                     both alike; otherwise in a new one, so that "kill 0" spares the caller
  *
  * 1. The front forks the supervisor and relays signals to it.
  * 2. The supervisor forks the command and then starts a session of its own, where a signal to the

@@ -73,8 +73,8 @@ static struct file_identity identity_of(int fd) {
                                       status.stx_btime.tv_nsec};
 }
 
-/* Returns the permissions that the kernel gives to a new entry of `parent`, from which the result
- * borrows. */
+/* Returns the permissions that the kernel gives to a new entry of the directory `parent`. The
+ * result borrows memory from `parent`. */
 static struct file_permissions as_created(const struct file_permissions *own,
                                           const struct file_permissions *parent, mode_t umask) {
     struct file_permissions created = {
@@ -90,8 +90,8 @@ static struct file_permissions as_created(const struct file_permissions *own,
     return created;
 }
 
-/* Returns `result` with each attribute in which `own` differs from `before`. The result borrows
- * from the arguments. */
+/* Returns `result`, after copying into it each attribute of `own` that differs from `before`. The
+ * returned value borrows memory from the arguments. */
 static struct file_permissions with_changes(struct file_permissions result,
                                             const struct file_permissions *before,
                                             const struct file_permissions *own) {
@@ -103,7 +103,8 @@ static struct file_permissions with_changes(struct file_permissions result,
         result.acl = own->acl;
     if (bytes_compare(buffer_bytes(&own->default_acl), buffer_bytes(&before->default_acl)) != 0)
         result.default_acl = own->default_acl;
-    /* chmod +x on a generated file does not say who may read it. */
+    /* If --prepare= has changed no read or write bit, as with chmod +x, it has not chosen who may
+     * read the file. Only its other bits are taken over. */
     if (S_ISREG(own->mode) && ((own->mode ^ before->mode) & DEFFILEMODE) == 0)
         result.mode |= own->mode & ~(mode_t)DEFFILEMODE;
     else if (own->mode != before->mode)
@@ -128,7 +129,7 @@ static mode_t limit_mode(struct adoption *adoption, const char *path, mode_t mod
 
 /* ---- setting the permissions ---- */
 
-/* Sets the permissions of one path. It gets `usual`, except for what --prepare= has changed. */
+/* Gives one path the permissions `usual`, except for the attributes that --prepare= has changed. */
 static int adopt(struct adoption *adoption, int fd, const char *path,
                  const struct file_permissions *parent, struct file_permissions usual) {
     _cleanup_(file_permissions_deinit) struct file_permissions own = {0};
@@ -185,8 +186,8 @@ int candidate_permissions_set(struct candidate_permissions *permissions, struct 
     struct adoption adoption = {permissions, target, .is_prepared = permissions->given.count > 0};
     const struct directory_walk walk = {
         .visit = adopt_entry, .data = &adoption, .top = target->path};
-    /* Read them after --prepare= too, because the administrator may have restricted a path
-     * meanwhile. */
+    /* Read the directory's permissions again after --prepare=, because the administrator may have
+     * restricted a path meanwhile. */
     int r = pull_target_read_permissions(target, &permissions->directory, failure);
 
     if (r != 0)

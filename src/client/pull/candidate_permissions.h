@@ -3,9 +3,9 @@
 
 #include "client/pull/target.h"
 
-/* Starts zeroed. */
+/* The permissions of the version that is being built. The caller zeroes this struct before use. */
 struct candidate_permissions {
-    struct file_permissions directory, top; /* those of the target, and of the candidate */
+    struct file_permissions directory, top; /* of the pulled directory and of the candidate */
     struct permission_table given;          /* what each path was given before --prepare= */
     mode_t umask;                           /* the umask with which --prepare= runs */
 };

@@ -26,7 +26,8 @@ struct version_id held_version_load(const struct pull_target *target) {
 
     if (fd < 0 || read(fd, text, sizeof text - 1) < 0 || target->revision == 0)
         return id;
-    /* The file is out of date if another pull has installed a later revision without writing it. */
+    /* Use the saved version ID only if it is as new as the directory. Another pull may have
+     * installed a later revision without saving that revision's ID. */
     if (strtoull(text, &rest, 10) >= target->revision && strlen(rest) == sizeof id.text)
         memcpy(id.text, rest + 1, sizeof id.text);
     return id;

@@ -158,8 +158,8 @@ static int run_command_once(const struct pull_hooks *hooks, uint64_t revision,
     return run_hook("The command", "command-timeout", &command, outcome, failure);
 }
 
-/* First waits for services that are starting. That wait is limited, because a start that hangs may
- * need the command to end it. */
+/* Before it runs the command, this waits for services that are starting. The wait is limited,
+ * because a service whose start hangs may need the command in order to recover. */
 int pull_hooks_run_command(const struct pull_hooks *hooks, uint64_t revision,
                            struct job_outcome *outcome, struct failure *failure) {
     struct starting_services services;

@@ -4,7 +4,7 @@
 
 #include "client/pull/tree_listing.h"
 
-/* Zeroed, it lists no file. */
+/* A zeroed manifest lists no file. */
 struct pull_manifest {
     uint64_t revision;
     uint8_t digest[FILE_DIGEST_SIZE];

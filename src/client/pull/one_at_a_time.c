@@ -47,9 +47,9 @@ static void try_again_later(struct pull *pull, const char *problem) {
 
 /* ---- stops ---- */
 
-/* Whether this machine knows that an unfinished trial of its own is no failure. Either an outage
- * has kept it from withdrawing the trial, or it has installed a later revision, and a restore of
- * the cluster has brought the trial back. */
+/* Whether `trial` is an unfinished trial of this machine that must not stop the rollout. There are
+ * two cases: an outage kept the machine from withdrawing the trial; or the machine has since
+ * installed a later revision, and a restore of the cluster has brought the old trial back. */
 static bool is_void(const struct pull *pull, const struct rollout_report *trial) {
     const struct rollout_report *own = &pull->reporter.report;
 
@@ -92,7 +92,7 @@ static bool wait_for_others(struct pull *pull) {
                       earlier->place == PLACE_FIRST ? "its rollback" : "this machine's last turn");
     pull_report_problem(&pull->report, PULL_TURN, problem);
     pull_set_state(pull, MACHINE_WAITING);
-    pull_schedule(pull, PULL_TURN, !stop); /* the watch does not see a report that changes */
+    pull_schedule(pull, PULL_TURN, !stop); /* also poll, as the watch misses changed reports */
     turn_leave(&pull->turn);
     turn_watch_records(&pull->turn);
     return true;
@@ -105,7 +105,8 @@ static int announce(struct attempt *attempt, struct failure *failure) {
     return turn_set_trial(&attempt->pull->turn, TRIAL_VERSION, &attempt->trial, failure);
 }
 
-/* Looks for a stray file first, so that a machine that cannot install anything writes no trial. */
+/* Checks the directory for files that pull has not written before it writes a trial. A machine that
+ * cannot install any version must not stop the rollout. */
 static int before_prepare(void *data, struct failure *failure) {
     _cleanup_(tree_listing_deinit) struct tree_listing files = {0};
     struct attempt *attempt = data;
@@ -146,8 +147,8 @@ static int connect_again(struct pull *pull, struct failure *failure) {
     return r != 0 ? r : turn_probe(&pull->turn, fresh, failure);
 }
 
-/* Deletes this machine's trial, and any trial that is not a stop of the current version. A version
- * that has once failed is therefore tried again if it is pushed again later. */
+/* Deletes this machine's trial, and all other trials except one that stops the current version. An
+ * earlier version that has failed is therefore tried again if it is pushed again. */
 static int delete_trials(struct attempt *attempt) {
     struct rollout_turn *turn = &attempt->pull->turn;
     const struct rollout_entry *trials = turn->records.trials;
@@ -234,7 +235,8 @@ static char *roll_back(struct attempt *attempt) {
     return xasprintf("%s %s%s", attempt->failure.message, result, command);
 }
 
-/* Before the exchange, only --prepare= judges the version, unless pull's own stop has killed it. */
+/* Whether the new version may have caused the failure. Before the files are installed, only a
+ * failure of --prepare= counts, and not if --prepare= was killed because pull is stopping. */
 static bool blames_version(const struct attempt *attempt, enum machine_state state) {
     const struct job_outcome *prepared = &attempt->update.prepared;
 
@@ -255,7 +257,7 @@ static void handle_failure(struct attempt *attempt, enum machine_state state) {
         pull_report_update(&pull->report, &attempt->update, &attempt->failure);
     if (stops) {
         pull_describe(pull, &failed, state, reason, outcome);
-        pull_set_state(pull, MACHINE_WAITING); /* readers take the failure from the trial */
+        pull_set_state(pull, MACHINE_WAITING); /* the trial, not the report, shows the failure */
         if (state == MACHINE_FAILED && (pull->target.command_due || pull->keeps_failed_files))
             report->place = PLACE_FIRST;
     } else {
@@ -279,7 +281,8 @@ static void handle_success(struct pull *pull) {
     pull->keeps_failed_files = false;
     pull->reporter.report.place = PLACE_NORMAL;
     pull_note_installed(pull);
-    /* This machine may have completed the version. After an error, a later turn records that. */
+    /* This machine may be the last one to install the version, which is then recorded as completed.
+     * If that write fails, a later turn repeats it. */
     if (!version_equal(pull->turn.records.completed.report.held, pull->version.id))
         (void)turn_read_records(&pull->turn, &pull->version, &ignored);
     pull_schedule(pull, PULL_TURN, false);
@@ -323,7 +326,8 @@ static void use_turn(struct pull *pull) {
     struct rollout *records = &pull->turn.records;
     const struct raftkv_failure *unreadable;
 
-    /* The records are read before the keys, because any request lets the mirror change. */
+    /* Read the rollout's records before the keys, because the mirror of the keys can change during
+     * any request. */
     if (turn_begin(&pull->turn, &attempt.failure) != 0 ||
         read_records(pull, &attempt.failure) != 0) {
         try_again_later(pull, attempt.failure.message);

@@ -14,7 +14,7 @@ struct permission_row {
     struct file_identity identity; /* kept only in memory */
 };
 
-/* Zeroed, it is empty. */
+/* A zeroed table is empty. */
 struct permission_table {
     struct permission_row *rows; /* sorted by path */
     size_t count;

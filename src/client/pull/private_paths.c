@@ -1,5 +1,6 @@
-/* A path is recorded unless all users may read it, or it has only inherited its permissions. So a
- * change to the directory itself still reaches its ordinary files. */
+/* Pull records a path as private unless all users may read it, or it has only inherited its
+ * permissions. Other paths keep inheriting, so a change to the permissions of the pulled directory
+ * still reaches its ordinary files. */
 #include "client/pull/private_paths.h"
 
 #include <errno.h>
@@ -13,7 +14,8 @@
 #include "client/input/walk.h"
 #include "client/output/notice.h"
 
-/* The row for the permissions that the directory had when its version was written. */
+/* The name of a special row in the table of private paths. That row holds the permissions that the
+ * pulled directory had when the installed files inherited theirs from it. */
 #define INHERITED "/"
 
 enum { ABSENT_FILES_MAX = 10000, RECORD_SIZE_MAX = 1 << 30 };
@@ -148,8 +150,8 @@ static int scan_entry(void *data, struct walk_entry *entry, struct failure *fail
         return r;
     if (type == S_IFREG) /* only --prepare= decides what is executable */
         own.mode &= S_IFMT | DEFFILEMODE;
-    /* A wider mode of the directory does not reach its subdirectories, which may be meant to stay
-     * private. */
+    /* If the administrator has opened the parent directory to more users, a subdirectory keeps its
+     * stricter mode, because it may be meant to stay private. */
     if (type == S_IFDIR && (parent.mode & ~own.mode & ACCESSPERMS) != 0)
         former = NULL;
     if (!(known && file_permissions_equal(known, &own)) &&

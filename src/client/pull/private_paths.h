@@ -9,7 +9,7 @@
 #include "base/error.h"
 #include "client/pull/permission_table.h"
 
-/* Zeroed, it is not loaded. */
+/* The record of private paths. Zero it before private_paths_load(). */
 struct private_paths {
     struct permission_table table;
     const char *directory;

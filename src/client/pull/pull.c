@@ -16,7 +16,7 @@
 #include "library/internal.h"
 
 enum { READ_RETRY_MS = 2000, COMMAND_TIMEOUT_DEFAULT_MS = 90000 };
-/* A machine counts as absent after --timeout=, within these bounds. */
+/* A silent machine counts as absent after --timeout=, which is clamped to these bounds. */
 enum { ABSENT_MIN_MS = 2000, ABSENT_MAX_MS = 20000 };
 
 /* ---- once ---- */

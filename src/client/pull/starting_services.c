@@ -36,7 +36,7 @@ static bool is_starting(const char *sub_state) {
     return starts_with(sub_state, "start");
 }
 
-/* ---- which ones count ---- */
+/* ---- which services pull waits for ---- */
 
 static bool is_part_of_name(char c) {
     return isalnum((unsigned char)c) || c == '-' || c == '_';

@@ -1,9 +1,8 @@
 /*
- * The services that are starting, and may have read the previous files. systemd merges a reload
- * into a running start, so that it succeeds without any effect.
- *
- * A service counts if it is ordered after pull's unit, or if the command has its name as a word.
- * Without systemd, there is none.
+ * Finds the services that are starting, and may have read the previous files. Pull waits for them,
+ * because systemd merges a reload into a running start, so that the reload succeeds without any
+ * effect. Pull considers a service if it is ordered after pull's unit, or if its name is a word of
+ * the user's command. Without systemd, no service is found.
  */
 #pragma once
 
@@ -26,5 +25,6 @@ void starting_services_find(struct starting_services *ret, char **command);
  * services whose starts have ended from the list. */
 void starting_services_wait(struct starting_services *services, uint64_t limit_ms,
                             struct job_background background);
-/* Returns what has become of the start. START_REPLACED means that a later start has replaced it. */
+/* Returns the current state of the service's recorded start. START_REPLACED means that the service
+ * has been started again since. */
 enum start_state starting_service_state(const struct starting_service *service);

@@ -186,10 +186,11 @@ int pull_run_command(struct pull *pull) {
     pull_report_command(&pull->report, &outcome);
     if (r != 0) {
         pull_report_problem(&pull->report, PULL_COMMAND, failure.message);
-        pull_schedule(pull, PULL_COMMAND, pull->target.revision > 0); /* not without files */
+        pull_schedule(pull, PULL_COMMAND, pull->target.revision > 0); /* retry only with files */
     }
     if (pull->invocation->arguments->one_at_a_time) {
-        /* This was the command of a rollback. Only a turn can make the machine current. */
+        /* The command has run for files that a rollback has put back. Its success does not make the
+         * machine current; only installing the new version in a turn does. */
         if (r == 0 && report->place == PLACE_FIRST && !pull->keeps_failed_files)
             report->place = PLACE_NORMAL;
         if (r == 0 && pull->due[PULL_TURN] != LOOP_NEVER)

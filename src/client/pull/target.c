@@ -138,8 +138,8 @@ static int refuse_file(const struct pull_target *target, const char *path,
 
 /* ---- the manifests ---- */
 
-/* Renames NEXT to INSTALLED. The exchange is synced first, so that the name is true after a
- * crash. */
+/* Renames the manifest NEXT to INSTALLED. The exchange of the directories is synced first, so that
+ * no crash leaves an INSTALLED manifest beside the old files. */
 static int note_installed(const struct pull_target *target) {
     if (fsync(target->parent) < 0 || renameat(target->work, NEXT, target->work, INSTALLED) < 0 ||
         fsync(target->work) < 0)
@@ -396,7 +396,8 @@ static int exchange_directories(const struct pull_target *target) {
     return r < 0 ? -errno : 0;
 }
 
-/* mv(1) copies a directory that it cannot rename, and the copy is not part of the image. */
+/* Fails for a directory that is part of a container's image. The message advises mv(1), which
+ * copies a directory that it cannot rename; the copy is then no longer part of the image. */
 static int refuse_image(const struct pull_target *target, struct failure *failure) {
     _cleanup_free_ char *path =
         text_shell_word((const uint8_t *)target->path, strlen(target->path));
@@ -408,7 +409,8 @@ static int refuse_image(const struct pull_target *target, struct failure *failur
                        path, path, path, path);
 }
 
-/* Exchanges the directories, and records that. `r` is the caller's result of creating NEXT. */
+/* Exchanges the candidate with the pulled directory, and records the new version as installed. The
+ * caller has just created the manifest NEXT, and passes the result of that step as `r`. */
 static int switch_to_next(struct pull_target *target, int r, uint64_t revision,
                           struct failure *failure) {
     if (r == 0 && fsync(target->work) < 0)
@@ -465,8 +467,9 @@ static bool has_files_of(int at, const char *name, const struct pull_manifest *m
            tree_listing_digests_equal(files.digest, manifest->digest);
 }
 
-/* Applies to the previous files any mode that was restricted since the exchange. Their manifest
- * covers the modes, but is rewritten only if one changes, because the disk may be full. */
+/* Before a rollback: if a path's mode was restricted since the exchange, restricts that path in the
+ * previous version too. That version's manifest covers the modes. It is rewritten only if a mode
+ * changes, because the disk may be full. */
 static int restrict_previous(const struct pull_target *target, const struct pull_manifest *previous,
                              struct failure *failure) {
     _cleanup_(tree_listing_deinit) struct tree_listing files = {0};

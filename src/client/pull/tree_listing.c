@@ -10,7 +10,7 @@
 
 struct scan {
     const char *top;
-    struct buffer files; /* struct listed_file */
+    struct buffer files; /* an array of struct listed_file */
     EVP_MD *algorithm;
     EVP_MD_CTX *whole, *single;
 };

@@ -14,7 +14,7 @@ struct listed_file {
     uint8_t digest[FILE_DIGEST_SIZE];
 };
 
-/* Zeroed, it is empty. */
+/* A zeroed listing is empty. */
 struct tree_listing {
     struct listed_file *files; /* all but the directories, sorted by path */
     size_t count;

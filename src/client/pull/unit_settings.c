@@ -144,7 +144,7 @@ static const char *check_value(struct settings_file *file, const char *start, in
     end = skip_to(at, '\n');
     check_backslashes(file, at, end);
     if ((key == PREPARE || key == COMMAND) && !(is_quoted && *at == '#'))
-        return end; /* the shell skips the comment */
+        return end; /* this value goes to a shell, which ignores a trailing comment */
     for (; at < end; at++)
         if ((*at == '#' || *at == ';') && strchr(BLANKS "'\"", at[-1])) {
             report_at(file, at, key >= 0,
@@ -236,7 +236,8 @@ int pull_settings_apply(struct invocation *invocation, struct arguments *argumen
     struct settings_file file = {.path = arguments->settings};
     int r = file_load(file.path, 0, SETTINGS_SIZE_MAX, &text);
 
-    /* A drop-in may name another file, or a User= who cannot read this one. */
+    /* An unreadable settings file is only a warning, because a drop-in may name another file, or a
+     * User= who cannot read this one. */
     if (r < 0)
         report_at(&file, NULL, false, "the file cannot be checked: %s.", strerror(-r));
     file.text = r < 0 ? "" : (const char *)text.data;

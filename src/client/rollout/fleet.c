@@ -127,7 +127,8 @@ static bool is_up_to_date(const struct fleet *fleet, const struct rollout *rollo
            (report->seen > fleet->changed_after || !starts_with(fleet->prefix, rollout->prefix));
 }
 
-/* A pull of 0.8.0 also stops for a change of backends, and for the completed version. */
+/* Whether a pull of 0.8.0 is waiting. Such a pull also stops after a failure with changed backends,
+ * or with a version that was already completed. */
 static bool has_waiting_old_pull(const struct rollout *rollout) {
     for (size_t i = 0; i < rollout->machine_count; i++) {
         const struct rollout_entry *machine = &rollout->machines[i];

@@ -1,7 +1,7 @@
 /*
- * The keys of a rollout, and their values, which are JSON objects. Those for the prefix "nginx/"
- * are in the folder ".rollouts/nginx//". No name in a folder has two slashes in a row, which keeps
- * it apart from the folder of "nginx/sites/".
+ * The keys of a rollout, and their values, which are JSON objects. The keys for the prefix "nginx/"
+ * are in the folder ".rollouts/nginx//". No name within a folder has two slashes in a row, so these
+ * keys cannot collide with those for "nginx/sites/".
  */
 #pragma once
 

@@ -4,7 +4,7 @@
 
 #include "client/rollout/record.h"
 
-/* Zeroed, it reports nothing. */
+/* A zeroed reporter writes no report. */
 struct reporter {
     struct rollout_report report; /* the caller changes it; reporter_advance() sends it */
     const char *prefix;
@@ -19,7 +19,7 @@ struct reporter {
     uint64_t retry_at; /* the end of the pause after a failure, as loop_now() */
     uint64_t retry_ms;
     bool has_ended_predecessor;
-    char *obstacle; /* why the cluster refuses the report; NULL: it does not */
+    char *obstacle; /* why the cluster refuses the report; NULL if it is accepted */
 };
 
 /* The prefix must outlive the reporter. The machine counts as absent after `ttl_ms` of silence. */

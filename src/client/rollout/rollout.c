@@ -171,8 +171,9 @@ static uint64_t if_completed_at(const struct fleet *fleet, const struct rollout 
     return version_equal(version.id, rollout_completed(rollout)->held) ? revision : 0;
 }
 
-/* Returns a revision that had the completed version, or 0. The revision that the last push has
- * printed is preferred, because the machines' own may be weeks old and compacted. */
+/* Returns a revision at which the prefix had the completed version, or 0. The revision that the
+ * last push has printed is preferred, because the revision in the machines' reports may be weeks
+ * old and compacted. */
 static uint64_t find_completed_revision(const struct fleet *fleet, const struct rollout *stopped,
                                         uint64_t printed) {
     uint64_t revision = if_completed_at(fleet, stopped, printed);
@@ -180,7 +181,8 @@ static uint64_t find_completed_revision(const struct fleet *fleet, const struct 
     ROLLOUT_EACH(rollout, fleet) {
         revision = revision ?: if_completed_at(fleet, stopped, rollout->push.undo);
     }
-    /* For a wider prefix, an old revision would also undo the pushes for other services. */
+    /* Do not fall back to the machines' old revision if the selected prefix is wider than the
+     * stopped rollout's. Reverting to it would also undo the pushes for other services. */
     if (revision > 0 || !starts_with(fleet->prefix, stopped->prefix))
         return revision;
     return if_completed_at(fleet, stopped, rollout_completed(stopped)->revision);
@@ -227,7 +229,8 @@ static void advise_revert(const struct fleet *fleet, uint64_t printed) {
 
 /* ---- push ---- */
 
-/* Without access control, the cluster knows no user, so the local account stands in. */
+/* Records who is pushing. Without access control the cluster knows no user, so the record names the
+ * local account. */
 static void describe_pusher(struct invocation *invocation, struct push_record *record) {
     Raftkv__V1__WhoAmIRequest body = RAFTKV__V1__WHO_AM_IREQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;

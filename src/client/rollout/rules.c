@@ -55,8 +55,9 @@ static bool takes_turns(const struct rollout_entry *machine) {
     return machine->state != MACHINE_ABSENT && machine->report.place != PLACE_NONE;
 }
 
-/* Whether the version of `holder` is incomplete as long as `other` lacks it. It is not if `other`
- * has a failure of its own, or has only started after `holder` had finished. */
+/* Whether the machine `other` must install the version that `holder` has before that version counts
+ * as completed. It need not if it has a failure of its own, or has only started after `holder` had
+ * finished. */
 static bool is_awaited(const struct rollout_entry *other, const struct rollout_entry *holder) {
     if (holder->report.state != MACHINE_CURRENT || other->report.place == PLACE_FIRST)
         return true;
@@ -70,7 +71,7 @@ static bool holds_completed(const struct rollout *rollout, const struct rollout_
     if (!takes_turns(holder) || !*held.text ||
         version_equal(held, rollout->trials[TRIAL_VERSION].report.wanted))
         return false;
-    /* A machine that returns with old files must not turn the record back. */
+    /* A machine that returns with old files must not make its old version the completed one. */
     if (!version_equal(held, rollout->version.id) &&
         holder->report.revision <= rollout->completed.report.revision)
         return false;

@@ -6,7 +6,7 @@
 
 #include "client/rollout/record.h"
 
-/* A report with the key that it was read from. Zeroed, there is no such key. */
+/* A report with the key that it was read from. A zeroed entry means that the key does not exist. */
 struct rollout_entry {
     struct rollout_report report;
     char *key;

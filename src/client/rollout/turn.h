@@ -29,8 +29,9 @@ void turn_join_queue(struct rollout_turn *turn);
 bool turn_is_due(const struct rollout_turn *turn);
 /* Begins a turn that is due. Fails if the lock is lost. */
 int turn_begin(struct rollout_turn *turn, struct failure *failure);
-/* Reads the trials and the completed version. Unless that is `current`, also reads the reports of
- * the running machines, and records the version that they have completed. */
+/* Reads the rollout's trials and its completed version. If the completed version is not `current`,
+ * also reads the reports of the running machines, and records the version that they have
+ * completed. */
 int turn_read_records(struct rollout_turn *turn, const struct rollout_version *current,
                       struct failure *failure);
 /* Asks the cluster whether this machine still has the turn, and fails if not. */
@@ -46,6 +47,6 @@ void turn_amend_trial(struct rollout_turn *turn, const struct rollout_report *be
 int turn_probe(struct rollout_turn *turn, struct raftkv_client *fresh, struct failure *failure);
 /* Leaves the queue, and ends the watch of turn_watch_records(). */
 void turn_leave(struct rollout_turn *turn);
-/* Sets `may_continue` once a trial or a running machine may have gone since the records were read.
- */
+/* Starts a watch that sets `may_continue` when a trial, or the report of a running machine, may
+ * have been deleted since turn_read_records(). */
 void turn_watch_records(struct rollout_turn *turn);

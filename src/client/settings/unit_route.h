@@ -1,4 +1,5 @@
-/* unit_route: what the raftkvctl of another unit depends on, judged from its environment. */
+/* unit_route: finds out from a systemd unit's environment which TLS files and which node the
+ * raftkvctl in that unit uses. */
 #pragma once
 
 #include <stdbool.h>

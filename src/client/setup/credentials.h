@@ -29,8 +29,9 @@ int credentials_issue(struct task *task, const char *directory, const struct ide
                       EVP_PKEY *key, int64_t lifetime);
 
 /*
- * Creates the marker, and uses the token to get a certificate for the marker's key. If the token is
- * refused, a new marker is removed again. `peer_address` is NULL for a user.
+ * Creates the marker file (marker.h) with a private key, and uses the token to get a certificate
+ * for that key. If the token is refused, a new marker is removed again. `peer_address` is NULL for
+ * a user.
  */
 int credentials_request(struct task *task, const struct invitation_token *token,
                         struct marker *marker, const struct identity *identity,

@@ -1,9 +1,11 @@
 /*
- * dependents: the singletons and pulls that follow this machine when a command changes its cluster.
+ * dependents: the singletons and pulls that are affected when a command moves this machine to
+ * another cluster.
  *
- * A singleton that ends up in a second cluster gets the lock there too, and its unit runs twice.
- * One that keeps running stays with the old cluster until some later restart. So a command finds
- * them before its first change, and then disables or restarts them. Other clients are only named.
+ * A singleton that ends up in a second cluster gets the lock there too, and its unit runs twice. A
+ * singleton or pull that keeps running stays with the old cluster until some later restart. So a
+ * set-up command finds these units before its first change, and then disables or restarts them. It
+ * only names other clients to the user.
  */
 #pragma once
 

@@ -99,7 +99,7 @@ typedef uint64_t hazard_set;
 _Static_assert(HAZARD_COUNT <= 64, "a set has one bit for each hazard");
 
 enum verdict {
-    VERDICT_NONE,     /* it does not concern the command */
+    VERDICT_NONE,     /* the hazard does not concern the command */
     VERDICT_WARNS,    /* allowed, with a warning */
     VERDICT_OF_FORCE, /* a side effect of --force, which is announced */
     VERDICT_NEEDS_FORCE,

@@ -18,9 +18,9 @@ int machine_default_address(char **ret, struct failure *failure);
 char *machine_address_towards(const char *endpoint);
 
 enum host_place {
-    HOST_ELSEWHERE, /* or unknown */
-    HOST_LOOPBACK,  /* it has only loopback addresses */
-    HOST_HERE,      /* it has the address of another interface of this machine */
+    HOST_ELSEWHERE, /* the host is another machine, or is unknown */
+    HOST_LOOPBACK,  /* the host has only loopback addresses */
+    HOST_HERE,      /* the host has a non-loopback address of this machine */
 };
 
 /* Resolves a host name or IP address, and compares it with the addresses of this machine. */

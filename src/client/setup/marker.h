@@ -13,8 +13,8 @@
 
 struct marker {
     char *directory;
-    enum setup_command left_by; /* an earlier run of this command has created it */
-    EVP_PKEY *key;              /* NULL: it does not exist, or is another command's */
+    enum setup_command left_by; /* the command whose earlier run has left the marker */
+    EVP_PKEY *key;              /* NULL: there is no marker, or it is another command's */
     char *notes;                /* lines that the command needs when it is repeated; may be NULL */
 };
 

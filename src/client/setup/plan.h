@@ -1,4 +1,5 @@
-/* plan: decides what a set-up command does, from what was found. It reads and changes nothing. */
+/* plan: decides what a set-up command does, from a survey of the machine and its cluster. This
+ * module does no I/O. */
 #pragma once
 
 #include "client/setup/hazards.h"
@@ -7,7 +8,7 @@
 enum node_origin { NODE_NO_FILES, NODE_FROM_SETUP, NODE_BY_HAND };
 
 enum node_data {
-    DATA_NONE,         /* also for a node that has only waited */
+    DATA_NONE,         /* no data, or a node that has only waited to be added */
     DATA_HALF_WRITTEN, /* by an interrupted restore or recovery */
     DATA_OF_MEMBER,
     DATA_OF_REMOVED,
@@ -16,9 +17,9 @@ enum node_data {
 /* The machine's CA, compared with that of the token or of --authority=. */
 enum machine_ca {
     CA_NONE,
-    CA_EMPTY,      /* its directory has no key */
+    CA_EMPTY,      /* the CA's directory has no key */
     CA_INCOMPLETE, /* a key without ca.crt */
-    CA_PRIVATE,    /* the nodes cannot read its key */
+    CA_PRIVATE,    /* the nodes cannot read the CA's key */
     CA_SAME,
     CA_OTHER,
 };
@@ -36,7 +37,7 @@ enum own_certificate {
 enum old_cluster {
     CLUSTER_UNKNOWN,
     CLUSTER_SILENT,   /* no majority answers */
-    CLUSTER_ALONE,    /* this node is its only voter, and answers */
+    CLUSTER_ALONE,    /* this node is the only voter, and answers */
     CLUSTER_MAJORITY, /* a majority of the voters answers, but has no leader */
     CLUSTER_LEADER,
 };
@@ -50,8 +51,8 @@ enum rotated_ca { ROTATED_CA_VALID, ROTATED_CA_EXTERNAL, ROTATED_CA_EXPIRED, ROT
 
 /* Where the current rotation comes from. */
 enum rotation_origin {
-    ROTATION_NEW,     /* it exists only in memory */
-    ROTATION_SAVED,   /* an earlier run on this machine has created it */
+    ROTATION_NEW,     /* the rotation exists only in memory */
+    ROTATION_SAVED,   /* an earlier run on this machine has created the rotation */
     ROTATION_FOREIGN, /* its new key may be known to a thief, so another rotation follows */
 };
 
@@ -71,7 +72,7 @@ struct rotation_survey {
 struct survey {
     /* The machine: new_node_open() */
     enum node_origin origin;
-    bool has_file;      /* NAME.conf */
+    bool has_file;      /* NAME.conf exists */
     bool is_joined;     /* join has written NAME.conf */
     bool was_rehearsal; /* a rehearsal has created the node */
     enum node_data data;
@@ -86,23 +87,23 @@ struct survey {
 
     /* The cluster: survivors_find() */
     enum old_cluster cluster;
-    bool answers, is_outsider, is_damaged; /* this node */
-    bool has_newer, has_newer_damaged;     /* another member has a newer log */
-    bool has_moved, has_unverified;        /* see enum survivor_state */
-    bool has_vanished;                     /* a member has stopped since the command began */
-    bool others_run;                       /* any other node has answered */
-    bool original_serves;                  /* a majority of the original cluster answers */
-    bool original_may_serve;               /* an unidentified server has a member's address */
-    bool is_called;                        /* another machine dials the peer port */
+    bool answers, is_outsider, is_damaged; /* the state of this machine's node */
+    bool has_newer, has_newer_damaged; /* an intact, or a damaged, member is ahead of this one */
+    bool has_moved, has_unverified;    /* see enum survivor_state */
+    bool has_vanished;                 /* a member has stopped since the command began */
+    bool others_run;                   /* any other node has answered */
+    bool original_serves;              /* a majority of the original cluster answers */
+    bool original_may_serve;           /* an unidentified server has a member's address */
+    bool is_called;                    /* another machine dials the peer port */
 
     /* init --restore */
     bool is_other_backup;     /* the unfinished run has restored another backup */
-    enum evidence current_ca; /* that the CA has not been replaced */
+    enum evidence current_ca; /* whether the CA is still the cluster's */
     bool omits_settings;      /* neither backup nor options give the ports and the lifetime */
     enum intent intent;
     enum intent written_as; /* the choice of the unfinished run; a rehearsal counts as a copy */
     bool names_authority, names_directory; /* --authority= and --directory= were given */
-    bool has_default_port;                 /* in NAME.conf */
+    bool has_default_port;                 /* NAME.conf has the default client port */
     bool rehearsal_has_ca;                 /* an earlier rehearsal has put the CA on this machine */
     bool is_client; /* the caller or the machine has a client's files in the default places */
     /* join */
@@ -113,10 +114,10 @@ struct survey {
     bool was_replacing; /* the unfinished run was allowed to replace the files */
     /* leave */
     bool has_former_data;
-    bool owns_authority, owns_certificate; /* no other node or cluster uses them */
-    enum evidence key_copy;                /* that another member has the CA's key */
+    bool owns_authority, owns_certificate; /* no other node or cluster uses these files */
+    enum evidence key_copy;                /* whether another member has the CA's key */
     /* recover */
-    bool lacks_room; /* for a copy of the data */
+    bool lacks_room; /* the disk has no room for a copy of the data */
     /* certificate rotate */
     struct rotation_survey rotation;
 };
@@ -135,7 +136,7 @@ enum step {
     STEP_EXTEND_AUTHORITY = 1 << 9,
     STEP_FINISH_ROTATION = 1 << 10,
     STEP_NEW_ROTATION = 1 << 11,
-    STEP_COPY_AUTHORITY = 1 << 12,  /* --force omits it */
+    STEP_COPY_AUTHORITY = 1 << 12,  /* --force omits this step */
     STEP_REHEARSE = 1 << 13,        /* leave the caller's files alone */
     STEP_REPLACE_CLUSTER = 1 << 14, /* make clients refuse the old cluster */
     STEP_AVOID_PORTS = 1 << 15,     /* avoid the ports that the original's clients use */

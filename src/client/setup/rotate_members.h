@@ -8,16 +8,16 @@ typedef Raftkv__V1__RotateAuthorityResponse Answer;
 
 struct participant {
     struct contact contact;
-    Response *answer;       /* to the last request; NULL: that has failed */
+    Response *answer;       /* the response to the last request; NULL if it has failed */
     struct failure failure; /* of the last request */
     bool is_left_out;
-    bool is_done; /* it signs with the new CA, and has no record of the rotation */
+    bool is_done; /* the member signs with the new CA, and has no record of the rotation */
 };
 
 struct rotate {
     struct new_node node;
     const char *own_directory; /* may be NULL */
-    struct rotation rotation;  /* the current one */
+    struct rotation rotation;  /* the rotation in progress */
     struct participant members[MEMBERS_MAX + 1];
     size_t count;
 };

@@ -10,9 +10,9 @@
 enum survivor_state {
     SURVIVOR_LOST,
     SURVIVOR_RUNNING,
-    SURVIVOR_EMPTY,      /* it has no usable data, or has already joined the new cluster */
-    SURVIVOR_MOVED,      /* it belongs to another cluster */
-    SURVIVOR_UNVERIFIED, /* it hangs, or TLS fails */
+    SURVIVOR_EMPTY,      /* the node has no usable data, or has joined the new cluster */
+    SURVIVOR_MOVED,      /* the node belongs to another cluster */
+    SURVIVOR_UNVERIFIED, /* the node hangs, or TLS fails */
 };
 
 /* The strings are malloc'd lists with spaces, or NULL. */

@@ -24,7 +24,7 @@ struct task {
     struct json_object *tokens; /* of invitations, by the name of the node; may be NULL */
     char *awaits; /* the command that must be started before the task can finish; NULL: none */
     enum setup_command command;
-    unsigned default_port; /* for clients, without --port=; 0: the usual one */
+    unsigned default_port; /* the client port without --port=; 0: the usual port */
     char *subjects[HAZARD_COUNT];
     hazard_set announced;
     hazard_set refused; /* all hazards of the plan, once one of them has stopped the task */

@@ -43,7 +43,7 @@ struct manager {
     struct unit units[2];   /* the unit, and the one that it triggers */
     size_t count;
     uint64_t full_answers;
-    uint64_t losses;        /* how often the connection was lost, perhaps with calls */
+    uint64_t losses;        /* counts disconnections from systemd, which may lose calls */
     uint64_t reloaded_at;   /* loop_now() at systemd's last reload; the caller may reset it */
     struct failure failure; /* the last error of the connection or a query */
 

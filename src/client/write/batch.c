@@ -382,7 +382,8 @@ int batch_write(struct batch *batch) {
 
 /* ---- comparing ---- */
 
-/* The node compares, because the values of a batch's keys may not fit into a response. */
+/* The node does the comparing, because the current values of a batch's keys may not fit into a
+ * response. */
 int batch_compare(struct batch *batch) {
     _cleanup_free_ struct message *message = xcalloc(1, sizeof *message);
     _cleanup_(response_free) Response *response = NULL;

@@ -36,12 +36,13 @@ struct batch_item {
 struct batch {
     struct writes writes;
     bool conditional; /* if false, `expected` is ignored, and batches are smaller */
-    /* If not 0, a key that must be missing must have been missing since this revision. If the
-     * cluster cannot check that, batch_write() warns and sets this member to 0. */
+    /* If not 0, an item that expects its key to be missing also requires that the key has not
+     * existed since this revision. If the cluster cannot check that, batch_write() warns and sets
+     * this member to 0. */
     uint64_t absent_since;
     bool tolerates_no_space; /* NoSpace gives the outcome BATCH_NO_SPACE instead of an error */
-    /* A borrowed key and value, or an empty key. batch_write() fails unless the key has this value,
-     * and rewrites the key with each batch. */
+    /* A key that guards all batches: batch_write() fails unless the key has this value, and
+     * rewrites the key with each batch. Key and value are borrowed. An empty key means no guard. */
     struct batch_item guard;
 
     struct batch_item items[BATCH_ITEMS_MAX];

@@ -4,7 +4,7 @@
 #include "base/sorter.h"
 #include "client/write/exclusions.h"
 
-/* Zeroed, it is empty. */
+/* A zeroed struct holds no keys. */
 struct directory_keys {
     struct sorter *sorted;
     uint64_t count;

@@ -64,9 +64,9 @@ static const char *path_below(int top, const char *path) {
     return rest;
 }
 
-/* A pattern may be meant for the key, for the path from the directory `top`, or for the path as a
- * shell completes it. If it were read in only one way, a file that was to be left out could be
- * published. */
+/* Adds an --exclude= pattern in all three ways in which the user may have meant it: as a key, as a
+ * path below the directory `top`, and as a path that the shell has completed. With only one
+ * reading, push could publish a file that was to be left out. */
 static void add_pattern(struct exclusions *exclusions, int top, const char *pattern) {
     const char *prefix = exclusions->prefix;
     const char *path = without_dot(pattern), *rest = path_below(top, path);

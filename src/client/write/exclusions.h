@@ -9,7 +9,7 @@ struct exclusion {
     bool has_matched;
 };
 
-/* Zeroed, it is empty. */
+/* A zeroed struct excludes nothing. */
 struct exclusions {
     struct word_list patterns; /* owned */
     struct exclusion *list;

@@ -45,7 +45,8 @@ static void show_progress(const struct import *import) {
 
 /* ---- batches ---- */
 
-/* Records that the first `written` keys are done, and that the next `in_flight` may be. */
+/* Records that the first `written` keys are imported, and that the next `in_flight` keys may have
+ * been written too. */
 static void note_progress(const struct import *import, uint64_t in_flight) {
     uint64_t written = import->changes.dry_run ? 0 : import->written;
     char unknown[80] = "", until[48] = "";
@@ -92,8 +93,8 @@ static int preview_batch(struct import *import) {
     return status;
 }
 
-/* A batch that was sent again finds the keys of its own first attempt, and tells them by their
- * value. */
+/* A batch that was sent again finds the keys that its own first attempt has written. Their values
+ * distinguish them from keys that existed before. */
 static int count_kept(struct import *import) {
     struct batch *batch = import->batch;
     bool was_repeated = batch->writes.was_repeated;
@@ -199,7 +200,8 @@ static int import_keys(struct import *import, struct backup_keys *keys, struct f
     int r;
 
     import->only_checks = false;
-    /* How many keys the tombstones hide is known only at the end. */
+    /* If the backup has unfinished range deletes, the number of its keys is known only after all
+     * have been read. */
     if (keys->tombstones_count == 0 && keys->stored > import->skip)
         import->total = keys->stored - import->skip;
     while ((r = backup_keys_next(keys, &record, failure)) == 0) {

@@ -85,7 +85,8 @@ static void add_put(struct markers *markers, struct bytes key, uint64_t expected
         batch_append(markers->batch, &item);
 }
 
-/* A revert must also work in a full cluster, where it may be the way to free space. */
+/* Lets a revert continue if there is no space for its marker, because the revert may be the way to
+ * free space in a full cluster. */
 static bool tolerate_no_space(const struct markers *markers, int status) {
     struct command_failure *failure = &markers->plan->invocation->failure;
 
@@ -139,8 +140,8 @@ int markers_begin(struct markers *markers, struct write_plan *plan, struct batch
     markers->batch = batch_new(plan->invocation, false);
     if (!folder)
         return 0;
-    /* A revert may have to restore the marker of another run, so its own marker gets a unique
-     * name. */
+    /* The keys that a revert restores may include the marker of an earlier, unfinished revert. The
+     * revision in the name keeps this run's marker distinct from such a key. */
     markers->name = plan->pushes ? xstrdup(UNFINISHED_PUSH)
                                  : xasprintf(UNFINISHED_REVERT "%" PRIu64, plan->preview_revision);
     markers->top = xasprintf("%s%s", folder, markers->name);

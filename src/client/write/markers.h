@@ -4,11 +4,12 @@
 
 #include "client/write/write_plan.h"
 
-/* Zeroed, it is not in use, and markers_split() and markers_end() do nothing. */
+/* The markers of one push or revert. While the struct is zeroed, markers_split() and markers_end()
+ * do nothing. */
 struct markers {
     struct write_plan *plan;
     struct batch *batch; /* NULL: not in use */
-    char *name;          /* the end of each marker's key, after the folder */
+    char *name;          /* a marker's key is its folder followed by this name */
     char *top;           /* the marker of the whole prefix; NULL: there is none */
     char token[33];      /* the markers' value, which is unique to this run */
 };

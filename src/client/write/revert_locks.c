@@ -15,8 +15,8 @@ static struct bytes own_folder(struct bytes key) {
     return is_own ? folder : (struct bytes){0};
 }
 
-/* Whether `text` is the ID of the lease, which ends the key of a lock with any name. libraftkv
- * writes it in decimal, and etcd's clients in hexadecimal. */
+/* Whether `text` is the ID of the lease. The key of every lock ends with that ID, which libraftkv
+ * writes in decimal, and etcd's clients in hexadecimal. */
 static bool is_lease(struct bytes text, uint64_t lease) {
     _cleanup_free_ char *decimal = xasprintf("%" PRIu64, lease),
                         *hex = xasprintf("%" PRIx64, lease);

@@ -5,7 +5,7 @@
 
 enum { BROKEN_LOCKS_MAX = 100 };
 
-/* Zeroed, it is empty. */
+/* A zeroed struct lists no locks. */
 struct broken_locks {
     struct buffer names[BROKEN_LOCKS_MAX];
     size_t count;

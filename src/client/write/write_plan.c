@@ -53,8 +53,9 @@ static bool is_same_lease(const struct planner *planner, const Raftkv__V1__KeyVa
         return !plan->foreign;
     if (!planner->before->path) /* a chosen ID can be granted again */
         return lease->granted == lease->id || lease->granted <= old->modify_revision;
-    /* All new clusters count from 1, so their leases can agree by chance. A restored cluster has
-     * inherited its leases, or granted them at revisions that no other cluster uses. */
+    /* New clusters all count their revisions from 1, so unrelated leases of two such clusters can
+     * look equal by chance. A restored cluster has inherited its leases, or granted them at
+     * revisions that no other cluster uses. */
     if (plan->foreign && MAX(plan->preview_revision, lease->granted) < RESTORED_REVISION_MIN)
         return false;
     return original && original->granted == lease->granted && original->ttl_ms == lease->ttl_ms &&

@@ -18,7 +18,7 @@ struct plan_step {
     struct batch_item item;
 };
 
-/* Zeroed, it is empty. */
+/* A zeroed plan has no steps. */
 struct write_plan {
     struct invocation *invocation;
     const struct directory_keys *files; /* what a push writes; NULL for a revert */
@@ -44,8 +44,9 @@ struct write_plan {
     } * markers;
     size_t marker_count;
 
-    /* Where the printed revert command leads. It is set beforehand if the keys are those of an
-     * unfinished run or a stopped rollout. Otherwise plan_run() sets it, if it writes a key. */
+    /* The revision in the revert command that is printed for undoing this plan. It is set before
+     * plan_run() if the current keys are those of an unfinished run or a stopped rollout. Otherwise
+     * plan_run() sets it, if it writes a key. */
     uint64_t undo_revision;
 
     struct sorter *store, *postponed;
