@@ -8,9 +8,10 @@
 
 enum {
     TOKENS_MAX = 5000,
-    TOKEN_MS = 10,                /* the bucket gains one token in this time */
-    TOKENS_PER_RECENT_WRITE = 40, /* that must remain in the bucket */
-    HALF_LIFE_MS = 10 * 1000,     /* of the counts of recent writes */
+    TOKEN_MS = 10,            /* the bucket gains one token in this time */
+    RESERVE_BY_KEY = 5,       /* tokens that must remain, for each recent write of the key */
+    RESERVE_BY_CLIENT = 35,   /* further tokens, if that write came from the same client */
+    HALF_LIFE_MS = 10 * 1000, /* of the counts of recent writes */
     REPORT_DELAY_MS = 5000,
     SHOWN_KEY_SIZE = 400, /* in a message's text; RAFTKV_KEY has the whole key */
 };
@@ -35,13 +36,10 @@ static void age_counts(struct write_messages *messages, uint64_t now) {
             messages->recent[row][column] >>= halvings;
 }
 
-/* Counts a write, and returns about how many of that key and origin came shortly before it. */
-static uint64_t count_write(struct write_messages *messages, struct bytes key,
-                            const struct write_origin *origin) {
-    uint64_t hash = hash_more(key.size, key), least = UINT8_MAX;
+/* Counts the hash in the sketch, and returns about how often it was counted shortly before. */
+static uint64_t count_hash(struct write_messages *messages, uint64_t hash) {
+    uint64_t least = UINT8_MAX;
 
-    hash = hash_more(hash, text_bytes(origin->user.text));
-    hash = hash_more(hash, text_bytes(origin->address));
     for (size_t row = 0; row < SKETCH_ROWS; row++, hash >>= 16) {
         uint8_t *count = &messages->recent[row][hash % SKETCH_COLUMNS];
 
@@ -49,6 +47,18 @@ static uint64_t count_write(struct write_messages *messages, struct bytes key,
         *count += *count < UINT8_MAX;
     }
     return least;
+}
+
+/* Counts a write, and returns how many tokens it has to leave for others. The key also counts by
+ * itself, because a fleet can keep it busy although each machine writes rarely. */
+static uint64_t count_write(struct write_messages *messages, struct bytes key,
+                            const struct write_origin *origin) {
+    uint64_t hash = hash_more(key.size, key);
+    uint64_t reserve = RESERVE_BY_KEY * count_hash(messages, hash);
+
+    hash = hash_more(~hash, text_bytes(origin->user.text));
+    hash = hash_more(hash, text_bytes(origin->address));
+    return reserve + RESERVE_BY_CLIENT * count_hash(messages, hash);
 }
 
 static bool take_token(struct write_messages *messages, uint64_t reserve, uint64_t now) {
@@ -126,8 +136,7 @@ void write_messages_add(struct write_messages *messages, const struct kv_change 
     struct omitted_key *omitted;
 
     age_counts(messages, now);
-    if (take_token(messages, count_write(messages, change->key, origin) * TOKENS_PER_RECENT_WRITE,
-                   now)) {
+    if (take_token(messages, count_write(messages, change->key, origin), now)) {
         log_change(change, origin);
         return;
     }

@@ -2,9 +2,9 @@
  * The journal messages for LogWrites=, and their rate limit.
  *
  * By default, journald drops a service's messages beyond 10,000 in 30 seconds, whatever they are
- * about. A token bucket keeps the messages about writes below that. The more often a client has
- * written a key recently, the fuller the bucket must be for its next write to be logged. Busy keys
- * are thus left out first, and leave tokens for the others.
+ * about. A token bucket keeps the messages about writes below that. The more often a key was
+ * written recently, above all by the same client, the fuller the bucket must be for its next write
+ * to be logged. Busy keys are thus left out first, and leave tokens for the others.
  */
 #pragma once
 
@@ -23,7 +23,8 @@ struct omitted_key {
 /* Valid when zeroed. Times are host times. */
 struct write_messages {
     uint64_t full_at; /* when the bucket will be full again */
-    /* The recent writes by key and origin, in a count-min sketch (Cormode and Muthukrishnan). */
+    /* The recent writes by key, and by key and origin, in a count-min sketch (Cormode and
+     * Muthukrishnan). */
     uint8_t recent[SKETCH_ROWS][SKETCH_COLUMNS];
     uint64_t period; /* in which `recent` was last halved */
 

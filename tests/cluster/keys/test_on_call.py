@@ -121,6 +121,16 @@ def test_busy_keys_leave_room_for_others_and_all_omissions_are_counted(make_clus
     assert len(logged(node)) + omitted(node) == 20501 and omitted(node) > before
 
 
+def test_keys_that_a_whole_fleet_writes_leave_room_for_others(make_cluster):
+    node = make_cluster(1, SETTINGS).leader()
+    for machine in range(1, 251):
+        with Client(node.client_port, source=f"127.0.1.{machine}") as client:
+            put_all(client, [b"app/busy%d" % number for number in range(24)])
+    with node.client() as client:
+        put_all(client, [b"nginx/%d" % number for number in range(500)])
+    assert sum(entry[0].startswith("nginx/") for entry in logged(node)) == 500
+
+
 def test_mistaken_prefixes_are_reported(directory):
     def check(value):
         (directory / "n.conf").write_bytes(b"[Node]\nLogWrites=" + value)
