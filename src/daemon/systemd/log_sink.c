@@ -38,7 +38,7 @@ struct queue {
     size_t bytes, bytes_max;
 };
 
-/* The lanes' threads may speak too. */
+/* Guards the variables below. The lanes' threads log too, and another thread empties the queues. */
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static unsigned long dropped; /* messages, since the last that was taken */
 static const char *node_name; /* NULL: not known yet */
@@ -139,6 +139,18 @@ static enum delivery deliver(const char *text, size_t size) {
     return write_one(text, size);
 }
 
+/* The process ends right after a critical message, and must not wait: a failed disk may be the
+ * reason. If the journal's socket is full, standard error is a second way to the journal. */
+static enum delivery deliver_critical(const char *text, size_t size, const char *message) {
+    char line[LINE_SIZE];
+
+    if (deliver(text, size) == DELIVERED)
+        return DELIVERED;
+    if (!journal_path)
+        return FAILED;
+    return write_line(line, (size_t)snprintf(line, sizeof line, "<%d>%s\n", LOG_CRIT, message));
+}
+
 /* ---- the queues ---- */
 
 /* Returns false if no message waits, or if there is no room for it. */
@@ -231,7 +243,10 @@ static void sink(void *data, int priority, const char *message, const char *cons
     if (queue == &write_queue && !has_queues)
         open_queues();
     size = format(text, priority, message, fields, count);
-    result = own_queue.bytes + queue->bytes > 0 ? NO_ROOM : deliver(text, size);
+    if (priority == LOG_CRIT)
+        result = deliver_critical(text, size, message);
+    else
+        result = own_queue.bytes + queue->bytes > 0 ? NO_ROOM : deliver(text, size);
     if (result == FAILED || (result == NO_ROOM && !enqueue(queue, text, size)))
         dropped++;
     pthread_mutex_unlock(&mutex);
@@ -242,7 +257,9 @@ void log_sink_install(const char *node) {
 }
 
 void log_sink_install_at(const char *node, const char *journal) {
+    pthread_mutex_lock(&mutex);
     node_name = node;
     journal_path = journal;
+    pthread_mutex_unlock(&mutex);
     journal_set_sink(sink, NULL, journal ? "journal" : "console");
 }

@@ -135,7 +135,7 @@ static void a_full_pipe_is_not_waited_for(void **state) {
     close(ends[1]);
 }
 
-/* The queues stay in use afterwards, so this test comes last. */
+/* The queues stay in use afterwards, so the tests about writes come last. */
 static void messages_about_writes_wait_behind_the_nodes_own_and_are_bounded(void **state) {
     enum { WRITES = 8000 };
     int journal_socket = listen_as_journal(), received = 0, own_after = 0;
@@ -166,6 +166,27 @@ static void messages_about_writes_wait_behind_the_nodes_own_and_are_bounded(void
     unlink(path);
 }
 
+static void a_fatal_message_is_not_held_up_by_messages_about_writes(void **state) {
+    int journal_socket = listen_as_journal(), ends[2], saved = dup(STDERR_FILENO);
+    char text[64] = "";
+
+    (void)state;
+    assert_int_equal(pipe2(ends, O_NONBLOCK), 0);
+    log_sink_install_at("nodeA", path);
+    for (int i = 0; i < MANY; i++)
+        journal_with(LOG_NOTICE, (const char *const[]){MESSAGE_KEY_WRITTEN, NULL}, "Write.");
+    dup2(ends[1], STDERR_FILENO);
+    journal(LOG_CRIT, "The disk failed.");
+    dup2(saved, STDERR_FILENO);
+    close(journal_socket);
+    unlink(path);
+    assert_true(read(ends[0], text, sizeof text - 1) > 0);
+    assert_string_equal(text, "<2>The disk failed.\n");
+    close(saved);
+    close(ends[0]);
+    close(ends[1]);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_journal_that_reads_nothing_is_not_waited_for),
@@ -174,6 +195,7 @@ int main(void) {
         cmocka_unit_test(escaped_text_is_truncated_between_characters),
         cmocka_unit_test(a_full_pipe_is_not_waited_for),
         cmocka_unit_test(messages_about_writes_wait_behind_the_nodes_own_and_are_bounded),
+        cmocka_unit_test(a_fatal_message_is_not_held_up_by_messages_about_writes),
     };
     int failed;
 
