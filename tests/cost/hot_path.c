@@ -4,6 +4,7 @@
  * same program does the same work each time. It prints the number of requests of each work.
  *
  *   hot_path WORK...     puts | gets | pages | etcd-puts | etcd-gets | etcd-pages
+ *                        | few-puts | few-etcd-puts
  *
  * $LOG_WRITES is the leader's LogWrites=.
  */
@@ -168,6 +169,8 @@ static const struct work *find_work(const char *name) {
         {"etcd-puts", call_put, etcd_calls_await, 32, true},
         {"etcd-gets", call_get, etcd_calls_await, 32, false},
         {"etcd-pages", call_page, etcd_calls_await, 4, false},
+        {"few-puts", ask_put, await_answers, 16, true},
+        {"few-etcd-puts", call_put, etcd_calls_await, 8, true},
     };
 
     for (size_t i = 0; i < sizeof works / sizeof *works; i++)

@@ -36,26 +36,30 @@ def system():
     return f"{release['ID']} {release.get('VERSION_ID', '')} {platform.machine()}"
 
 
-def count(program, directory, log_writes=""):
+def count(program, directory, works, log_writes=""):
     """The instructions for one request of each work."""
     options = ["--tool=callgrind", f"--callgrind-out-file={directory}/part", "--dump-after=counted_work"]
     options += ["--toggle-collect=counted_work", "--toggle-collect=uncounted_*"]
     environment = {**os.environ, "GLIBC_TUNABLES": SAME_FUNCTIONS, "LOG_WRITES": log_writes}
     environment.pop("MALLOC_PERTURB_", None)  # meson sets it, which adds a memset to each allocation
-    command = ["valgrind", *options, program, *WORKS]
+    command = ["valgrind", *options, program, *works]
     result = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=600)
     if result.returncode != 0:
         sys.exit(f"hot_path ended with status {result.returncode}:\n{result.stderr}")
-    parts = [Path(f"{directory}/part.{i + 1}").read_text() for i in range(len(WORKS))]
+    parts = [Path(f"{directory}/part.{i + 1}").read_text() for i in range(len(works))]
     totals = [int(re.search(r"^totals: (\d+)", part, re.MULTILINE)[1]) for part in parts]
     requests = map(int, result.stdout.split())
-    return {work: total // n for work, total, n in zip(WORKS, totals, requests, strict=True)}
+    return {work: total // n for work, total, n in zip(works, totals, requests, strict=True)}
 
 
 def log_writes_is_cheap(program, counted):
+    """Two short runs show what the setting adds; they are alike, because earlier work changes a put's cost.
+    The limit refers to `counted`, because fixed costs inflate the figures of a short run."""
+    works = {"few-puts": "puts", "few-etcd-puts": "etcd-puts"}
     with tempfile.TemporaryDirectory() as directory:
-        with_setting = count(program, directory, OTHER_PREFIXES)
-    ratios = {work: with_setting[work] / counted[work] for work in ("puts", "etcd-puts")}
+        without = count(program, directory, works)
+        with_setting = count(program, directory, works, OTHER_PREFIXES)
+    ratios = {work: 1 + (with_setting[few] - without[few]) / counted[work] for few, work in works.items()}
     for work, ratio in ratios.items():
         print(f"{work} outside LogWrites=: {ratio:.4f} times as many, at most {ALLOWED_FOR_LOG_WRITES}")
     return max(ratios.values()) <= ALLOWED_FOR_LOG_WRITES
@@ -72,7 +76,7 @@ def main():
         print(f"skipped: needs recorded figures for {here}")
         return SKIPPED
     with tempfile.TemporaryDirectory() as directory:
-        counted = count(program, directory)
+        counted = count(program, directory, WORKS)
     if options == ["--record"]:
         FIGURES.write_text(json.dumps({**recorded, here: counted}, indent=4) + "\n")
         return 0
