@@ -46,11 +46,14 @@ class RegistrationHandle(Handle):
 
     async def set(self, value: Data) -> None:
         data, timeout = encode(value, "value"), self.driver.timeout_ms / 1000
+        was_open = not self.error
         change = self.driver.query(lambda: self.begin_change(data))
         if not change:
             raise TooLarge(f"The value has {len(data)} bytes, but at most 4 MiB are allowed.")
         await self.driver.wait(self, lambda: self.changes_written >= change, timeout)
         if self.changes_written < change:
+            if was_open and isinstance(self.error, Closed):
+                raise Closed(self.error.args[0], outcome_unknown=True)
             super().check()
             message = f"The value could not be written within {timeout:g} s. The registration keeps trying."
             raise Timeout(message, outcome_unknown=True)

@@ -1,6 +1,7 @@
 /* registration: a key that exists while its program runs. It is put with a session's lease, and
  * watched. When the session ends or the key is deleted, all starts again with a new session. */
 #include "base/limits.h"
+#include "base/outcome.h"
 #include "library/client.h"
 #include "proto/bytes.h"
 
@@ -23,6 +24,7 @@ struct raftkv_registration {
     bool has_started;            /* in any session */
     bool is_putting;             /* `call` is the put */
     bool needs_put;              /* no put of the latest value is in flight or has succeeded */
+    bool is_in_doubt;            /* a put may have taken effect since it was last current */
     bool told_active, told_current;
     struct raftkv_answer *failed;
 };
@@ -32,6 +34,8 @@ static void report(struct raftkv_registration *registration) {
     bool is_active = raftkv_registration_is_active(registration);
     bool is_current = raftkv_registration_is_current(registration);
 
+    if (is_current)
+        registration->is_in_doubt = false;
     if (is_active == registration->told_active && (!is_current || registration->told_current) &&
         !registration->failed)
         return;
@@ -54,12 +58,17 @@ static void restart(struct raftkv_registration *registration) {
 }
 
 static void take_failure(struct raftkv_registration *registration, const struct failure *failure) {
+    struct failure final = *failure;
+
+    registration->is_in_doubt |= registration->is_putting;
     if (registration->has_started &&
         (raftkv_error_is_temporary((int)failure->code) || failure->code == ERROR_NOT_FOUND)) {
         restart(registration);
         return;
     }
-    registration->failed = answer_new(NULL, failure, 0);
+    if (registration->is_in_doubt)
+        failure_keep_doubt(&final);
+    registration->failed = answer_new(NULL, &final, 0);
     stop(registration);
     report(registration);
 }
@@ -105,6 +114,7 @@ static void take_put(void *data, Response **response, const struct failure *fail
 
     registration->call = NULL;
     registration->is_putting = false;
+    registration->is_in_doubt |= !failure || failure->outcome_unknown;
     if (failure) {
         take_failed_put(registration, failure);
         return;

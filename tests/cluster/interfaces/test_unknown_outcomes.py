@@ -105,17 +105,39 @@ def test_a_misleading_error_of_the_node_is_replaced(node, fate):
     assert_doubt(*meet(node, [fate], library_put))
 
 
-def test_python_neither_repeats_nor_denies_a_write_in_doubt(node, monkeypatch):
+@pytest.fixture
+def package(monkeypatch):
     monkeypatch.setenv("RAFTKV_TLS", "no")
     monkeypatch.setenv("RAFTKV_CONFIG", "none")
-    package = python_package.load()
+    return python_package.load()
 
+
+def test_python_neither_repeats_nor_denies_a_write_in_doubt(node, package):
     def update(address, seconds):
         with package.Client(address, timeout=seconds) as store, pytest.raises(package.Error) as raised:
             store.update(address, lambda old: "counted")
         return raised.value.code, raised.value.outcome_unknown, str(raised.value)
 
     assert_doubt_after_each(REFUSALS, node, LOSE_ANSWER, update)
+
+
+@pytest.mark.parametrize("fates", [[], [LOSE_ANSWER], [LOSE_ANSWER, CODES["SessionEnded"]]], ids=str)
+def test_a_registration_keeps_the_doubt_of_a_new_value(node, package, fates):
+    with Relay(node.client_port, PASS) as relay, package.Client(relay.address, timeout=LIMIT) as store:
+        registration = store.register(relay.address, "old", ttl=600)
+        relay.fates = [*fates, CODES["PermissionDenied"]]
+        with pytest.raises(package.Unavailable if fates else package.PermissionDenied) as raised:
+            registration.set("new")
+    assert raised.value.outcome_unknown == bool(fates)
+
+
+def test_closing_a_registration_leaves_its_new_value_in_doubt(node, package):
+    with Relay(node.client_port, PASS) as relay, package.Client(relay.address, timeout=LIMIT) as store:
+        registration = store.register(relay.address, "old", ttl=600)
+        relay.fates, relay.before_loss = [LOSE_ANSWER], registration.close
+        with pytest.raises(package.Closed) as raised:
+            registration.set("new")
+    assert raised.value.outcome_unknown
 
 
 def test_the_example_client_has_no_session_that_could_end_the_doubt(node):
@@ -153,6 +175,11 @@ def is_grant(request):
 def test_a_write_that_is_safe_to_repeat_stays_in_doubt_too(node, name):
     grant = command_of("lease", "grant", "1")
     assert_doubt(*meet(node, [LOSE_ANSWER, CODES[name]], grant, disturbs=is_grant))
+
+
+def test_the_rejection_of_a_join_request_stays_in_doubt(node):
+    fates, reject = [LOSE_ANSWER, CODES["NoLeader"]], command_of("reject", "joiner")
+    assert_doubt(*meet(node, fates, reject, disturbs=lambda request: request.HasField("reject")))
 
 
 @pytest.mark.parametrize("first", [LOSE_ANSWER, DOUBT])
