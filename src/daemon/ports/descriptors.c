@@ -18,6 +18,7 @@ enum {
     OWN_DESCRIPTORS = 224,
     KEPT_MIN = 512, /* from admitted connections, however low the limit is */
     REFUSING_PORTS = 3,
+    METRICS_CONNECTIONS_MIN = 2,
     METRICS_CONNECTIONS_MAX = 1024,
 };
 
@@ -37,11 +38,17 @@ static uint64_t raise_limit(void) {
 
 /* The shares that do not depend on MaxConnections=. */
 static struct descriptor_shares fixed_shares(const struct options *options, uint64_t limit) {
+    /* The node itself may need all of such a limit, so each port gets only enough to work. */
+    if (limit < KEPT_MIN)
+        return (struct descriptor_shares){
+            .metrics = options->listen_metrics[0] ? METRICS_CONNECTIONS_MIN : 0,
+            .turned_away = 1,
+        };
     return (struct descriptor_shares){
         .metrics =
             options->listen_metrics[0] ? MIN(limit / METRICS_DIVISOR, METRICS_CONNECTIONS_MAX) : 0,
         .turned_away = MIN(limit / TURNED_AWAY_DIVISOR, PORT_TURNED_AWAY_MAX),
-        .peers = MIN(MAX(limit / PEERS_DIVISOR, MEMBERS_MAX), PEER_CONNECTIONS_MAX),
+        .peers = MIN(limit / PEERS_DIVISOR, PEER_CONNECTIONS_MAX),
     };
 }
 

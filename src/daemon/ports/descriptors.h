@@ -11,7 +11,7 @@ struct descriptor_shares {
     unsigned clients_per_port; /* admitted to one of these two */
     unsigned metrics;          /* admitted to the metrics port */
     unsigned turned_away;      /* not admitted, on each of these three ports */
-    unsigned peers;            /* all connections to the peer port */
+    unsigned peers;            /* to the peer port; see links_limit_incoming() */
 };
 
 /* Raises the limit to the hard limit first. Logs a warning if it is too low for MaxConnections=. */

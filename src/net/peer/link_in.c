@@ -12,7 +12,7 @@
 #include "net/peer/hello.h"
 #include "net/peer/links_private.h"
 
-enum { DEAD_AFTER_S = 6 };
+enum { DEAD_AFTER_S = 6, STRANGERS_MIN = 4 };
 
 static const bool allowed[][LINK_IN_CLOSED + 1] = {
     [LINK_IN_GREETING] = {[LINK_IN_UP] = true, [LINK_IN_CLOSED] = true},
@@ -388,7 +388,7 @@ static const struct connection_events events = {
 static void enforce_limit(struct links *links) {
     struct link_in *oldest = NULL;
     struct connection *connection;
-    size_t count = 0;
+    size_t count = 0, strangers = 0;
 
     /* This list has the newest first. Unlike links->incoming, it includes refused connections. */
     LIST_FOREACH(connection, &links->network.connections, entry) {
@@ -398,13 +398,15 @@ static void enforce_limit(struct links *links) {
             continue;
         count++;
         link = container_of(connection, struct link_in, connection);
-        if (link->state != LINK_IN_UP)
+        if (link->state != LINK_IN_UP) {
             oldest = link;
+            strangers++;
+        }
     }
-    if (count <= links->incoming_max || !oldest)
+    if (count <= links->incoming_max || strangers <= STRANGERS_MIN)
         return;
     complain_of(oldest, "Closed a connection from %s to the peer port, which is limited to %zu connections.",
-                oldest->address, links->incoming_max);
+                oldest->address, count - 1);
     link_in_close(oldest);
 }
 

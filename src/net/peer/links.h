@@ -49,7 +49,8 @@ struct links_options {
 
 /* Listens. ERROR_UNAVAILABLE with a failure that names the address and the reason. */
 int links_open(struct links **ret, const struct links_options *options, struct failure *failure);
-/* Limits the connections to the port, in place of PEER_CONNECTIONS_MAX. */
+/* Limits the connections to the port, in place of PEER_CONNECTIONS_MAX. Under any limit, there is
+ * room for the links of members, and for a few connections that may become such links. */
 void links_limit_incoming(struct links *links, size_t connections);
 /* Also applies to open links. Call it before the old credentials are freed. */
 void links_set_rules(struct links *links, const struct secure_rules *rules);

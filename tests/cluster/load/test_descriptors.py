@@ -9,9 +9,8 @@ import pytest
 from lib.cluster import free_port
 from lib.waiting import LIMIT, wait_until
 
-OPEN_FILES = 1024
-# What connections must leave unused, for the files of a large state and the links of a large cluster.
-FOR_THE_NODE = 300
+# For each limit, what connections must leave unused, for more files of the state and links to more members.
+FOR_THE_NODE = {1024: 300, 512: 300, 256: 200, 64: 16}
 FLOOD = 700
 
 
@@ -23,7 +22,8 @@ def queued_at(port):
     return int(listener[4].split(":")[1], 16)
 
 
-def test_connections_on_all_ports_leave_descriptors_to_the_store_and_the_peers(make_node):
+@pytest.mark.parametrize("open_files", FOR_THE_NODE)
+def test_connections_on_all_ports_leave_descriptors_to_the_store_and_the_peers(make_node, open_files):
     most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     if most < 5 * FLOOD:
         pytest.skip("needs a higher limit of open files")
@@ -31,7 +31,7 @@ def test_connections_on_all_ports_leave_descriptors_to_the_store_and_the_peers(m
     etcd, metrics = free_port(), free_port()
     settings = [f"ListenEtcd=127.0.0.1:{etcd}", f"ListenMetrics=127.0.0.1:{metrics}"]
     node = make_node(bootstrap=True, settings=settings)
-    node.start(wrapper=["prlimit", f"--nofile={OPEN_FILES}"])
+    node.start(wrapper=["prlimit", f"--nofile={open_files}"])
     newcomer = make_node(name="nodeB")
     newcomer.start()
     ports = (node.client_port, etcd, metrics, node.peer_port)
@@ -43,7 +43,7 @@ def test_connections_on_all_ports_leave_descriptors_to_the_store_and_the_peers(m
         node.resume()
         wait_until("all are accepted", lambda: not any(map(queued_at, ports)))
         used = {row.name: row.number for row in client.call("stats").statistics}["process.open_fds"]
-        assert used <= OPEN_FILES - FOR_THE_NODE
+        assert used <= open_files - FOR_THE_NODE[open_files]
         client.call("snapshot")
         client.call("add_voter", name=newcomer.name, peer_address=newcomer.peer_address)
         client.put(b"after", b"2")
