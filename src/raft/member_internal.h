@@ -164,7 +164,9 @@ struct sync_times {
     /* The cluster's last transfer to a faster disk. `at` is a host time, modulo 2^64. */
     struct disk_handover {
         uint64_t number, at, pause_ms;
+        uint64_t tolerated_ms; /* during the pause, a leader waits out shorter stalls of its disk */
     } handover;
+    uint64_t stalled_term; /* the last in which this member began to hand over because of a stall */
 };
 
 /* lag.c */
@@ -477,6 +479,10 @@ bool withdrawal_for_faster_disk(struct member *member, const struct sender *succ
 /* sync_times.c */
 /* How long a write of the log has recently taken, in microseconds. */
 uint64_t sync_times_usual(const struct member *member);
+/* Leader: whether it waits out the stall of its disk, because earlier handovers have not helped. */
+bool sync_times_tolerate_stall(const struct member *member);
+/* Leader: it gives up leadership because its disk stalls. Retries in one term count once. */
+void sync_times_note_stall_handover(struct member *member);
 void sync_times_asked(struct member *member, uint64_t from,
                       const Raftkv__V1__SyncTimeRequest *request);
 void sync_times_answered(struct member *member, uint64_t from,

@@ -37,6 +37,14 @@ enum {
     HELPED_MS = 600 * 1000, /* it has helped if no other follows for this long after its pause */
 };
 
+/* A handover because of a stall starts the same pause. But a stall may be a hang, so the pause
+ * covers only stalls that are not much longer than those which handovers have failed to end. */
+enum { STALL_FACTOR = 3, HANG_ELECTION_TIMEOUTS = 10 };
+
+static uint64_t hang_ms(const struct member *member) {
+    return HANG_ELECTION_TIMEOUTS * (uint64_t)member->election_timeout;
+}
+
 static uint64_t now_us(const struct member *member) {
     return member->host->microseconds(member->host);
 }
@@ -76,6 +84,7 @@ static Raftkv__V1__DiskHandover encode_handover(const struct member *member) {
     handover.number = last->number;
     handover.age_ms = member_now(member) - last->at;
     handover.pause_ms = (uint32_t)last->pause_ms;
+    handover.tolerated_ms = (uint32_t)last->tolerated_ms;
     return handover;
 }
 
@@ -84,7 +93,8 @@ static void learn_handover(struct member *member, const Raftkv__V1__DiskHandover
 
     if (reported && reported->number > last->number && !DEFECT(EACH_LEADER_WAITS_ALONE))
         *last = (struct disk_handover){reported->number, member_now(member) - reported->age_ms,
-                                       MIN(reported->pause_ms, PAUSE_MAX_MS)};
+                                       MIN(reported->pause_ms, PAUSE_MAX_MS),
+                                       MIN(reported->tolerated_ms, hang_ms(member))};
 }
 
 static void ask_voters(struct member *member, uint64_t sent_at, uint64_t leader) {
@@ -174,14 +184,39 @@ static bool may_succeed(const struct member *member, const struct sender *voter)
            transferring_is_harmless(member, voter->id) && !DEFECT(SLOW_LEADER_STAYS);
 }
 
-static void hand_over_unless_paused(struct member *member, const struct sender *successor) {
-    struct disk_handover *last = &member->sync_times.handover;
-    uint64_t now = member_now(member), age = now - last->at;
-    uint64_t pause = age < last->pause_ms + HELPED_MS ? PAUSE_FACTOR * last->pause_ms : 0;
+static bool is_paused(const struct member *member) {
+    const struct disk_handover *last = &member->sync_times.handover;
 
-    if (age >= last->pause_ms && withdrawal_for_faster_disk(member, successor))
-        *last = (struct disk_handover){last->number + 1, now,
-                                       MIN(MAX(pause, PAUSE_MIN_MS), PAUSE_MAX_MS)};
+    return member_now(member) - last->at < last->pause_ms;
+}
+
+static void begin_pause(struct member *member) {
+    struct disk_handover *last = &member->sync_times.handover;
+    struct disk_handover next = {last->number + 1, member_now(member), PAUSE_MIN_MS, 0};
+    uint64_t tolerated = MAX(last->tolerated_ms, STALL_FACTOR * member->withdrawal.disk.stall_ms);
+
+    if (last->pause_ms > 0 && next.at - last->at < last->pause_ms + HELPED_MS) {
+        next.pause_ms = MIN(PAUSE_FACTOR * last->pause_ms, PAUSE_MAX_MS);
+        next.tolerated_ms = MIN(tolerated, hang_ms(member));
+    }
+    *last = next;
+}
+
+bool sync_times_tolerate_stall(const struct member *member) {
+    const struct sync_times *times = &member->sync_times;
+
+    return is_paused(member) && times->stalled_term != member->raft.current_term &&
+           member->withdrawal.disk.stall_ms < times->handover.tolerated_ms;
+}
+
+void sync_times_note_stall_handover(struct member *member) {
+    if (member->sync_times.stalled_term == member->raft.current_term ||
+        DEFECT(STALLS_START_NO_PAUSE))
+        return;
+    member->sync_times.stalled_term = member->raft.current_term;
+    begin_pause(member);
+    /* The successor's disk may stall before its first comparison has told it of the pause. */
+    ask_voters(member, now_us(member), member->id);
 }
 
 static void update_scores(struct member *member) {
@@ -199,8 +234,8 @@ static void update_scores(struct member *member) {
         if (may_succeed(member, voter) && (!best || estimate(voter, voter) < estimate(best, best)))
             best = voter;
     }
-    if (best)
-        hand_over_unless_paused(member, best);
+    if (best && !is_paused(member) && withdrawal_for_faster_disk(member, best))
+        begin_pause(member);
 }
 
 static void note_response(struct voter_syncs *syncs, uint64_t took_us) {

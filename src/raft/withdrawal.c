@@ -5,7 +5,8 @@
  * 1. Followers report their impairments, and how slow their disks are, with every AppendEntries
  *    result.
  * 2. A leader transfers leadership to a voter whose impairments are milder than its own. A slow
- * disk counts only against one that is twice as fast. So leadership never moves in a circle.
+ *    disk counts only against one that is twice as fast. If leading is what makes disks slow, the
+ *    pause of sync_times.c keeps leadership from moving in a circle.
  * 3. If its stalled disk prevents the transfer, it steps down, and the others elect a leader.
  * 4. A follower with an impairment starts elections later than the others. It does not abstain,
  *    because it may be the only voter with all entries.
@@ -146,12 +147,16 @@ static bool others_are_majority(const struct member *member, voter_test passes) 
     return count_other_voters(member, passes) > configuration_voters(&member->committed) / 2;
 }
 
+/* Slow is relative: if that voter and a majority have faster disks, ours is the slow one. */
+static bool escapes_stall(const struct member *member, uint64_t successor) {
+    return has_faster_disk(member, successor) && others_are_majority(member, would_be_faster) &&
+           !sync_times_tolerate_stall(member) && !DEFECT(HUNG_LEADER_STAYS);
+}
+
 static bool is_healthier(const struct member *member, uint64_t id) {
     unsigned own = impairments_of(member, member->id), other = impairments_of(member, id);
 
-    /* Slow is relative: if that voter and a majority have faster disks, ours is the slow one. */
-    if (has_faster_disk(member, id) && others_are_majority(member, would_be_faster) &&
-        !DEFECT(HUNG_LEADER_STAYS))
+    if (escapes_stall(member, id))
         return impairments_are_milder(other & ~IMPAIRMENT_DISK_SLOW, own | IMPAIRMENT_DISK_SLOW);
     /* The successor would need our vote, which we may be unable to store. */
     if ((own & IMPAIRMENTS_OF_WRITING) && !others_are_majority(member, follower_is_live))
@@ -282,7 +287,11 @@ static void advance_as_leader(struct member *member) {
         member_now(member) < withdrawal->retry_at || avoider_waits(member))
         return;
     target = find_successor(member);
-    if (target == 0 || start_transfer(member, target))
+    if (target == 0)
+        return;
+    if (escapes_stall(member, target))
+        sync_times_note_stall_handover(member);
+    if (start_transfer(member, target))
         return;
     if (blocked && others_are_majority(member, would_be_faster))
         step_down_for_disk(member, target);

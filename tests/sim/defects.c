@@ -71,6 +71,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_HUNG_LEADER_STAYS] = "hung-leader-stays",
     [DEFECT_DIFFERING_LEADER_STAYS] = "differing-leader-stays",
     [DEFECT_SLOW_LEADER_STAYS] = "slow-leader-stays",
+    [DEFECT_STALLS_START_NO_PAUSE] = "stalls-start-no-pause",
     [DEFECT_NOISE_MOVES_LEADER] = "noise-moves-leader",
     [DEFECT_DISTANCE_IGNORED] = "distance-ignored",
     [DEFECT_LAGGING_SUCCESSOR_CHOSEN] = "lagging-successor-chosen",

@@ -5,6 +5,7 @@
 #include "faults.h"
 #include "node/parts.h"
 #include "oracle.h"
+#include "raft/member_internal.h"
 
 /* In microseconds. The election timeout is one second. */
 static const uint64_t RESUME_LIMIT = 2500 * (uint64_t)MS;
@@ -93,6 +94,13 @@ static struct machine *other_voter(const struct machine *leader) {
 static void slow_down(struct lane_timing *lane) {
     lane->latency_low = SLOW_JOB;
     lane->latency_high = SLOW_JOB + SLOW_JOB / 4;
+}
+
+/* Random faults may have caused several handovers in a row. Waiting for the end of their pause
+ * would take up to an hour. slow_leader.c tests a disk that hangs during such a pause. */
+static void skip_pause(void) {
+    for (unsigned i = 1; i <= machine_count; i++)
+        node_member(machines[i].node)->sync_times.handover.pause_ms = 0;
 }
 
 static void check_one_bad_disk(struct machine *leader, struct machine *other) {
@@ -195,6 +203,7 @@ void impairments_check(uint64_t seed) {
     other = other_voter(oracle_leader());
     if (!other)
         return;
+    skip_pause();
     check_one_bad_disk(oracle_leader(), other);
     recover();
     if (other_voter(oracle_leader()))

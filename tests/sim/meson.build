@@ -149,7 +149,7 @@ search_seeds = 3000
 search_options = {'suite': ['sim', 'without-sanitizers'], 'timeout': 300}
 defects = {
   # A write counts as durable without the flush.
-  'acknowledge-before-flush': [3, 'log.* but entry [0-9]+ was applied already'],
+  'acknowledge-before-flush': [6, 'log.* but entry [0-9]+ was applied already'],
   # A member that only lags takes that for a rollback.
   'lag-taken-for-rollback': [20, 'false advice: .*raftkvctl recover'],
   # Term and vote are not written.
@@ -177,11 +177,11 @@ defects = {
   # A start ignores the findings of the last incarnation.
   'damage-forgotten': [1, 'has forgotten the damage'],
   # A member that could not read its files never tries them again.
-  'failed-start-is-final': [27, 'does not recover from read errors'],
+  'failed-start-is-final': [3, 'does not recover from read errors'],
   # The scrub does not read a file again that has failed.
   'failed-read-is-final': [3, 'an alarm outlasts the read errors'],
   # The old state is removed before current names the new one.
-  'switch-not-atomic': [43, 'does not start: .*/state/.* No such file', '--faults=crash,lag'],
+  'switch-not-atomic': [60, 'does not start: .*/state/.* No such file', '--faults=crash,lag'],
   # A restart after installing a snapshot keeps the old log.
   'log-not-reset': [37, 'starts with entr.* applied', '--faults=crash,lag'],
   # A view includes changes made while it is read.
@@ -263,7 +263,7 @@ defects = {
   # A new leader treats the leases that it inherits as expired.
   'lease-kept-by-its-old-end': [2, 'ended lease .* after a renewal was sent'],
   # A leader renews leases without asking a majority.
-  'renewal-without-round': [2, 'renews lease .* but was deposed before', '--faults=pause,block'],
+  'renewal-without-round': [8, 'renews lease .* but was deposed before', '--faults=pause,block'],
   # A renewal does not clear the expiry that a checkpoint saved.
   'renewal-keeps-saved-expiry': [5, 'a new leader would end it early'],
   # A snapshot lacks the stored responses of sessions.
@@ -271,7 +271,7 @@ defects = {
   # A received state lacks its old versions.
   'history-not-in-snapshots': [1, 'versions at index', '--faults=lag'],
   # The time of a leader whose clock is behind is accepted.
-  'time-runs-backwards': [27, 'has the time'],
+  'time-runs-backwards': [139, 'has the time'],
   # A time before the history gets its first revision.
   'time-before-history': [17, 'includes the later change'],
   # A watch from before the history goes on although a key was deleted.
@@ -562,7 +562,7 @@ scenarios = {
     },
   },
   'slow_leader': {
-    'seeds': 10,
+    'seeds': 12,
     'hooks': ['raft/sync_times'],
     'defects': {
       # No voter becomes the successor.
@@ -572,7 +572,9 @@ scenarios = {
       # Only the disks are compared.
       'distance-ignored': [3, 'although the faster disks are far away'],
       # A leader knows only the pauses after its own handovers.
-      'each-leader-waits-alone': [10, 'keeps moving in a circle'],
+      'each-leader-waits-alone': [12, 'keeps moving in a circle'],
+      # Only a handover from a disk without the alarm disk-slow starts a pause.
+      'stalls-start-no-pause': [10, 'stalls move leadership in a circle'],
     },
   },
   'slow_links': {

@@ -18,6 +18,7 @@ static struct {
     bool noisy, leading_slows;
     uint64_t puts, answers;
     uint64_t pause_max;
+    uint64_t stall; /* of each sync of a leader; 0: none */
 } story;
 
 void scenario_check(void) {
@@ -28,6 +29,8 @@ static uint64_t draw_sync_time(const struct machine *machine) {
 
     if (story.noisy)
         return chance_latency(usual, 50 * usual);
+    if (story.stall > 0 && member_is_leader(node_member(machine->node)))
+        return story.stall;
     if (story.leading_slows && member_is_leader(node_member(machine->node)))
         return SLOW;
     return chance_between(usual * 9 / 10, usual * 11 / 10);
@@ -53,7 +56,7 @@ static uint64_t term(void) {
 
 static void note_answer(void *data, const Raftkv__V1__Response *response) {
     (void)data;
-    must(!response->error, "a put fails: %s", response->error->message);
+    must(!response->error || story.stall > 0, "a put fails: %s", response->error->message);
     story.answers++;
 }
 
@@ -199,6 +202,40 @@ static void every_leader_is_slow(void) {
          term() - before);
 }
 
+static void expect_to_leave_hanging_disk(unsigned seconds) {
+    struct machine *leader = oracle_leader();
+
+    leader->lanes[LANE_LOG].hangs_until = world_now() + (seconds + 1) * (uint64_t)SECOND;
+    send_put(leader);
+    scenario_pass(seconds * (uint64_t)SECOND);
+    must(!member_is_leader(node_member(leader->node)), "a pause keeps a leader whose disk hangs");
+    wait_for_answers();
+}
+
+static void stall_every_leader(uint64_t stall, unsigned hang_seconds) {
+    uint64_t before = term();
+
+    story.stall = stall;
+    for (uint64_t end = world_now() + 900 * (uint64_t)SECOND; world_now() < end;) {
+        send_put(&machines[chance_between(1, machine_count)]);
+        wait_for_answers();
+        scenario_pass(story.pause_max);
+    }
+    must(term() - before <= 4, "stalls move leadership in a circle: %" PRIu64 " times",
+         term() - before);
+    story.stall = FAST;
+    scenario_pass(2 * stall);
+    expect_to_leave_hanging_disk(hang_seconds);
+}
+
+static void every_leader_stalls(void) {
+    stall_every_leader(chance_between(1300 * MS, 2000 * MS), 7);
+}
+
+static void every_leader_stalls_for_long(void) {
+    stall_every_leader(chance_between(4 * SECOND, 8 * SECOND), 11);
+}
+
 static void slow_down_present_leader(void) {
     story.sync_times[story.leader->number] = FAST;
     story.leader = oracle_leader();
@@ -216,9 +253,18 @@ static void handover_helps(void) {
 
 void scenario_run(void) {
     static void (*const cases[])(void) = {
-        every_leader_is_slow,        one_slow_disk,    noisy_disks,    far_site,
-        one_follower_avoids,         no_fast_majority, busy_processor, short_episode,
-        bad_links_between_followers, handover_helps,
+        every_leader_is_slow,
+        one_slow_disk,
+        noisy_disks,
+        far_site,
+        one_follower_avoids,
+        no_fast_majority,
+        busy_processor,
+        short_episode,
+        bad_links_between_followers,
+        handover_helps,
+        every_leader_stalls,
+        every_leader_stalls_for_long,
     };
 
     network_options.delay_high = 200;
