@@ -25,10 +25,15 @@ static void note_conflict(void *data, const struct option_key *key, const struct
                         line, key->name);
 }
 
+/* Prefers the loopback interface, because on a clone the advertised address is the original's. */
 static void find_endpoint(const struct options *options, char ret[static ADDRESS_MAX + 1]) {
-    for (const char *rest = options->listen_clients; address_list_next(&rest, ret);)
-        if (starts_with(ret, "127.0.0.1:"))
+    char address[ADDRESS_MAX + 1];
+
+    for (const char *rest = options->listen_clients; address_list_next(&rest, address);)
+        if (starts_with(address, "127.0.0.1:") || address_is_wildcard(address)) {
+            snprintf(ret, ADDRESS_MAX + 1, "127.0.0.1%s", strrchr(address, ':'));
             return;
+        }
     strcpy(ret, options->advertise_clients);
 }
 
