@@ -47,7 +47,8 @@ int shared_output_begin(struct shared_output *output) {
 
     if (fstat(STDOUT_FILENO, &output->before) < 0)
         return -errno;
-    if (S_ISREG(output->before.st_mode) || is_device(&output->before))
+    if (is_device(&output->before) ||
+        (S_ISREG(output->before.st_mode) && !is_also_standard_error(&output->before)))
         return 0;
     output->destination = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO);
     if (output->destination < 0 || pipe2(ends, O_CLOEXEC) < 0 || dup2(ends[1], STDOUT_FILENO) < 0)
@@ -84,9 +85,9 @@ static bool was_written(const struct shared_output *output) {
     const struct stat *before = &output->before;
     struct stat now;
 
-    if (!S_ISREG(before->st_mode))
-        return is_device(before) || output->has_relayed || count_waiting(output) > 0;
-    return fstat(STDOUT_FILENO, &now) < 0 || now.st_size != before->st_size ||
+    if (output->destination >= 0)
+        return output->has_relayed || count_waiting(output) > 0;
+    return is_device(before) || fstat(STDOUT_FILENO, &now) < 0 || now.st_size != before->st_size ||
            now.st_mtim.tv_sec != before->st_mtim.tv_sec ||
            now.st_mtim.tv_nsec != before->st_mtim.tv_nsec;
 }

@@ -5,6 +5,7 @@
  * damage the copy. After a silent command, scripts expect to read it there. So the supervisor finds
  * out whether the command has written anything. The command writes to a regular file directly,
  * because the file shows a change. A pipe or a socket does not, so the supervisor relays that data.
+ * It also relays to a file that receives standard error too, because a warning changes that file.
  */
 #pragma once
 

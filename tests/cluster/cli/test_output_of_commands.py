@@ -46,6 +46,8 @@ def test_a_script_reads_the_summary_after_a_silent_command(shell, tmp_path, word
     for redirection in "> summary", "| cat > summary", "> summary 2>&1":
         assert shell(f"{words} -- true {redirection}") == ""
         assert SUMMARIES[words] in (tmp_path / "summary").read_text()
+    shell(f"{words} -- sh -c 'echo warning >&2' >> log 2>&1")
+    assert SUMMARIES[words] in (tmp_path / "log").read_text()
 
 
 def test_a_process_that_outlives_the_command_delivers_all_its_data(shell, tmp_path):
