@@ -81,9 +81,10 @@ static int replace_credentials(struct task *task, const struct invitation_token 
         old_certificate_open(&old, marker->directory,
                              credentials_trust(marker->directory, token) ? members : NULL);
     r = credentials_install(task, marker, CERTIFICATE_USER, response);
-    if (r == 0)
-        old_certificate_revoke(&old);
-    return r;
+    if (r != 0)
+        return r;
+    old_certificate_revoke(&old);
+    return old_certificate_record_host(marker->directory, &task->failure);
 }
 
 /* The marker has no key afterwards if there was nothing to do. */

@@ -4,6 +4,7 @@
 
 #include "base/environment.h"
 #include "base/saved_endpoints.h"
+#include "base/starts_with.h"
 #include "base/utf8.h"
 #include "base/without_const.h"
 #include "client/core/invocation.h"
@@ -17,33 +18,61 @@ enum { TIMEOUT_MS = 5000 };
 
 /* ---- whose certificate it is ---- */
 
-static void format_host_record(X509 *certificate, struct buffer *text) {
+/* The text of KEY_HOST_FILE, up to the value of its last line. */
+static char *begin_host_record(X509 *certificate) {
     _cleanup_free_ char *host = machine_name();
-    _cleanup_free_ char *lines =
-        xasprintf("key=%s\nhost=%s\n", certificate_key_id(certificate).text, host);
 
-    buffer_append_text(text, lines);
+    return xasprintf("key=%s\nhost=%s\naddress=", certificate_key_id(certificate).text, host);
 }
 
 int old_certificate_record_host(const char *directory, struct failure *failure) {
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
     _cleanup_(certificate_free) X509 *certificate = NULL;
+    _cleanup_free_ char *start = NULL, *address = NULL;
+    struct failure ignored;
     int r = certificate_load(directory, &certificate, failure);
 
     if (r != 0)
         return r;
-    format_host_record(certificate, &text);
+    start = begin_host_record(certificate);
+    buffer_append_text(&text, start);
+    if (machine_default_address(&address, &ignored) == 0)
+        buffer_append_text(&text, address);
+    buffer_append_text(&text, "\n");
     return file_replace(directory, KEY_HOST_FILE, 0644, &text, failure);
 }
 
-static bool is_recorded_for_this_host(const char *directory, X509 *certificate) {
-    _cleanup_(buffer_deinit) struct buffer expected = BUFFER_NULL, found = BUFFER_NULL;
+/* Returns the address (malloc'd, possibly empty) that was recorded with this key and this host's
+ * name, or NULL if there is no such record. */
+static char *find_recorded_address(const char *directory, X509 *certificate) {
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
     _cleanup_free_ char *path = xasprintf("%s/" KEY_HOST_FILE, directory);
+    _cleanup_free_ char *start = begin_host_record(certificate);
     struct failure ignored;
+    const char *address;
 
-    format_host_record(certificate, &expected);
-    return certificate_file_read(path, &found, &ignored) == 0 &&
-           bytes_compare(buffer_bytes(&found), buffer_bytes(&expected)) == 0;
+    if (certificate_file_read(path, &text, &ignored) != 0)
+        return NULL;
+    buffer_append(&text, "", 1);
+    if (!starts_with((const char *)text.data, start))
+        return NULL;
+    address = (const char *)text.data + strlen(start);
+    return xasprintf("%.*s", (int)strcspn(address, "\n"), address);
+}
+
+static int check_host_record(struct old_certificate *old, const char *directory,
+                             X509 *certificate) {
+    _cleanup_free_ char *address = find_recorded_address(directory, certificate);
+
+    /* For a certificate from an invitation, the leader compares the host name. */
+    if (!address && old->id.invitation == 0)
+        return failure_set(&old->failure, ERROR_COMPARE_FAILED,
+                           "It is not known to have been issued to this host.");
+    if (address && *address && machine_locate(address) != HOST_HERE)
+        return failure_set(&old->failure, ERROR_COMPARE_FAILED,
+                           "It was issued to a host at %.80s, so this machine may be a clone.",
+                           address);
+    return 0;
 }
 
 /* The clone of a member may have kept the host name, but cannot have the member's address. */
@@ -100,11 +129,8 @@ void old_certificate_open(struct old_certificate *old, const char *directory, co
     old->result = transport_call_checked(old->transport, REQUEST_OF(MEMBERS, members, &body),
                                          &response, &old->failure);
     if (old->result == 0)
-        old->result = check_local_nodes(response->members, &old->failure);
-    if (old->result == 0 && old->id.invitation == 0 &&
-        !is_recorded_for_this_host(directory, certificate))
-        old->result = failure_set(&old->failure, ERROR_COMPARE_FAILED,
-                                  "It is not known to have been issued to this host.");
+        old->result = check_local_nodes(response->members, &old->failure)
+                          ?: check_host_record(old, directory, certificate);
 }
 
 static int send_revocation(struct old_certificate *old) {

@@ -3,8 +3,9 @@
  * of it may exist.
  *
  * This machine may itself be such a copy, and must not lock out the original. So the certificate is
- * revoked only if it is known to have been issued to this host. The cluster records the host of a
- * certificate from an invitation. For root's certificate on a member, KEY_HOST_FILE records it.
+ * revoked only if it is known to have been issued to this host. The cluster records the host name
+ * of a certificate from an invitation. KEY_HOST_FILE, beside the key, has the name for root's
+ * certificate too. It also has the host's address, because a clone often keeps the name.
  */
 #pragma once
 

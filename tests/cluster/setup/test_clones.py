@@ -78,6 +78,9 @@ class Original:
             self.edit_copy(r" 127\.0\.0\.1:\d+", "")
         for file in list(spare.directory.rglob("members")) if "no-member-list" in traits else ():
             file.unlink()
+        if "running" in traits:  # it listens on all addresses, as after "init --address=HOSTNAME" on Debian
+            self.edit_copy(r"Listen(Clients|Peers)=([\d.]+)(:\d+).*", r"Listen\1=\3\nAdvertise\1=\2\3")
+            spare.launch(machine.name)
 
     def edit_copy(self, pattern, replacement):
         for file in self.spare.etc.glob("db-*.conf"):
@@ -170,7 +173,8 @@ def long(*values):
     "size, source, traits",
     [
         (3, "first", "moved"), (3, "later", "namesake no-loopback"), (3, "later", "empty"),
-        (3, "application", ""), (1, "first", ""),
+        (3, "application", "namesake"), (1, "first", ""),
+        long(3, "application", ""),
         long(3, "first", ""), long(3, "first", "empty"), long(3, "first", "moved namesake no-member-list"),
         long(3, "later", "moved"), long(3, "later", "moved empty"), long(1, "first", "moved"),
     ],
@@ -181,6 +185,25 @@ def test_nothing_done_on_a_clone_harms_the_original(originals, size, source, tra
         original.clone(getattr(original, source), traits.split())
         ObedientUser(original).run(*words)
         original.assert_untouched()
+
+
+def test_commands_on_a_clone_whose_node_runs_reach_that_node(originals):
+    original = originals(1)
+    original.clone(original.first, ["running"])
+    user = ObedientUser(original)
+    assert "No member trusts the old CA" in user.type(user.copy, "certificate", "rotate", "--stolen")
+    original.assert_untouched()
+    original.clone(original.first, ["running"])
+    user.run("init", f"--restore={original.backup}", "--force")
+    original.assert_untouched()
+
+
+@pytest.mark.long  # the clone's node waits 20 seconds for a leader
+def test_a_clone_whose_node_runs_does_not_remove_the_original_when_it_leaves(originals):
+    original = originals(3)
+    original.clone(original.later, ["running"])
+    ObedientUser(original).run("leave", "--force")
+    original.assert_untouched()
 
 
 def test_nothing_done_on_a_staging_copy_harms_the_original(originals):

@@ -237,7 +237,7 @@ def test_a_user_gets_a_certificate_and_a_configuration(first, machine):
     os.chown(place, 4711, 4711)
     machine.ok("join", f"--directory={place}", first.ok("invite", "--user=other")["token"])
     owners = {file.name: file.stat().st_uid for file in place.iterdir()}
-    assert owners == dict.fromkeys(["ca.crt", "tls.crt", "tls.key", "client.conf"], 4711)
+    assert owners == dict.fromkeys(["ca.crt", "tls.crt", "tls.key", "key-host", "client.conf"], 4711)
     assert machine.ok(f"--config={place}/client.conf", "whoami")["user"] == "other"
 
 
