@@ -19,10 +19,14 @@
 #include <inttypes.h>
 #include <poll.h>
 
+#include "base/address.h"
 #include "base/defect.h"
 #include "base/saved_endpoints.h"
 #include "client/pull/held_version.h"
+#include "client/setup/machine.h"
 #include "library/internal.h"
+
+enum { OTHER_MEMBERS_PROBE_MS = 3000 };
 
 struct attempt {
     struct pull *pull;
@@ -31,6 +35,7 @@ struct attempt {
     struct rollout_report trial;
     bool is_announced;          /* the trial may have been written to the cluster */
     struct job_outcome outcome; /* the command's exit status and output */
+    char *other_members;        /* from find_other_members(), before the files were exchanged */
     struct failure failure;
 };
 
@@ -80,6 +85,12 @@ static bool wait_for_others(struct pull *pull) {
         rollout_find_earlier(&pull->turn.records, &pull->reporter.report);
     _cleanup_free_ char *problem = NULL;
 
+    /* A pull of 0.8.0 on this machine has left no mark when its rollback failed. */
+    if (stop && !*stop->id.text && pull->target.command_due &&
+        report_is_same_machine(stop, &pull->reporter.report)) {
+        trial_mark_set(&pull->target, true);
+        pull->reporter.report.place = PLACE_FIRST;
+    }
     if (stop)
         problem = xasprintf("The rollout of version %s has stopped at %s: %s", stop->wanted.text,
                             stop->host, report_reason(stop));
@@ -96,6 +107,53 @@ static bool wait_for_others(struct pull *pull) {
     turn_leave(&pull->turn);
     turn_watch_records(&pull->turn);
     return true;
+}
+
+/* ---- new connections ---- */
+
+static char *list_endpoints(const struct pull *pull) {
+    char *endpoints = pull->endpoints ? xstrdup(pull->endpoints)
+                                      : transport_tcp_endpoints(pull->invocation->transport);
+
+    endpoint_list_merge(&endpoints, client_known_members(pull->client));
+    return endpoints;
+}
+
+static int probe(struct pull *pull, const char *endpoints, uint32_t timeout_ms,
+                 struct failure *failure) {
+    struct raftkv_client *fresh;
+    int r = login_new_client(&pull->invocation->route->login, endpoints, &fresh, failure);
+
+    return r != 0 ? r : turn_probe(&pull->turn, fresh, timeout_ms, failure);
+}
+
+/* A member that is cut off still reaches its own node. On a member, returns the malloc'd endpoints
+ * of the other machines if one of them answers. Otherwise returns NULL. */
+static char *find_other_members(struct pull *pull) {
+    _cleanup_free_ char *endpoints = list_endpoints(pull), *others = NULL;
+    char address[ADDRESS_MAX + 1];
+    struct failure ignored = {0};
+    bool is_member = false;
+
+    for (const char *rest = endpoints; address_list_next(&rest, address);) {
+        if (machine_lacks_address(address))
+            endpoint_list_add(&others, address);
+        else
+            is_member = true;
+    }
+    if (!is_member || !others || probe(pull, others, OTHER_MEMBERS_PROBE_MS, &ignored) != 0)
+        return NULL;
+    return TAKE(others);
+}
+
+/* Most firewalls keep established connections, so only a new one shows that a machine is cut off.
+ */
+static int connect_again(struct attempt *attempt) {
+    struct pull *pull = attempt->pull;
+    _cleanup_free_ char *endpoints = list_endpoints(pull);
+
+    return probe(pull, attempt->other_members ?: endpoints, pull->reporter.ttl_ms,
+                 &attempt->failure);
 }
 
 /* ---- the update ---- */
@@ -124,27 +182,16 @@ static int before_switch(void *data, const struct tree_listing *old_files,
                          struct failure *failure) {
     struct attempt *attempt = data;
     struct pull *pull = attempt->pull;
-    int r = turn_verify(&pull->turn, failure); /* the turn may have been lost during --prepare= */
+    int r;
 
+    if (attempt->is_trial && !attempt->other_members)
+        attempt->other_members = find_other_members(pull);
+    r = turn_verify(&pull->turn, failure); /* the turn may have been lost during --prepare= */
     if (r != 0)
         return r;
     if (attempt->is_trial)
         trial_mark_set(&pull->target, true);
     return pull_target_keep_previous(&pull->target, old_files, failure);
-}
-
-/* Most firewalls keep established connections, so only a new one shows that a machine is cut off.
- */
-static int connect_again(struct pull *pull, struct failure *failure) {
-    _cleanup_free_ char *endpoints = pull->endpoints
-                                         ? xstrdup(pull->endpoints)
-                                         : transport_tcp_endpoints(pull->invocation->transport);
-    struct raftkv_client *fresh;
-    int r;
-
-    endpoint_list_merge(&endpoints, client_known_members(pull->client));
-    r = login_new_client(&pull->invocation->route->login, endpoints, &fresh, failure);
-    return r != 0 ? r : turn_probe(&pull->turn, fresh, failure);
 }
 
 /* Deletes this machine's trial, and all other trials except one that stops the current version. An
@@ -166,6 +213,7 @@ static int delete_trials(struct attempt *attempt) {
 static enum machine_state install(struct attempt *attempt) {
     struct pull *pull = attempt->pull;
     struct pull_target *target = &pull->target;
+    bool is_down = target->command_due && pull->reporter.report.place != PLACE_NORMAL;
     bool runs_command;
 
     attempt->update.guard = (struct update_guard){before_prepare, before_switch, attempt};
@@ -174,9 +222,13 @@ static enum machine_state install(struct attempt *attempt) {
         return MACHINE_REJECTED;
     pull_report_update(&pull->report, &attempt->update, NULL);
     runs_command = target->command_due;
+    /* Turns keep working services from restarting together. A service that has failed even with its
+     * previous files needs no such protection, and its command may hang. */
+    if (is_down && !attempt->is_trial)
+        turn_leave(&pull->turn);
     if (runs_command && pull_try_command(pull, &attempt->outcome, &attempt->failure) != 0)
         return MACHINE_FAILED;
-    if (runs_command && connect_again(pull, &attempt->failure) != 0)
+    if (runs_command && connect_again(attempt) != 0)
         return MACHINE_FAILED;
     if (pull->version.key_count > 0 &&
         key_files_note_pushed(attempt->update.keys, &attempt->failure) != 0)
@@ -268,8 +320,11 @@ static void handle_failure(struct attempt *attempt, enum machine_state state) {
             pull->withdrawn_token = attempt->trial.token;
     }
     reporter_flush(&pull->reporter); /* the next machine in the queue must see the new place */
+    /* A failure on a machine that was broken before, and still is, says little about the version.
+     * That stop lasts only while this pull runs. */
     if (attempt->is_announced)
-        turn_amend_trial(&pull->turn, &attempt->trial, stops ? &failed : NULL);
+        turn_amend_trial(&pull->turn, &attempt->trial, stops ? &failed : NULL,
+                         attempt->trial.place == PLACE_FIRST && report->place == PLACE_FIRST);
     try_again_later(pull, stops || state == MACHINE_FAILED ? reason : NULL);
 }
 
@@ -281,6 +336,10 @@ static void handle_success(struct pull *pull) {
     pull->keeps_failed_files = false;
     pull->reporter.report.place = PLACE_NORMAL;
     pull_note_installed(pull);
+    if (!pull->turn.lock) { /* install() has left the turn, so the records need another one */
+        pull->due[PULL_TURN] = pull->retry_ms[PULL_TURN] = 0;
+        return;
+    }
     /* This machine may be the last one to install the version, which is then recorded as completed.
      * If that write fails, a later turn repeats it. */
     if (!version_equal(pull->turn.records.completed.report.held, pull->version.id))
@@ -304,6 +363,7 @@ static void attempt_version(struct attempt *attempt) {
     pull_report_problem(&pull->report, PULL_TURN, NULL);
     pull_report_status(&pull->report, NULL);
     state = install(attempt);
+    free(TAKE(attempt->other_members));
     report->seen = attempt->update.revision;
     if (state == MACHINE_CURRENT)
         handle_success(pull);

@@ -108,6 +108,15 @@ static enum pull_step next_step(const struct pull *pull) {
     return next;
 }
 
+/* If this machine's turn came while the command hangs, all other machines would have to wait. */
+static void run_command_outside_queue(struct pull *pull) {
+    if (pull->turn.lock) {
+        turn_leave(&pull->turn);
+        pull->due[PULL_TURN] = 0;
+    }
+    pull_run_command(pull);
+}
+
 static void run_due_step(struct pull *pull) {
     enum pull_step step = next_step(pull);
 
@@ -116,7 +125,7 @@ static void run_due_step(struct pull *pull) {
     if (step == PULL_READ)
         pull_start_mirror(pull);
     else if (step == PULL_COMMAND)
-        pull_run_command(pull);
+        run_command_outside_queue(pull);
     else if (step == PULL_TURN)
         pull_advance_turn(pull);
     else if (pull->invocation->arguments->one_at_a_time)

@@ -108,12 +108,14 @@ int turn_set_trial(struct rollout_turn *turn, enum trial_kind kind,
 }
 
 void turn_amend_trial(struct rollout_turn *turn, const struct rollout_report *before,
-                      const struct rollout_report *after) {
+                      const struct rollout_report *after, bool ends_with_pull) {
     _cleanup_free_ char *key = rollout_key(turn->reporter->prefix, trial_key_name(TRIAL_VERSION));
     _cleanup_free_ char *old = report_encode(before);
     struct raftkv_request *write = put_or_delete(key, after);
     struct failure ignored;
 
+    if (after && ends_with_pull && turn->reporter->session)
+        raftkv_request_set_lease(write, raftkv_session_lease(turn->reporter->session));
     raftkv_request_if_value(write, raftkv_text(key), RAFTKV_EQUAL, raftkv_text(old));
     (void)call(turn, write, NULL, &ignored);
 }
@@ -222,13 +224,14 @@ static void take_probe(void *data, const struct raftkv_answer *answer) {
             "The cluster has not confirmed the turn over a new connection: %s", cause->message);
 }
 
-int turn_probe(struct rollout_turn *turn, struct raftkv_client *fresh, struct failure *failure) {
+int turn_probe(struct rollout_turn *turn, struct raftkv_client *fresh, uint32_t timeout_ms,
+               struct failure *failure) {
     struct raftkv_client *client = turn->reporter->client; /* it must keep renewing the lease */
     struct raftkv_request *get = raftkv_get(raftkv_text(turn->reporter->running_key));
     struct probe probe = {-EINPROGRESS, failure};
 
     raftkv_client_set_wait_for_nodes(fresh, true);
-    raftkv_request_set_timeout(get, turn->reporter->ttl_ms);
+    raftkv_request_set_timeout(get, timeout_ms);
     raftkv_call_async(fresh, get, take_probe, &probe);
     while (probe.result == -EINPROGRESS) {
         struct pollfd entries[] = {{.fd = raftkv_client_descriptor(fresh), .events = POLLIN},

@@ -40,11 +40,13 @@ int turn_verify(struct rollout_turn *turn, struct failure *failure);
 int turn_set_trial(struct rollout_turn *turn, enum trial_kind kind,
                    const struct rollout_report *trial, struct failure *failure);
 /* Replaces this machine's trial `before` with `after`, or with NULL deletes it, even if the turn is
- * lost. Does nothing if the trial has changed, or if the cluster cannot be reached. */
+ * lost. Does nothing if the trial has changed, or if the cluster cannot be reached. With
+ * `ends_with_pull`, `after` is attached to the lease of the machine's report. */
 void turn_amend_trial(struct rollout_turn *turn, const struct rollout_report *before,
-                      const struct rollout_report *after);
+                      const struct rollout_report *after, bool ends_with_pull);
 /* Fails unless the cluster answers `fresh`, a client that has no connection yet. Frees `fresh`. */
-int turn_probe(struct rollout_turn *turn, struct raftkv_client *fresh, struct failure *failure);
+int turn_probe(struct rollout_turn *turn, struct raftkv_client *fresh, uint32_t timeout_ms,
+               struct failure *failure);
 /* Leaves the queue, and ends the watch of turn_watch_records(). */
 void turn_leave(struct rollout_turn *turn);
 /* Starts a watch that sets `may_continue` when a trial, or the report of a running machine, may

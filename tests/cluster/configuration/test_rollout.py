@@ -18,7 +18,7 @@ from lib.processes import start_child
 from lib.protocol import raftkv
 from lib.proxy import Proxy
 from lib.pulling import write_tree
-from lib.rollouts import INCOMPLETE, NOT_FOUND, Fleet
+from lib.rollouts import INCOMPLETE, NOT_FOUND, RESTART, Fleet
 from lib.waiting import LIMIT, wait_until
 
 DENIED, TIMEOUT = 10 + raftkv.ERROR_CODE_PERMISSION_DENIED, 10 + raftkv.ERROR_CODE_TIMEOUT
@@ -368,6 +368,24 @@ def test_a_new_machine_that_fails_does_not_freeze_the_backends_of_the_others(fle
     assert new.starts()[:2] == ["first", "none"]
 
 
+def test_a_machine_that_is_down_does_not_hold_the_turn_while_its_command_hangs(fleet):
+    fleet.start("a", IN_TURN)
+    hangs = "while [ $1-$version = new-first ] && [ -e hang ]; do : > hanging; sleep 0.05; done"
+    (fleet.directory / "restart").write_text(RESTART.replace("case ", f"{hangs}\ncase "))
+    (fleet.directory / "new.broken").touch()
+    new = fleet.add("new", IN_TURN)
+    fleet.wait_for_states(new="failed")
+    (fleet.directory / "hang").touch()
+    wait_until("its next attempt hangs", (fleet.directory / "hanging").exists)
+    fleet.register("web")
+    wait_until("the other has the backend", fleet.machines["a"].backends)
+    assert "did not finish" not in new.said()
+    new.broken.unlink()
+    (fleet.directory / "hang").unlink()
+    wait_until("it catches up", new.backends)
+    fleet.wait_for_states(a="current", new="current")
+
+
 def test_each_machine_rolls_a_bad_backend_back_until_it_leaves(fleet):
     machines = fleet.start("ab", IN_TURN)
     fleet.register("bad")
@@ -467,6 +485,28 @@ def test_a_broken_machine_stays_failed_and_holds_the_others_until_its_pull_is_st
     assert other.version() == "first" and fleet.states()[other.name] == "stopped"
     broken.stop()
     fleet.wait_for_states(**{other.name: "current"})
+
+
+@pytest.mark.parametrize("end", ["stop", "kill"])
+def test_a_fix_that_has_failed_on_a_broken_machine_goes_on_without_that_machine(fleet, end):
+    machines = fleet.start("ab", IN_TURN)
+    fleet.deploy("fatal", "--wait", status=INCOMPLETE)
+    broken = first_taker(fleet, "fatal")
+    (other,) = set(machines) - {broken}
+    broken.stop()
+    assert fleet.records("trial/"), "the version that has broken the machine must stay stopped"
+    broken.start()
+    wait_until("it reports", broken.lease)
+    fleet.deploy("fix", "--wait", status=INCOMPLETE)
+    assert fleet.takers("fix") == [broken]
+    if end == "stop":
+        broken.stop()
+    else:
+        broken.kill()
+        broken.expire()
+    assert fleet.states()[other.name] != "stopped"
+    fleet.deploy("fix", "--wait")
+    assert other.starts() == ["first", "fix"]
 
 
 def test_after_failed_fixes_the_printed_revert_leads_to_the_completed_version(own_fleet):

@@ -61,3 +61,18 @@ def test_a_new_pull_ends_the_stop_of_an_old_one_for_a_backend(fleet):
     new.start()
     fleet.wait_for_states(old="current", new="current")
     assert old.backends() == new.backends() == {"web"}
+
+
+def test_a_machine_that_broke_before_its_upgrade_takes_the_next_version_first(fleet):
+    old, new = fleet.machines["old"], fleet.machines["new"]
+    new.stop()
+    fleet.deploy("fatal", "--wait", status=INCOMPLETE)
+    old.stop()
+    old.output.write_text("")
+    old.command[0] = new.command[0]
+    for machine in (old, new):
+        machine.start()
+        wait_until("it has seen the stop", lambda: "has stopped at" in machine.said())
+    assert "takes each new version first" in fleet.ctl("rollout", fleet.prefix, status=INCOMPLETE).stdout
+    fleet.deploy("fatal-fix", "--wait", status=INCOMPLETE)
+    assert fleet.takers("fatal-fix") == [old]
