@@ -23,7 +23,7 @@
 #include "base/defect.h"
 #include "base/saved_endpoints.h"
 #include "client/pull/held_version.h"
-#include "client/setup/machine.h"
+#include "client/transport/machine.h"
 #include "library/internal.h"
 
 enum { OTHER_MEMBERS_PROBE_MS = 3000 };

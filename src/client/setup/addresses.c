@@ -5,7 +5,7 @@
 
 #include "base/address.h"
 #include "base/text_join.h"
-#include "client/setup/machine.h"
+#include "client/transport/machine.h"
 
 #define LOOPBACK "127.0.0.1"
 

@@ -7,7 +7,7 @@
 #include "base/without_const.h"
 #include "client/certificates/issuer.h"
 #include "client/certificates/renewal.h"
-#include "client/setup/machine.h"
+#include "client/transport/machine.h"
 #include "client/setup/old_certificate.h"
 #include "client/setup/units.h"
 #include "client/transport/invitation.h"

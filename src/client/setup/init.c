@@ -17,7 +17,7 @@
 #include "client/setup/former.h"
 #include "client/setup/rehearsal.h"
 #include "client/setup/restore.h"
-#include "client/setup/machine.h"
+#include "client/transport/machine.h"
 #include "client/setup/new_node.h"
 #include "client/setup/setup.h"
 #include "config/parser.h"

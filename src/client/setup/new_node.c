@@ -9,7 +9,7 @@
 #include "client/certificates/new_authority.h"
 #include "client/dbus/bus.h"
 #include "client/setup/credentials.h"
-#include "client/setup/machine.h"
+#include "client/transport/machine.h"
 #include "client/setup/origin.h"
 #include "client/setup/removal.h"
 #include "client/setup/units.h"

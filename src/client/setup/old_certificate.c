@@ -8,7 +8,7 @@
 #include "base/utf8.h"
 #include "base/without_const.h"
 #include "client/core/invocation.h"
-#include "client/setup/machine.h"
+#include "client/transport/machine.h"
 #include "config/client_options.h"
 #include "config/local_nodes.h"
 #include "proto/user_certificates.h"

@@ -4,7 +4,7 @@
 
 #include "base/address.h"
 #include "base/saved_endpoints.h"
-#include "client/setup/machine.h"
+#include "client/transport/machine.h"
 #include "proto/health.h"
 #include "proto/reason.h"
 

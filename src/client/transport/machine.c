@@ -1,4 +1,4 @@
-#include "client/setup/machine.h"
+#include "client/transport/machine.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
