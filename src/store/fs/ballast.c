@@ -66,16 +66,27 @@ static void look(struct ballast *ballast) {
     ballast->size = stat(ballast->path, &status) == 0 ? allocated(&status) : 0;
 }
 
+/* A file in the read-only layer of an overlay reserves nothing. Opening it for writing copies it to
+ * the writable layer, possibly with holes, which ballast_build() fills. */
+static void copy_to_writable_layer(const char *path) {
+    int fd = open(path, O_WRONLY | O_CLOEXEC);
+
+    if (fd >= 0)
+        close(fd);
+}
+
 struct ballast *ballast_open(const char *directory) {
     struct ballast *ballast = xcalloc(1, sizeof *ballast);
     struct statfs file_system;
+    uint32_t type = statfs(directory, &file_system) == 0 ? (uint32_t)file_system.f_type : 0;
     struct stat status;
 
     ballast->path = xasprintf("%s/ballast", directory);
     if (stat(directory, &status) == 0)
         ballast->location = (struct location){status.st_dev, mount_of(AT_FDCWD, directory)};
-    ballast->needs_portions =
-        statfs(directory, &file_system) == 0 && (uint32_t)file_system.f_type == BTRFS_SUPER_MAGIC;
+    ballast->needs_portions = type == BTRFS_SUPER_MAGIC;
+    if (type == OVERLAYFS_SUPER_MAGIC)
+        copy_to_writable_layer(ballast->path);
     look(ballast);
     ballast->is_inherited = ballast->size > 0;
     pthread_mutex_lock(&lock);

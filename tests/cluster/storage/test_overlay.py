@@ -12,6 +12,10 @@ MOUNT = """mkdir -m 700 "$0/upper" "$0/work" &&
     mount -t overlay -o "lowerdir=$1,upperdir=$0/upper,workdir=$0/work,xino=off" overlay "$0" """
 
 
+def wait_for_ballast(path):
+    wait_until("space is set aside", lambda: path.exists() and path.stat().st_blocks * 512 >= 32 * MIB)
+
+
 @needs_mounts
 @pytest.mark.parametrize("has_data", [False, True], ids=["empty image", "image with data"])
 def test_a_node_on_an_overlay_of_two_file_systems_uses_its_ballast(make_node, has_data):
@@ -20,8 +24,8 @@ def test_a_node_on_an_overlay_of_two_file_systems_uses_its_ballast(make_node, ha
     lower.mkdir()
     if has_data:  # these files keep the device number of the lower layer when they are written
         node.start()
+        wait_for_ballast(node.data / "ballast")
         node.stop()
-        (node.data / "ballast").unlink(missing_ok=True)
         node.data.rename(lower)
     with own_disk(node, 160 * MIB) as disk:
         subprocess.run([*disk.inside, "sh", "-c", MOUNT, node.data, lower], check=True)
@@ -30,7 +34,7 @@ def test_a_node_on_an_overlay_of_two_file_systems_uses_its_ballast(make_node, ha
         with node.client() as client:
             client.put(b"kept", b"1")
             client.put(b"deleted", b"2")
-        wait_until("space is set aside", lambda: ballast.exists() and ballast.stat().st_size >= 32 * MIB)
+        wait_for_ballast(ballast)
         assert ballast.stat().st_dev != disk.path.stat().st_dev
         node.stop()
         disk.fill(leave=0)
