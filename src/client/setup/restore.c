@@ -11,6 +11,7 @@
 #include "client/setup/credentials.h"
 #include "client/setup/former.h"
 #include "client/setup/program.h"
+#include "client/transport/machine.h"
 #include "proto/access_list.h"
 #include "tls/rotation/replaced.h"
 #include "tls/rotation/stages.h"
@@ -366,6 +367,22 @@ void restore_examine_cluster(struct restore *restore, const char *own_directory,
 }
 
 /* ---- changes ---- */
+
+int restore_rule_out_clone(struct restore *restore, const char *own_directory) {
+    struct new_node *node = restore->node;
+    const struct survey *survey = &node->survey;
+    int r;
+
+    if (survey->intent != INTENT_UNKNOWN || !survey->answers || survey->cluster != CLUSTER_ALONE ||
+        !(node->plan.steps & STEP_MOVE_DATA) ||
+        !machine_lacks_address(node->options.client_address))
+        return 0;
+    r = former_stop_node(node);
+    if (r != 0)
+        return r;
+    restore_examine_cluster(restore, own_directory, NULL);
+    return new_node_decide(node, 0);
+}
 
 static void report_guess(const struct new_node *node) {
     const struct survey *survey = &node->survey;

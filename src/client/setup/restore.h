@@ -24,6 +24,10 @@ int restore_examine_source(struct restore *restore);
  * `caller` is the IP address of a machine that dials this one's peer port, or NULL. */
 void restore_examine_cluster(struct restore *restore, const char *own_directory,
                              const char *caller);
+/* If the only voter runs here but advertises another machine's address, this machine is a clone or
+ * behind NAT. Only on a clone does that address still answer after the node has stopped. So this
+ * stops the node, which the accepted plan would do anyway, and makes the plan again. */
+int restore_rule_out_clone(struct restore *restore, const char *own_directory);
 /* Once the plan is accepted: reports the backup's contents, cluster and date, and warns of later
  * changes that the restore undoes. */
 void restore_begin(const struct restore *restore);

@@ -96,6 +96,7 @@ class ObedientUser:
         result = run(*machine.enter, machine.raftkvctl, *words, variables=machine.variables)
         print(f"{machine.name}#", *words, f"\n{result.stdout}{result.stderr}")
         assert result.returncode != 2, "the command is invalid"
+        assert "Assuming --replace" not in result.stderr
         return result.stdout + result.stderr
 
     def run(self, *words):
