@@ -147,7 +147,8 @@ static int use_invitation(struct task *task, const struct invitation_token *toke
     else if (utf8_is_text((const uint8_t *)host, strlen(host)))
         body.host = host;
     return invitation_call(token, REQUEST_OF(USE_INVITATION, use_invitation, &body),
-                           task_deadline(task), ret, &task->failure);
+                           task_deadline(task), &task->invocation->has_written, ret,
+                           &task->failure);
 }
 
 int credentials_request(struct task *task, const struct invitation_token *token,

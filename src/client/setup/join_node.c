@@ -183,7 +183,7 @@ static int add_voter(struct task *task, const struct invitation_token *token) {
 
     progress_phase("waiting until the node has caught up");
     r = invitation_call(token, REQUEST_OF(ADD_INVITED_VOTER, add_invited_voter, &body), deadline,
-                        &response, &task->failure);
+                        &task->invocation->has_written, &response, &task->failure);
     progress_end();
     if (r == ERROR_UNAVAILABLE) {
         const struct failure reason = task->failure;

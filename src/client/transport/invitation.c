@@ -27,6 +27,7 @@ struct attempt {
     struct tcp_stream stream;
     bool was_begun;  /* the cluster has worked on an earlier attempt */
     bool may_repeat; /* its failure is temporary */
+    bool may_have_written;
 };
 
 static void attempt_deinit(struct attempt *attempt) {
@@ -89,7 +90,10 @@ static int call(struct attempt *attempt, Raftkv__V1__Request *request, Raftkv__V
         direct_call(&attempt->stream, attempt->address, request, attempt->deadline, ret, failure);
 
     attempt->may_repeat = r < 0 ? r != -EPROTO : r > 0 && is_temporary(attempt, failure);
-    failure->outcome_unknown = false; /* these requests can always be repeated */
+    /* A node that stops or times out during these requests does not set outcome_unknown. */
+    attempt->may_have_written =
+        r <= 0 || r == ERROR_TIMEOUT || r == ERROR_UNAVAILABLE || failure->outcome_unknown;
+    failure->outcome_unknown = false; /* the user needs the cause, and can always repeat */
     return r < 0 ? ERROR_UNAVAILABLE : r;
 }
 
@@ -98,8 +102,9 @@ struct pass {
     struct failure answer;                             /* the last one from a member */
     char unreached[sizeof(struct failure){0}.message]; /* why the others were of no use */
     bool may_repeat;
-    bool in_progress; /* a member has worked on it for all the time that it was given */
-    bool was_begun;   /* the same, in this or an earlier pass */
+    bool in_progress;       /* a member has worked on it for all the time that it was given */
+    bool was_begun;         /* the same, in this or an earlier pass */
+    bool *may_have_written; /* see invitation_call() */
 };
 
 /* Returns 0, an error that every member would give, or -EAGAIN. */
@@ -117,6 +122,7 @@ static int try_addresses(const struct invitation_token *token, Raftkv__V1__Reque
 
         if (r == 0)
             r = call(&attempt, request, ret, &pass->answer);
+        *pass->may_have_written |= attempt.may_have_written;
         if (r >= 0 && r != ERROR_UNSUPPORTED && !attempt.may_repeat)
             return r;
         if (r < 0)
@@ -133,10 +139,11 @@ static int try_addresses(const struct invitation_token *token, Raftkv__V1__Reque
 }
 
 int invitation_call(const struct invitation_token *token, Raftkv__V1__Request *request,
-                    uint64_t deadline, Raftkv__V1__Response **ret, struct failure *failure) {
+                    uint64_t deadline, bool *may_have_written, Raftkv__V1__Response **ret,
+                    struct failure *failure) {
     Raftkv__V1__InvitationProof proof = RAFTKV__V1__INVITATION_PROOF__INIT, **field;
     uint64_t patience = transport_now() + PATIENCE_MS;
-    struct pass pass = {0};
+    struct pass pass = {.may_have_written = may_have_written};
     int r;
 
     check(request_has_proof(request));
@@ -153,7 +160,9 @@ int invitation_call(const struct invitation_token *token, Raftkv__V1__Request *r
             patience = transport_now() + PATIENCE_MS;
         if (transport_left(patience) == 0)
             break;
-        pass = (struct pass){.answer = pass.answer, .was_begun = pass.was_begun};
+        pass = (struct pass){.answer = pass.answer,
+                             .was_begun = pass.was_begun,
+                             .may_have_written = may_have_written};
         poll(NULL, 0, RETRY_DELAY_MS);
     }
     *field = NULL;

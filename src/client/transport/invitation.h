@@ -9,10 +9,13 @@
  * answer. It tries the token's addresses in turn, and sends the request only to a server that has
  * a node certificate of the token's CA. While the cluster is busy or has no leader, it repeats the
  * request for up to 20 s. While a node is catching up, it repeats the request until `deadline`, a
- * time of transport_now(). The results are those of transport_call_checked().
+ * time of transport_now(). The results are those of transport_call_checked(), but a failure
+ * describes only the last attempt. If any attempt may have taken effect, the function sets
+ * `*may_have_written`, which it never clears.
  */
 int invitation_call(const struct invitation_token *token, Raftkv__V1__Request *request,
-                    uint64_t deadline, Raftkv__V1__Response **ret, struct failure *failure);
+                    uint64_t deadline, bool *may_have_written, Raftkv__V1__Response **ret,
+                    struct failure *failure);
 
 /* Opens a TCP connection to a valid address, and closes it. Returns 0 or -EHOSTUNREACH. */
 int invitation_probe(const char *address, struct failure *failure);

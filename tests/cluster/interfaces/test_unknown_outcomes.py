@@ -3,6 +3,7 @@
 import json
 import random
 import re
+import resource
 import ssl
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -15,9 +16,11 @@ from lib import python_package
 from lib.cluster import RAFTKVCTL, run
 from lib.console import Console
 from lib.ctl import Ctl, over_tcp
+from lib.machines import form_cluster, stop
 from lib.protocol import raftkv
 from lib.pulling import write_tree
 from lib.relay import DOUBT, LAST_WORD, LOSE_ANSWER, LOSE_REQUEST, OLD_DOUBT, PASS, Relay
+from lib.small_disks import needs_mounts
 from lib.waiting import LIMIT, wait_until
 
 CODES = {name[11:].title().replace("_", ""): code for name, code in raftkv.ErrorCode.items() if code}
@@ -272,6 +275,21 @@ def test_a_repeated_import_does_not_count_its_own_keys_as_kept(node):
     with WithoutSessions(node.client_port, LOSE_ANSWER, PASS) as relay:
         result = through(relay)("import", "-", "--keep-existing", input=export_of("own/a", "own/b", "own/c"))
     assert result.stdout == "imported 2 keys, kept 1 existing\n"
+
+
+@needs_mounts
+def test_join_does_not_deny_that_it_has_used_its_token(network):
+    first, second = form_cluster(network, 2, with_bus=False)
+    user, token = network.add(with_bus=False), first.ok("invite", "--user=alice", "--role=app")["token"]
+    second.ok("invitation", "list")  # waits until it has applied the invitation
+    resource.prlimit(second.nodes[second.name].pid, resource.RLIMIT_FSIZE, (0, 0))  # its next write fails
+    result = user.ctl("--timeout=10", "join", token)
+    stop(second)
+    second.launch(second.name)
+    invitation = first.ok(f"--timeout={LIMIT}", "invitation", "list")["invitations"][-1]
+    if invitation["state"] != "open":  # on a slow machine, the request may not have reached the log
+        assert result.returncode - 10 in CODES_OF_DOUBT and not DENIAL.search(result.stderr), result.stderr
+    user.ok(f"--timeout={LIMIT}", "join", token)
 
 
 # ---- pairs of faults ----
