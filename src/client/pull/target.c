@@ -350,7 +350,7 @@ static int remove_file(void *data, struct walk_entry *entry, struct failure *fai
     if (!S_ISDIR(entry->status.stx_mode))
         return unlinkat(entry->at, entry->name, 0) < 0 ? -errno : 0;
     if ((entry->status.stx_mode & S_IRWXU) != S_IRWXU)
-        (void)fchmodat(entry->at, entry->name, S_IRWXU, AT_SYMLINK_NOFOLLOW);
+        (void)!fchmodat(entry->at, entry->name, S_IRWXU, AT_SYMLINK_NOFOLLOW);
     return 0;
 }
 
