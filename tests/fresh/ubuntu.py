@@ -20,7 +20,8 @@ ARCHIVE = "srv/archive"
 LIBRARIES = {"libraft0": "0.22.0", "libraft-dev": "0.22.0", "libuv1t64": "1.48.0", "libuv1-dev": "1.48.0"}
 # Edits of libraft 0.22.1 that bring back the faults in docs/internals/libraft.md: pattern and replacement.
 RAFT_FAULTS = {
-    "replication.c": (r"(TrailSnapshot\(.*, )trailing", r"\1r->legacy.snapshot_trailing ?: 2048"),
+    "replication.c": (r"(TrailSnapshot\(.*, )trailing", r"\1r->legacy.snapshot_trailing"),
+    "raft.c": (r"r->io = NULL;", r"\g<0> r->legacy.snapshot_trailing = DEFAULT_SNAPSHOT_TRAILING;"),
     "convert.c": (r"(barrier.buf.base) = 0;", r"\1 = 0xa5a5a5a5a5a5a5a5;"),
     "configuration.c": (r"memset\(cursor, 0,", "memset(cursor, 0xa5,"),
     "recv.c": (r"recvAppendEntries\(.*", r"\g<0> if (rv && message->append_entries.n_entries) abort();"),
