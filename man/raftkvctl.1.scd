@@ -1037,7 +1037,6 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 
 *reject* _NAME_
 	Rejects a node that is waiting to join. The current leader stops listing it as pending, but *accept* can still add it.
-	After Timeout, Unavailable or NoLeader, the leader may still have rejected the node. Check with *pending*, or repeat the command.
 
 *remove-server* _NAME_
 	Removes the member from the cluster. Fails with WouldLoseQuorum unless a majority of the remaining voters stores a test entry

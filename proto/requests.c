@@ -63,7 +63,8 @@ static const struct request_kind kinds[REQUEST_BODY_LIMIT] = {
     [REQUEST(PENDING)] = {"pending", 1, RESPONSE(PENDING), REQUEST_LEADER | REQUEST_PUBLIC},
     [REQUEST(ACCEPT)] = {"accept", 1, RESPONSE(CONFIGURATION),
                          REQUEST_WRITES | REQUEST_LEADER | REQUEST_OPERATION},
-    [REQUEST(REJECT)] = {"reject", 1, RESPONSE(REJECT), REQUEST_LEADER | REQUEST_PINNED},
+    [REQUEST(REJECT)] = {"reject", 1, RESPONSE(REJECT),
+                         REQUEST_LEADER | REQUEST_PINNED | REQUEST_SIDE_EFFECT},
 
     [REQUEST(SET_ROLE)] = {"set-role", 3, RESPONSE(SET_ROLE), REQUEST_WRITES | REQUEST_LEADER},
     [REQUEST(REMOVE_ROLE)] = {"remove-role", 3, RESPONSE(REMOVE_ROLE),
@@ -128,6 +129,10 @@ bool request_writes(const Raftkv__V1__Request *request) {
     if (request->body_case == REQUEST(TRANSACTION))
         return !transaction_only_reads(request->transaction);
     return has_flag(request->body_case, REQUEST_WRITES);
+}
+
+bool request_has_effect(const Raftkv__V1__Request *request) {
+    return request_writes(request) || has_flag(request->body_case, REQUEST_SIDE_EFFECT);
 }
 
 bool request_grows(const Raftkv__V1__Request *request) {

@@ -12,6 +12,10 @@ bool error_ends_doubt(enum error_code code) {
            code == ERROR_COMPACTED;
 }
 
+bool error_denies_changes(enum error_code code) {
+    return code == ERROR_NO_LEADER || code == ERROR_NOT_LEADER || code == ERROR_BUSY;
+}
+
 void failure_keep_doubt(struct failure *failure) {
     const enum error_code code = failure->code;
     bool admits_doubt = code == ERROR_TIMEOUT || code == ERROR_UNAVAILABLE ||

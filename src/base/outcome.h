@@ -14,6 +14,10 @@
  * outcome unknown. Use it only for a node's response to the write itself. */
 bool error_ends_doubt(enum error_code code);
 
+/* Whether the manuals define this code as "nothing was changed". Work of several steps must not
+ * end with such a code once one of its steps has written. */
+bool error_denies_changes(enum error_code code);
+
 /* Sets `outcome_unknown`, and replaces a code or a message that could be read as a refusal. The
  * code is then Timeout, Unavailable, Internal or SessionEnded. */
 void failure_keep_doubt(struct failure *failure);

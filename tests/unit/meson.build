@@ -153,7 +153,7 @@ unit_tests = [
   },
   {
     'folder': 'service',
-    'names': ['service_access', 'service_rights'],
+    'names': ['service_access', 'service_guests', 'service_rights'],
     'sources': ['service/text_request.c', documented['rights']],
     'link': [support['fake_signer'], service_libraries],
     'link_args': service_wraps,

@@ -41,7 +41,7 @@ static int fail_escaped(struct invocation *invocation, enum error_code code, con
 /* A node's refusal concerns one request, but the user reads it as the result of the command. */
 static int fail_unfinished(struct invocation *invocation, enum error_code code, const char *message) {
     static const char *const claims[] = {"nothing happened", "nothing was changed"};
-    bool denies_changes = code == ERROR_NO_LEADER || code == ERROR_NOT_LEADER || code == ERROR_BUSY;
+    bool denies_changes = error_denies_changes(code);
     _cleanup_free_ char *corrected = NULL;
     int status;
 

@@ -165,7 +165,7 @@ static int interpret_error(const struct bus_transport *t, const sd_bus_error *er
         failure_set(failure, ERROR_TIMEOUT, "%s did not answer in time.", t->destination);
     else
         failure_set(failure, ERROR_UNAVAILABLE, "%s: %s", t->destination, message);
-    failure->outcome_unknown = request_writes(request);
+    failure->outcome_unknown = request_has_effect(request);
     return failure->code;
 }
 
@@ -302,7 +302,7 @@ static int send_once(struct transport *base, Raftkv__V1__Request *request,
     if (r < 0) {
         failure_set(failure, ERROR_UNAVAILABLE, "%s sent an invalid reply: %s.", t->destination,
                     strerror(-r));
-        failure->outcome_unknown = request_writes(request);
+        failure->outcome_unknown = request_has_effect(request);
         return failure->code;
     }
     if (is_status && *is_older) {
@@ -384,14 +384,14 @@ static int bus_call(struct transport *base, Raftkv__V1__Request *request,
         uint64_t sent_at = transport_now();
         int r = send_once(base, request, ret, failure);
 
-        if (r == ERROR_TIMEOUT && had_no_leader && !request_writes(request))
+        if (r == ERROR_TIMEOUT && had_no_leader && !request_has_effect(request))
             return failure_set(failure, ERROR_NO_LEADER, "%s found no leader in time.",
                                t->destination);
         if (r != 0 || !may_call_again(t, request, (*ret)->error, sent_at))
             return r;
         had_no_leader = (int)(*ret)->error->code == ERROR_NO_LEADER;
         /* A write that waits in the node could take effect after the deadline. */
-        if (had_no_leader && request_writes(request) && !await_leader(t))
+        if (had_no_leader && request_has_effect(request) && !await_leader(t))
             return 0;
         raftkv__v1__response__free_unpacked(TAKE(*ret), NULL);
     }

@@ -13,6 +13,7 @@
 #include <sys/param.h>
 
 #include "base/message_ids.h"
+#include "base/outcome.h"
 #include "proto/bytes.h"
 #include "proto/copy.h"
 #include "proto/user_certificates.h"
@@ -28,6 +29,7 @@ enum { LOOKUP_MS = 5000 };
 struct guest_call {
     struct call *step; /* the request that the node has sent for the guest; may be NULL */
     void (*next)(struct call *call, const Raftkv__V1__Response *response);
+    bool step_writes, has_written; /* the current step writes; an earlier one has written */
     uint64_t configuration_index;
     Raftkv__V1__Invitation *recording; /* whose certificate the step records; may be NULL */
 };
@@ -55,15 +57,26 @@ static bool may_skip_step(const struct guest_call *guest, const Raftkv__V1__Erro
                                 error->code == RAFTKV__V1__ERROR_CODE__ERROR_CODE_TOO_LARGE);
 }
 
+static void fail_at_step(struct call *call, const Raftkv__V1__Response *response) {
+    const struct guest_call *guest = call->state;
+    enum error_code code = (enum error_code)response->error->code;
+    Raftkv__V1__Response error = *response;
+
+    if (guest->has_written && error_denies_changes(code))
+        call_fail(call, &(struct failure){.code = code, .outcome_unknown = true});
+    else
+        call_answer(call, &error);
+}
+
 static void step_answered(void *data, const Raftkv__V1__Response *response) {
     struct call *call = data;
     struct guest_call *guest = call->state;
-    Raftkv__V1__Response error = *response;
 
     guest->step = NULL;
+    guest->has_written |= guest->step_writes && !response->error;
     call->phase = &phase_routing;
     if (response->error && !may_skip_step(guest, response->error))
-        call_answer(call, &error);
+        fail_at_step(call, response);
     else
         guest->next(call, response);
 }
@@ -80,6 +93,7 @@ static void take_step(struct call *call, Raftkv__V1__Request *request,
     request->timeout_ms = (uint32_t)MIN(left, request->timeout_ms ?: left);
     call->phase = &phase_step;
     guest->next = next;
+    guest->step_writes = request_writes(request);
     call_hold(call);
     step = service_submit_as_node(call->service, DOOR_JOIN, request, step_answered, call);
     if (step)

@@ -117,6 +117,26 @@ static void only_the_state_machine_ends_the_doubt_about_an_earlier_attempt(void 
     }
 }
 
+static void a_forwarded_rejection_stays_in_doubt(void **state) {
+    Raftkv__V1__RejectRequest body;
+
+    (void)state;
+    raftkv__v1__reject_request__init(&body);
+    body.name = "joiner";
+    for (int leader_is_lost = 0; leader_is_lost <= 1; leader_is_lost++) {
+        struct caller caller = {0};
+
+        follow(NODE_B);
+        ask(&caller, new_request(RAFTKV__V1__REQUEST__BODY_REJECT, &body.base));
+        if (leader_is_lost)
+            break_link_to(NODE_B);
+        pass(2 * REQUEST_TIMEOUT_DEFAULT_MS);
+        assert_true(assert_error(&caller, leader_is_lost ? ERROR_UNAVAILABLE : ERROR_TIMEOUT)
+                        ->outcome_unknown);
+        caller_clear(&caller);
+    }
+}
+
 static void a_write_that_waits_for_its_first_leader_has_not_happened(void **state) {
     struct caller caller = {0};
 
@@ -173,6 +193,7 @@ int main(void) {
         TEST(a_leader_that_does_not_know_the_outcome_is_asked_again),
         TEST(a_write_that_was_tried_before_does_not_claim_that_nothing_happened),
         TEST(only_the_state_machine_ends_the_doubt_about_an_earlier_attempt),
+        TEST(a_forwarded_rejection_stays_in_doubt),
         TEST(a_write_that_waits_for_its_first_leader_has_not_happened),
         TEST(a_leader_whose_state_was_replaced_sends_the_write_to_the_next_one),
         TEST(a_session_that_has_ended_is_named),
