@@ -340,8 +340,9 @@ const char *hazards_cost_of_force(enum setup_command command, hazard_set hazards
 
     if (!(hazards & HAZARD(USER_KEY)))
         return costs[command];
-    return "that certificate and all its copies are revoked if it was issued to this host. To keep "
-           "the copies valid, delete tls.crt and tls.key first.";
+    return "that certificate and all its copies are revoked if it was issued to this host. A "
+           "clone with the same host name may count as that host. To keep the copies valid, and "
+           "on a clone, delete tls.crt and tls.key first.";
 }
 
 static hazard_set with_verdicts(enum setup_command command, enum verdict first, enum verdict last) {

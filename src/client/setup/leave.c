@@ -90,6 +90,7 @@ static int leave_as_user(struct task *task, const char *directory) {
             "host, it is revoked, and its copies stop working. The user stays in the cluster.\n",
             directory);
         dependents_describe(task);
+        old_certificate_warn_of_clones(directory);
     }
     r = task_ask(task) ?: dependents_disable(task);
     if (r != 0)
@@ -272,6 +273,11 @@ static const char *describe_membership(const struct plan *plan) {
     return "is not in a cluster. This stops it";
 }
 
+static bool gives_up_certificate(const struct leaving *leaving) {
+    return (leaving->node.plan.steps & STEP_DELETE_CERTIFICATE) && leaving->members &&
+           leaving->node.survey.cluster != CLUSTER_ALONE;
+}
+
 static void describe(const struct leaving *leaving) {
     const struct new_node *node = &leaving->node;
 
@@ -288,6 +294,8 @@ static void describe(const struct leaving *leaving) {
     if (node->plan.steps & STEP_DELETE_CERTIFICATE)
         fprintf(stderr, "  your key and certificate in %s\n", leaving->own_directory);
     dependents_describe(node->task);
+    if (gives_up_certificate(leaving))
+        old_certificate_warn_of_clones(leaving->own_directory);
 }
 
 static int stop_units(struct task *task) {
@@ -325,8 +333,7 @@ static int delete_files(struct leaving *leaving) {
         r = marker_create(task, &node->marker, CERTIFICATE_NODE);
     if (r == 0)
         r = remove_data(node);
-    if (r == 0 && (node->plan.steps & STEP_DELETE_CERTIFICATE) && leaving->members &&
-        node->survey.cluster != CLUSTER_ALONE)
+    if (r == 0 && gives_up_certificate(leaving))
         give_up_certificate(leaving->own_directory, leaving->members);
     if (r == 0 && (node->plan.steps & STEP_DELETE_CERTIFICATE))
         r = forget_user(task, leaving->own_directory);

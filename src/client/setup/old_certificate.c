@@ -75,6 +75,20 @@ static int check_host_record(struct old_certificate *old, const char *directory,
     return 0;
 }
 
+void old_certificate_warn_of_clones(const char *directory) {
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    _cleanup_free_ char *address = NULL;
+    struct failure ignored;
+
+    if (certificate_load(directory, &certificate, &ignored) != 0)
+        return;
+    address = find_recorded_address(directory, certificate);
+    if (address ? !*address : certificate_identify(certificate).invitation > 0)
+        warning("If the certificate was issued under this machine's host name, it will be revoked, "
+                "also for any clone or original that shares it. On a clone that has kept the "
+                "original's host name, answer no and change that name first.");
+}
+
 /* The clone of a member may have kept the host name, but cannot have the member's address. */
 static int check_local_nodes(const Raftkv__V1__MembersResponse *cluster, struct failure *failure) {
     _cleanup_free_ struct local_node *nodes = NULL;

@@ -25,6 +25,10 @@ struct old_certificate {
 /* Records in `directory` that this host has created the key there. Returns as file_replace(). */
 int old_certificate_record_host(const char *directory, struct failure *failure);
 
+/* For a confirmation: warns if the certificate in `directory` would be revoked by the host name
+ * alone, which a clone may share with its original. */
+void old_certificate_warn_of_clones(const char *directory);
+
 /* Connects to the cluster with the certificate in `directory`, if init or join has created it. The
  * string is borrowed, but the files may be replaced afterwards. `members` are client addresses to
  * try besides the saved ones, and may be NULL. */

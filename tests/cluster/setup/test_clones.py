@@ -3,6 +3,7 @@
 An obedient user runs each set-up command on the copy, and follows each hint that it prints. The user knows
 that the machine is a copy, but skips advice only if the same line tells the user of a clone to."""
 
+import os
 import re
 import shlex
 import shutil
@@ -204,6 +205,36 @@ def test_a_clone_whose_node_runs_does_not_remove_the_original_when_it_leaves(ori
     original = originals(3)
     original.clone(original.later, ["running"])
     ObedientUser(original).run("leave", "--force")
+    original.assert_untouched()
+
+
+@pytest.mark.parametrize("has_address", [True, False])
+def test_leave_warns_before_it_revokes_by_the_host_name_alone(originals, has_address):
+    original = originals(3)
+    original.clone(original.application, ["namesake"])
+    directory = original.spare.home / ".config/raftkv"
+    if not has_address:
+        (directory / "key-host").unlink()  # 0.8.0 does not write it
+    with original.spare.terminal("leave", f"--directory={directory}") as terminal:
+        terminal.wait_for(r"Continue\?")
+        assert ("also for any clone or original" in terminal.read()) != has_address
+        os.write(terminal.ours, b"n\n")
+        terminal.wait_for("Nothing was changed")
+    run(*original.spare.enter, "hostname", original.spare.name, check=True)
+    assert "was not revoked" in ObedientUser(original).run("leave")
+    original.assert_untouched()
+
+
+def test_join_tells_a_clone_how_to_keep_the_certificate_of_the_original_valid(originals):
+    original = originals(3)
+    original.clone(original.application, ["namesake"])
+    directory = original.spare.home / ".config/raftkv"
+    (directory / "key-host").unlink()  # 0.8.0 does not write it
+    token = original.first.ok("invite", "--user=shop")["token"]
+    assert "on a clone, delete tls.crt and tls.key first" in original.spare.ctl("join", token).stderr
+    for name in "tls.crt", "tls.key":
+        (directory / name).unlink()
+    original.spare.ok("join", "--force", token)
     original.assert_untouched()
 
 
