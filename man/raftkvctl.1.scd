@@ -701,7 +701,8 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 
 		If *--prepare*=, _COMMAND_ or that connection fails with a new version, other than the last one that the running machines have
 		completed, no further machine takes that version. If the rollback fails too, the machine takes each new version first, until
-		_COMMAND_ succeeds. A later version that fails there is stopped only while that pull runs.
+		_COMMAND_ succeeds. Stopping that pull lets the others take a later version that has failed there; a crash, and a restart
+		or shutdown by systemd, do not.
 		Any other failure stops no other machine, and is retried as described for *--follow*.
 
 		A failed first copy leaves _DIRECTORY_ empty. All output of

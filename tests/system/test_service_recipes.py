@@ -103,3 +103,41 @@ def test_the_watch_waits_for_a_slow_start_and_gives_up_on_other_services(host, r
         set_level(level)
         host.run("systemctl", "start", "raftkv-singleton@report")
         wait_until(f"the watch gives up on a service that {level}", lambda: times_given_up() > before)
+
+
+@pytest.mark.parametrize("real_time", [False])
+def test_a_failed_fix_stays_stopped_when_the_broken_machine_restarts(host):
+    def push(version, *words, status=0):
+        host.write("/root/shop/version", version)
+        host.run("raftkvctl", "push", "/root/shop", "shop/", "--yes", *words, ok=(status,))
+
+    def trial():
+        return host.run("raftkvctl", "get", ".rollouts/shop//trial/version", ok=(0, 12))
+
+    def wait_for_pull():
+        wait_until("it sees the stop", lambda: "has stopped at" in host.show(unit, "StatusText"))
+
+    unit = "raftkv-pull@shop"
+    settings = "PREFIX=shop/\nDIRECTORY=/etc/shop\nCOMMAND='test ! -e /root/broken'\nONE_AT_A_TIME=yes\n"
+    host.write("/etc/raftkv/pull/shop.conf", settings)
+    # The node must still answer when a shutdown stops the pull.
+    (node,) = host.run("systemctl", "show", "-P", "Id", "raftkv@*.service").split()
+    host.write(f"{UNITS}/{unit}.service.d/order.conf", f"[Unit]\nAfter={node}\n")
+    push("first")
+    host.run("systemctl", "enable", "--now", unit)
+    push("second", "--wait")
+    host.write("/root/broken", "")
+    for version in ("fatal", "fix"):
+        push(version, "--wait", status=INCOMPLETE)
+    stop = trial()
+    assert '"failed"' in stop
+    for verb in ("restart", "try-restart"):
+        host.run("systemctl", verb, unit)
+        wait_for_pull()
+        assert trial() == stop
+    host.shut_down()
+    host.boot()
+    wait_for_pull()
+    assert trial() == stop
+    host.run("systemctl", "stop", unit)
+    assert not trial()

@@ -23,6 +23,7 @@
 #include "base/defect.h"
 #include "base/saved_endpoints.h"
 #include "client/pull/held_version.h"
+#include "client/pull/starting_services.h"
 #include "client/transport/machine.h"
 #include "library/internal.h"
 
@@ -107,6 +108,11 @@ static bool wait_for_others(struct pull *pull) {
     turn_leave(&pull->turn);
     turn_watch_records(&pull->turn);
     return true;
+}
+
+void pull_release_failed_fix(struct pull *pull) {
+    if (pull->reporter.report.place == PLACE_FIRST && !is_restart_or_shutdown())
+        turn_delete_failed_fix(&pull->turn);
 }
 
 /* ---- new connections ---- */
@@ -320,11 +326,8 @@ static void handle_failure(struct attempt *attempt, enum machine_state state) {
             pull->withdrawn_token = attempt->trial.token;
     }
     reporter_flush(&pull->reporter); /* the next machine in the queue must see the new place */
-    /* A failure on a machine that was broken before, and still is, says little about the version.
-     * That stop lasts only while this pull runs. */
     if (attempt->is_announced)
-        turn_amend_trial(&pull->turn, &attempt->trial, stops ? &failed : NULL,
-                         attempt->trial.place == PLACE_FIRST && report->place == PLACE_FIRST);
+        turn_amend_trial(&pull->turn, &attempt->trial, stops ? &failed : NULL);
     try_again_later(pull, stops || state == MACHINE_FAILED ? reason : NULL);
 }
 

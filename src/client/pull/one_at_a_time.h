@@ -5,6 +5,10 @@
 
 /* Call it when pull starts. Puts the previous files back if the last pull has ended in its turn. */
 void pull_undo_interrupted_turn(struct pull *pull);
+/* Call it when a signal ends pull. An administrator who stops the pull of a broken machine gives
+ * that machine up, so the others may try a fix that has failed there. A restart or a reboot keeps
+ * the stop, because the fix may be wrong. */
+void pull_release_failed_fix(struct pull *pull);
 /* Runs the step PULL_UPDATE, which with --one-at-a-time checks the keys and schedules a turn. */
 void pull_request_turn(struct pull *pull);
 /* Runs the step PULL_TURN: joins the queue, or uses the turn if it has come. */

@@ -28,3 +28,7 @@ void starting_services_wait(struct starting_services *services, uint64_t limit_m
 /* Returns the current state of the service's recorded start. START_REPLACED means that the service
  * has been started again since. */
 enum start_state starting_service_state(const struct starting_service *service);
+
+/* Whether systemd is restarting pull's own unit, or shutting the machine down. Also returns true if
+ * systemd runs but does not answer. */
+bool is_restart_or_shutdown(void);

@@ -39,11 +39,13 @@ int turn_verify(struct rollout_turn *turn, struct failure *failure);
 /* Writes a trial, or with NULL deletes it. Fails unless this machine still has the turn. */
 int turn_set_trial(struct rollout_turn *turn, enum trial_kind kind,
                    const struct rollout_report *trial, struct failure *failure);
+/* Deletes the trial if it has failed on this machine, and the machine was broken before it. Needs
+ * no turn. Does nothing if the cluster cannot be reached. */
+void turn_delete_failed_fix(struct rollout_turn *turn);
 /* Replaces this machine's trial `before` with `after`, or with NULL deletes it, even if the turn is
- * lost. Does nothing if the trial has changed, or if the cluster cannot be reached. With
- * `ends_with_pull`, `after` is attached to the lease of the machine's report. */
+ * lost. Does nothing if the trial has changed, or if the cluster cannot be reached. */
 void turn_amend_trial(struct rollout_turn *turn, const struct rollout_report *before,
-                      const struct rollout_report *after, bool ends_with_pull);
+                      const struct rollout_report *after);
 /* Fails unless the cluster answers `fresh`, a client that has no connection yet. Frees `fresh`. */
 int turn_probe(struct rollout_turn *turn, struct raftkv_client *fresh, uint32_t timeout_ms,
                struct failure *failure);

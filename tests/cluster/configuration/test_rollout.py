@@ -487,8 +487,8 @@ def test_a_broken_machine_stays_failed_and_holds_the_others_until_its_pull_is_st
     fleet.wait_for_states(**{other.name: "current"})
 
 
-@pytest.mark.parametrize("end", ["stop", "kill"])
-def test_a_fix_that_has_failed_on_a_broken_machine_goes_on_without_that_machine(fleet, end):
+@pytest.mark.parametrize("crashes", [False, True])
+def test_a_fix_that_has_failed_on_a_broken_machine_goes_on_only_if_that_pull_is_stopped(fleet, crashes):
     machines = fleet.start("ab", IN_TURN)
     fleet.deploy("fatal", "--wait", status=INCOMPLETE)
     broken = first_taker(fleet, "fatal")
@@ -499,11 +499,14 @@ def test_a_fix_that_has_failed_on_a_broken_machine_goes_on_without_that_machine(
     wait_until("it reports", broken.lease)
     fleet.deploy("fix", "--wait", status=INCOMPLETE)
     assert fleet.takers("fix") == [broken]
-    if end == "stop":
-        broken.stop()
-    else:
+    if crashes:
         broken.kill()
         broken.expire()
+        assert fleet.states()[other.name] == "stopped"
+        broken.start()
+        wait_until("it reports", broken.lease)
+        assert fleet.takers("fix") == [broken]
+    broken.stop()
     assert fleet.states()[other.name] != "stopped"
     fleet.deploy("fix", "--wait")
     assert other.starts() == ["first", "fix"]
