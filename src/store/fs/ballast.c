@@ -66,13 +66,18 @@ static void look(struct ballast *ballast) {
     ballast->size = stat(ballast->path, &status) == 0 ? allocated(&status) : 0;
 }
 
-/* A file in the read-only layer of an overlay reserves nothing. Opening it for writing copies it to
- * the writable layer, possibly with holes, which ballast_build() fills. */
-static void copy_to_writable_layer(const char *path) {
-    int fd = open(path, O_WRONLY | O_CLOEXEC);
+/* Opening such a file for writing copies it to the writable layer, which changes its ctime. */
+static bool came_from_read_only_layer(const char *path) {
+    _cleanup_close_ int fd = -1;
+    struct stat before, after;
 
-    if (fd >= 0)
-        close(fd);
+    if (stat(path, &before) < 0)
+        return false;
+    fd = open(path, O_WRONLY | O_CLOEXEC);
+    if (fd < 0)
+        return errno == ENOSPC || errno == EDQUOT;
+    return fstat(fd, &after) == 0 && (after.st_ctim.tv_sec != before.st_ctim.tv_sec ||
+                                      after.st_ctim.tv_nsec != before.st_ctim.tv_nsec);
 }
 
 struct ballast *ballast_open(const char *directory) {
@@ -85,8 +90,9 @@ struct ballast *ballast_open(const char *directory) {
     if (stat(directory, &status) == 0)
         ballast->location = (struct location){status.st_dev, mount_of(AT_FDCWD, directory)};
     ballast->needs_portions = type == BTRFS_SUPER_MAGIC;
-    if (type == OVERLAYFS_SUPER_MAGIC)
-        copy_to_writable_layer(ballast->path);
+    /* A ballast in an image reserves nothing, and a whole copy may leave no space to work in. */
+    if (type == OVERLAYFS_SUPER_MAGIC && came_from_read_only_layer(ballast->path))
+        (void)unlink(ballast->path);
     look(ballast);
     ballast->is_inherited = ballast->size > 0;
     pthread_mutex_lock(&lock);

@@ -329,14 +329,15 @@ int log_file_search(const char *directory, struct position from, struct log_rest
 
 int log_file_clean(const char *directory, uint32_t file, uint32_t rewrite_from,
                    uint32_t zero_from) {
-    _cleanup_close_ int fd = open_file(directory, file, O_RDWR);
+    _cleanup_free_ char *path = log_file_path(directory, file);
+    _cleanup_close_ int fd = store_open(path, O_RDWR, 0); /* an overlay may have to copy it */
     _cleanup_free_ uint8_t *data = NULL;
     size_t size, kept = zero_from - rewrite_from;
     int r;
 
     check(rewrite_from <= zero_from);
     if (fd < 0)
-        return fd;
+        return -errno;
     r = read_rest(fd, rewrite_from, &data, &size);
     if (r < 0)
         return r;

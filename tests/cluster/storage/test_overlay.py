@@ -44,3 +44,27 @@ def test_a_node_on_an_overlay_of_two_file_systems_uses_its_ballast(make_node, ha
             assert client.get(b"kept") == b"1"
         disk.empty()
         node.stop()
+
+
+@needs_mounts
+@pytest.mark.parametrize("free", [90 * MIB, 100 * MIB + 16384], ids=["does not fit", "just fits"])
+def test_the_ballast_of_an_image_is_replaced_by_one_that_leaves_space(make_node, free):
+    node = make_node(bootstrap=True, settings=["ReserveBytes=32M"])
+    lower = node.data.with_name("lower")
+    node.start()
+    node.stop()
+    (node.data / "ballast").write_bytes(bytes(100 * MIB))  # unpacking an image writes the zeros
+    node.data.rename(lower)
+    with own_disk(node, free) as disk:
+        subprocess.run([*disk.inside, "sh", "-c", MOUNT, node.data, lower], check=True)
+        node.start()
+        wait_until("the writable layer has a ballast", lambda: disk.free() < free - 32 * MIB)
+        with node.client() as client:
+            client.put(b"deleted", b"1")
+        node.stop()
+        disk.fill(leave=0)
+        node.start()
+        with node.client() as client:
+            client.delete(b"deleted")
+        disk.empty()
+        node.stop()
