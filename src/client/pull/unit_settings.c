@@ -123,7 +123,8 @@ static void check_backslashes(struct settings_file *file, const char *at, const 
         if (*at == '\\' && !strchr("\r\n", at[1])) {
             report_at(file, at, false,
                       "systemd removes this backslash, even between quotes inside the value. To "
-                      "keep it, put the whole value in one pair of quotes.");
+                      "keep it, put the whole value in one pair of single quotes. Move a command "
+                      "that contains single quotes to a script.");
             return;
         }
 }
