@@ -21,6 +21,8 @@ enum { PROGRESS_LINE_MS = 2000 };
 /* How long --wait waits for a machine that has become absent. After an outage, a pull looks absent
  * until it has a new lease. */
 enum { RETURN_MS = 5000 };
+/* How many writes the search for the completed version goes back. Each step reads the prefix. */
+enum { STEPS_BACK_MAX = 16 };
 
 static int judge(const struct fleet *fleet) {
     struct invocation *invocation = fleet->invocation;
@@ -171,6 +173,34 @@ static uint64_t if_completed_at(const struct fleet *fleet, const struct rollout 
     return version_equal(version.id, rollout_completed(rollout)->held) ? revision : 0;
 }
 
+static void note_last_put(void *data, const struct raftkv_item *item) {
+    uint64_t *revision = data;
+
+    if (item->lease == 0)
+        *revision = MAX(*revision, item->modify_revision);
+}
+
+/* Looks for the completed version just before each of the latest puts to the prefix, and returns
+ * that revision or 0. A list shows no deleted keys, so it misses a version that a delete ended. */
+static uint64_t search_before_puts(const struct fleet *fleet, const struct rollout *stopped) {
+    uint64_t revision = 0;
+
+    for (int step = 0; step < STEPS_BACK_MAX; step++) {
+        uint64_t last_put = 0;
+        struct prefix_scan scan = {stopped->prefix, revision, note_last_put, &last_put};
+        struct failure ignored;
+
+        if (scan_prefix(fleet->invocation, scan, &ignored) != 0 || last_put == 0)
+            return 0;
+        if (step > 0 && last_put > revision) /* compacted, so the scan has read the latest keys */
+            return 0;
+        revision = last_put - 1;
+        if (if_completed_at(fleet, stopped, revision) > 0)
+            return revision;
+    }
+    return 0;
+}
+
 /* Returns a revision at which the prefix had the completed version, or 0. The revision that the
  * last push has printed is preferred, because the revision in the machines' reports may be weeks
  * old and compacted. */
@@ -185,7 +215,8 @@ static uint64_t find_completed_revision(const struct fleet *fleet, const struct 
      * stopped rollout's. Reverting to it would also undo the pushes for other services. */
     if (revision > 0 || !starts_with(fleet->prefix, stopped->prefix))
         return revision;
-    return if_completed_at(fleet, stopped, rollout_completed(stopped)->revision);
+    return search_before_puts(fleet, stopped)
+               ?: if_completed_at(fleet, stopped, rollout_completed(stopped)->revision);
 }
 
 /* Returns the revision to revert to if a rollout is stopped, and otherwise 0. `printed` is the

@@ -525,6 +525,17 @@ def test_after_failed_fixes_the_printed_revert_leads_to_the_completed_version(ow
     assert "push its files instead" in fleet.deploy("bad-5").stderr
 
 
+def test_the_printed_revert_skips_wrong_puts_when_the_last_good_push_is_compacted(own_fleet):
+    fleet = own_fleet
+    fleet.start("a", IN_TURN)
+    fleet.ctl("compact", fleet.ctl.json("put", "other", "1")["revision"])
+    for version in ("bad-1", "bad-2"):
+        fleet.ctl("put", f"{fleet.prefix}version", f"{version}\n")
+    fleet.wait_for_states(a="failed")
+    fleet.undo(fleet.deploy("bad-3"))
+    assert fleet.keys() == {"version": "first\n"}
+
+
 def test_a_wait_names_the_way_back_from_a_stop_that_a_put_has_caused(fleet):
     fleet.start("a", IN_TURN)
     fleet.ctl("put", f"{fleet.prefix}version", "bad\n")
