@@ -229,17 +229,17 @@ struct raftkv_client {
     struct replaced_memory *replaced, own_replaced; /* see client_set_replaced_memory() */
 
     /* A restore shows as a change of the cluster's ID, also if the members are not followed. */
-    bool detects_restores;    /* each new connection asks for the cluster's ID */
     uint64_t last_cluster_id; /* the last ID that an accepted node has reported; 0: none */
+    bool detects_restores;    /* each new connection asks for the cluster's ID */
     bool was_restored;        /* the sessions have yet to learn of a restore */
 
     /* The search for a node. */
+    bool seeks_leader;          /* the current or last node could not confirm a leader */
+    uint32_t jitter_percent;    /* scales the delay before the next attempt */
     struct endpoint *preferred; /* to be dialed at once, or NULL */
     uint64_t attempts;          /* the number of connection attempts so far */
     uint64_t attempt_at;        /* no attempt starts before this time */
     uint64_t recovered_at;      /* when a silent node last turned out to be only busy; 0: never */
-    uint32_t jitter_percent;    /* scales the delay before the next attempt */
-    bool seeks_leader;          /* the current or last node could not confirm a leader */
     uint64_t refresh_at;        /* when to read the saved endpoints again */
     struct failure unreachable; /* the most telling error of the endpoints */
     uint64_t refused_since;     /* see fail_if_refused(); 0: the client is not refused */
@@ -268,8 +268,7 @@ struct raftkv_client {
     /* These keep the cost of a turn independent of the number of sessions and locks. */
     uint64_t sessions_at;  /* no session needs attention earlier */
     struct list due_locks; /* locks that may have to start or report a change */
-    bool all_locks_due;
-    void *started_locks; /* a tsearch(3) tree of the locks that have a key */
+    void *started_locks;   /* a tsearch(3) tree of the locks that have a key */
 
     /* Does urgent work after each callback of the program; NULL if there is no such work. */
     void (*after_callback)(struct raftkv_client *client, uint64_t started);
@@ -288,6 +287,7 @@ struct raftkv_client {
     bool fails_if_refused;
     bool follow_leader;
     bool looks_for_leader;
+    bool all_locks_due;            /* every lock is treated as if it were in `due_locks` */
     bool freed;                    /* a callback has freed the client, which ends with the turn */
     uint64_t leader_at;            /* when to look for the leader again */
     struct raftkv_failure failure; /* of the last blocking call that failed */
