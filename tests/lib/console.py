@@ -42,7 +42,8 @@ class Console:
 
     def next(self, subject):
         """Waits for the next line that begins with the word `subject`, and returns the rest of it."""
-        wait_until(f"the program reports {subject}", lambda: self.unread[subject] or not self.reader.is_alive())
+        what = f"the program reports {subject}"
+        wait_until(what, lambda: self.unread[subject] or not self.reader.is_alive())
         return self.unread[subject].popleft()
 
     def put(self, key):
