@@ -32,13 +32,15 @@
 #include "proto/versions.h"
 
 enum {
-    /* Space before an encoded body for the frame's length, the fields that change with each try
-     * (id, timeout_ms, session, number, answered), and the body's tag and length. */
+    /* The bytes reserved in front of a request's encoded body. They take the frame's length, the
+     * fields that change with each try (id, timeout_ms, session, number, answered), and the body's
+     * tag and length. */
     FRAME_HEAD_MAX = 64,
     BUCKETS = 1024,
     CALLS_MAX = 100000,
-    ATTEMPTS_MAX = 8,  /* the limit on simultaneous connection attempts to one address */
-    OVERDUE_MS = 2000, /* a slower attempt or lookup is reported as timed out, but continues */
+    ATTEMPTS_MAX = 8, /* the limit on simultaneous connection attempts to one address */
+    /* A connection attempt or name lookup is reported as timed out after this long, but goes on. */
+    OVERDUE_MS = 2000,
 };
 
 #define CALL_WITHOUT_TIMEOUT UINT32_MAX
@@ -47,9 +49,9 @@ enum {
 
 struct connection;
 
-/* How a layer above extends a call. Each hook may be NULL. */
+/* Callbacks with which watches and sessions customize their calls. Each hook may be NULL. */
 struct call_hooks {
-    /* Runs before each try of the call. May change the frame and the fields of its head. */
+    /* Runs before each try. May change the call's `frame`, `session`, `number` and `answered`. */
     void (*sending)(struct raftkv_pending *call);
     /* Runs for each response. Returns true if the hook has consumed the response, or false to have
      * it handled as usual. */
@@ -76,17 +78,17 @@ struct raftkv_pending {
 
     uint8_t *frame; /* the encoded body starts at offset FRAME_HEAD_MAX */
     size_t size;    /* the size of the encoded body */
-    unsigned field; /* the body's field number; 0: the whole request is encoded */
-    size_t begin;   /* where the head starts in `frame`, once it is encoded */
-    /* The Request fields with these names, which a write in a session carries; 0: not sent. */
+    unsigned field; /* the body's protobuf field number; 0: `frame` holds a whole Request */
+    size_t begin;   /* the offset in `frame` of the first byte to send */
+    /* For a write in a session: the values of these fields of Request (raftkv.proto); else 0. */
     uint64_t session, number, answered;
-    /* This is only a copy of a call that was ended or moved while its frame was partly sent. The
-     * copy sends the rest of the frame, and is then freed. */
+    /* A partly sent frame must be completed, even if its call ends or moves to another connection.
+     * A copy of the call, with this flag set, then sends the remaining bytes and is freed. */
     bool is_rest;
 
     /* Properties of the request (proto/requests.h). */
     Raftkv__V1__Request__BodyCase kind;
-    /* Of the options that the request uses, the one that needs the newest protocol. */
+    /* The request's option that needs the highest protocol version; see probe_permits(). */
     struct request_option option;
     bool writes;
     bool idempotent;
@@ -95,23 +97,23 @@ struct raftkv_pending {
     bool has_password;
     bool needs_leader;
 
-    /* Chosen by the creator of the call. */
+    /* The following fields are options that the code creating the call may set. */
     enum call_retry retry;
     enum call_give_up give_up;
-    bool is_harmless;   /* a failure need not say that the call may have taken effect */
-    bool send_on_close; /* still sent when the client is freed */
+    bool is_harmless;   /* never report an unknown outcome; see call_set_harmless() */
+    bool send_on_close; /* raftkv_client_free() tries to send this call before closing */
     /* The call is a watch: it gets many responses, and a long pause between them is normal. */
     bool streams;
     struct receiver receiver;
     const struct call_hooks *hooks; /* never NULL */
     void *owner;                    /* private data of the hooks */
 
-    /* The tries so far. */
+    /* The following fields track the attempts to send the call. */
     uint64_t id; /* the request's id on its connection */
     uint64_t deadline, sent_at, not_before;
     uint64_t margin; /* milliseconds reserved for the response to arrive */
-    /* How many tries in a row were refused by a node that is in no cluster or, if `give_up` says
-     * so, is unavailable. The call fails when this count reaches the number of candidates. */
+    /* How many tries in a row have reached a node that is in no cluster. Unavailable errors count
+     * too, if `give_up` says so. The call fails when the count equals the number of addresses. */
     size_t refusals;
     unsigned tries;
     /* How many tries in a row the node has refused because the login was no longer valid. */
@@ -126,13 +128,13 @@ TAILQ_HEAD(call_list, raftkv_pending);
 /* Why an address is in the list of endpoints, from the least trusted to the most. */
 enum endpoint_origin {
     ORIGIN_NONE,    /* the address is dialed only once, for endpoints_prefer() */
-    ORIGIN_LEARNED, /* a member's address; used only if its node is in the known cluster */
+    ORIGIN_LEARNED, /* a member's address; used only if it still leads to the same cluster */
     ORIGIN_SAVED,   /* saved by raftkvctl; used if the program has named no endpoint */
     ORIGIN_GIVEN,
 };
 
-/* The stage at which a connection attempt has failed. The error of a later stage tells the user
- * more. */
+/* How far a failed connection attempt got. If several addresses fail, the client reports the error
+ * from the highest stage, because that is the most informative. */
 enum stage { STAGE_DIAL, STAGE_ANSWER, STAGE_CLUSTER, STAGE_REPLACED, STAGE_TLS };
 
 struct endpoint {
@@ -148,7 +150,8 @@ struct endpoint {
     uint64_t lookup_at;
 };
 
-/* One address of an endpoint. A name without known addresses has one candidate that is all zero. */
+/* A socket address at which the client may find a node. An endpoint has one candidate for each IP
+ * address of its host. Until its host name is resolved, it has one with an all-zero address. */
 struct candidate {
     struct list entry;
     struct endpoint *endpoint;
@@ -158,8 +161,8 @@ struct candidate {
     uint64_t tried;
     uint64_t retry_at;
     unsigned failures; /* failed attempts since the client last had a working node */
-    /* The address has failed, and is not worth waiting for. Once that is true of all candidates,
-     * the calls with GIVE_UP_IF_UNREACHABLE can fail. */
+    /* Connecting to this address has failed, and waiting for it is unlikely to help. Once that is
+     * true of all addresses, calls with GIVE_UP_IF_UNREACHABLE can fail before their deadline. */
     bool is_exhausted;
     enum stage stage; /* how far the last failed attempt to connect got */
     struct failure failure;
@@ -176,11 +179,11 @@ struct trial {
     struct raftkv_pending *members, *leader;
     /* When the node may be asked again to confirm its leader. */
     uint64_t ask_at;
-    uint64_t report_at; /* when to report that the node is silent */
-    bool is_wanted;     /* trials_turn() has to start this trial */
-    /* The connection passes without any request, as soon as its TLS handshake, if any, is done. */
+    uint64_t report_at; /* when to record a timeout if the node has not answered */
+    bool is_wanted;     /* trials_turn() must start testing this connection again */
+    /* The test sends no request: it passes after the TLS handshake, or at once without TLS. */
     bool awaits_handshake;
-    /* The node has answered the request for the members, and the client may use its cluster. */
+    /* The node has sent its list of members, and is in a cluster that the client may use. */
     bool is_accepted;
     bool lacks_leader; /* the node has failed to confirm a leader */
     bool is_overdue;
@@ -200,58 +203,61 @@ struct connection {
     struct call_list watches; /* watches that have been sent */
     LIST_HEAD(, raftkv_pending) buckets[BUCKETS];
     uint64_t next_id;
-    uint32_t protocol; /* the node speaks at least this version */
+    uint32_t protocol; /* the protocol version that the node is known to support */
     bool probing;      /* the node is being asked for its exact version */
     struct buffer input;
-    uint64_t heard;    /* when data last arrived, or a full socket drained */
+    uint64_t heard;    /* when data last arrived, or the socket became writable again */
     uint64_t received; /* the total bytes received on this connection */
-    /* When the node last sent a receipt, which confirms that it is still receiving a large request.
-     * The response to such a request resets this time to 0. */
+    /* While a large request is being uploaded, the node sends receipts to show progress. This is
+     * when the last one arrived. It is reset to 0 when the request is answered. */
     uint64_t receipt_at;
     uint64_t served_at;     /* when a call that needs a leader last succeeded */
     uint64_t checked_at;    /* when the last leader check ended */
-    uint64_t check_started; /* when the check in flight started; 0: none */
-    /* The unacknowledged bytes in the socket's send queue when the last leader check started. */
+    uint64_t check_started; /* when the running leader check started; 0: none is running */
+    /* How many sent bytes TCP had not acknowledged when the last leader check (health.c) started.
+     * If the number has fallen since, the connection is slow but not dead. */
     int unacknowledged;
     bool has_answered; /* a response has arrived */
     bool check_due;    /* a leader check is due at once */
-    bool abandoned;    /* kept only for calls that cannot be sent elsewhere */
-    enum stage stage;  /* the stage to report if the connection fails */
+    bool abandoned;    /* gets no new calls; stays open for those that cannot be repeated */
+    enum stage stage;  /* how far the connection got, for ranking its error if it fails */
 
     bool on_trial;
     struct trial trial;
-    uint64_t kept_until; /* when a connection from client_keep() closes; 0: not kept */
+    uint64_t kept_until; /* when an idle connection (client_keep()) may close; 0: at once */
 
-    uint64_t members_at;    /* when to ask for the members again */
-    uint64_t members_heard; /* the value of `heard` when the node last listed the members */
-    bool in_no_cluster;     /* the node's last list of members has shown no cluster */
+    uint64_t members_at; /* when to ask for the members again */
+    /* The value of `heard` when the last request of members_check() ended. If `heard` is later, the
+     * node has sent something else since. */
+    uint64_t members_heard;
+    bool in_no_cluster; /* the node has last reported that it is in no cluster */
 
     /* Calls wait until the node has reported its cluster's ID, because a restore may have replaced
      * that cluster. */
     bool needs_cluster_id;
-    uint64_t cluster_id;         /* 0: unknown */
-    struct cluster_ids replaces; /* the clusters that the node's cluster replaces */
+    uint64_t cluster_id;         /* the ID of the node's cluster; 0: unknown */
+    struct cluster_ids replaces; /* the old clusters that the node reports as replaced */
 
-    uint64_t login_id;      /* calls from this id on were sent as the user; 0: not logged in */
+    uint64_t login_id;      /* the first request id after the login; 0: not logged in */
     uint64_t login_started; /* when the login in flight started */
-    bool logs_in;           /* a login or its probe is in flight */
-    bool login_is_outdated; /* the login is repeated before the next call */
-    /* A password may be sent, because the connection has TLS, or the probe of login.c has
-     * succeeded. */
+    bool logs_in;           /* a login, or the dummy login that precedes it, is in flight */
+    bool login_is_outdated; /* the node no longer accepts the login, so it is repeated */
+    /* A password may be sent: the connection has TLS, or a dummy login has shown that the node
+     * accepts passwords without TLS. */
     bool accepts_passwords;
 };
 
 struct raftkv_client {
     struct loop loop;
     pid_t process;          /* the process that created the client or last ran its loop */
-    clockid_t thread_clock; /* the CPU clock of the thread that last ran the client's loop */
-    char *local_endpoint;   /* from raftkv_client_configure(), or NULL */
+    clockid_t thread_clock; /* the CPU clock ID of the loop's thread; changes after a fork */
+    char *local_endpoint;   /* the address of this machine's only node, or NULL */
     bool has_default_endpoint;
     bool inherits_endpoints; /* the endpoints come from $RAFTKV_ENDPOINTS */
     bool follow_members;
-    TAILQ_HEAD(, endpoint) endpoints; /* the given ones come first */
-    struct list candidates;           /* in the order of the endpoints */
-    uint64_t names_at;                /* when to check for lookups that are due */
+    TAILQ_HEAD(, endpoint) endpoints; /* those that the program has given come first */
+    struct list candidates;           /* the endpoints' socket addresses, in the same order */
+    uint64_t names_at;                /* when to check whether host names need a new lookup */
     char *members; /* the members' client addresses, separated by spaces; NULL: unknown */
     /* The cluster and the configuration that the list in `members` comes from. */
     uint64_t cluster_id, configuration_index;
@@ -260,20 +266,20 @@ struct raftkv_client {
     struct replaced_memory *replaced, own_replaced;
 
     /* The client detects a restore by a change of the cluster's ID, even without follow_members. */
-    uint64_t last_cluster_id; /* the last ID that an accepted node has reported; 0: none */
+    uint64_t last_cluster_id; /* the cluster ID in the last list of members used; 0: none */
     bool detects_restores;    /* each new connection asks for the cluster's ID */
-    bool was_restored;        /* the sessions have yet to learn of a restore */
+    bool was_restored;        /* sessions_turn() has yet to handle a detected restore */
 
     /* The search for a node. */
     bool seeks_leader;          /* the current or last node could not confirm a leader */
-    uint32_t jitter_percent;    /* scales the delay before the next attempt */
+    uint32_t jitter_percent;    /* a random factor for the delay between connection attempts */
     struct endpoint *preferred; /* an endpoint to dial at once, or NULL */
     uint64_t attempts;          /* the number of connection attempts so far */
-    uint64_t attempt_at;        /* no attempt starts before this time */
+    uint64_t attempt_at;        /* the earliest time for the next connection attempt */
     uint64_t recovered_at;      /* when a silent node last turned out to be only busy; 0: never */
     uint64_t refresh_at;        /* when to read the saved endpoints again */
     struct failure unreachable; /* the most informative error of any endpoint */
-    /* Since when the nodes seem to refuse the client's certificate, or 0; see fail_if_refused(). */
+    /* When the nodes apparently began to refuse the client's certificate; 0 if they do not. */
     uint64_t refused_since;
     uint64_t answered_at; /* when a node last answered a call */
 
@@ -282,18 +288,18 @@ struct raftkv_client {
     TAILQ_HEAD(, connection) closed; /* connections to free when this event loop turn ends */
 
     struct call_list waiting; /* calls that wait for a connection */
-    struct call_list delayed; /* calls that wait until their not_before */
-    struct call_list ended;   /* calls whose callbacks run at the end of the turn */
+    struct call_list delayed; /* calls that pause before a retry, until their `not_before` */
+    struct call_list ended;   /* failed calls whose callbacks calls_deliver() has yet to run */
     size_t calls;
     size_t calls_bytes;
-    uint64_t deadline; /* no call has an earlier deadline */
-    uint64_t sent_at;  /* when the call whose receiver is running was sent */
+    uint64_t deadline; /* when to look for timed-out calls; no call expires earlier */
+    uint64_t sent_at;  /* when the call that ended last was sent; read by its callback */
     bool reached_node; /* whether the call that ended last has reached a node */
-    bool was_in_doubt; /* a try of the last ended call had an unknown outcome */
+    bool was_in_doubt; /* the value of `outcome_unknown` in the call that ended last */
     /* If the call that ended last was a watch: the revision up to which it has delivered
      * changes. */
     uint64_t revision;
-    /* The watches that no node serves, oldest first. watches_turn() reports them. */
+    /* The watches that are waiting for a node, longest wait first; see watches_turn(). */
     struct list unserved_watches;
     LIST_HEAD(, raftkv_session) sessions;
     LIST_HEAD(, raftkv_mirror) mirrors;
@@ -301,14 +307,14 @@ struct raftkv_client {
     struct list registrations;
 
     /* These fields save the event loop from scanning all sessions and locks in each turn. */
-    uint64_t sessions_at;  /* no session needs attention earlier */
-    struct list due_locks; /* locks that may have to start or report a change */
+    uint64_t sessions_at;  /* when sessions_turn() next has to check the sessions */
+    struct list due_locks; /* the locks that locks_turn() has to check */
     void *started_locks;   /* a tsearch(3) tree of the locks that have a key */
 
-    /* Does urgent work after each callback of the program; NULL if there is no such work. */
+    /* Keeps leases renewed between the program's callbacks. NULL if the client has no sessions. */
     void (*after_callback)(struct raftkv_client *client, uint64_t started);
-    struct raftkv_client *spare; /* see spare.c; usually NULL */
-    uint64_t spare_at;           /* when the spare client may run again */
+    struct raftkv_client *spare; /* a second client for late lease renewals (spare.c), or NULL */
+    uint64_t spare_at;           /* when spare_is_due() next checks for late lease renewals */
     /* The time spent in the program's callbacks since a lease renewal became overdue. */
     uint64_t backlog_ms;
     const void *awaited; /* what client_wait_until() waits for; NULL once it is freed */
@@ -323,8 +329,9 @@ struct raftkv_client {
     bool fails_if_refused;
     bool follow_leader;
     bool looks_for_leader;
-    bool all_locks_due;            /* every lock is treated as if it were in `due_locks` */
-    bool freed;                    /* a callback has freed the client, which ends with the turn */
+    bool all_locks_due; /* locks_turn() must check all locks, not only `due_locks` */
+    /* A callback has called raftkv_client_free(). The memory is freed after this loop iteration. */
+    bool freed;
     uint64_t leader_at;            /* when to look for the leader again */
     struct raftkv_failure failure; /* the error of the last blocking call that failed */
     char *message;                 /* owns the text of `failure` */
@@ -340,7 +347,7 @@ static inline void callback_leave(struct raftkv_client *client, uint64_t started
         client->after_callback(client, started);
 }
 
-/* To be called when the program frees an object for which it may be waiting. */
+/* Call this when the program frees an object, so that client_wait_until() stops waiting for it. */
 static inline void client_forget(struct raftkv_client *client, const void *object) {
     if (client->awaited == object)
         client->awaited = NULL;
@@ -357,8 +364,9 @@ static inline bool connection_in_handshake(const struct connection *connection) 
     return connection->tls && !tls_is_open(connection->tls);
 }
 
-/* Whether the connection is a new attempt to find a node. An old connection that is being tested
- * again after a silence does not count, so it delays no other attempt. */
+/* Whether this is a new connection that is still being tested (struct trial). An old connection
+ * that is tested again because its node fell silent does not count, so it delays no new
+ * attempts. */
 static inline bool connection_is_attempt(const struct connection *connection) {
     return connection->on_trial && !connection->abandoned;
 }
@@ -375,8 +383,8 @@ static inline bool candidate_is_resolved(const struct candidate *candidate) {
     return candidate->address.any.sa_family != AF_UNSPEC;
 }
 
-/* These functions replace the candidates of an endpoint. An address that remains keeps its
- * state. */
+/* These functions replace the socket addresses (candidates) of an endpoint. An address that is in
+ * both the old and the new set keeps its state. */
 void candidates_set(struct endpoint *endpoint, const union socket_address *addresses, size_t count);
 void candidates_set_found(struct endpoint *endpoint, const struct host_addresses *found);
 void candidates_copy(struct endpoint *endpoint, const struct endpoint *other);
@@ -384,22 +392,22 @@ size_t candidates_count(const struct raftkv_client *client);
 /* Whether a member advertises this address, or a host name that resolves to it. */
 bool candidates_have_member(const struct raftkv_client *client,
                             const union socket_address *address);
-/* Ends the delays after failed attempts. */
+/* Resets the failure count and retry delay of every address, so that all can be tried again. */
 void candidates_forget_failures(struct raftkv_client *client);
-/* Counts a connection attempt, and returns a new value for a candidate's `tried`. The candidate
- * with that value is tried after all others. */
+/* Counts a connection attempt, and returns a number higher than all that it returned before.
+ * Storing it in a candidate's `tried` puts that address last in the order of attempts. */
 uint64_t candidates_next_number(struct raftkv_client *client);
 void candidates_put_last(const struct connection *connection);
-/* Moves a randomly chosen candidate forward in the order of attempts, so that the clients of a lost
- * node spread over the other nodes. Endpoints that the program has named, or that raftkvctl has
- * saved, keep their order. */
+/* After the loss of a node, picks a random address to try early, so that the node's clients spread
+ * over the other nodes. The endpoints that the program has given, or that raftkvctl has saved, keep
+ * their order among themselves. */
 void candidates_shuffle(const struct connection *lost);
 /* Returns the candidate with the connection's address, or NULL if no candidate has it any more. */
 struct candidate *candidate_of(const struct connection *connection);
-/* Returns the placeholder candidate of a name without addresses, or NULL if the name has some. */
+/* An endpoint whose host name is not resolved yet has one placeholder candidate. Returns that
+ * placeholder, or NULL if the endpoint has addresses. */
 struct candidate *candidate_unresolved(const struct endpoint *endpoint);
-/* Returns the oldest connection to the candidate's address for which connection_is_attempt() is
- * true, or NULL. */
+/* Returns the oldest new connection to this address that is still being tested, or NULL. */
 struct connection *candidate_attempt(const struct candidate *candidate);
 void candidate_stop_dials(struct candidate *candidate);
 
@@ -409,71 +417,71 @@ void candidate_stop_dials(struct candidate *candidate);
 int endpoints_init(struct raftkv_client *client, const char *text);
 /* Replaces the endpoints of a client that has not started. The list must be valid. */
 void endpoints_replace(struct raftkv_client *client, const char *text);
-/* Adds the endpoints of another client, and prefers its current node. */
+/* Copies the endpoints of `other` to `client`, which will first try the node that `other` uses. */
 void endpoints_copy(struct raftkv_client *client, const struct raftkv_client *other);
-/* Brings the saved and learned endpoints up to date. This may free any endpoint that the program
- * has not named. */
+/* Updates the endpoints from the addresses that raftkvctl has saved and from the last list of
+ * members. This may free any endpoint except those that the program has given. */
 void endpoints_refresh(struct raftkv_client *client);
 void endpoints_deinit(struct raftkv_client *client);
 struct endpoint *endpoints_find(const struct raftkv_client *client, const char *address);
 void endpoint_stop_lookup(struct endpoint *endpoint);
-/* Dials this address, and keeps the current node until that succeeds. Returns false if the address
- * is invalid. */
+/* Makes the client switch to the node at this address. It keeps using the current node until the
+ * new connection works. Returns false if the address is invalid. */
 bool endpoints_prefer(struct raftkv_client *client, const char *address);
 /* Moves the client from this connection to the leader, whose address the connection's node has
  * reported. */
 void leader_follow(struct connection *connection, const char *address);
 /* Stops using the connection for new calls. */
 void client_release(struct connection *connection);
-/* Stops using the connection for new calls. A connection to a member stays open for a while, so
- * that the next attempt at that member needs no handshake. */
+/* Stops using the connection for new calls. If its address is that of a known member, it stays open
+ * for 5 s, so that the client can return to that member without a new handshake. */
 void client_keep(struct connection *connection);
-/* Like client_keep(), but only if there is another candidate. */
+/* Stops using the connection as client_keep() does, if the client has another address to try. */
 void client_leave(struct connection *connection);
 
 /* ---- names.c ---- */
 
-/* Starts to resolve those host names of endpoints whose lookup is due. `is_searching` says that the
- * client is looking for a node; slow lookups are then reported as timed out. */
+/* Starts a lookup of each endpoint's host name that is due for one. Set `is_searching` while the
+ * client looks for a node: lookups are then more frequent, and slow ones count as timed out. */
 void names_refresh(struct raftkv_client *client, bool is_searching, uint64_t now);
 void name_look_up(struct endpoint *endpoint);
-/* Returns the time until which the client waits for the running lookup of the endpoint's host name,
- * or 0 if no lookup is running. */
+/* While a host name is being looked up, the client briefly delays connecting to its endpoint.
+ * Returns the time at which that delay ends, or 0 if no lookup is running. */
 uint64_t name_awaited_until(const struct endpoint *endpoint);
 
 /* ---- pace.c ---- */
 
 enum pace { PACE_PATIENT, PACE_NORMAL, PACE_URGENT };
 
-/* These two functions return the earliest time for the next connection attempt, or LOOP_NEVER. The
- * first gives the limit for the whole client, and the second the limit for one candidate. */
+/* Connection attempts are spaced out, so that they do not overload busy nodes. These functions
+ * return when the next attempt may start, or LOOP_NEVER: the first for the client as a whole, the
+ * second for one address. A search for a node waits for both times. */
 uint64_t pace_next_attempt(const struct raftkv_client *client, enum pace pace);
 uint64_t pace_next_attempt_at(const struct candidate *candidate, enum pace pace);
 
 /* ---- trial.c ---- */
 
 void trial_begin(struct connection *connection);
-/* Call in each turn, before sending: starts and advances the trials of connections. */
+/* Starts and advances the tests of connections. Call it in each loop iteration, before sending. */
 void trials_turn(struct raftkv_client *client, uint64_t now);
-/* Asks the nodes of the connections on trial again to confirm a leader, where that request is
- * due. */
+/* A node under test may have failed to confirm a leader. This asks it again, every 500 ms. */
 void trials_ask_again(struct raftkv_client *client, uint64_t now);
-/* Cancels all attempts. Their connections are closed at the end of the turn. */
+/* Cancels all connection attempts. Their connections close at the end of the loop iteration. */
 void trials_stop(struct raftkv_client *client);
 
 /* ---- search.c ---- */
 
-/* Call in each turn: starts the next attempt if one is needed and due. */
+/* Starts a connection attempt if one is needed and due. Call it in each loop iteration. */
 void search_turn(struct raftkv_client *client, uint64_t now);
-/* Call whenever the loop is woken: reports the dials that have ended. */
+/* Checks each pending connect(2) for a result or a timeout. Call it from the loop's woken(). */
 void search_woken(struct raftkv_client *client);
 
 /* ---- failover.c ---- */
 
 void client_dial_failed(struct candidate *candidate, enum stage stage,
                         const struct failure *failure);
-/* Records that a connection attempt has timed out, without ending the attempt. With `is_hopeless`,
- * calls no longer wait for its result. */
+/* Records a timeout error for a slow connection attempt, but lets the attempt continue. If
+ * `is_hopeless` is set, the address counts as unreachable, so waiting calls may give up. */
 void client_attempt_is_overdue(const struct connection *connection, bool is_hopeless);
 /* Stops using the connection for new calls, and moves the calls that are safe to repeat to another
  * connection at once. */
@@ -481,36 +489,39 @@ void client_abandon(struct connection *connection, const struct failure *failure
 /* Stops using the connection to a silent node. The node may only be busy, so the connection stays
  * open, and is tested again like a new one. The first connection that passes its test is used. */
 void client_suspect(struct connection *connection, const struct failure *failure);
-/* Moves renewals that wait behind a slow upload to a new connection. */
+/* Moves lease renewals to a new connection, because a slow upload delays them on this one. */
 void client_divert_renewals(struct connection *connection, const struct failure *failure);
-/* Abandons the current connection, whose node could not confirm a leader, and limits how long
- * writes wait on all abandoned connections. Call it once another node has confirmed a leader. */
+/* Call this before switching to a new node in search of a leader. It abandons the current
+ * connection, if there is one (client_abandon()). Writes that cannot leave an abandoned connection
+ * get at most 750 ms more, so that they do not block the program for their whole timeout. */
 void client_evacuate(struct raftkv_client *client);
 /* Fails the watches after the client has moved to another cluster, because their revisions are
  * those of the old cluster. */
 void client_fail_watches(struct raftkv_client *client, const struct failure *failure);
-/* Retries or fails the calls of a connection that has ended. `untouched` says that the node has
- * executed none of the unanswered requests. */
+/* Closes a connection, and retries or fails its calls. Set `untouched` if it is certain that the
+ * node has executed none of the unanswered requests. */
 void client_lost(struct connection *connection, const struct failure *failure, bool untouched);
-/* Closes a connection that is not the current one, and has no calls of the program. */
+/* Closes an unneeded connection. It must not be client->current, or carry the program's calls. */
 void client_close(struct connection *connection);
 
 /* ---- health.c ---- */
 
-/* Call in each turn: checks whether a silent node still has a leader. */
+/* Detects a node that hangs or is cut off: if answers are late, this asks the node to confirm its
+ * leader (a "leader check"). Call it in each loop iteration. */
 void connection_check(struct connection *connection, uint64_t now);
 
 /* ---- login.c ---- */
 
 /* Starts the login if the client has a user and the connection is not logged in. */
 void connection_log_in(struct connection *connection);
-/* Returns the next waiting call that may be sent in the connection's current state of login, or
- * NULL. */
+/* Returns the next waiting call that may be sent now, or NULL. During a login, only calls that need
+ * no user may be sent, after a short delay. Starts a new login if the node requires one. */
 struct raftkv_pending *login_next_call(struct connection *connection);
 
 /* ---- leader.c ---- */
 
-/* Call in each turn: looks for the leader, if the client follows it and a check is due. */
+/* Implements raftkv_client_set_follow_leader(): checks every few seconds whether the current node
+ * is the leader, and connects to the leader if not. Call it in each loop iteration. */
 void leader_check(struct raftkv_client *client, uint64_t now);
 
 /* ---- members.c ---- */
@@ -518,23 +529,27 @@ void leader_check(struct raftkv_client *client, uint64_t now);
 /* Asks the node for the cluster's members if the client's list is due for a refresh. Call it before
  * sending on the connection. */
 void members_check(struct connection *connection);
-/* Asks the node for the members that it knows. `take` gets the connection as its data. */
+/* Asks the node for its list of members. take() gets the answer, with the connection as `data`. */
 struct raftkv_pending *members_ask(struct connection *connection, uint32_t timeout_ms,
                                    call_taker take);
-/* Updates the endpoints from the answer, if the client follows the members. */
+/* Records the cluster ID in a node's list of members, and detects a restore by a change of that ID.
+ * If `follow_members` is set, it also makes the members' addresses endpoints. */
 void members_learn(struct connection *connection, const Raftkv__V1__MembersResponse *response);
 
 /* ---- replaced.c ---- */
 
-/* Remembers and saves the replaced clusters that a response names. */
+/* After a restore or recovery, a node's first response lists the old clusters that its cluster
+ * replaces. This records them in memory and on disk, so that the client refuses their nodes. */
 void replaced_learn(struct connection *connection, const Raftkv__V1__Response *response);
-/* Whether the client may know of a replaced cluster, which it would have to refuse. Also takes over
- * the replaced clusters that a parent process knows. */
+/* Whether the client may have a record, in memory or on disk, of a cluster that a restore has
+ * replaced. If so, it must check each node's cluster ID before it sends calls. This function also
+ * imports the records that a parent process has passed on. */
 bool replaced_are_known(struct raftkv_client *client);
 /* Records the cluster ID that the connection's node has reported. If a restore has replaced that
  * cluster, closes the connection and returns true. */
 bool replaced_refuse(struct connection *connection, uint64_t cluster_id);
-/* Call in each turn, before sending: leaves the clusters that have turned out to be replaced. */
+/* Closes the connections to clusters that are now known to be replaced by a restore. Call it in
+ * each loop iteration, before sending. */
 void replaced_turn(struct raftkv_client *client);
 
 /* ---- wait.c ---- */
@@ -550,21 +565,22 @@ int client_note_errno(struct raftkv_client *client, int r);
 struct connection *connection_new(struct raftkv_client *client, int fd, const char *address,
                                   bool can_wait, struct failure *failure);
 void connection_free(struct connection *connection);
-/* Has the kernel end the connection within seconds if the other machine stops acknowledging. */
+/* Turns TCP keepalive and a 5 s TCP timeout on or off. They detect a machine that is gone. */
 void connection_probe_machine(const struct connection *connection, bool enabled);
 void connection_send_call(struct connection *connection, struct raftkv_pending *call);
 /* Sends a request that concerns this connection, and so is never repeated on another one. */
 struct raftkv_pending *connection_ask(struct connection *connection,
                                       const Raftkv__V1__Request *request, uint32_t timeout_ms,
                                       struct receiver receiver);
-/* Asks the node to confirm its leader. `take` gets the connection as its data. */
+/* Asks the node to confirm its leader. take() gets the answer, with the connection as `data`. */
 struct raftkv_pending *connection_ask_for_leader(struct connection *connection, call_taker take);
-/* Interprets the answer to connection_ask_for_leader(). Older nodes require a user for that
- * request, but only a leader checks this, so Unauthenticated confirms a leader too. */
+/* Whether the result of connection_ask_for_leader() shows that the node has a leader. The error
+ * Unauthenticated shows that too: older nodes require a login for the request, and only their
+ * leader checks it. */
 static inline bool leader_is_confirmed(const struct failure *failure) {
     return !failure || failure->code == ERROR_UNAUTHENTICATED;
 }
-/* Writes as much as the kernel takes. */
+/* Writes the queued requests to the socket, as far as that is possible without blocking. */
 void connection_flush(struct connection *connection);
 /* Reads and handles available input. Returns false if there was none. */
 bool connection_receive(struct connection *connection);
@@ -584,23 +600,23 @@ void call_ignore(void *data, Raftkv__V1__Response **response, const struct failu
 /* Ends or retries the call, and consumes the response. If the response does not match the request,
  * does nothing and returns false. */
 bool call_answered(struct raftkv_pending *call, Raftkv__V1__Response *response);
-/* Ends the call. Its callback runs at the end of the turn. */
+/* Fails the call. Its callback runs later, at the end of the loop iteration. */
 void client_call_fail(struct raftkv_pending *call, const struct failure *failure);
 /* Whether any byte of the call's current try has been written to the socket. */
 bool call_is_sent(const struct raftkv_pending *call);
 /* Whether this kind of request is a write that can belong to a session. */
 bool fits_a_session(Raftkv__V1__Request__BodyCase kind);
 bool call_may_retry(const struct raftkv_pending *call, bool is_safe);
-/* Tells a call that waits for a connection that an endpoint has failed. Returns true if that has
- * ended the call. */
+/* Runs the call's `missed` hook after a failed connection. Returns true if that ended the call. */
 bool call_missed(struct raftkv_pending *call);
-/* Retries or fails a call that has lost its connection. `untouched` says that the node has not
- * executed the call. */
+/* Retries or fails a call that has lost its connection. Set `untouched` if it is certain that the
+ * node has not executed the call. */
 void call_lost(struct raftkv_pending *call, const struct failure *failure, bool untouched);
 /* Runs the callbacks of the calls in `ended`. */
 void calls_deliver(struct raftkv_client *client);
-/* Queues the calls whose delay is over, and fails those whose deadline has passed. Returns true if
- * a deadline was due. The caller must then run calls_expire() on any other lists of calls. */
+/* Handles the calls' timers: queues the retries that are due, and fails the calls that have timed
+ * out. Returns true if the earliest deadline has passed. The caller must then run calls_expire() on
+ * the lists that this function does not see, such as the writes that wait for a session. */
 bool calls_woken(struct raftkv_client *client, uint64_t now);
 void calls_expire(struct call_list *list, uint64_t now);
 void failure_of(struct failure *ret, const Raftkv__V1__Error *error);
@@ -615,8 +631,8 @@ static inline struct raftkv_bytes bytes_of_field(ProtobufCBinaryData field) {
 
 /* Converts a failure to the public type. The result points into the argument. */
 struct raftkv_failure failure_for_program(const struct failure *failure);
-/* Creates an answer that owns the response, which may be NULL. `revision` is reported with a
- * failure. */
+/* Wraps a response, which may be NULL, in an answer for the program. The answer owns the response.
+ * If `failure` is set, raftkv_answer_revision() returns `revision`. */
 struct raftkv_answer *answer_new(Raftkv__V1__Response *response, const struct failure *failure,
                                  uint64_t revision);
 
@@ -629,7 +645,8 @@ bool probe_permits(struct connection *connection, const struct raftkv_pending *c
 
 /* ---- watch.c ---- */
 
-/* Call in each turn: reports the watches that no node has served for some time. */
+/* Notifies the callback of each watch that has had no node for 5 s; see raftkv_answer_no_leader().
+ * Call it in each loop iteration. */
 void watches_turn(struct raftkv_client *client, uint64_t now);
 /* Whether the watch has no node, or a node without a leader. */
 bool watch_no_leader(const struct raftkv_pending *call);
@@ -643,14 +660,15 @@ struct raftkv_client *session_client(const struct raftkv_session *session);
 void session_keep(struct raftkv_session *session);
 void session_let_go(struct raftkv_session *session);
 
-/* Call at the end of each turn: sends due renewals, and reports state changes. */
+/* Sends the lease renewals that are due, and runs the callbacks of the sessions whose state has
+ * changed. Call it at the end of each loop iteration. */
 void sessions_turn(struct raftkv_client *client, uint64_t now);
 void sessions_drop(struct raftkv_client *client);
 /* Fails the writes whose deadline has passed while they waited for their session. */
 void sessions_expire(struct raftkv_client *client, uint64_t now);
 
 bool sessions_any_alive(const struct raftkv_client *client);
-/* Whether a renewal should have been answered by now. */
+/* Whether the lease renewal of any session should have been answered by now. */
 bool sessions_any_overdue(const struct raftkv_client *client, uint64_t now);
 /* Sends each overdue lease renewal again, over the separate connection of client->spare. */
 void sessions_renew_overdue(struct raftkv_client *client, uint64_t now);
@@ -658,18 +676,21 @@ bool sessions_need_spare(const struct raftkv_client *client);
 
 /* ---- spare.c ---- */
 
-/* Whether a renewal is overdue. Checks only every few milliseconds, and is false in between. */
+/* Whether a lease renewal is overdue, so that spare_run() is needed. To stay cheap, it checks at
+ * most every 5 ms, and returns false in between. */
 bool spare_is_due(struct raftkv_client *client);
-/* Repeats overdue lease renewals over a spare connection. Call it after a callback of the program,
- * with the time at which that callback started. */
+/* The answer to a lease renewal can be stuck behind responses that the program handles slowly. This
+ * repeats overdue renewals on a second connection. Call it after a callback of the program, with
+ * the time at which that callback started. */
 void spare_run(struct raftkv_client *client, uint64_t callback_started);
-/* Frees the spare client if no session needs it. */
+/* Frees client->spare once no session needs that second client for its lease renewals. */
 void spare_trim(struct raftkv_client *client);
 
 /* ---- lock.c ---- */
 
 struct raftkv_client *lock_client(const struct raftkv_lock *lock);
-/* Call at the end of each turn: starts locks whose session is ready, and reports state changes. */
+/* Starts to acquire the locks whose session is ready, and runs the callbacks of the locks whose
+ * state has changed. Call it at the end of each loop iteration. */
 void locks_turn(struct raftkv_client *client);
 void locks_drop(struct raftkv_client *client);
 
@@ -680,6 +701,6 @@ void mirrors_drop(struct raftkv_client *client);
 
 /* ---- registration.c ---- */
 
-/* Call whenever the loop is woken: continues the registrations whose pause is over. */
+/* Retries the registrations whose delay after an error is over. Call it from the loop's woken(). */
 void registrations_woken(struct raftkv_client *client, uint64_t now);
 void registrations_drop(struct raftkv_client *client);

@@ -20,13 +20,14 @@ static inline bool socket_addresses_equal(const union socket_address *a,
 
 struct dial;
 
-/* Reports the connected socket or a negative errno. The dial has ended. */
+/* Called when a connection attempt has ended. `result` is the connected socket or a negative
+ * errno. */
 typedef void (*dial_cb)(struct dial *dial, int result);
 
 /* One attempt to connect. A dial is valid when zeroed, and can be started again after it has
  * ended. */
 struct dial {
-    dial_cb done; /* NULL: idle */
+    dial_cb done; /* gets the result; NULL while no attempt is running */
     void *data;   /* private data of the dial's owner */
     struct loop *loop;
     struct source source;
@@ -37,7 +38,8 @@ struct dial {
 /* Starts to connect. done() is called later, never from within this function. */
 void dial_address(struct dial *dial, struct loop *loop, const union socket_address *address,
                   dial_cb done);
-/* Calls done() if the dial has ended. Call it whenever the loop is woken. */
+/* Checks whether the connection attempt has succeeded, failed or timed out, and if so calls done().
+ * Call it from the loop's woken(). */
 void dial_woken(struct dial *dial);
 /* Cancels the dial without calling done(). */
 void dial_stop(struct dial *dial);

@@ -28,7 +28,7 @@ struct receiver {
     raftkv_callback callback;
     struct raftkv_client *client; /* set by client_call_new() */
     void *data;
-    uint64_t revision; /* for a failed watch: all changes up to it were delivered */
+    uint64_t revision; /* for a failed watch: the last revision that was delivered completely */
 };
 
 /* Whether a call is sent again after a try has failed. */
@@ -52,20 +52,20 @@ struct raftkv_pending *client_call_new(struct raftkv_client *client,
                                        const Raftkv__V1__Request *message, uint32_t timeout_ms,
                                        struct receiver receiver);
 void call_set_policy(struct raftkv_pending *call, enum call_retry retry, enum call_give_up give_up);
-/* Keeps a failure of this call from being reported as an unknown outcome. Use it for the grant of a
- * lease that only serves a later write, because an unused lease just expires. */
+/* Marks a write as harmless: if it fails, the error does not say that it may have taken effect. Use
+ * this when requesting a lease for a later write, because an unused lease just expires. */
 void call_set_harmless(struct raftkv_pending *call);
 /* Frees a call without running its callback. */
 void call_free(struct raftkv_pending *call);
-/* The part of a timeout that is reserved for the node's response to arrive. The node's own error is
- * more informative than a local timeout. */
+/* Returns by how many milliseconds a node's timeout for a request is shorter than the client's.
+ * This margin lets the node's error arrive in time, which says more than a local timeout. */
 uint64_t answer_margin(uint64_t milliseconds);
 /* Turns a newly created call into a watch. */
 void watch_begin(struct raftkv_pending *call);
 /* Makes a started watch fail after this long without a node. By default it waits indefinitely. */
 void watch_set_limit(struct raftkv_pending *call, uint32_t milliseconds);
-/* Extends the limit of watch_set_limit() by a time during which the caller did not run the
- * client. */
+/* Gives a watch this much more time to find a node (see watch_set_limit()). Call it after a pause
+ * in which the client's event loop did not run, so that the pause does not count. */
 void watch_extend_limit(struct raftkv_pending *call, uint64_t milliseconds);
 /* Converts a key and its value to the public type. The result points into the message. */
 struct raftkv_item item_of(const Raftkv__V1__KeyValue *message);
@@ -77,7 +77,7 @@ struct client_status {
     uint64_t answered_at;    /* when a node last answered a call */
     const char *unreachable; /* why no endpoint can be reached */
     bool reached_node;       /* the last call that has ended reached a node */
-    bool was_in_doubt;       /* a try of that call had an unknown outcome */
+    bool was_in_doubt;       /* a try of the last ended call had an unknown outcome */
     uint64_t revision;       /* if the last ended call was a watch: its last revision */
 };
 
@@ -89,9 +89,9 @@ void client_set_tls_choice(struct raftkv_client *client, const struct tls_choice
 const char *client_known_members(const struct raftkv_client *client);
 /* Sends new calls to the next endpoint, if there is one. */
 void client_change_node(struct raftkv_client *client);
-/* Runs the loop until done() is true, for at most `milliseconds` (-1: no limit). Returns 0;
- * -ECANCELED if a callback has freed the client or `data`; or ERROR_TIMEOUT or another negative
- * errno, which are stored as the client's failure. */
+/* Runs the client's event loop until done(data) is true, for at most `milliseconds` (-1: no limit).
+ * Returns 0 on success, and -ECANCELED if a callback has freed the client or `data`. Otherwise it
+ * returns ERROR_TIMEOUT or a negative errno, which raftkv_client_failure() explains. */
 int client_wait_until(struct raftkv_client *client, bool (*done)(const void *data),
                       const void *data, int milliseconds);
 /* The members' client addresses, separated by spaces (malloc'd), or NULL if there are none. */
@@ -101,7 +101,7 @@ char *members_list_addresses(const Raftkv__V1__MembersResponse *response);
 
 struct replaced_memory {
     struct cluster_ids known;
-    const char *fallback; /* as in struct replaced_places */
+    const char *fallback; /* a last-resort directory for replaced_files.h, or NULL */
 };
 
 /* Makes the client remember replaced clusters in `memory`, which must outlive it. With NULL, the
@@ -111,16 +111,19 @@ struct cluster_ids response_replaced_clusters(const Raftkv__V1__Response *respon
 
 /* ---- sessions, locks and mirrors ---- */
 
-/* Sets when the session stops asking for its lease. Call it directly after raftkv_session_new(). */
+/* Sets which errors make a new session give up requesting its lease. Call it directly after
+ * raftkv_session_new(). */
 void session_set_give_up(struct raftkv_session *session, enum call_give_up give_up);
-/* Whether the session failed to start because a node answered its grant with an error. */
+/* Whether the session failed to start because a node refused the request for its lease. */
 bool session_was_refused(const struct raftkv_session *session);
-/* If the cluster never confirmed the session's start, sets `failure` to the session's error, and
- * adds that the request `kind` was not sent. */
+/* Explains why a write of type `kind` failed when its session could not start. If a node was
+ * reached but never confirmed the session's lease, this sets `failure` to the session's error,
+ * followed by "The ... request was not sent." Otherwise it leaves `failure` unchanged. */
 void session_explain_unsent(const struct raftkv_session *session,
                             Raftkv__V1__Request__BodyCase kind, struct failure *failure);
-/* Makes the session renew its lease every sixth of the TTL. A renewal without an answer in that
- * time is retried at once on a new connection, so use this only if the client does nothing else. */
+/* Makes the session renew its lease twice as often as usual: every sixth of the TTL. If a renewal
+ * is not answered within that interval, the client leaves its connection at once and retries. That
+ * disturbs other calls, so use this only if the client does nothing else. */
 void session_set_eager(struct raftkv_session *session);
 /* Makes the session end when the client finds that the cluster was restored or recovered. A restore
  * can bring back old keys that are attached to the session's lease. Use this function if such keys
@@ -129,16 +132,20 @@ void session_end_at_restore(struct raftkv_session *session);
 /* Returns when the last successful grant or renewal of the session's lease was sent, on the clock
  * of loop_now(). The lease lasts for at least its TTL from that time. */
 uint64_t session_confirmed_at(const struct raftkv_session *session);
-/* Turns a newly created call into a write of the session. */
+/* Makes a newly created write part of the session, so that it takes effect only once however often
+ * it is retried. The write is not sent until the session has its lease. */
 void session_take(struct raftkv_session *session, struct raftkv_pending *call);
 
-/* Whether a key below a lock's folder ("locks/db/") belongs to a lock with a longer name
- * ("locks/db/users/LEASE"). Any other key is a contender: clients may name theirs freely. */
+/* Lock names can be nested, so the prefix "locks/db/" also covers "locks/db/users/LEASE", a key of
+ * the lock "locks/db/users". Returns whether the item is a key of such a nested lock. `folder_size`
+ * is the length of the prefix. Every other key with the prefix is a contender for the outer lock,
+ * because clients may name their keys freely. */
 bool lock_key_is_nested(const struct raftkv_item *item, size_t folder_size);
 
 struct mirror_options {
     uint32_t limit_ms; /* the mirror fails after this long without a node; 0: never */
-    /* Called whenever the mirror holds exactly the keys of one revision. May be NULL. */
+    /* Called whenever the mirror's copy is consistent: it has all changes up to `revision`, and no
+     * later ones. May be NULL. */
     void (*exact)(void *data, uint64_t revision);
 };
 

@@ -1,4 +1,5 @@
-/* lookup: a query of base/resolver.h as a file descriptor for the client's event loop. */
+/* lookup: resolves a host name in the background (base/resolver.h). A file descriptor tells the
+ * client's event loop when the result is ready. */
 #pragma once
 
 #include "base/resolver.h"

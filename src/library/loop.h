@@ -18,7 +18,8 @@ struct source {
 
 #define LOOP_NEVER UINT64_MAX
 
-/* Whether loop_turn() waits for an event, takes one only if it is ready, or takes none. */
+/* How loop_turn() starts: it blocks until an event arrives, checks for an event without blocking,
+ * or does not look for events at all. */
 enum loop_turn_start { TURN_WAITS, TURN_POLLS, TURN_TAKES_NO_EVENT };
 
 struct loop {
@@ -26,22 +27,22 @@ struct loop {
     int timer;
     uint64_t wake;     /* when to call woken(), on the clock of loop_now() */
     uint64_t armed;    /* the time to which the timer is set */
-    bool turning;      /* within loop_turn(): the timer is set at its end */
-    unsigned expected; /* consecutive turns without epoll_wait() */
+    bool turning;      /* loop_turn() is running, and will set the timer when it ends */
+    unsigned expected; /* how many iterations in a row have used expect(), not epoll_wait() */
     enum loop_turn_start next_turn;
-    /* Tries to read expected input directly, which saves an epoll_wait(). Returns false if there
-     * was no input. */
+    /* If a response is expected, tries to read it directly from its socket, which saves an
+     * epoll_wait(). Returns false if nothing was read. */
     bool (*expect)(struct loop *loop);
     /* Called once the time `wake` has passed. The loop resets `wake` to LOOP_NEVER before the
      * call. */
     void (*woken)(struct loop *loop);
-    void (*turned)(struct loop *loop); /* called at the end of each turn */
+    void (*turned)(struct loop *loop); /* called at the end of each loop_turn() */
 };
 
 /* Creates the epoll set and the timer. Returns 0 or a negative errno. */
 int loop_init(struct loop *loop);
-/* Closes the epoll set and the timer. Afterwards, removing sources and setting the timer have no
- * effect in the kernel. */
+/* Closes the epoll set and the timer. Removing a source or calling loop_wake() is still allowed
+ * afterwards, and no longer touches either of them. */
 void loop_deinit(struct loop *loop);
 /* Returns the time in milliseconds. The clock also counts a suspend, during which leases run
  * out. */
@@ -55,7 +56,7 @@ void loop_change(struct loop *loop, struct source *source, uint32_t events);
  * Only loop_close() closes the descriptor. */
 void loop_remove(struct loop *loop, struct source *source);
 void loop_close(struct loop *loop, struct source *source);
-/* Schedules woken() for this time at the latest. 0: as soon as possible. */
+/* Makes the loop call woken() no later than `when`; 0 means as soon as possible. */
 void loop_wake(struct loop *loop, uint64_t when);
 /* Between loop_begin_work() and loop_end_work(), loop_wake() does not set the timer, which saves a
  * system call. The caller must run loop_turn() afterwards, so that the scheduled work is done.

@@ -10,9 +10,11 @@
 enum { ORDERED_LEVELS = 16 };
 
 struct ordered_entry {
-    struct raftkv_item item; /* owns its bytes; has no value if deleted */
+    struct raftkv_item item; /* owns its key and value; the value is empty if `deleted` is set */
     bool deleted;            /* the key was deleted at item.modify_revision */
-    unsigned round;          /* the mirror's reload that has last seen this key */
+    /* A mirror counts how often it has listed its range. This is that count when the key was last
+     * seen. If it is out of date after a complete list, the key has been deleted. */
+    unsigned round;
     unsigned levels;
     struct ordered_entry *next[];
 };
@@ -22,11 +24,12 @@ struct ordered {
     uint64_t random;
 };
 
-/* Returns the first entry at or after the key, or NULL. With `behind`, the key itself is
- * skipped. */
+/* Returns the first entry whose key is >= `key`, or > `key` if `behind` is set. Returns NULL if
+ * there is none. */
 struct ordered_entry *ordered_seek(const struct ordered *list, struct raftkv_bytes key,
                                    bool behind);
-/* Finds or adds the key's entry. A new one is marked as deleted at revision 0. */
+/* Returns the key's entry, and adds one if there is none. A new entry has no value yet, so it
+ * starts with `deleted` set and revision 0. */
 struct ordered_entry *ordered_put(struct ordered *list, struct raftkv_bytes key);
 void ordered_remove(struct ordered *list, struct ordered_entry *entry);
 void ordered_deinit(struct ordered *list);

@@ -4,7 +4,7 @@
 #include "proto/unpack.h"
 
 struct position {
-    uint64_t next; /* all earlier revisions have arrived; 0: not known yet */
+    uint64_t next; /* the first revision that has not arrived completely; 0: not known yet */
     /* The revision of the last change received. More changes of that revision may follow. */
     uint64_t partly;
     size_t taken; /* how many changes of revision `partly` have arrived */
@@ -14,8 +14,10 @@ struct position {
 
 /* Prepares for a new connection, on which the watch starts at position->next if that is known. */
 void position_resume(struct position *position);
-/* Records the changes in a response. Returns how many at its start are duplicates. */
+/* Advances the position past the changes in a response. Returns how many of the response's first
+ * changes had already arrived on an earlier connection; the caller must skip them. */
 size_t position_take(struct position *position, const Raftkv__V1__WatchResponse *answer);
-/* Advances the position to the revision that a node's error names for resuming the watch. That may
- * be later than the last received change, if the revisions in between did not concern the watch. */
+/* When a node ends a watch with an error, it may name the revision at which to resume. This
+ * advances the position to that revision. The revisions that are skipped had no changes of the
+ * watched keys. */
 void position_skip(struct position *position, uint64_t resume_revision);

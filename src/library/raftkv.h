@@ -127,10 +127,10 @@ int raftkv_client_new_like(struct raftkv_client **ret,
 struct raftkv_client *raftkv_client_free(struct raftkv_client *client);
 
 /*
- * Takes the endpoints, the TLS directory and the user from raftkvctl's variables and files, unless
- * the program has set them; see raftkv-client.conf(5). `file` is as for --config=, or NULL. Call it
- * before the first request. Returns 0, or RAFTKV_ERROR_INVALID_ARGUMENT, which
- * raftkv_client_failure() explains.
+ * Configures the client from raftkvctl's environment variables and files (raftkv-client.conf(5)):
+ * the endpoints, the TLS directory and the user. Values that the program has set take precedence.
+ * `file` is as for --config=, or NULL. Call it before the first request. Returns 0, or
+ * RAFTKV_ERROR_INVALID_ARGUMENT, which raftkv_client_failure() explains.
  */
 int raftkv_client_configure(struct raftkv_client *client, const char *file) RAFTKV_USE_RESULT;
 /* Sets the total time for a request, including retries on other nodes. The default is 20000 ms. */
@@ -155,10 +155,10 @@ void raftkv_client_set_user(struct raftkv_client *client, const char *user, cons
  * with RAFTKV_ERROR_UNAVAILABLE once all endpoints have been tried. A watch, mirror or lock that
  * has started always waits. */
 void raftkv_client_set_wait_for_nodes(struct raftkv_client *client, int wait);
-/* Sets whether the client gives up when its certificate is refused, as an expired or revoked one
- * is. That is assumed when, for 5 s, no endpoint has worked and TLS has failed with at least half
- * of them. All calls and objects that wait for a node then fail with RAFTKV_ERROR_UNAUTHENTICATED.
- * By default (0), they wait for a new certificate. */
+/* Sets whether the client gives up if the nodes refuse its certificate, as when it has expired or
+ * is revoked. By default (0), it waits for a new certificate. With 1, all calls and objects that
+ * wait for a node fail with RAFTKV_ERROR_UNAUTHENTICATED. The client assumes a refusal once all
+ * endpoints have been failing for 5 s, at least half of them with a TLS error. */
 void raftkv_client_set_fail_if_refused(struct raftkv_client *client, int fail);
 /* Whether to find the leader and send requests to it. Every node accepts all requests, but writes
  * are faster on the leader. The default is 0. */
@@ -220,8 +220,8 @@ struct raftkv_request *raftkv_compact(uint64_t revision) RAFTKV_USE_RESULT;
 /* Asks when a revision was written, or the latest one for 0; see raftkv_answer_time(). Takes
  * RAFTKV_STALE. */
 struct raftkv_request *raftkv_revision_time(uint64_t revision) RAFTKV_USE_RESULT;
-/* Asks for the revision that has all changes before a time, which is in seconds since the epoch;
- * see raftkv_answer_revision(). Takes RAFTKV_STALE. */
+/* Asks which revision was current at `time`, in seconds since the epoch. The result,
+ * raftkv_answer_revision(), includes all changes before that second. Takes RAFTKV_STALE. */
 struct raftkv_request *raftkv_revision_at(uint64_t time) RAFTKV_USE_RESULT;
 /* A lease expires unless it is renewed in time; the keys attached to it are then deleted. The TTL
  * is 1000 ms to 285 years. A session (see below) renews its lease automatically. */
@@ -261,7 +261,7 @@ enum raftkv_flag {
 void raftkv_request_set_flags(struct raftkv_request *request, unsigned flags);
 /* Overrides the client's timeout; at most an hour. */
 void raftkv_request_set_timeout(struct raftkv_request *request, uint32_t milliseconds);
-/* get, list: waits until the node has applied this revision. */
+/* get, list: makes the node delay its answer until it has applied this revision. */
 void raftkv_request_set_min_revision(struct raftkv_request *request, uint64_t revision);
 /* get, list, also in a transaction: reads the data as it was at this revision. Fails with
  * RAFTKV_ERROR_COMPACTED if the history starts later, and with RAFTKV_ERROR_INVALID_ARGUMENT if the
@@ -272,9 +272,10 @@ void raftkv_request_set_revision(struct raftkv_request *request, uint64_t revisi
 void raftkv_request_set_from_revision(struct raftkv_request *request, uint64_t revision);
 /* put: attaches the key to a lease, so that it is deleted when the lease ends. */
 void raftkv_request_set_lease(struct raftkv_request *request, uint64_t lease);
-/* list, leases: the size of a page, at most 10000. The default is 1000. */
+/* list, leases, history: the size of a page, at most 10000. The default is 1000. */
 void raftkv_request_set_limit(struct raftkv_request *request, uint32_t items);
-/* list, leases: continues after an earlier page; see raftkv_answer_continuation(). */
+/* list, leases, history: requests the next page. Pass raftkv_answer_continuation() of the previous
+ * page. */
 void raftkv_request_set_continuation(struct raftkv_request *request,
                                      struct raftkv_bytes continuation);
 /* watch: adds a key or a range. A watch can have at most 128, which must not overlap. */
@@ -291,11 +292,11 @@ enum raftkv_relation {
     RAFTKV_LESS = 2,
     RAFTKV_GREATER = 3
 };
-/* The numbers of a key that a condition can compare. All are 0 for a missing key. */
+/* The numeric properties of a key that a condition can compare. All are 0 for a missing key. */
 enum raftkv_number {
-    RAFTKV_CREATE_REVISION = 0, /* the write that created the key */
-    RAFTKV_MODIFY_REVISION = 1, /* the last write to the key */
-    RAFTKV_KEY_VERSION = 2      /* writes since its creation, from 1 */
+    RAFTKV_CREATE_REVISION = 0, /* the revision at which the key was created */
+    RAFTKV_MODIFY_REVISION = 1, /* the revision of the last write to the key */
+    RAFTKV_KEY_VERSION = 2      /* how often the key was put since creation; 1 if new */
 };
 void raftkv_request_if_exists(struct raftkv_request *request, struct raftkv_bytes key, int exists);
 /* Compares the key's value. The condition is false for a missing key. */
@@ -305,8 +306,8 @@ void raftkv_request_if_number(struct raftkv_request *request, struct raftkv_byte
                               enum raftkv_number number, enum raftkv_relation relation,
                               uint64_t value);
 
-/* transaction: adds a get, list, put or delete, and takes ownership of it. The `then` operations
- * run if all conditions hold, the others if one does not. At most 128 of each. */
+/* transaction: adds a get, list, put or delete to a branch, and takes ownership of it. The `then`
+ * branch runs if all conditions hold, and the `otherwise` branch if not. Each takes at most 128. */
 void raftkv_request_then(struct raftkv_request *request, struct raftkv_request *operation);
 void raftkv_request_otherwise(struct raftkv_request *request, struct raftkv_request *operation);
 
@@ -326,7 +327,7 @@ int raftkv_call(struct raftkv_client *client, struct raftkv_request *request,
 /* Why the last blocking function failed. The result is valid until the next blocking call. */
 const struct raftkv_failure *raftkv_client_failure(const struct raftkv_client *client);
 
-/* The answer, or the failure, is valid until the callback returns. */
+/* Receives a call's answer, which may be a failure. It is valid until the callback returns. */
 typedef void (*raftkv_callback)(void *data, const struct raftkv_answer *answer);
 
 /*
@@ -341,18 +342,18 @@ struct raftkv_pending *raftkv_call_async(struct raftkv_client *client,
 /* Cancels a call; its callback is not called again. A watch ends, but a write that was sent may
  * still take effect. Takes NULL; returns NULL. */
 struct raftkv_pending *raftkv_pending_cancel(struct raftkv_pending *pending);
-/* Requests a progress mark for a watch: an answer without events, as soon as the node has applied
- * `min_revision` (may be 0) and has sent everything that it has applied. Replaces an earlier
- * request. Returns 0, or -EINVAL if the call is not a running watch. */
+/* Asks a watch to report its progress with an answer that has no events. The node sends that answer
+ * once it has applied `min_revision` (may be 0) and has sent all changes so far. A new request
+ * replaces an unanswered one. Returns 0, or -EINVAL if the call is not a running watch. */
 int raftkv_pending_request_progress(struct raftkv_pending *pending, uint64_t min_revision);
 
 /* ---- answers ---- */
 
 struct raftkv_item {
     struct raftkv_bytes key, value;
-    uint64_t create_revision; /* the write that created the key */
-    uint64_t modify_revision; /* the last write to the key */
-    uint64_t version;         /* writes since its creation, from 1 */
+    uint64_t create_revision; /* the revision at which the key was created */
+    uint64_t modify_revision; /* the revision of the last write to the key */
+    uint64_t version;         /* how often the key was put since creation; 1 if new */
     uint64_t lease;           /* the lease to which the key is attached; 0: none */
 };
 
@@ -363,7 +364,7 @@ struct raftkv_event {
     const struct raftkv_item *item;
     const struct raftkv_item *previous; /* NULL if not requested, or if the key did not exist */
     int previous_lost;                  /* the previous value is no longer retained */
-    uint64_t ended_lease;               /* the lease whose end deleted the key; 0: a client did */
+    uint64_t ended_lease;               /* the lease whose end deleted the key; otherwise 0 */
 };
 
 struct raftkv_lease {
@@ -371,7 +372,7 @@ struct raftkv_lease {
     uint64_t ttl_ms;
     uint64_t remaining_ms;
     uint64_t key_count;
-    const struct raftkv_bytes *keys; /* the first 1000, if one lease was requested */
+    const struct raftkv_bytes *keys; /* its first 1000 keys; only if one lease was requested */
     size_t keys_count;
 };
 
@@ -385,7 +386,7 @@ struct raftkv_member {
     int is_voter;
     int answers;
     const char *error;      /* why the member does not answer */
-    uint64_t applied_index; /* the revision of its state */
+    uint64_t applied_index; /* the last revision that the member has applied */
     uint64_t commit_index;
     uint64_t term;
 };
@@ -406,8 +407,8 @@ uint64_t raftkv_answer_time(const struct raftkv_answer *answer, size_t number);
 /* For a watch: more events of the last event's revision may follow. For a range delete: it had more
  * keys than could be counted in time. For an encoded request: another answer follows. */
 int raftkv_answer_has_more(const struct raftkv_answer *answer);
-/* For a watch: its node has no leader, or it has had no node for 5 s, so changes may be delayed.
- * The watch stays open, and gets an answer whenever this flag changes. */
+/* For a watch: whether changes may be delayed, because its node has no leader or it has had no node
+ * for 5 s. The watch stays open, and gets an answer whenever this flag changes. */
 int raftkv_answer_no_leader(const struct raftkv_answer *answer);
 /* These functions return the answer's element with the index `number`, starting at 0, or NULL after
  * the last one. The items are the keys that a request has read. For a put or delete with
@@ -479,8 +480,8 @@ typedef void (*raftkv_registration_callback)(void *data, struct raftkv_registrat
 /*
  * Puts a key with a lease of its own, and keeps it there as long as the program processes the
  * client's events. If the lease expires or the key is deleted, the key is put again. Any error in
- * the first attempt makes the registration fail; later, only one that is not temporary does.
- * `callback` may be NULL.
+ * the first attempt makes the registration fail. After that, temporary errors are retried, and only
+ * the others make it fail. `callback` may be NULL.
  */
 struct raftkv_registration *raftkv_registration_new(struct raftkv_client *client,
                                                     struct raftkv_bytes key,
@@ -542,8 +543,8 @@ int raftkv_lock_wait(struct raftkv_lock *lock, int milliseconds);
 int raftkv_lock_get_state(const struct raftkv_lock *lock);
 /* Whether another contender is ahead of this lock in the queue. No callback announces this. */
 int raftkv_lock_is_contended(const struct raftkv_lock *lock);
-/* The lock's key in the queue, whose create revision is the token. NULL until the lock's session
- * has started. */
+/* The key that represents this lock in the queue of contenders. Its create revision is the fencing
+ * token. NULL until the lock's session has started. */
 const char *raftkv_lock_key(const struct raftkv_lock *lock);
 /* The fencing token, which increases with each holder; 0 until the lock is acquired. */
 uint64_t raftkv_lock_token(const struct raftkv_lock *lock);

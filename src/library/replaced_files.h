@@ -1,10 +1,11 @@
 /*
- * replaced_files: remembers across restarts which clusters a restore has replaced.
+ * replaced_files: remembers across restarts which clusters a restore has replaced, so that clients
+ * keep refusing them.
  *
- * Each replaced cluster has a file, replaced-clusters/ID, which the user deletes in order to use
- * that cluster again. The file's lines name the CAs of the clusters that have claimed the
- * replacement, and the file applies only to nodes of those CAs. An empty file, as 0.7.0 wrote it,
- * applies to all nodes.
+ * Each replaced cluster has a file, replaced-clusters/ID. To use that cluster again, the user
+ * deletes the file. A new cluster can replace only a cluster with the same CA. So the file lists
+ * the CA of each cluster that has claimed the replacement, and only nodes with one of those CAs are
+ * refused. An empty file, as 0.7.0 wrote it, applies to all nodes.
  *
  * The files are looked for in the directory of the TLS files, the user's state directory,
  * $STATE_DIRECTORY/raftkv and the caller's fallback directory. A new file goes to the first of
@@ -24,7 +25,7 @@ struct replaced_places {
     const char *tls;
     bool only_reads_tls;
     const char *fallback;
-    uint64_t authority; /* from replaced_authority_of() or replaced_authority_in() */
+    uint64_t authority; /* the CA's ID, from replaced_authority_of() or replaced_authority_in() */
 };
 
 /* These two functions return a number that identifies the CA that has issued a certificate, or 0 if
@@ -34,8 +35,9 @@ uint64_t replaced_authority_in(const char *directory);
 
 /* Whether any directory may have a record of a replaced cluster. */
 bool replaced_files_exist(const struct replaced_places *places);
-/* Returns the paths of this cluster's records for a message (malloc'd), or NULL if there is none.
- */
+/* Returns the paths of the files that mark this cluster as replaced, as text for a message
+ * (malloc'd). Returns NULL if there is no such file. */
 char *replaced_files_find(const struct replaced_places *places, uint64_t cluster_id);
-/* Records the clusters durably. Returns false if no directory can take them. */
+/* Records on disk that these clusters have been replaced. Returns false if a record could not be
+ * written to any of the directories. */
 bool replaced_files_save(const struct replaced_places *places, const struct cluster_ids *clusters);

@@ -23,12 +23,13 @@ struct raftkv_request {
         Raftkv__V1__LeasesRequest leases;
         Raftkv__V1__StatusRequest status;
     } body;
-    Raftkv__V1__Request *encoded; /* if set, replaces `message` */
+    Raftkv__V1__Request *encoded; /* from raftkv_encoded_request(); sent instead of `message` */
     uint32_t timeout_ms;          /* 0: the client's timeout */
     struct raftkv_session *session;
-    struct failure *wrong; /* the first misuse of a setter; NULL: none */
+    struct failure *wrong; /* why the request is invalid (the first error), or NULL */
 
-    /* A transaction's operations, to whose bodies `message` points. */
+    /* For a transaction: the list of its operations. They must live as long as this request,
+     * because `message` points into them. */
     struct raftkv_request *operations;
     struct raftkv_request *next;
     struct arena memory; /* holds what `message` points to */
@@ -40,7 +41,8 @@ void *request_alloc(struct raftkv_request *request, size_t size);
 ProtobufCBinaryData request_copy(struct raftkv_request *request, struct raftkv_bytes bytes);
 /* Makes space for one more pointer or ProtobufCBinaryData in an array that the request owns. */
 void *request_grow(struct raftkv_request *request, void *array, size_t count);
-/* Makes the transaction own the operation and inherit its error. */
+/* Gives the transaction `request` ownership of `operation`. If the operation is invalid, the
+ * transaction becomes invalid with the same error. */
 void request_adopt(struct raftkv_request *request, struct raftkv_request *operation);
 /* Marks the request as invalid. Only the first message is kept. */
 void request_refuse(struct raftkv_request *request, const char *message);

@@ -9,15 +9,16 @@
 #include "tls/tls.h"
 #include "tls/user.h"
 
-/* A client's TLS files. Unless `given`, the user's default files apply (src/tls/user.h). */
+/* A client's TLS files. `given` is true if the program has set the paths. Otherwise the client uses
+ * the user's default files (src/tls/user.h). */
 struct secure_files {
     bool given;
-    char *authority; /* NULL: no TLS */
+    char *authority; /* the path of the CA file; NULL: no TLS */
     char *certificate, *key;
     /* A choice of TLS files that overrides the environment's; borrowed, or NULL. */
     const struct tls_choice *choice;
 
-    /* Parsing the files takes longer than a handshake, so the result is kept. */
+    /* The parsed TLS files. They are cached, because parsing takes longer than a TLS handshake. */
     struct tls_credentials *parsed;       /* may be NULL */
     uint8_t digest[TLS_FINGERPRINT_SIZE]; /* the files' digest when they were parsed */
 };
@@ -33,8 +34,9 @@ char *secure_files_directory(const struct secure_files *files);
 int secure_begin(struct tls **ret, struct secure_files *files, const char *address, bool can_wait,
                  struct failure *failure);
 
-/* Sends earlier output, then encrypts all pieces. The handshake must be complete. Returns the total
- * size of the pieces, or a negative errno. */
+/* Flushes any buffered TLS output to the socket, then encrypts and sends `pieces`. Bytes that the
+ * socket does not accept are buffered for the next call. The handshake must be complete. Returns
+ * the total size of the pieces, or a negative errno. */
 ssize_t secure_write(struct tls *tls, int fd, const struct iovec *pieces, size_t count);
 /* Appends decrypted input to *ret. Returns 0 if the node has closed the connection, a positive
  * number even if nothing was appended, or a negative errno. For -EPROTO, see tls_reason(). */
