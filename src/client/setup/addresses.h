@@ -10,15 +10,15 @@ struct node_addresses {
     char *listened_hosts; /* separated by spaces; NULL: all addresses of the machine */
     char *settings;       /* the lines for [Node] in NAME.conf */
     char *listeners;      /* every HOST:PORT of the node, separated by spaces */
-    char *peer_address;   /* as advertised to other nodes */
+    char *peer_address;   /* the HOST:PORT that the node advertises to other nodes */
     /* For each kind of port, the list of HOST:PORT on which the node listens, or NULL if that port
      * is closed. */
     char *by_port[NODE_PORT_COUNT];
 };
 
-/* Chooses the hosts and ports of a new node. Without --address=, it takes the address from which
- * this machine reaches `member`. That is the client address of a member, or NULL for the first node
- * of a cluster. */
+/* Chooses the hosts and ports of a new node. `member` is the client address of a member of the
+ * cluster to join, or NULL for a cluster's first node. Without --address=, a joining node gets the
+ * local address from which this machine reaches that member. */
 int node_addresses_choose(struct task *task, const char *member, struct node_addresses *ret);
 /* Adds the etcd and metrics ports that the cluster uses (0: none), unless the command line names
  * other ports. A port that is in use on this machine is left out, with a warning. */
@@ -29,5 +29,6 @@ bool node_addresses_are_in(const struct node_addresses *addresses,
                            const struct setup_options *options);
 void node_addresses_deinit(struct node_addresses *addresses);
 
-/* Whether a list has this HOST:PORT in any spelling, or a wildcard with its port. */
+/* Whether `list` has an address with the same port and host as `wanted` (HOST:PORT). Different
+ * spellings of a host match, and a wildcard such as 0.0.0.0 on either side matches every host. */
 bool address_list_covers(const char *list, const char *wanted);

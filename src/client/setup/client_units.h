@@ -9,7 +9,7 @@
 #define PULL_PREFIX "raftkv-pull@"
 
 struct string_list {
-    char **of; /* ends with NULL; is NULL itself while the list is empty */
+    char **of; /* a NULL-terminated array; an empty list has no array (NULL) */
     size_t count;
 };
 
@@ -17,7 +17,8 @@ struct string_list {
 void string_list_add(struct string_list *list, const char *string);
 void string_list_deinit(struct string_list *list);
 
-/* The next three functions append to the caller's lists, and skip what systemd does not report. */
+/* The next three functions query systemd, and append the results to the caller's lists. Information
+ * that systemd does not provide is left out without an error. */
 
 /* Lists the units that run raftkvctl. `ours` gets the singletons and pulls that are enabled or
  * running. `foreign` gets the running services that raftkv has not installed. */

@@ -7,12 +7,13 @@
 #include "client/setup/new_node.h"
 
 struct contact {
-    char name[MEMBER_NAME_MAX + 1]; /* empty: any node */
+    char name[MEMBER_NAME_MAX + 1]; /* the expected member; empty: any node is accepted */
     char address[ADDRESS_MAX + 1];  /* the member's client address */
     bool is_voter;
     bool is_running; /* the last call has reached a server, even if TLS has failed */
     bool hangs;      /* the last call has timed out after its connection was accepted */
-    /* The member's key, as seen by the first call with TLS. Later calls refuse any other key. */
+    /* The ID of the key in the member's certificate, recorded at the first TLS connection. Later
+     * calls fail if the member presents a different key. */
     struct certificate_text key_id;
 };
 
@@ -29,9 +30,14 @@ struct contact contact_of_node(const struct new_node *node);
  * invalid. */
 bool contacts_add(struct contacts *contacts, const char *name, const char *address, bool is_voter);
 
-/* Sends the request to the member, and returns as direct_call() does. It connects with a temporary
- * certificate, signed by this machine's CA or else by `spare`, which may be NULL. Without a CA, it
- * uses the certificate of the node or of the user. */
+/*
+ * Sends the request to the member, and waits for the response. Returns 0, a positive error code or
+ * a negative errno.
+ *
+ * The connection uses a temporary certificate that this machine's CA signs. If that CA is not
+ * usable, the CA `spare` signs instead. If `spare` is NULL too, the connection uses the existing
+ * certificate of the node or of the user.
+ */
 int contact_call(const struct new_node *node, const struct authority *spare,
                  struct contact *contact, Request *request, Response **ret,
                  struct failure *failure);

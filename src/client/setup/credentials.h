@@ -29,9 +29,9 @@ int credentials_issue(struct task *task, const char *directory, const struct ide
                       EVP_PKEY *key, int64_t lifetime);
 
 /*
- * Creates the marker file (marker.h) with a private key, and uses the token to get a certificate
- * for that key. If the token is refused, a new marker is removed again. `peer_address` is NULL for
- * a user.
+ * Uses an invitation token to get a certificate from the cluster. The new private key is first
+ * saved in the marker file (marker.h). If the token is refused and this run has created the marker,
+ * the marker is removed again. `peer_address` is the new node's, or NULL for a user.
  */
 int credentials_request(struct task *task, const struct invitation_token *token,
                         struct marker *marker, const struct identity *identity,
@@ -40,8 +40,9 @@ int credentials_request(struct task *task, const struct invitation_token *token,
 int credentials_install(struct task *task, const struct marker *marker, enum certificate_kind kind,
                         const Raftkv__V1__UseInvitationResponse *response);
 
-/* Writes a certificate for ADMINISTRATOR to the directory. If the directory has no key yet, it
- * creates one, and records this host as its owner (see old_certificate.h). */
+/* Issues a certificate for the user ADMINISTRATOR, and writes it to the directory. If the directory
+ * has no private key yet, this creates one, and records that the key belongs to this host (see
+ * old_certificate.h). */
 int credentials_issue_administrator(struct task *task, const char *directory, int64_t lifetime);
 /* Starts the unit that renews a user's certificate, or reports how to renew it without systemd. */
 int credentials_keep_renewed(struct task *task, const char *directory);

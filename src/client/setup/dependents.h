@@ -1,35 +1,38 @@
 /*
- * dependents: the singletons and pulls that are affected when a command moves this machine to
- * another cluster.
+ * dependents: handles this machine's singleton and pull units when a set-up command moves the
+ * machine to another cluster.
  *
- * A singleton that ends up in a second cluster gets the lock there too, and its unit runs twice. A
- * singleton or pull that keeps running stays with the old cluster until some later restart. So a
- * set-up command finds these units before its first change, and then disables or restarts them. It
- * only names other clients to the user.
+ * A singleton runs a service on whichever machine holds a lock. If one machine moves to a second
+ * cluster, it gets the lock there too, and the service runs twice. Also, a running singleton or
+ * pull would stay with the old cluster until some later restart. So a set-up command finds these
+ * units before it changes anything, and then disables or restarts them. Other units that run
+ * raftkvctl are only listed for the user.
  */
 #pragma once
 
 #include "client/setup/task.h"
 
 /*
- * Records in the task the units that use the certificate or the settings in `directory`, which may
- * be NULL. With `of_node`, it also records those that find their cluster through the machine's
- * node. Returns whether there are any. There are none without systemd, or for a caller other than
- * root.
+ * Finds the singleton and pull units that a change of cluster affects, and stores them in
+ * task->dependents. A unit is affected if it uses the certificate or settings in `directory`, which
+ * may be NULL. If `of_node` is set, so is a unit that finds its cluster through this machine's
+ * node. Returns whether any unit was found. The search needs systemd and root, and otherwise finds
+ * nothing.
  */
 bool dependents_find(struct task *task, const char *directory, bool of_node);
-/* Whether the machine has a second node, besides the task's, to which units without endpoints of
- * their own could connect. A rehearsal does not count, because such units never use one. */
+/* Whether the machine has a node besides the one that the task works on. Units with no configured
+ * endpoints could connect to that node. Removed nodes and test restores (rehearsal.h) do not
+ * count. */
 bool dependents_have_other_node(const struct task *task);
-/* Returns whether the units from dependents_find() appear to have used a cluster already. That is
- * so if one is a singleton that knows the holder of its lock, or if a purge of the package has
- * deleted a node on this machine. */
+/* Guesses whether the units from dependents_find() have used a cluster before. Either of two signs
+ * is enough: a singleton unit reports who holds its lock, or purging the package has deleted a node
+ * on this machine. */
 bool dependents_had_cluster(const struct task *task);
 
 /* Tells the user what dependents_disable() will do. */
 void dependents_describe(const struct task *task);
-/* Disables and stops the units from dependents_find(). That includes the services of the
- * singletons, which could otherwise start without their lock. */
+/* Disables and stops the units that dependents_find() has found. For a singleton unit, it also
+ * disables the service that the singleton guards, which could otherwise start without the lock. */
 int dependents_disable(struct task *task);
 /* Restarts the running units from dependents_find(), so that they use the new cluster. It does not
  * wait for the restarts. */

@@ -9,7 +9,8 @@
 /* Extends the CA's certificate, and updates the TLS files of the CA, of this machine's nodes and of
  * root. `own_directory` has root's files, and may be NULL. */
 int expired_authority_extend(struct new_node *node, const char *own_directory);
-/* Makes the node load the extended CA. If the user must restart the node for that, sets the task's
- * `awaits` to the command to run. Then adds the members that still have the expired CA to the
- * survey. */
+/* Call this after expired_authority_extend(). If the node does not answer, this restarts it, so
+ * that it loads the extended CA. It then records in node->survey whether other members seem to
+ * still have the expired CA. If the user has to restart the node, because it has no systemd unit,
+ * this only sets task->awaits to the command to run. */
 int expired_authority_load(struct new_node *node);

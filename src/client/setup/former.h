@@ -1,14 +1,15 @@
 /*
- * former: sets aside what a machine has of an earlier cluster. It deletes no keys and no data, and
- * each step can be repeated. The data stays inside the data directory, which may be a disk of its
- * own.
+ * former: moves or copies the data and TLS files of a machine's earlier cluster to a safe place. It
+ * deletes no keys and no data, and each step can be repeated. The data goes to a subdirectory of
+ * the data directory, because that directory may be on a separate disk.
  */
 #pragma once
 
 #include "client/setup/new_node.h"
 
-/* Disables and stops the node's unit, so that a reboot does not start the node on half of its data.
- * Returns ERROR_BUSY if the node is running outside that unit. */
+/* Disables and stops the node's unit before its data is changed. Disabling keeps a reboot from
+ * starting the node with incomplete data. Returns ERROR_BUSY if the node is running outside that
+ * unit. */
 int former_stop_node(struct new_node *node);
 /* Stops the node, and moves its data to the subdirectory "former". The node then starts empty. */
 int former_move_data(struct new_node *node);
@@ -19,8 +20,8 @@ bool former_copy_fits(const struct new_node *node);
 
 /* Moves the keys and certificates in a directory, if it has any, to DIRECTORY.former-TIME. */
 int former_move_credentials(struct task *task, const char *directory);
-/* Copies the keys and certificates in a directory to DIRECTORY.former-TIME, without reporting a
- * step. If there were any, *ret_place gets that path (malloc'd). */
+/* Copies the keys and certificates in a directory to DIRECTORY.former-TIME, without telling the
+ * user. If there was anything to copy, *ret_place gets the path of the copy (malloc'd). */
 int former_copy_credentials(struct task *task, const char *directory, char **ret_place);
 
 /*
@@ -38,6 +39,7 @@ int former_forget_members(const struct new_node *node, const char *own_directory
  * the new cluster. */
 void former_refuse_clusters(const struct new_node *node, const struct cluster_ids *replaced,
                             const char *own_directory);
-/* After a join: warns if the user's commands will refuse the cluster, because it is recorded as
- * replaced. `directory` has the new TLS files, and `own_directory` those of the user. */
+/* Call this after a join. If the user's files list the joined cluster as replaced by a restore or
+ * recovery, this warns that the user's commands will refuse the cluster. `directory` has the TLS
+ * files from the join, and `own_directory` has the user's. */
 void former_warn_if_refused(uint64_t cluster_id, const char *directory, const char *own_directory);

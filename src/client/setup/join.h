@@ -1,4 +1,5 @@
-/* join: sets up the node or the user that a token invites. The task's name must be the token's. */
+/* join: sets up a node or a user from an invitation token. task->name must be the name in that
+ * token. */
 #pragma once
 
 #include "base/cluster/invitation_token.h"

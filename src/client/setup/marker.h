@@ -1,9 +1,12 @@
 /*
- * marker: the file "unfinished" in the directory of a node or user. A task creates it before any
- * other file and removes it last, so a repeated task knows which files are its own.
+ * marker: the file "unfinished", which lets an interrupted set-up command be repeated.
  *
- * It holds the command's name and the new private key. Only that key can use a token again, and
- * tls.key cannot be written yet: a node refuses to start with a key but no certificate.
+ * A command creates the marker in the directory of the node or user before any other file, and
+ * removes it last. A repeated command therefore knows that the files there are its own.
+ *
+ * The marker holds the command's name and the new private key. The key must survive an
+ * interruption, because a used invitation token works again only with the same key. It cannot be
+ * saved as tls.key yet, because a node refuses to start with a key but no certificate.
  */
 #pragma once
 
@@ -13,8 +16,9 @@
 
 struct marker {
     char *directory;
-    enum setup_command left_by; /* the command whose earlier run has left the marker */
-    /* The new private key. NULL if there is no marker, or if another command has left it. */
+    enum setup_command left_by; /* the interrupted command that created the file, or SETUP_NONE */
+    /* The new private key of the node or user. NULL if there is no marker file, or if the file
+     * belongs to a different command. */
     EVP_PKEY *key;
     char *notes; /* lines that the command needs when it is repeated; may be NULL */
 };
@@ -27,8 +31,9 @@ int marker_load(struct task *task, const char *directory, struct marker *marker)
 int marker_create(struct task *task, struct marker *marker, enum certificate_kind kind);
 /* Writes an existing marker again, with its current notes. */
 int marker_save(struct task *task, const struct marker *marker);
-/* Whether the marker's key has been written to tls.key. Until then, the node cannot have started
- * with the new files, so any data that it has is from before the task. */
+/* Whether the private key in the marker file has been written to tls.key. The node cannot start
+ * with its new files before that. So if this is false, any data of the node is older than the
+ * set-up command. */
 bool marker_key_is_installed(const struct marker *marker);
 /* Removes the marker. The directory of a node is removed too, if it is then empty. */
 int marker_remove(struct task *task, struct marker *marker, enum certificate_kind kind);

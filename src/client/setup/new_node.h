@@ -1,8 +1,9 @@
 /*
- * new_node: the node of a set-up command, and the steps that init and join have in common.
+ * new_node: the node on which a set-up command works, and the steps that init and join share.
  *
- * A node's files are written in the order marker, TLS files, NAME.conf. That file requires TLS, so
- * the node never listens on the network without it. An existing NAME.conf keeps all its lines.
+ * A node's files are written in this order: the file "unfinished" (marker.h), the TLS files, and
+ * NAME.conf. Because NAME.conf requires TLS, the node never listens on the network without TLS. If
+ * NAME.conf already exists, it keeps all its lines.
  */
 #pragma once
 
@@ -45,24 +46,31 @@ int new_node_check_name(const char *name, struct failure *failure);
  * name (malloc'd), or NULL. */
 char *new_node_find_waiting(void);
 
-/* Sets the task's name to that of --name=, or of the machine's only node, if it has one. */
+/* Sets task->name to the node that the command works on: the value of --name=, or else the name of
+ * the machine's only node. The name stays unset if the machine has no node. */
 int new_node_choose(struct task *task);
-/* Examines what exists of the node, and changes nothing. Needs new_node_deinit(). */
+/* Initializes `node`, and fills node->survey from the node's existing files. Changes nothing on
+ * disk. Call new_node_deinit() afterwards, even after an error. */
 int new_node_open(struct new_node *node, struct task *task);
-/* Chooses the node with new_node_choose(), takes the task's lock, and calls new_node_open(). Fails
- * if the machine has no node. */
+/* Selects this machine's node (new_node_choose()), locks /etc/raftkv against other set-up commands,
+ * and examines the node (new_node_open()). Fails if the machine has no node. */
 int new_node_open_local(struct new_node *node, struct task *task);
-/* Reads the identity in the data directory again, and updates `data` and the survey. */
+/* Reads the file "identity" in the node's data directory, and updates node->data and
+ * node->survey.data from it. */
 int new_node_examine_data(struct new_node *node);
 void new_node_deinit(struct new_node *node);
-/* Makes the plan from the survey, and checks its hazards with task_check(). If the survey has
- * failed, pass its error as `examined`, and otherwise 0. That error is returned unless a hazard
- * stops the command. The hazard is then reported instead, because it may have caused the error. */
+/*
+ * Sets node->plan from node->survey, and checks the plan's risks with task_check().
+ *
+ * `examined` is the result of collecting the survey: 0 or an error. After an error, this function
+ * fails too. It then reports a risk that forbids the command, if there is one, because that may be
+ * the cause of the error. Otherwise it returns `examined`.
+ */
 int new_node_decide(struct new_node *node, int examined);
 
-/* Chooses the node's addresses, and checks that they are free. If NAME.conf exists, it checks
- * instead that the command line agrees with that file. `member` is as for
- * node_addresses_choose(). */
+/* Chooses the node's addresses, and checks that their ports are free. If NAME.conf exists, it
+ * checks instead that the command line agrees with that file. `member` is the client address of a
+ * member of the cluster to join, or NULL for a cluster's first node. */
 int new_node_choose_addresses(struct new_node *node, const char *member);
 /* Writes NAME.conf unless it exists, and gives it the cluster's shared settings. */
 int new_node_configure(struct new_node *node, const struct inheritance *inheritance);

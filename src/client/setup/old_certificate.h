@@ -24,8 +24,9 @@
 
 struct old_certificate {
     struct certificate_id id;
-    struct transport *transport; /* NULL: there is nothing to revoke */
-    /* This machine still has the IP address that KEY_HOST_FILE records for the key. */
+    struct transport *transport; /* the connection for the revocation; NULL: nothing to revoke */
+    /* This machine still has the IP address that was saved in KEY_HOST_FILE when the key was
+     * created, so it is probably not a clone. */
     bool address_matches;
     int result;
     struct failure failure;
@@ -39,16 +40,16 @@ int old_certificate_record_host(const char *directory, struct failure *failure);
  * Warns that revoking the certificate in `directory` may also lock out a clone of this machine that
  * has the same host name. Call it before asking for confirmation.
  *
- * There is no warning if KEY_HOST_FILE records an address, because that tells a clone from its
- * original. Without that record, the check is left to the leader. The leader cannot tell the two
- * machines apart if it runs 0.8.0, or if both are behind one NAT.
+ * The warning is needed only if KEY_HOST_FILE has no IP address by which to tell the two machines
+ * apart. The leader must then tell them apart, which it cannot do if it runs 0.8.0 or if both are
+ * behind one NAT.
  */
 void old_certificate_warn_of_clones(const char *directory);
 
-/* Prepares to revoke the certificate in `directory`, by connecting to the cluster with it. Does
- * nothing unless init or join has created the certificate. The caller may replace the directory's
- * files afterwards, but must keep the string `directory` valid. `members` lists client addresses to
- * try besides the saved ones, and may be NULL. */
+/* Connects to the cluster with the certificate in `directory`, so that old_certificate_revoke() can
+ * revoke it later. This applies only to an unexpired certificate from init or join. The caller may
+ * then replace the directory's files, but must keep the string `directory` valid. `members` lists
+ * client addresses to try besides those saved in the directory, and may be NULL. */
 void old_certificate_open(struct old_certificate *old, const char *directory, const char *members);
 /* Revokes the certificate. A failure is only a warning, because the cluster may be gone. */
 void old_certificate_revoke(struct old_certificate *old);

@@ -9,7 +9,7 @@
 /* Sets *ret to the command that has written NAME.conf: SETUP_INIT, SETUP_JOIN, or SETUP_NONE for
  * neither. The survey's `has_file` must be set first. */
 int origin_load(const struct new_node *node, enum setup_command *ret);
-/* Records the task's command as the origin. Call it before NAME.conf is written. An existing
- * NAME.conf keeps its earlier origin. */
+/* Records in the file "origin" whether init or join is creating NAME.conf. Call it before NAME.conf
+ * is written. If NAME.conf already exists, the command that created it is recorded instead. */
 int origin_save(const struct new_node *node);
 int origin_remove(const struct new_node *node);

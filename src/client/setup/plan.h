@@ -14,26 +14,27 @@ enum node_data {
     DATA_OF_REMOVED,
 };
 
-/* The machine's CA, compared with that of the token or of --authority=. */
+/* The state of the CA on this machine. CA_SAME and CA_OTHER compare it with the CA that the command
+ * is to use, which comes from the invitation token or from --authority=. */
 enum machine_ca {
     CA_NONE,
     CA_EMPTY,      /* the CA's directory has no key */
-    CA_INCOMPLETE, /* a key without ca.crt */
+    CA_INCOMPLETE, /* the CA's directory has a key, but no ca.crt */
     CA_PRIVATE,    /* the nodes cannot read the CA's key */
     CA_SAME,
     CA_OTHER,
 };
 
-/* The caller's certificate. */
+/* Which certificate the user who runs the command already has. */
 enum own_certificate {
     OWN_NONE,
     OWN_ADMINISTRATOR, /* a certificate for admin, from the machine's CA */
     OWN_USER,          /* a certificate for another user, from the machine's CA */
-    OWN_LEFTOVER,      /* a certificate from an earlier init or join, as after a purge */
+    OWN_LEFTOVER,      /* an admin certificate left by an earlier cluster, as after a purge */
     OWN_FOREIGN,
 };
 
-/* The cluster that counts this node as a member. */
+/* The state of the existing cluster of which this machine's node is a member. */
 enum old_cluster {
     CLUSTER_UNKNOWN,
     CLUSTER_SILENT,   /* no majority answers */
@@ -49,37 +50,39 @@ enum intent { INTENT_UNKNOWN, INTENT_REPLACE, INTENT_COPY, INTENT_REHEARSE };
 
 enum rotated_ca { ROTATED_CA_VALID, ROTATED_CA_EXTERNAL, ROTATED_CA_EXPIRED, ROTATED_CA_EXTENDED };
 
-/* Where the current rotation comes from. */
+/* Whether "certificate rotate" starts a new rotation of the CA, or continues an unfinished one. */
 enum rotation_origin {
-    ROTATION_NEW,   /* the rotation exists only in memory */
+    ROTATION_NEW,   /* this run has created the rotation, and has not saved it yet */
     ROTATION_SAVED, /* an earlier run on this machine has created the rotation */
-    /* An unfinished rotation whose new CA key may be known to a thief. The command finishes it, and
-     * then rotates again. This applies if this machine has not saved the rotation as its own, or if
-     * the rotation began without --stolen and that option is given now. */
+    /* A rotation is unfinished, and its new CA key cannot be trusted to be secret. Either it was
+     * not saved by a command on this machine, or it began without --stolen and that option is given
+     * now. The command finishes that rotation, and then rotates again. */
     ROTATION_FOREIGN,
 };
 
-/* What "certificate rotate" has found. Members and users can fail at any stage, so the command
- * updates this survey and plans again. */
+/* The facts on which "certificate rotate" bases its plan. Members and users can fail at any stage
+ * of the rotation, so the command keeps updating these facts and planning again. */
 struct rotation_survey {
     enum rotated_ca authority;
     enum rotation_origin origin;
     bool is_stolen;
     bool has_expired_member, has_unable_member, has_other_rotation, has_unconfirmed_key;
-    /* A member has not answered the command, or has not completed a stage, in time. It counts as
-     * stuck if this machine's node can still reach it, and as down otherwise. */
+    /* Both mean that a member has timed out, either in answering or in completing a stage of the
+     * rotation. The member is "stuck" if this machine's node can still reach it, and "down" if
+     * not. */
     bool has_down_member, has_stuck_member;
     bool crls_differ, hides_machines;
     bool locks_out, has_users_behind, has_unknown_users;
 };
 
-/* What a command has found before its first change. What it has not examined is zero. */
+/* The facts that a set-up command collects about the machine and its cluster before it changes
+ * anything. Fields that the command has not examined are zero. */
 struct survey {
     /* Findings about this machine; see new_node_open(). */
     enum node_origin origin;
     bool has_file;      /* NAME.conf exists */
-    bool is_joined;     /* join has written NAME.conf */
-    bool was_rehearsal; /* a rehearsal has created the node */
+    bool is_joined;     /* "raftkvctl join" has written NAME.conf */
+    bool was_rehearsal; /* a test restore (rehearsal.h) has created the node */
     enum node_data data;
     enum setup_command unfinished;
     bool data_is_new; /* an unfinished run of this command has written the data */
@@ -87,36 +90,43 @@ struct survey {
     enum own_certificate own;
     bool admits_strangers, has_other_node;
     bool has_dependents; /* the command affects singletons or pulls; see dependents_find() */
-    /* Singletons or pulls have already used a cluster; see dependents_had_cluster(). */
+    /* The machine's singleton or pull units appear to have used a cluster before; see
+     * dependents_had_cluster(). */
     bool units_had_cluster;
     bool has_roles; /* the backup to restore has access control by roles enabled */
 
     /* Findings about the cluster; see survivors_find(). */
     enum old_cluster cluster;
-    /* Whether this machine's node answers, whether it was removed from its cluster or cannot take
-     * part in it, and whether its data is damaged. */
+    /* The state of this machine's node. `answers`: it responds to a status request. `is_outsider`:
+     * it was removed from its cluster, or cannot take part in it. `is_damaged`: it reports damaged
+     * data. */
     bool answers, is_outsider, is_damaged;
-    /* Whether another member has newer data than this one: an intact member, or a damaged one. */
+    /* Whether another member's log is ahead of this node's. `has_newer` counts members with intact
+     * data, and `has_newer_damaged` those with damaged data. */
     bool has_newer, has_newer_damaged;
-    /* Whether some member now belongs to another cluster, and whether some member cannot be
-     * identified because it hangs or TLS fails. */
+    /* `has_moved`: a member of the old cluster now belongs to another cluster. `has_unverified`: a
+     * member cannot be identified, because it hangs or TLS fails. */
     bool has_moved, has_unverified;
-    bool has_vanished;       /* a member has stopped since the command began */
-    bool others_run;         /* any other node has answered */
-    bool original_serves;    /* a majority of the original cluster answers */
-    bool original_may_serve; /* an unidentified server has a member's address */
+    bool has_vanished; /* a member has stopped since the command began */
+    bool others_run;   /* at least one node other than this machine's has answered */
+    /* A majority of the voters of the original cluster, from which the data to restore or recover
+     * comes, still answers. */
+    bool original_serves;
+    /* The original cluster may still be running: a server answers at a member's address, but cannot
+     * be identified. */
+    bool original_may_serve;
     /* Another machine is trying to connect to this machine's peer port. */
     bool is_called;
 
     /* Findings of "raftkvctl init --restore". */
-    bool is_other_backup;     /* the unfinished run has restored another backup */
-    enum evidence current_ca; /* whether the CA is still the cluster's */
-    /* The backup does not record the cluster's settings, and the command line lacks at least one of
-     * --etcd-port=, --metrics-port= and --lifetime=. */
+    bool is_other_backup;     /* an interrupted restore has used a different backup */
+    enum evidence current_ca; /* whether the CA for the restore is the cluster's latest CA */
+    /* The restored node may lose settings. The backup does not record them, and at least one of
+     * --etcd-port=, --metrics-port= and --lifetime= was not given. */
     bool omits_settings;
     enum intent intent;
-    /* Whether an interrupted restore has written the data as a replacement or as a copy. A
-     * rehearsal counts as a copy. */
+    /* If an interrupted restore has already written the data: the mode that it used, INTENT_REPLACE
+     * or INTENT_COPY. A test restore (--rehearse) counts as INTENT_COPY. */
     enum intent written_as;
     /* Whether the command line has --authority=, and whether it has --directory=. */
     bool names_authority, names_directory;
@@ -124,14 +134,14 @@ struct survey {
     bool has_default_port;
     /* An earlier rehearsal (a test restore, see rehearsal.h) has put the CA on this machine. */
     bool rehearsal_has_ca;
-    bool is_client; /* the caller or the machine has a client's files in the default places */
+    bool is_client; /* a client.conf or a user's TLS files exist in a default location */
 
     /* Findings of "raftkvctl join". */
     bool is_user;
-    /* For a node: its data belongs to the cluster that has issued the token. For a user: their
-     * certificate was obtained with this token. */
+    /* The machine already matches the invitation token. For a node, its data belongs to the cluster
+     * that issued the token. For a user, their certificate was obtained with this token. */
     bool is_of_token;
-    bool trusts_token; /* the node trusts the token's CA */
+    bool trusts_token; /* the node's ca.crt contains the CA of the invitation token */
     bool is_voter;
     /* An interrupted join had already been allowed to replace another cluster's CA on this machine,
      * so the repeated join may do so too. */
@@ -139,8 +149,10 @@ struct survey {
 
     /* Findings of "raftkvctl leave". */
     bool has_former_data;
-    bool owns_authority, owns_certificate; /* no other node or cluster uses these files */
-    enum evidence key_copy;                /* whether another member has the CA's key */
+    /* The CA's files (`owns_authority`) or the caller's certificate (`owns_certificate`) belong to
+     * the leaving node's cluster, and no other node here needs them. So leave deletes them. */
+    bool owns_authority, owns_certificate;
+    enum evidence key_copy; /* whether another member has the CA's key */
 
     /* Findings of "raftkvctl recover". */
     bool lacks_room; /* the disk has no room for a copy of the data */
@@ -166,9 +178,10 @@ enum step {
     STEP_NEW_ROTATION = 1 << 11,
     /* Keep a copy of the CA's files before leave deletes them, unless --force is given. */
     STEP_COPY_AUTHORITY = 1 << 12,
-    STEP_REHEARSE = 1 << 13,        /* restore as a test, and keep the caller's files */
+    STEP_REHEARSE = 1 << 13,        /* restore only as a test; see rehearsal.h */
     STEP_REPLACE_CLUSTER = 1 << 14, /* make clients refuse the old cluster */
-    /* Listen on other ports than the defaults, which the original cluster's clients use. */
+    /* Avoid the default ports, so that clients of the original cluster do not reach the restored
+     * test node by mistake. */
     STEP_AVOID_PORTS = 1 << 15,
     /* In a rehearsal, also write an admin certificate to the caller's TLS directory, unless that
      * directory already has TLS files. */
@@ -181,5 +194,6 @@ struct plan {
     hazard_set hazards;
 };
 
-/* Returns the steps and the hazards of the command, for what the survey has found. */
+/* Decides, from the facts in `survey`, which steps the command takes and which risks (hazards.h) it
+ * must refuse or warn of. */
 struct plan plan_make(enum setup_command command, const struct survey *survey);

@@ -1,15 +1,17 @@
 /*
- * rehearsal: a restore that only tests a backup. Ending it must not delete the files with which
- * this machine uses the real cluster, although both have the same CA. So a rehearsal keeps its
- * administrator's files in /etc/raftkv/NAME/rehearsal, with a list of the other directories that it
- * has filled. That directory is created first and deleted last.
+ * rehearsal: a restore that only tests a backup.
+ *
+ * The machine may also be a client of the real cluster, which has the same CA. Ending the rehearsal
+ * must not delete that client's files. So a rehearsal keeps its admin certificate in a directory of
+ * its own, /etc/raftkv/NAME/rehearsal. A file there lists the other directories in which the
+ * rehearsal has put TLS files. The rehearsal's directory is created first and deleted last.
  */
 #pragma once
 
 #include "client/setup/new_node.h"
 
-/* Adds to the survey the facts that decide whether a restore is a rehearsal, such as whether the
- * machine has a client's files. */
+/* Records in node->survey the facts from which plan_make() decides whether a restore is only a test
+ * (a rehearsal), such as whether the machine is set up as a client. */
 void rehearsal_examine(struct new_node *node);
 
 /* Creates the rehearsal's directory, which marks the node as a rehearsal, and lists there the other

@@ -1,4 +1,5 @@
-/* removal: deletes what init and join have created. What is already gone is no error. */
+/* removal: deletes what "raftkvctl init" and "raftkvctl join" have created. It is not an error if
+ * something has already been deleted. */
 #pragma once
 
 #include "client/setup/new_node.h"
@@ -8,7 +9,7 @@ int remove_unit(struct task *task, const char *unit);
 /* Deletes the keys, certificates and CRLs in the directory. `what` names them in the report. */
 int remove_credentials(struct task *task, const char *directory, const char *what);
 int remove_file(struct task *task, const char *path);
-/* Deletes a directory with all that it holds, without a report. */
+/* Deletes a directory and its contents, without telling the user. */
 int remove_directory(struct task *task, const char *path);
 /* Deletes a configuration file, unless the user has written it. */
 int remove_own_configuration(struct task *task, const char *directory, const char *name);

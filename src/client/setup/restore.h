@@ -1,4 +1,5 @@
-/* restore: the steps that --restore= adds to init, in their order. */
+/* restore: the additional steps of "raftkvctl init --restore=", declared in the order in which they
+ * run. */
 #pragma once
 
 #include "backup/format/backup.h"
@@ -9,29 +10,36 @@
 struct restore {
     struct new_node *node;
     const char *label; /* names the backup or archive in messages */
-    char *origin;      /* the sentence from backup_describe_origin(); may be NULL */
+    char *origin;      /* a sentence on the backup's source (backup_describe_origin()), or NULL */
     bool is_archive, is_stream;
-    /* The clusters that the restored one replaces, if the plan has STEP_REPLACE_CLUSTER. */
+    /* The IDs of the old clusters that clients are to refuse after the restore. They are used only
+     * if the plan has STEP_REPLACE_CLUSTER. */
     struct cluster_ids replaces;
-    /* The backup's summary. It may stay zeroed if an interrupted restore has already written the
-     * data, because the backup need not be read again then. */
+    /* The summary from reading the backup. It may be all zero when an interrupted restore is
+     * repeated: if the data is already written, the backup need not be read again. */
     struct backup_summary summary;
     struct restored_access access;
 };
 
 void restore_deinit(struct restore *restore);
 
-/* Reads the saved CA and the whole backup, and adds the findings to the node's survey. */
+/* Reads the CA (from --authority=, or else the machine's) and the whole backup, and records the
+ * findings in node->survey. */
 int restore_examine_source(struct restore *restore);
-/* Looks for running members of the original cluster, and adds the findings to the node's survey.
- * `caller` is the IP address of a machine that dials this one's peer port, or NULL. */
+/* Looks for members of the original cluster that are still running, and records the result in
+ * node->survey. If another machine is trying to connect to this machine's peer port, it may be such
+ * a member: pass its IP address as `caller`, and otherwise NULL. */
 void restore_examine_cluster(struct restore *restore, const char *own_directory,
                              const char *caller);
-/* Finds out whether this machine is a clone of the cluster's only voter, while the original still
- * runs. A node that advertises an address that this machine lacks is either a clone or behind NAT.
- * To tell which, the function stops the node, as the restore would do anyway. If the advertised
- * address still answers, the original runs there. The function then makes the plan again with what
- * it has found. */
+/*
+ * Checks whether this machine is a clone of another running machine, which is its cluster's only
+ * voter.
+ *
+ * A node that advertises an address that this machine does not have is either a clone or behind
+ * NAT. To tell which, this function stops the local node, as the restore would do anyway. If the
+ * advertised address still answers, the original is running there. The function then updates
+ * node->plan with the result.
+ */
 int restore_rule_out_clone(struct restore *restore, const char *own_directory);
 /* Once the plan is accepted: reports the backup's contents, cluster and date, and warns of later
  * changes that the restore undoes. */
@@ -39,7 +47,9 @@ void restore_begin(const struct restore *restore);
 /* Fills `inheritance` with the backup's settings. If NAME.conf does not exist yet, it also adds the
  * backup's etcd and metrics ports to the node's addresses. */
 void restore_inherit_settings(const struct restore *restore, struct inheritance *inheritance);
-/* Sets aside the node's old data and any keys of another CA, and installs the saved CA. */
+/* Prepares the machine for a restore. It moves the node's old data away (former.h), and also its
+ * TLS files if they belong to another CA. Then it installs the CA from --authority=, if the plan
+ * says so. */
 int restore_prepare_files(struct new_node *node);
 /* Runs "raftkvd --restore=" to write the node's data. */
 int restore_data(const struct restore *restore);

@@ -1,4 +1,5 @@
-/* The users and roles of a backup, and the access that restoring it gives back. */
+/* restored_access: reads the users and roles of a backup, in order to warn that a restore gives
+ * back access that has been withdrawn since. */
 #pragma once
 
 #include "backup/backup_source.h"

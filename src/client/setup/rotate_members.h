@@ -11,7 +11,9 @@ struct participant {
     Response *answer;       /* the response to the last request; NULL if it has failed */
     struct failure failure; /* why the last request has failed */
     bool is_left_out;
-    bool is_done; /* the member signs with the new CA, and has no record of the rotation */
+    /* The member had already finished this rotation when the command first asked: it signs with the
+     * new CA, and keeps no record of the rotation. */
+    bool is_done;
 };
 
 struct rotate {
@@ -24,7 +26,9 @@ struct rotate {
 
 void rotate_deinit(struct rotate *rotate);
 
-/* Fails if the survey shows a hazard that stops the command, and otherwise warns of new ones. */
+/* Checks the facts found so far for risks (hazards.h). Returns an error if a risk forbids
+ * continuing the rotation. Otherwise it warns of the risks that the user has not been told of
+ * yet. */
 int rotate_check(struct rotate *rotate);
 
 /* Fills rotate->members with the cluster's members and the ids of their keys. It records in the
@@ -33,19 +37,23 @@ int rotate_check(struct rotate *rotate);
 int rotate_find_members(struct rotate *rotate);
 /* Removes the members with `is_left_out` from the cluster. */
 int rotate_remove_left_out(struct rotate *rotate);
-/* Takes all members to a stage. With --force, it removes those that are down. */
+/* Asks each member in turn to advance to this stage of the CA's rotation, and waits until it has. A
+ * member that is down makes this fail or, with --force, is removed from the cluster. */
 int rotate_reach(struct rotate *rotate, Raftkv__V1__RotationStage stage);
-/* Sends the current stage to the members once more, to update their `answer`. */
+/* Updates each member's `answer`, by repeating the request for the rotation's current stage. */
 void rotate_refresh(struct rotate *rotate);
 /* The member's last response, or NULL. */
 const Answer *participant_answer(const struct participant *member);
 /* Whether any member already signs with the new CA. If so, the stage in which the rotation waits
  * for users to renew their certificates is over. */
 bool rotate_has_switched(const struct rotate *rotate);
-/* Adds to the survey whether the members' CRL files differ. Call rotate_find_members() first. */
+/* Compares the CRL files that the members have reported, and sets `crls_differ` in the node's
+ * survey. Call rotate_find_members() first. */
 void rotate_compare_revocations(struct rotate *rotate);
-/* Compares the members' CRLs again, because a certificate may have been revoked meanwhile, and then
- * calls rotate_check(). It waits for each member as rotate_reach() does. */
+/* Fetches and compares the members' CRLs again, because a certificate may have been revoked since
+ * the first comparison. Returns as rotate_check() does. A member that is down makes this fail or,
+ * with --force, is removed from the cluster. */
 int rotate_check_revocations(struct rotate *rotate);
-/* Fails if the cluster has a member that has not taken part. */
+/* Lists the cluster's members again, and fails if one of them has not taken part in the rotation.
+ * Such a member has joined meanwhile, and may still trust the old CA. */
 int rotate_check_members(struct rotate *rotate);

@@ -16,7 +16,7 @@ int run_invite(struct invocation *invocation, const struct arguments *arguments)
 int run_invitation_list(struct invocation *invocation, const struct arguments *arguments);
 int run_invitation_revoke(struct invocation *invocation, const struct arguments *arguments);
 
-/* Warns that the machine of a removed member can still administer the cluster, and advises running
- * "raftkvctl leave" there. Call it after "member remove". It prints this only for a cluster that
- * "raftkvctl init" has set up. */
+/* Call this after "member remove". It warns that the removed member's machine can still administer
+ * the cluster, and advises running "raftkvctl leave" there. The warning is printed only for a
+ * cluster that "raftkvctl init" has set up. */
 void leave_advise(struct invocation *invocation, const char *member);

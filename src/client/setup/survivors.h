@@ -19,7 +19,7 @@ enum survivor_state {
  * separated by spaces, or NULL. */
 struct survivors {
     uint64_t cluster_id;     /* the old cluster's id */
-    struct contacts members; /* including this node */
+    struct contacts members; /* the old cluster's members, including this node */
     enum survivor_state states[MEMBERS_MAX + 1];
     /* Client addresses at which to look for running members. `peers` lists nodes that have been in
      * a cluster with this node, and `strangers` lists other nodes. */
@@ -27,20 +27,20 @@ struct survivors {
     /* Further addresses to search, from client.conf. They may belong to proxies, so an accepted
      * connection proves nothing: an address counts only if it returns a node's status. */
     char *endpoints;
-    /* The names of the other members that have been found running so far. If one of them stops
-     * later, the survey gets `has_vanished`. */
+    /* The names of the other members that any search so far has found running. If a later search
+     * cannot reach one of them, it sets node->survey.has_vanished. */
     char *seen;
-    /* Members remember a lost leader for a while. If this is set, survivors_find() repeats its
-     * search as long as a voter reports a leader although no majority answers, up to the task's
-     * time limit. */
+    /* Makes survivors_find() wait out contradictory answers. A voter may report a leader although
+     * no majority answers, because it remembers a lost leader for a while. The search is then
+     * repeated until that changes, or until the task's time limit. */
     bool settles;
 };
 
 void survivors_deinit(struct survivors *survivors);
 
 /* Adds to *list the members' client addresses that earlier commands have saved in the node's
- * directory. Unless the machine has another node, it also adds those saved in `own_directory`,
- * which is the caller's TLS directory or NULL. */
+ * directory. If this is the machine's only node, it also adds those saved in the user's TLS
+ * directory, `own_directory`, which may be NULL. */
 void survivors_add_saved(char **list, const struct new_node *node, const char *own_directory);
 /* Whether a member with this name and peer address is the node of this machine. */
 bool survivors_is_this_node(const struct new_node *node, const char *name, const char *address);

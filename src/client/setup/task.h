@@ -1,8 +1,8 @@
 /*
- * task: one run of a command of this folder, and the steps that it reports.
+ * task: one run of a set-up command, such as init or join, and the steps that it reports.
  *
  * Functions that take a task return 0, a positive enum error_code, or a negative errno. For both
- * kinds of error, the task's failure has a message for the user.
+ * kinds of error, task->failure has a message for the user.
  */
 #pragma once
 
@@ -22,13 +22,15 @@ struct task {
     char *name;
     struct json_object *steps;
     struct json_object *tokens; /* the invitation tokens, by node name; may be NULL */
-    char *awaits; /* the command that must be started before the task can finish; NULL: none */
+    /* A command line, such as "raftkvd NAME", that the user must start by hand before the task can
+     * finish; NULL if there is none. */
+    char *awaits;
     enum setup_command command;
-    unsigned default_port; /* the client port without --port=; 0: the usual port */
+    unsigned default_port; /* the client port if --port= is not given; 0: ENDPOINT_DEFAULT_PORT */
     char *subjects[HAZARD_COUNT];
     hazard_set announced;
-    /* If task_refuse() has stopped the task: all hazards that it was given, including those that
-     * would only cause a warning. */
+    /* All risks (hazards.h) that were found when task_refuse() stopped the command, including mere
+     * warnings. task_end() lists them. Empty if the command was not refused. */
     hazard_set refused;
     bool has_changed; /* the task has changed something; task_report() sets this */
     int lock;
@@ -38,20 +40,23 @@ struct task {
 };
 
 void task_init(struct task *task, struct invocation *invocation, enum setup_command command);
-/* Reports the result `r` of the steps, and releases the task. Returns the exit status. */
+/* Ends the command: reports its result `r` (0 or an error), and frees the task's resources. Returns
+ * the exit status. */
 int task_end(struct task *task, int r);
 
-/* Sets the subject that a hazard's message mentions, such as a member's name or a path. */
+/* Sets the text that replaces {} in the message about a risk (hazards.h), such as a member's name
+ * or a path. */
 void hazard_set_subject(struct task *task, enum hazard hazard, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Returns an error if any of `hazards` forbids the command to continue, and 0 otherwise. After such
  * an error, task_end() lists all of the hazards. */
 int task_refuse(struct task *task, hazard_set hazards);
-/* Fails as task_refuse() does. If no hazard stops the command, it warns of each hazard that this
- * task has not announced yet. */
+/* Returns an error if one of these risks (hazards.h) forbids the command, as task_refuse() does.
+ * Otherwise it prints a warning for each risk that the user has not been told of yet, and returns
+ * 0. */
 int task_check(struct task *task, hazard_set hazards);
 
-/* Reports what was done, as a sentence. */
+/* Tells the user, in one sentence, about a step that is done. Also sets task->has_changed. */
 void task_report(struct task *task, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Asks the user whether to continue, unless --yes was given. Returns -ECANCELED if the user
  * declines. */
@@ -63,11 +68,12 @@ int task_fail_errno(struct task *task, const char *path);
 /* The end of the time limit for a step that starts now. */
 uint64_t task_deadline(const struct task *task);
 
-/* Creates the directory if necessary, and keeps other tasks out of it until the task ends. */
+/* Creates the directory if necessary, and locks it against other set-up commands until task_end().
+ * Returns ERROR_BUSY if another command holds the lock. */
 int task_lock(struct task *task, const char *directory, enum certificate_kind kind);
 /* Loads a text file. *ret is malloc'd, or NULL if the file does not exist. */
 int task_read(struct task *task, const char *path, char **ret);
-/* Creates or replaces a configuration file atomically. It starts with CREATED_BY and the command.
- */
+/* Creates or replaces a configuration file atomically. The file gets a first line that names the
+ * running command (see CREATED_BY), followed by `settings`. */
 int task_write_configuration(struct task *task, const char *directory, const char *name,
                              const char *settings);
