@@ -1,7 +1,8 @@
 /*
- * The slow work of an archiver: taking and checking bases, combining files, and removing expired
- * ones. A child process does one job at a time, so that changes are archived meanwhile and a stop
- * need not wait.
+ * The slow work of an archiver: taking and checking base backups (the full backups to which
+ * archived changes apply), combining files, and removing expired ones. A child process does these
+ * jobs, one at a time. The archiver can therefore keep storing changes, and can stop without
+ * waiting for a job.
  */
 #pragma once
 
@@ -22,16 +23,17 @@ struct upkeep {
 
     uint64_t cluster_id, timeline;
     /*
-     * `advanced_at` is when the archiver last stored a later position, or else when it started.
-     * `answered_at` is when the cluster last answered, or 0. The caller updates both.
+     * These two times let old files expire even while a full disk keeps the archiver from storing
+     * anything. A file's age is counted back from the end of the archive, which then stands still,
+     * so the time from `advanced_at` to `answered_at` is added to it.
      *
-     * The time between the two is added to the age of each file. Old files therefore expire even
-     * while a full disk keeps the archiver from storing anything.
+     * `advanced_at` is when the end of the archive last moved forward, or else when the archiver
+     * started. `answered_at` is when the cluster last answered, or 0. The caller updates both.
      */
     uint64_t advanced_at, answered_at;
     /* The state of the base backup. The archived changes can be restored only with a good base. */
     enum { BASE_NONE, BASE_UNVERIFIED, BASE_GOOD } base_state;
-    struct archive_file base; /* the newest base */
+    struct archive_file base; /* the newest base backup */
     struct stat base_status;  /* the stat() of the newest base's file at the last check */
     uint64_t stored_revision;
     /* The latest time to which the archive can restore a cluster, or 0 if that is unknown. It is
@@ -41,7 +43,8 @@ struct upkeep {
     enum { UPKEEP_IDLE, UPKEEP_TIDYING, UPKEEP_TAKING_BASE, UPKEEP_BASE_TAKEN } phase;
     pid_t child;
     struct upkeep_result *result; /* shared with the child */
-    /* The end position of each file of changes that was written while the new base was taken. */
+    /* An array of struct archive_position: where each file of changes ended while a new base backup
+     * was being taken. The base gets the time of the first file that reaches its revision. */
     struct buffer positions;
     uint64_t base_due, combine_due, expire_due;
     unsigned base_failures;
@@ -52,26 +55,31 @@ void upkeep_init(struct upkeep *upkeep, const struct arguments *arguments,
                  struct archive *archive);
 void upkeep_deinit(struct upkeep *upkeep);
 
-/* Schedules the next base. Call it when the archiver starts to store the changes of this timeline
- * after `revision`. `base` is the newest base to which those changes apply, or NULL. */
+/* Call this when the archiver starts or resumes storing changes, namely those after `revision`.
+ * `base` is the newest base backup to which they apply, and its age decides when the next base
+ * backup is due. If `base` is NULL, one is due at once. */
 void upkeep_begin_span(struct upkeep *upkeep, uint64_t cluster_id, uint64_t timeline,
                        uint64_t revision, const struct archive_file *base);
 /* Ends the running job, and removes all temporary files in the archive. The caller must not be
  * writing a temporary file of its own. */
 void upkeep_cancel(struct upkeep *upkeep);
 
-/* Whether the archiver should finish a file after its next poll, even if nothing has changed. */
+/* Returns whether a base backup is waiting to be started, or to be added to the archive. Both
+ * happen in upkeep_stored(), so the archiver should then finish a file of changes after its next
+ * poll, even if no key has changed. */
 bool upkeep_wants_file(const struct upkeep *upkeep);
-/* Starts a new base if one is due, and adds a finished base to the archive. Call it when the
- * cluster has just confirmed the archived changes. `position` is the end of the last file. */
+/* Starts a new base backup if one is due, and adds a finished one to the archive. Call this when
+ * the cluster has just confirmed the changes that the archiver has stored. `position` is the
+ * revision and time at which the newest file of changes ends. */
 void upkeep_stored(struct upkeep *upkeep, struct archive_position position);
-/* Frees space for changes on a full disk, by discarding a base that has been taken but is not part
- * of the archive yet. */
+/* Call this when the disk is too full to store changes. If a new base backup is waiting to be added
+ * to the archive, it is deleted to free space, and is taken again later. */
 void upkeep_make_room(struct upkeep *upkeep);
 /* Collects the result of the child process, if it has ended. If the child has found damage, lists
  * the archive's files again. Also checks that the file of the base backup is still there and
  * unchanged. */
 void upkeep_collect(struct upkeep *upkeep);
-/* Starts the job that checks the base, combines files and removes expired ones, if that job is due.
- * The job needs no connection to the cluster. */
+/* Starts the archive's periodic maintenance in a child process, if it is due. The child checks the
+ * newest base backup, removes expired files and combines files of changes. It needs no connection
+ * to the cluster. */
 void upkeep_tidy(struct upkeep *upkeep);

@@ -4,7 +4,9 @@
 #include "client/core/invocation.h"
 
 int run_backup(struct invocation *invocation, const struct arguments *arguments);
-/* Whether the command is "backup -" and standard error goes into that backup, as under nohup(1). */
+/* Returns whether a message on standard error would end up inside the backup. That happens if
+ * "backup -" writes to standard output, and both streams go to the same file or pipe, as under
+ * nohup(1). */
 bool backup_receives_messages(const struct arguments *arguments);
 int run_check(struct invocation *invocation, const struct arguments *arguments);
 /* Saves a current backup, and reads it back. Returns an exit status. */

@@ -1,8 +1,10 @@
 /*
- * The directory of backup --keep. Backups are named TIME-CLUSTER.backup. Only those of the same
- * cluster are rotated, so that a node that was wiped and started empty cannot displace the backups
- * of its lost data. An archiver locks its directory in the same way. The functions return 0 or a
- * negative errno.
+ * Manages the directory of "backup --keep", whose files are named TIME-CLUSTER.backup. A new backup
+ * displaces only older backups of the same cluster. Otherwise, the backups of a node that was wiped
+ * and started empty would displace those of its lost data.
+ *
+ * An archiver also uses this module, to lock its directory. The functions return 0 or a negative
+ * errno.
  */
 #pragma once
 
@@ -17,11 +19,11 @@ struct backup_rotation {
 
 #define BACKUP_ROTATION_NULL ((struct backup_rotation){.fd = -1})
 
-/* Creates and locks the directory, and removes what a killed run has left. Returns -EWOULDBLOCK if
- * another run has the lock. */
+/* Creates the backup directory if necessary, locks it, and removes the temporary files of an
+ * interrupted backup. Returns -EWOULDBLOCK if another process has the lock. */
 int backup_rotation_open(struct backup_rotation *rotation, const char *directory);
-/* Removes the temporary files whose names, after ARCHIVE_INCOMPLETE, match this fnmatch(3)
- * pattern. */
+/* Removes the directory's temporary files that match an fnmatch(3) pattern. All their names start
+ * with ARCHIVE_INCOMPLETE, so `pattern` describes only the rest of the name. */
 int backup_rotation_remove_incomplete(const struct backup_rotation *rotation, const char *pattern);
 /* Chooses the name of the new backup, and returns its path (malloc'd). */
 char *backup_rotation_new_path(struct backup_rotation *rotation, uint64_t cluster_id);

@@ -24,7 +24,8 @@ int target_write(struct target *target, struct buffer *buffer);
  * of backup_read(). */
 int target_read_back(struct target *target, const struct backup_visitor *visitor,
                      struct failure *failure);
-/* If the file to be replaced is a backup of another cluster, keeps it as FILE.CLUSTER. */
+/* Keeps the new backup from overwriting a backup of another cluster. If the target FILE holds such
+ * a backup, it is renamed to FILE.ID, where ID identifies that other cluster. */
 int target_keep_foreign(const struct target *target, uint64_t cluster_id);
 bool target_is_file(const struct target *target);
 /* Waits for the reader of a pipe or socket. Returns true if the reader has taken all data in time,

@@ -21,11 +21,12 @@ struct comparison {
 
 /*
  * Opens a comparison between the keys at `from` and those at `to`, and moves to the first
- * difference. Each point is a revision or a time; an empty point means the latest state.
+ * difference. Each point is a revision or a time; an empty point means the latest state. The option
+ * --source decides where the keys are read:
  *
- * Without --source, both sides are read from the cluster. With --source, the `from` side is read
- * from that backup or archive. The `to` side is read from --source too if it is an archive and `to`
- * is not empty.
+ * - Without it, both sides come from the cluster.
+ * - With a backup, `from` comes from the backup, and `to` from the cluster.
+ * - With an archive, both sides come from the archive, but an empty `to` means the cluster.
  */
 int comparison_open(struct comparison *comparison, struct invocation *invocation, struct point from,
                     struct point to);

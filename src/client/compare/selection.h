@@ -14,8 +14,8 @@ struct bytes selection_prefix(const struct arguments *arguments);
 bool selection_contains(const struct arguments *arguments, struct bytes key);
 /* Returns a message for the user that no key is selected, with the likely cause. */
 const char *selection_explain_empty(const struct arguments *arguments);
-/* Returns the arguments that repeat this selection, quoted for a shell, in a malloc'd string. They
- * must come last on a command line. */
+/* Returns the command line's KEY, --prefix, --match and --exclude arguments, quoted for a shell, in
+ * a malloc'd string. Put the string last in a suggested command, because it may contain "--". */
 char *selection_words(const struct arguments *arguments);
 
 /* Returns the PREFIX argument of push or pull with a final slash, in a malloc'd string. Returns
