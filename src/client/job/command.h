@@ -18,10 +18,13 @@ struct job_command {
     bool kill_descendants; /* kill the descendants even if the command exits normally */
     bool captures_output;  /* collect stdout and stderr instead of passing them through */
     bool echoes_output;    /* also copy the captured output to standard error */
-    bool shares_output;    /* raftkvctl's summary also goes to stdout; see shared_output.h */
+    /* raftkvctl will print a summary to the same standard output, so find out whether the command
+     * writes there; see shared_output.h. */
+    bool shares_output;
     struct job_background background;
-    /* Prepares the command's surroundings. This runs in the supervisor process, so its changes
-     * affect the command but not the caller. Returns 0 or a negative errno. */
+    /* Called before the command starts, to set up what it inherits, such as environment variables.
+     * It runs in the forked supervisor process, so its changes do not affect the caller. Returns 0
+     * or a negative errno. */
     int (*set_up)(const void *data);
     const void *data;
 };
@@ -31,7 +34,7 @@ struct job_outcome {
     bool timed_out;
     bool has_written; /* the command wrote to stdout; known only with `shares_output` */
     size_t output_size;
-    char output[JOB_OUTPUT_MAX]; /* the end of what was captured */
+    char output[JOB_OUTPUT_MAX]; /* the last part of the command's captured output */
 };
 
 /* Runs the command, and waits until it ends. Returns 0, or a negative errno if the command cannot

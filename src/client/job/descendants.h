@@ -13,9 +13,8 @@ struct descendants {
     pid_t only_session;
     bool only_busy; /* only processes that run, or wait for a CPU or a disk */
     pid_t except_process;
-    /* If `first` is set, children of `root` that were started before the process `first` are left
-     * out, together with their descendants. Set `since_ms` to the value of CLOCK_BOOTTIME just
-     * before `first` was created. */
+    /* Set `first` to a child of `root` to leave out all older children, and their descendants. Then
+     * also set `since_ms`, to the value of CLOCK_BOOTTIME just before `first` was forked. */
     pid_t first;
     uint64_t since_ms;
 };

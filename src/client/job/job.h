@@ -29,24 +29,28 @@
 enum {
     /* How long the remaining processes get to exit, after a signal has ended the command. */
     JOB_GRACE_MS = 2000,
-    /* A flag on a relayed signal. It says that the signal was sent to the front's whole process
-     * group, whose processes therefore have it already. */
+    /* Added to the number of a relayed signal that the terminal has sent to raftkvctl's whole
+     * process group, as for Ctrl-C. The supervisor then skips that group, so that no process gets
+     * the signal twice. */
     JOB_SENT_TO_GROUP = 0x100,
-    /* A flag on a relayed signal: it goes only to the command, and does not end the job. */
+    /* Added to the number of a relayed signal that asks the command to reload. The supervisor sends
+     * such a signal only to the command's own process, and the job continues. */
     JOB_RELOAD = 0x200,
 };
 
-/* To relay a signal, the front queues this one for the supervisor, with the number of the original
- * signal as its value. */
+/* The real-time signal with which raftkvctl relays the signals that it receives to the job's
+ * supervisor process. The value passed to sigqueue(3) is the number of the original signal. */
 #define JOB_RELAY_SIGNAL SIGRTMIN
 
-/* The state that the front and the supervisor keep in shared memory. */
+/* The memory that the original raftkvctl process (the front) shares with its child, the
+ * supervisor. */
 struct job_shared {
     _Atomic uint64_t deadline;
-    _Atomic bool suspended; /* the front is stopped by job control, together with the command */
+    _Atomic bool suspended; /* raftkvctl and the command are stopped by job control (Ctrl-Z) */
 };
 
-/* Work that the front continues while it waits for the job. A zeroed struct means no work. */
+/* Work that the calling process continues while job_run() waits for the job. A zeroed struct means
+ * no work. */
 struct job_background {
     /* Does a step of the work without blocking. Returns the time at which it must be called again;
      * it is called sooner if *ret_fd becomes readable. */
@@ -57,13 +61,15 @@ struct job_background {
 struct job {
     /* The caller sets the next three fields. */
     struct job_background background;
-    sigset_t mask;        /* the command's signal mask */
-    bool forwards_reload; /* SIGHUP, SIGUSR1 and SIGUSR2 are relayed with JOB_RELOAD */
+    sigset_t mask; /* the command's signal mask */
+    /* Pass SIGHUP, SIGUSR1 and SIGUSR2 to the command as requests to reload; see JOB_RELOAD. */
+    bool forwards_reload;
 
-    /* The last signal that was relayed, or 0. Once this is a signal that ends the job, later
-     * signals do not replace it. */
+    /* The last signal that was relayed to the command, or 0. Once it is SIGTERM, SIGINT, SIGHUP or
+     * SIGQUIT, which end the job, it keeps that value. */
     int received;
-    pid_t front, group, session; /* the front, its process group and its session */
+    /* The PID, process group and session of the raftkvctl process that called job_run(). */
+    pid_t front, group, session;
     bool has_terminal;
     struct job_shared *shared;
     int signals; /* a signalfd */
@@ -82,7 +88,7 @@ static inline bool job_signal_is_ending(int number) {
 /* Converts a status from waitpid() to the exit status that a shell would report. */
 int job_exit_status(int wait_status);
 
-/* ---- in the front ---- */
+/* ---- in the front, the process that the user started ---- */
 
 /* Runs `supervise` in a new supervisor process, and returns its result, an exit status. Returns a
  * negative errno if the supervisor cannot be started. */
@@ -95,23 +101,29 @@ void job_become_supervisor(struct job *job);
 /* Starts the job's command; call this only once. `input` is the command's standard input, or -1 for
  * that of the caller. Returns 0 or a negative errno. */
 int job_start(struct job *job, char **words, int input);
-/* Waits until `fd` is readable, the time `until` has come, a signal has been passed on, or a child
- * or the front has exited. `fd` may be -1, and `until` may be LOOP_NEVER. */
+/* Waits for the job's next event: `fd` is readable, the time `until` has come, a signal arrives, or
+ * a child or the parent of the supervisor exits. Then forwards relayed signals to the command, and
+ * reaps the children that have exited. `fd` may be -1, and `until` may be LOOP_NEVER. */
 void job_wait(struct job *job, int fd, uint64_t until);
 bool job_front_is_gone(const struct job *job);
-/* Has the front kill all descendants at this time, in case the supervisor is stopped or blocked. */
+/* Sets the time at which the command and all its descendants are killed. The supervisor's parent
+ * (the front process) kills them, so the deadline holds even if the supervisor is stopped or
+ * blocked. */
 void job_set_deadline(struct job *job, uint64_t deadline);
 /* Sends SIGTERM to all descendants. */
 void job_terminate(const struct job *job);
 /* Kills all descendants and waits for them. Warns if some cannot be killed. */
 void job_kill(struct job *job);
-/* Returns whether a signal has cut the command's work short. Call this after the command has
- * exited. A SIGTERM that raftkvctl did not pass on does not count, because that is how a script
- * with "trap 'kill 0' EXIT" ends. */
+/* Returns whether the command was interrupted: raftkvctl has relayed a signal that ends the job, or
+ * the command died of a signal other than SIGTERM. Dying of SIGTERM is not enough, because a script
+ * with "trap 'kill 0' EXIT" normally ends that way. Call this after the command has exited. */
 bool job_was_interrupted(const struct job *job);
-/* After the command has exited, kills its leftover processes, but not the daemons that it has
- * started. Leftover processes are those in the command's process group, or in its whole session if
- * a signal ended the command. A daemon may not have detached yet, so the function first waits for
- * those processes to become idle, at most until the time `until`. The surviving descendants are no
- * longer part of the job. */
+/*
+ * Kills the processes that the exited command has left behind, but lets its daemons run on outside
+ * the job. A process counts as a daemon if it has left the command's process group. If a signal
+ * ended the command, the process must have left the session too.
+ *
+ * A new daemon needs a moment to detach. The function therefore first waits for the remaining
+ * processes to become idle, at most until the time `until`.
+ */
 void job_release_daemons(struct job *job, uint64_t until);

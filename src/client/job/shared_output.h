@@ -1,11 +1,14 @@
 /*
- * shared_output: keeps raftkvctl's summary out of the data that a command writes.
+ * shared_output: keeps raftkvctl's summary out of the data that a user's command writes to the same
+ * standard output. After "backup FILE -- gzip > copy", a summary there would damage the copy. But
+ * if the command writes nothing, scripts expect the summary there. The job's supervisor process
+ * therefore finds out whether the command has written anything:
  *
- * Both use the same standard output. After "backup FILE -- gzip > copy", a summary there would
- * damage the copy. After a silent command, scripts expect to read it there. So the supervisor finds
- * out whether the command has written anything. The command writes to a regular file directly,
- * because the file shows a change. A pipe or a socket does not, so the supervisor relays that data.
- * It also relays to a file that receives standard error too, because a warning changes that file.
+ * - If standard output is a regular file, the command writes to it directly, and the supervisor
+ *   checks whether the file's size or modification time has changed.
+ * - If it is a pipe or a socket, the command's data is relayed through the supervisor.
+ * - If it is a file that also receives standard error, the data is relayed too, because a mere
+ *   warning would change that file.
  */
 #pragma once
 
@@ -15,23 +18,29 @@
 
 struct shared_output {
     struct stat before; /* the status of standard output when the command started */
-    int pipe;           /* delivers the command's data; -1: nothing is relayed */
-    int destination;    /* the original standard output, while data is relayed */
+    /* The read end of the pipe that replaces the command's standard output, or -1 if there is no
+     * such pipe. */
+    int pipe;
+    /* A duplicate of the original standard output, to which the data from `pipe` is copied. */
+    int destination;
     bool has_relayed;
     int error; /* the errno with which the destination has refused data, or 0 */
 };
 
 #define SHARED_OUTPUT_NULL ((struct shared_output){.pipe = -1, .destination = -1})
 
-/* ---- in the front ---- */
+/* ---- in the front, the process that the user started ---- */
 
 /* Whether standard error goes to the same file, pipe or device as standard output. */
 bool shared_output_includes_errors(void);
-/* Whether standard output is a terminal or a log, where the summary may mix with other text. The
- * journal is a log. For a service, so is any file or pipe that also receives standard error. */
+/* Returns whether standard output is a terminal or a log, so that raftkvctl can print its summary
+ * there without damaging a command's data. A socket that also receives standard error, such as the
+ * journal's, counts as a log. With `is_service`, so does any other output that also receives
+ * standard error. */
 bool shared_output_is_log(bool is_service);
-/* Returns the stream for the summary after a command that has written to standard output. That is
- * standard error, or NULL if the summary must be left out. */
+/* Returns where raftkvctl prints its summary if the user's command has written data to standard
+ * output. That is normally standard error. Returns NULL, for no summary, if standard output is a
+ * device or also receives standard error. */
 FILE *shared_output_for_summary(void);
 
 /* ---- in the supervisor ---- */
@@ -42,6 +51,7 @@ int shared_output_begin(struct shared_output *output);
 /* Relays one piece of the data in `pipe`, and returns its size. Returns 0 if there is no data, if
  * the destination has no room within a fraction of a second, or after an error. */
 ssize_t shared_output_relay(struct shared_output *output);
-/* Call it after the command has exited. Relays the remaining data, and returns whether the command
- * has written anything. Processes that outlive the command get JOB_GRACE_MS to start writing. */
+/* Call this after the command has exited. Relays the remaining data, and returns whether the
+ * command has written to standard output. If nothing was written yet but some of its processes
+ * still run, the function first waits up to JOB_GRACE_MS for their output. */
 bool shared_output_end(struct shared_output *output, struct job *job);

@@ -6,11 +6,12 @@
 
 #include "client/core/invocation.h"
 
-/* The deadlines of a lock's holder whose lease is not being renewed. Each value is the time since
- * the last successful renewal was sent, in sixths of the lease's TTL. */
+/* When renewals of its lease fail, a lock's holder gives up its work in these stages. Each value is
+ * a deadline in sixths of the lease's TTL, counted from when the last successful renewal was
+ * sent. */
 enum lease_mark {
-    LEASE_LATE = 3, /* from then on, the holder starts no new work under the lock */
-    LEASE_STOP = 4, /* the work is asked to stop */
+    LEASE_LATE = 3, /* after 3/6 of the TTL, the holder starts no new work under the lock */
+    LEASE_STOP = 4, /* after 4/6 of the TTL, the holder asks the running work to stop */
     LEASE_KILL = 5,
     LEASE_END = 6,
 };
@@ -19,15 +20,18 @@ struct claim {
     const char *folder; /* "locks" or "elections" */
     const char *name;
     const char *value; /* the value of this contender's key in the queue */
-    char **words; /* the command; NULL: print the token and hold the lock until a signal arrives */
+    /* The command to run under the lock. If it is NULL, raftkvctl prints the fencing token, and
+     * holds the lock until a signal arrives. */
+    char **words;
 };
 
 struct contender {
     /* Set by the caller. */
     struct invocation *invocation;
     struct claim claim;
-    /* Keep trying to join the lock's queue during any outage of the cluster. Without this flag, an
-     * outage is an error for a contender that has never had a lease. */
+    /* Keep trying to join the lock's queue even if the cluster is unavailable from the start.
+     * Without this flag, the contender waits out an outage only once it has obtained its first
+     * lease. */
     bool retries;
     /* Receives the lock's events. After a loss, the library deletes the lock's key as soon as this
      * callback returns, so the protected work must have ended by then. */
@@ -66,6 +70,6 @@ bool contender_has_acquired(const struct contender *contender);
 /* Returns the reason why an acquired lock can no longer be relied on, or NULL if it is still
  * safe. */
 const char *contender_find_loss(const struct contender *contender);
-/* Returns the time, on the clock of loop_now(), at which the lease reaches a mark unless it is
- * renewed. */
+/* Returns the time of one of the lease's deadlines, such as LEASE_STOP, on the clock of loop_now().
+ * Each renewal of the lease postpones it. */
 uint64_t contender_time(const struct contender *contender, enum lease_mark mark);

@@ -8,7 +8,8 @@
 
 enum {
     EXIT_STATUS_LOST = 4,
-    EXIT_STATUS_WAITED = 5, /* the lock was not free: --timeout=, --nonblock */
+    /* The lock was still taken when --timeout= expired, or at the only attempt with --nonblock. */
+    EXIT_STATUS_WAITED = 5,
 };
 
 /* Waits for the claimed lock, and holds it while the claim's command runs. Returns raftkvctl's exit

@@ -16,8 +16,8 @@ enum activity_state {
     ACTIVITY_STOPPING,
 };
 
-/* What is known of the unit's current run. Times are those of loop_now(), and are 0 until their
- * event has happened. */
+/* The state of the singleton's unit since this machine acquired the lock. Times are those of
+ * loop_now(), and are 0 until their event has happened. */
 struct activity {
     enum activity_state state;
     uint64_t started_at, active_at;
@@ -26,7 +26,9 @@ struct activity {
     uint64_t stable_at;
     enum { DAEMON_UNKNOWN, DAEMON_NONE, DAEMON_SEEN } daemon;
 
-    int announced; /* the state that the key has, or is about to have; -1: unknown */
+    /* The activity_state that was last written, or is being written, to the lock's key. It is -1 if
+     * the key's value is unknown. */
+    int announced;
     struct raftkv_pending *put;
     uint64_t retry_at;
 };
@@ -36,8 +38,8 @@ void activity_begin(struct activity *activity, struct heartbeat *heartbeat);
 /* Stops tracking the unit. Call this before giving up the lock. */
 void activity_end(struct activity *activity);
 
-/* Derives the activity's state from what systemd reports. manager_is_current() must be true, and
- * the unit must not have ended. */
+/* Updates activity->state from the unit's state in systemd. Call this only while
+ * manager_is_current() is true and the unit has not ended. */
 void activity_observe(struct activity *activity, const struct manager *manager,
                       struct heartbeat *heartbeat);
 void activity_set(struct activity *activity, enum activity_state state,

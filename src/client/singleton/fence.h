@@ -1,4 +1,5 @@
-/* fence: stops a unit by its deadlines. The supervisor and the guard may do so at the same time. */
+/* fence: stops a singleton's unit before the lock's lease expires, by force if necessary. Both of
+ * the singleton's processes, the supervisor and the guard (singleton.h), may do so at once. */
 #pragma once
 
 #include <sys/types.h>
@@ -10,8 +11,10 @@
  * until their event has happened. */
 struct fence {
     uint64_t began_at, requested_at, kill_again_at, recheck_at;
-    bool is_urgent;  /* the last request told systemd to stop the unit without waiting for others */
-    uint64_t losses; /* manager->losses at the time of the last stop request */
+    bool is_urgent; /* the last request told systemd to stop the unit without waiting for others */
+    /* The value of manager->losses when systemd was last asked to stop the unit. If the two differ,
+     * the connection has failed since then, and the request may be lost. */
+    uint64_t losses;
 
     bool is_overdue, has_killed;
     pid_t spared;
@@ -21,8 +24,14 @@ struct fence {
 /* Returns whether the stop is complete: systemd currently reports that the units have ended, and
  * they have no processes left. */
 bool fence_is_done(const struct manager *manager);
-/* Advances the stop of the unit, and returns the latest time for the next call. Repeat the call
- * until fence_is_done(). Before deadlines.stop_at, the stop is an ordinary one. From then on it
- * does not wait for other units, and from deadlines.kill_at the unit's processes are killed. Sets
- * the manager's interest to INTEREST_RESULTS. */
+/*
+ * Does the next step of stopping the singleton's unit, and returns the time by which it must be
+ * called again. Repeat the call until fence_is_done(). The stop escalates:
+ *
+ * - At first, systemd is asked for an ordinary stop.
+ * - From deadlines.stop_at, systemd is asked to stop the unit without waiting for other units.
+ * - From deadlines.kill_at, the unit's processes are killed.
+ *
+ * The first call sets manager->interest to INTEREST_RESULTS.
+ */
 uint64_t fence_step(struct fence *fence, struct manager *manager, struct deadlines deadlines);

@@ -25,8 +25,11 @@ enum query {
 /* Which changes of a unit make the manager query the unit's state. */
 enum interest {
     INTEREST_ALL,
-    INTEREST_STARTS,  /* only the unit's starts, which suffice to keep track of its cgroup */
-    INTEREST_RESULTS, /* only changes that leave the unit without a job; uses QUERY_SUMMARY */
+    /* Query only when the unit starts. That is enough to keep track of its cgroup. */
+    INTEREST_STARTS,
+    /* Query only after a change that leaves no systemd job pending for the unit, such as a
+     * completed stop. The query is a QUERY_SUMMARY. */
+    INTEREST_RESULTS,
 };
 
 struct unit {
@@ -44,7 +47,8 @@ struct manager {
     struct unit units[2];
     size_t count;
     uint64_t full_answers;
-    uint64_t losses;        /* counts disconnections from systemd, which may lose calls */
+    /* How often the connection to systemd has failed. Calls in flight may be lost each time. */
+    uint64_t losses;
     uint64_t reloaded_at;   /* loop_now() at systemd's last reload; the caller may reset it */
     struct failure failure; /* the last error of the connection or a query */
 
@@ -71,8 +75,9 @@ bool manager_refresh(struct manager *manager);
  * either repeated or allowed to fail. */
 void manager_call(struct manager *manager, const char *method, const char *types, ...);
 
-/* Returns whether the units' states are up to date: they include the effects of all calls so far,
- * and of all signals that match the manager's interest. */
+/* Returns whether the cached states of the units are up to date. manager_call(), manager_ask() and
+ * signals that match manager->interest each cause a query. The states are outdated until systemd
+ * has answered it. */
 bool manager_is_current(const struct manager *manager);
 /* Returns the unit that has the processes. For a timer, path or socket unit, that is the service
  * that it triggers; otherwise it is the unit itself. */

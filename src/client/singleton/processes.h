@@ -22,8 +22,9 @@ struct kill_result {
 
 bool processes_are_visible(void);
 bool processes_exist(const struct manager *manager);
-/* Sends SIGKILL to the service's processes. If `mercy` is NULL, that includes its stop commands.
- * Repeat the call, because a process may fork meanwhile. */
+/* Sends SIGKILL to the processes of the singleton's service. Pass `mercy` to spare its ExecStop=
+ * and ExecStopPost= commands, or NULL to kill those too. Repeat the call, because a process may
+ * fork meanwhile. */
 struct kill_result processes_kill(const struct manager *manager, const struct mercy *mercy);
 
 /* Returns whether the singleton's service has opened a login session. A session from "su -" cannot

@@ -44,8 +44,9 @@ int deadlines_publish(const char *unit, struct deadlines deadlines);
  * be read count as passed. */
 bool deadlines_load(const char *unit, struct deadlines *ret);
 
-/* Writes the drop-in that makes `target` use the run files of `unit`. `target` is that unit itself,
- * or the service that it triggers. */
+/* Writes a systemd drop-in for `target`, which is the singleton's `unit` or the service that it
+ * triggers. The drop-in keeps `target` from starting while the file UNIT.standby exists, and gives
+ * a service the variables in UNIT.env. */
 int drop_in_write(const char *unit, const char *target);
 bool drop_in_exists(const char *target);
 /* Finds out which singleton controls the unit `target`, from the drop-in that

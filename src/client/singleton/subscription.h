@@ -1,7 +1,7 @@
 /*
- * subscription: receives systemd's signals about single units through the system bus. systemd
- * builds each signal once for that bus, but again for every direct connection, so that the work for
- * N singletons with such connections would grow with the square of N. Nothing here blocks.
+ * subscription: receives systemd's signals about single units, without blocking. It uses the system
+ * bus, for which systemd builds each signal only once. systemd would build every signal again for
+ * each direct connection, so its work would grow with the square of the number of singletons.
  */
 #pragma once
 
@@ -10,7 +10,8 @@
 #include <systemd/sd-bus.h>
 
 struct subscription {
-    /* Set by the caller. The filter gets every message. */
+    /* The caller sets the next three fields. `filter` is called with `data` for every D-Bus message
+     * that arrives. */
     const char *paths[2]; /* the units' object paths; the second may be NULL */
     sd_bus_message_handler_t filter;
     void *data;
