@@ -40,8 +40,9 @@ void certificate_list_end(struct certificate_list *list);
 void certificate_show(const struct output *output, const char *path, X509 *certificate);
 
 /*
- * The state of one action. `words` are the arguments after the action's name. Actions return the
- * results described in tls/certificates/files.h, or the exit status for invalid usage.
+ * The state of one action of "raftkvctl certificate", such as revoke. `words` are the arguments
+ * after the action's name. An action returns 0, an error_code or a negative errno (see
+ * tls/certificates/files.h), or the exit status for invalid usage.
  */
 struct certificate_task {
     struct invocation *invocation;
@@ -51,8 +52,8 @@ struct certificate_task {
     struct failure failure;
 };
 
-/* Finds the identity's directory as certificate_directory() does, except that client.conf may also
- * set the directory of a user. */
+/* Sets *ret to the directory for the TLS files of a node, user or CA. Unlike
+ * certificate_directory(), it also considers the directory that client.conf sets for a user. */
 int certificate_task_directory(struct certificate_task *task, const struct identity *identity,
                                char **ret);
 /* Builds and validates an identity from the name and, for a node, --address=. */
@@ -60,11 +61,12 @@ int certificate_identity(struct certificate_task *task, enum certificate_kind ki
                          const char *name, struct identity *ret);
 /* The value of --days= in seconds, or the default. */
 int64_t certificate_lifetime(const struct arguments *arguments);
-/* Writes a certificate to `directory`, followed in the same file by the intermediate CAs in
- * `between`. Also adds the CAs and CRLs of `trust` to the directory's files. */
+/* Writes tls.crt in `directory`: first `certificate`, then its intermediate CAs, which are given in
+ * `between`. Also adds the CAs and CRLs of `trust` to the directory's ca.crt and ca.crl. */
 int certificate_save(struct certificate_task *task, const char *directory, X509 *certificate,
                      STACK_OF(X509) * between, const struct trust *trust, bool replace);
-/* Writes a new key. */
+/* Writes a private key in PEM format to `file` in `directory`. An existing file is replaced only
+ * with --force. */
 int certificate_key_save(struct certificate_task *task, const char *directory,
                          enum certificate_file file, enum certificate_kind kind, EVP_PKEY *key);
 
@@ -81,5 +83,6 @@ int certificate_revoke(struct certificate_task *task);
 /* cluster_crl.c */
 int certificate_update_crl(struct certificate_task *task);
 
-/* Prints a note that, after a restore, the cluster may not know all certificates of this user. */
+/* Prints a note that the list of a user's certificates may be incomplete. A cluster that was
+ * restored from a backup does not know the certificates that were issued after that backup. */
 void certificate_note_unlisted(const char *user);

@@ -7,18 +7,21 @@
 #include "client/core/options.h"
 #include "tls/certificates/files.h"
 
-/* Sets *ret to the directory for the TLS files of this node, user or CA: the value of --directory=,
- * or else the default. Fails with InvalidArgument if the name has no default directory. For a node
- * name with a hyphen, such as db-1, the default is the directory of db_1 if this machine has files
- * for db_1 but none for db-1. */
+/*
+ * Sets *ret to the directory for the TLS files of this node, user or CA: the value of --directory=,
+ * or else the default. Fails with InvalidArgument if the name has no default directory.
+ *
+ * The default for a node named db-1 is /etc/raftkv/db-1. If this machine has files only under the
+ * spelling db_1, the default is /etc/raftkv/db_1 instead.
+ */
 int certificate_directory(const struct arguments *arguments, const struct identity *identity,
                           char **ret, struct failure *failure);
 /* Sets *ret to the directory of the user's TLS files (malloc'd). `given` is a value as in
  * $RAFTKV_TLS, or NULL for the default directory. */
 int certificate_directory_of_user(const char *given, char **ret, struct failure *failure);
-/* Lets a node named db_1 find a certificate that was issued for db-1, since the node would
- * otherwise start without TLS. To that end, it creates /etc/raftkv/db_1 as a symbolic link to db-1.
- * It does nothing if db-1.conf exists, or if db_1 already has files. */
+/* A certificate that was issued for db-1 is saved in /etc/raftkv/db-1. A node named db_1 would not
+ * find it there, and would start without TLS. This function therefore creates /etc/raftkv/db_1 as a
+ * symbolic link to db-1. It does nothing if db-1.conf exists, or if db_1 already has files. */
 int certificate_directory_link(const char *common_name, struct failure *failure);
 /* Whether a node cannot have this name, because the directory of that name belongs to the CA or to
  * this machine's clients. */

@@ -8,15 +8,17 @@
 #include "client/certificates/issuer.h"
 #include "proto/unpack.h"
 
-/* Adds the cluster's revocations, which the response `access` lists for each user, to the issuer's
- * CRL. If the caller has certificates that those revocations cover, it can pass them in
- * `certificates` to add them too; otherwise it passes NULL. */
+/* Adds the revocations that the cluster stores to the issuer's CRL. `access` is the cluster's list
+ * of users, with their revocations. `certificates` may be NULL, or hold copies of revoked
+ * certificates, which are added to the CRL too. */
 int cluster_crl_write(struct issuer *issuer, const Raftkv__V1__AccessResponse *access,
                       STACK_OF(X509) * certificates, struct failure *failure);
-/* Fails if there is a revocation that no CRL can express. */
+/* Checks that a CRL can list all certificates that the cluster has revoked. Fails with Unsupported
+ * if the cluster lacks the serial number of one, because an earlier release has issued it. */
 int cluster_crl_check(const Raftkv__V1__AccessResponse *access, struct failure *failure);
 
-/* Lets root on a member keep working after another machine has revoked root's certificate. It adds
- * that certificate to the local CRL, so that later commands no longer present it. Call it after a
- * node has refused the certificate in `directory`, which may be NULL. */
+/* Call this after a node has refused the certificate in `directory`, which may be NULL. If that is
+ * root's admin certificate on a member, it may have been revoked from another machine. In that
+ * case, the function copies the cluster's revocations to the local CRL. Root's later commands then
+ * see that the certificate is revoked, and work without it. */
 void cluster_crl_rescue_root(const char *directory);

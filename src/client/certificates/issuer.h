@@ -1,7 +1,8 @@
 /*
- * issuer: the directory of a CA, locked while it signs or revokes. The CA keeps a copy of what it
- * issues, because the owner of a stolen certificate may not have it any more. Functions return as
- * those of tls/certificates/files.h do.
+ * issuer: signs and revokes certificates with the CA in a directory, which it locks meanwhile. The
+ * CA keeps a copy of each certificate that it issues, so that a stolen one can be revoked even if
+ * its owner no longer has it. The functions' return values are described in
+ * tls/certificates/files.h.
  */
 #pragma once
 
@@ -14,15 +15,16 @@ struct issuer {
     struct authority authority;
     struct trust trust; /* the CA and its CRL, if it has one */
     STACK_OF(X509) * issued;
-    /* The rotation in which this CA is either the old or the new one. It is zeroed unless both of
-     * those CAs are currently trusted. */
+    /* The state of the CA rotation in which this CA is the old or the new one. It is all zero if
+     * there is no such rotation, or if the old CA is no longer trusted. */
     struct rotation rotation;
 };
 
 #define ISSUER_NULL ((struct issuer){.lock = -1})
 
-/* Creates a CA, and writes its key and then its certificate. NULL and 0 select the default name and
- * lifetime. AlreadyExists: one of the files exists, and `replace` is false. */
+/* Creates a CA in `directory`, and writes its key and then its certificate. If `name` is NULL or
+ * `days` is 0, the default is used. Fails with AlreadyExists if one of the files exists and
+ * `replace` is false. */
 int authority_create(const char *directory, const char *name, unsigned days, bool replace,
                      X509 **ret, struct failure *failure);
 
@@ -38,12 +40,13 @@ X509_CRL *issuer_crl(const struct issuer *issuer);
 /* Whether the CA has signed the certificate. During a rotation, the old and the new CA both
  * count. */
 bool issuer_has_signed(const struct issuer *issuer, X509 *certificate);
-/* Counts the certificates that the CA has recorded for this key: either only the revoked ones, or
- * only those that are not revoked. */
+/* Counts the certificates that the CA has issued for this key. If `revoked` is true, it counts the
+ * revoked ones, and otherwise the others. */
 int issuer_count(const struct issuer *issuer, const EVP_PKEY *key, bool revoked);
 
 /* Issues and records a certificate. Refuses a key whose certificates have all been revoked. */
 int issuer_sign(struct issuer *issuer, const struct identity *identity, EVP_PKEY *key,
                 const struct terms *terms, X509 **ret, struct failure *failure);
-/* Adds certificates of this CA to its ca.crl. During a rotation, the new CA revokes them too. */
+/* Revokes the certificates in `change`, by adding them to the CA's ca.crl. If this CA is being
+ * replaced, they are also added to the CRL of the new CA. */
 int issuer_revoke(struct issuer *issuer, const struct crl_change *change, struct failure *failure);

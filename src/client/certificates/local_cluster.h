@@ -14,21 +14,23 @@ struct local_cluster {
     struct route route;
 };
 
-/* Connects to the cluster of the local node that signs with the CA in the directory `authority`. If
- * that directory has no key, any node from init or join will do. It uses D-Bus, or else TCP to any
- * member. */
+/* Finds the node on this machine that uses the CA in the directory `authority`, and connects to its
+ * cluster: over D-Bus, or else over TCP to any member. If `authority` is the default directory and
+ * the CA's key is missing, any node that "raftkvctl init" or "raftkvctl join" has set up matches.
+ * On failure, cluster->transport is NULL. */
 void local_cluster_open(struct local_cluster *cluster, const char *authority);
 void local_cluster_close(struct local_cluster *cluster);
 
 enum holder_state {
-    HOLDER_UNCHECKED, /* no node has answered */
+    HOLDER_UNCHECKED, /* the name could not be looked up, because no node has answered */
     HOLDER_UNKNOWN,
-    HOLDER_KNOWN, /* the name is that of a user or member, or from an invitation */
+    HOLDER_KNOWN, /* the cluster has a user, member or invitation with this name */
 };
 
 struct holder_record {
     enum holder_state state;
-    int64_t last_issued; /* the latest issue time of a certificate from an invitation; 0: none */
+    /* The time at which an invitation for this name was last used to get a certificate, or 0. */
+    int64_t last_issued;
 };
 
 struct holder_record local_cluster_look_up(struct local_cluster *cluster,
@@ -38,5 +40,7 @@ struct holder_record local_cluster_look_up(struct local_cluster *cluster,
  * is described in cluster->failure. */
 int local_cluster_update(struct local_cluster *cluster,
                          Raftkv__V1__UpdateCertificatesRequest *body);
-/* Returns the names (malloc'd) of the members whose release enforces only CRLs, or NULL. */
+/* Lists the members that report a release before 0.7.0. Such members ignore the revocations that
+ * the cluster stores, and enforce only their CRL file. Returns their names in a malloc'd string, or
+ * NULL if none was found. */
 char *local_cluster_list_old_members(struct local_cluster *cluster);

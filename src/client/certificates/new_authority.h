@@ -1,10 +1,12 @@
-/* new_authority: how a user's files follow "certificate rotate"; see docs/internals/rotation.md. */
+/* new_authority: updates a user's TLS files when "raftkvctl certificate rotate" replaces the
+ * cluster's CA; see docs/internals/rotation.md. */
 #pragma once
 
 #include "client/transport/transport.h"
 #include "tls/rotation/rotation.h"
 
-/* Loads an unfinished rotation from the files of a local node, if the user can read one. */
+/* If the cluster's CA is being replaced, loads the state of that rotation from the directory of a
+ * node on this machine. Leaves `rotation` unchanged if the user can read no such state. */
 void new_authority_find_rotation(struct rotation *rotation);
 /* After the CA has been replaced, or while it is being replaced, reissues the certificate in
  * `directory` from the new CA. This uses the CA's files on this machine, so it works only for root

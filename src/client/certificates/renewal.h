@@ -5,18 +5,24 @@
 
 /* Whether "certificate renew" must ask a node to renew the user's certificate in this directory. */
 bool renewal_needs_node(const struct arguments *arguments, const char *directory);
-/* Renews the certificate now, or with --follow whenever it is due. It takes the endpoints from the
- * directory's client.conf if there is one, and keeps them current. Root switches to the account
- * that owns the directory, because that user could otherwise redirect root's writes. Returns an
- * exit status. */
+/*
+ * Asks a node to renew the certificate in `directory`: once, or with --follow whenever renewal is
+ * due. If the directory has a client.conf, the function uses the endpoints in that file, and keeps
+ * them current. Returns an exit status.
+ *
+ * When run as root, the process first switches to the account that owns the directory, because that
+ * user could otherwise redirect root's writes.
+ */
 int renewal_run(struct invocation *invocation, const char *directory);
 
-/* After another command: renews the caller's certificate if it is due and the caller owns it. */
+/* Renews the user's certificate as a side effect of an ordinary command, after that command has
+ * run. Does nothing unless renewal is due and the user owns the certificate's directory. */
 void renewal_run_if_due(const struct route *route);
 
 /* If the connected node reports that the CA is being replaced, updates the user's TLS files for the
  * new CA. */
 void renewal_follow_rotation(const struct invocation *invocation, struct transport *transport);
 
-/* The instance of raftkv-renew@.service for an absolute path (malloc'd). */
+/* Returns the name (malloc'd) of the raftkv-renew@.service instance that renews the certificate in
+ * `directory`, which is an absolute path. */
 char *renewal_unit_name(const char *directory);

@@ -39,7 +39,8 @@ struct grpc_connection *grpc_connection_free(struct grpc_connection *connection)
  * string must outlive those calls. */
 void grpc_set_token(struct grpc_connection *connection, const char *token);
 
-/* Starts a unary call. `path` has the form "/service/method", and must outlive the call. */
+/* Starts a unary call. `path` has the form "/service/method", and must outlive the call. `client`
+ * is any number, which is passed back to the connection's callback. */
 int grpc_call(struct grpc_connection *connection, const char *path, unsigned client,
               const ProtobufCMessage *request);
 /* Opens a stream, and sends one request on it. The connection's callback reports each response with

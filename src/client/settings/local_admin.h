@@ -9,12 +9,16 @@
 #include "client/transport/login.h"
 
 bool local_admin_is_available(void);
-/* Checks whether root's admin certificate in `directory` is revoked or not valid yet. If so,
- * returns a phrase for a message, such as "has been revoked", and otherwise NULL. The result is
- * also NULL unless `directory` is root's own directory on a member, and this cluster has issued the
- * certificate. `directory` may be NULL. */
+/*
+ * Checks whether root's admin certificate in `directory` is revoked or not valid yet. If so,
+ * returns a phrase for a message, such as "has been revoked", and otherwise NULL.
+ *
+ * The check applies only on a member, to a certificate of that member's cluster in root's own
+ * directory. In all other cases, including a NULL `directory`, the result is NULL.
+ */
 const char *local_admin_find_defect(const char *directory);
 
-/* Makes the login's TCP connections present a temporary admin certificate, if the CA can sign one,
- * and trust the CAs that the local node `node` trusts. */
+/* Sets up `login` to connect as the user admin, with a temporary certificate, provided that this
+ * machine's CA can sign one. Servers are then verified against the ca.crt of the local node named
+ * `node`. */
 void local_admin_enable(struct login *login, const char *node);

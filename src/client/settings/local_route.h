@@ -1,21 +1,25 @@
 /*
- * local_route: completes a route from the node of this machine, with the node's address, its name
- * on D-Bus and, for root, a certificate.
+ * local_route: lets a command connect to the node on this machine. It fills in the node's address,
+ * its name on D-Bus and, for root, a certificate.
  *
- * The node is chosen from the files in /etc/raftkv, not from what is running: while one node is
- * stopped, a write must not go to another, which may belong to another cluster. The default
- * endpoint is kept whenever it works, or is known to belong to something else, such as a tunnel.
+ * The node is chosen from the files in /etc/raftkv, whether or not it is running. Otherwise, while
+ * one node is stopped, a write could go to a second node that belongs to another cluster.
+ *
+ * The route keeps the default endpoint if that works. It also keeps it if something else, such as a
+ * tunnel, is known to use that address.
  */
 #pragma once
 
 #include "client/core/options.h"
 #include "config/local_nodes.h"
 
-/* Completes a route that has the default endpoint, because none was named. Returns whether the
- * machine has a node. */
+/* Points the route at this machine's node, where that is safe (see the top of this file). Call this
+ * if the user has named no endpoints, so that the route still has the default one. Returns whether
+ * the machine has a node. */
 bool local_route_find(const struct arguments *arguments, struct route *route);
-/* Completes a route whose endpoints were named. If they belong to the local node's cluster, and
- * root has no certificate for it, the route gets a temporary one (local_admin.h). */
+/* Lets root use explicitly named endpoints without a certificate of its own. If the endpoints
+ * belong to the cluster of a node on this machine, and root has no usable certificate, the route
+ * gets a temporary one (local_admin.h). */
 void local_route_certify(const struct arguments *arguments, struct route *route);
 
 /* Returns the node's client addresses in a malloc'd string. With `members`, the string also has the

@@ -4,11 +4,13 @@
 
 #include "client/core/options.h"
 
-/* If the command's own environment names a configuration directory, as with $XDG_CONFIG_HOME,
- * chooses the files there instead of the parent's. Call this before the files are read. */
+/* A script below a parent raftkvctl may select its own configuration directory, for example by
+ * setting $XDG_CONFIG_HOME. In that case, this function makes the command use the files in that
+ * directory instead of the parent's files. Call it before the configuration is read. */
 void parent_route_choose_files(struct arguments *arguments, struct route *route);
 
-/* Removes from `arguments` the inherited settings that would override the command's own, and lists
- * them in route->dropped. The route must already have the settings from its configuration files.
- * Nothing is freed, so `arguments` should be a shallow copy. */
+/* Lets this command's own settings win over those that it has inherited from a parent raftkvctl.
+ * Clears the conflicting inherited values in `arguments`, and lists their environment variables in
+ * route->dropped. Call this after the configuration files have been read into `route`. The cleared
+ * values are not freed, so pass a shallow copy of the arguments. */
 void parent_route_drop_overridden(struct arguments *arguments, struct route *route);

@@ -12,7 +12,7 @@
  * files. Returns an exit status. The caller releases the route, also after a failure. */
 int route_resolve(struct invocation *invocation, const struct arguments *arguments,
                   struct route *route);
-/* Predicts the route that a command without options would take in another environment, as far as
- * variables and files decide it. This connects to no node, and prints nothing. If no variable or
- * file names endpoints, route->endpoints stays NULL. */
+/* Predicts where and as whom a raftkvctl without options would connect if it ran with
+ * `environment`. Only variables and configuration files are considered: the function connects to no
+ * node, and prints nothing. If none of them names endpoints, route->endpoints stays NULL. */
 void route_predict(char *const *environment, struct route *route);

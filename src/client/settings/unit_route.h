@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-/* Returns whether a raftkvctl with this environment would use the TLS files in `directory`, which
- * may be NULL. If `of_node` is set, the result is also true if that raftkvctl would rely on this
- * machine's node for its endpoints or its certificate. */
+/* Predicts whether a raftkvctl that runs with `environment` would use the TLS files in `directory`,
+ * which may be NULL. If `of_node` is set, the result is also true if that raftkvctl would need this
+ * machine's node, either to find its endpoints or to get a certificate. */
 bool unit_route_uses(char *const *environment, const char *directory, bool of_node);

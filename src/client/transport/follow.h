@@ -27,17 +27,20 @@ struct follow {
     /* Called once when the watch has started, before `take`. All changes after `revision` will be
      * delivered. Returns false to stop. */
     bool (*start)(void *data, uint64_t revision);
-    /* A timer callback, which runs at the time `wake_at` of transport_now(), unless that is 0. It
-     * must give `wake_at` a new value. */
+    /* A timer callback, which runs when transport_now() reaches `wake_at`. It must set `wake_at` to
+     * the time of its next call, or to 0, which turns the timer off. Returns false to stop. */
     bool (*wake)(void *data);
     uint64_t wake_at;
     void *data;
 
-    /* How long `wake` ran in the last follow_wait(). That does not count towards the timeout. */
+    /* The time that the callback `wake` took during the last follow_wait(). The watch's timeout is
+     * extended by this much. */
     uint64_t paused_ms;
     bool started;
     bool no_leader; /* the user was last told that the node has no leader */
-    uint64_t next;  /* after a failure: the first revision not delivered; 0: unknown */
+    /* After the watch has failed: the first revision whose changes were not delivered, or 0 if that
+     * is unknown. */
+    uint64_t next;
 };
 
 /* Special results of the follow_...() functions. ENDED means that following was ended on purpose,
@@ -58,13 +61,17 @@ int follow_over_tcp(struct follow *follow, struct failure *failure);
  * returns -1 with errno set, and does not block them. `ret_mask` receives the previous signal mask,
  * and may be NULL. */
 int follow_catch_signals(sigset_t *ret_mask);
-/* Waits until `fd` (-1: none) is readable. Returns 0, ENDED, or SILENT at the time `until`. */
+/* Waits until `fd` is readable, and then returns 0. `fd` may be -1. Returns SILENT if the time
+ * `until` comes first, and ENDED after a signal, when the output is closed, or when `wake` returns
+ * false. */
 int follow_wait(struct follow *follow, int fd, uint64_t until);
-/* Passes a response to the callbacks, except for its first `known` events. Returns 0 or ENDED. */
+/* Passes the events of a watch response to the callbacks. The first `known` events are skipped,
+ * because they were delivered before. Returns 0, or ENDED if a callback asks to stop. */
 int follow_deliver(struct follow *follow, const Raftkv__V1__WatchResponse *changes, size_t known);
 /* Flushes the output, and returns false if that fails. If the only cause is that the reader has
  * gone (EPIPE), the stream's error flag is cleared. */
 bool follow_flush(FILE *file);
 
-/* Prints a warning when the node has lost its leader, and a notice when that is over. */
+/* Tells the user when the watched node loses its leader, and when it has one again. `*reported`
+ * keeps the previous value of `no_leader`, so that each change is printed once. */
 void follow_report_leader(bool *reported, bool no_leader);

@@ -13,8 +13,8 @@ struct login {
     char *password;   /* malloc'd */
     /* The client may use any member of the endpoints' cluster, not only the named nodes. */
     bool follows_members;
-    /* Connect even to a cluster that a restore has replaced. Commands need that to work on this
-     * machine's own node. */
+    /* A client normally refuses a cluster that has been replaced by one restored from a backup.
+     * This flag lets it connect anyway, for commands that work on this machine's own node. */
     bool accepts_replaced;
     struct tls_choice tls;
     /* Gives the client a temporary certificate that exists only in memory. May be NULL. */
@@ -24,13 +24,13 @@ struct login {
     char *trusted;
 };
 
-/* Creates a client that logs in as this user; `login` must outlive it, or be NULL. Returns 0, or a
- * negative errno with the failure. */
+/* Creates a libraftkv client for the endpoints, with the credentials in `login`. `login` may be
+ * NULL; otherwise it must outlive the client. Returns 0, or a negative errno with `failure` set. */
 int login_new_client(const struct login *login, const char *endpoints, struct raftkv_client **ret,
                      struct failure *failure);
 
-/* Returns the record of replaced clusters (library/internal.h) that all clients of this process
- * share. */
+/* Returns the list of clusters that are known to have been replaced by a restore from a backup
+ * (library/internal.h). All clients of this process share that list. */
 struct replaced_memory *login_replaced_memory(void);
 
 /* Renews the client's temporary certificate when that is due, by calling login->certify. Does

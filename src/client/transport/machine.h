@@ -29,6 +29,7 @@ enum host_place machine_locate(const char *host);
 bool machine_lacks_address(const char *address);
 /* Whether a socket is already listening on HOST:PORT. */
 bool machine_port_is_taken(const char *address);
-/* Listens on HOST:PORT for this long, unless it is taken. Returns the IP address (malloc'd) of the
- * first machine that begins a TLS handshake there, or NULL. */
+/* Listens on `address` (HOST:PORT) until a machine begins a TLS handshake there, and returns that
+ * machine's IP address in a malloc'd string. Returns NULL after `milliseconds`, or if it cannot
+ * listen, for example because the port is in use. */
 char *machine_await_caller(const char *address, unsigned milliseconds);

@@ -27,22 +27,25 @@ struct route {
 
     const char *config; /* the configuration file, in the form that --config= takes */
     struct client_options settings;
-    /* The file in which raftkvctl keeps the members' addresses current (base/saved_endpoints.h). At
-     * most one of these two fields is set. */
+    /* raftkvctl saves the members' current addresses either in a client.conf (`endpoints_file`) or
+     * in a file named "members" (`members_file`); see base/saved_endpoints.h. At most one of the
+     * two paths is set. */
     const char *endpoints_file;
     char *members_file;
-    /* The path of a client.conf beside the TLS files that names other endpoints, but is not
-     * used. */
+    /* The path of an ignored client.conf in the TLS directory, if its endpoints differ from those
+     * in use. raftkvctl points the user to that file if no node can be reached. */
     char *unused_file;
 
-    /* For route_export(): the inherited variables that do not apply, separated by spaces. */
+    /* The environment variables from a parent raftkvctl that this command's own settings override,
+     * separated by spaces. route_export() unsets them. */
     char *dropped;
     bool selects_no_user;
 };
 
 void route_deinit(struct route *route);
 
-/* Sets the environment, so that raftkvctl and libraftkv take the same route in a child process. */
+/* Exports the endpoints and credentials of a TCP route as environment variables. A child process
+ * that uses raftkvctl or libraftkv then connects to the same cluster as the same user. */
 void route_export(const struct route *route);
 /* Passes the members that this client knows to child processes, including those that already run.
  * Call route_export() first. */
