@@ -6,13 +6,14 @@
 #include "client/transport/transport.h"
 
 /*
- * Updates the members' addresses that are saved in route->endpoints_file or route->members_file, if
- * the cluster reports that they have changed. Does nothing unless the calling user owns that file.
- * With `trust_node`, the function first asks the connected node, and asks the leader only if that
- * node reports a change.
+ * Asks the leader for the members' addresses and, if they have changed, saves them in
+ * route->endpoints_file or route->members_file. Does nothing unless the calling user owns that
+ * file.
  *
- * Returns nonzero if the file cannot be replaced. Otherwise returns 0, even if the cluster does not
- * answer.
+ * With `trust_node`, the connected node is asked first. If its own list of members matches the
+ * file, the leader is not asked.
+ *
+ * Returns nonzero only if the file cannot be replaced. A cluster that does not answer is no error.
  */
 int endpoints_file_update(const struct route *route, struct transport *transport, bool trust_node,
                           struct failure *failure);

@@ -36,10 +36,12 @@ struct command_failure {
 struct invocation {
     const struct arguments *arguments;
     const struct route *route;
-    struct transport *transport; /* NULL for COMMAND_LOCAL */
+    struct transport *transport; /* NULL if the command needs no node (COMMAND_LOCAL) */
     struct output output;
     struct command_failure failure;
-    bool has_written; /* if set, a failure must not say that nothing was changed */
+    /* The command may already have changed something, so a later error message must not claim that
+     * nothing was changed. */
+    bool has_written;
 };
 
 /* The fail_...() functions record the failure, and return the exit status for the caller to return.
@@ -52,8 +54,9 @@ int fail_status(struct invocation *invocation, int status, const char *format, .
 int fail_code(struct invocation *invocation, enum error_code code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 int fail_with(struct invocation *invocation, const struct failure *failure);
-/* Records the failure of a function that has returned `r`, and that sets `failure` even for a
- * negative errno. Returns an exit status, which is 0 if `r` is 0. */
+/* Records `failure` as the command's failure, unless `r` is 0. Use this for the result `r` of a
+ * function that sets `failure` for every error, including a negative errno. Returns an exit status,
+ * which is 0 if `r` is 0. */
 int fail_result(struct invocation *invocation, int r, const struct failure *failure);
 /* Records the error `r` from reading a file. If `r` is a negative errno, the message names the
  * path. */
@@ -85,7 +88,7 @@ int invocation_try(struct invocation *invocation, Request *request, Response **r
 /* Reads the password of a user, as password_read() does. Returns an exit status. */
 int invocation_read_password(struct invocation *invocation, const char *user, const char *path,
                              char **ret);
-/* Sets `has_written` if the response, which may be NULL, shows that the request has written.
- * invocation_call() and invocation_try() do that by themselves. */
+/* Sets invocation->has_written if the response shows that the request has changed something in the
+ * cluster. `response` may be NULL. invocation_call() and invocation_try() already call this. */
 void invocation_note_result(struct invocation *invocation, const Request *request,
                             const Response *response);

@@ -11,8 +11,10 @@ int point_resolve(struct invocation *invocation, struct point point, uint64_t *r
  * given as a revision. */
 void point_show_archived(struct point point, uint64_t time, uint64_t revision);
 struct archive_point;
-/* Refuses a point that was given as a time if a clock is wrong, or was wrong when the archive was
- * written. Call this before writing the archive's data to the cluster. Returns an exit status. */
+/* Checks that a time given by the user reliably identifies the revision `found` in an archive. It
+ * does not if the cluster's clock was set after that time, or if the leader's clock now differs
+ * from this machine's. A point given as a revision always passes. Call this before writing the
+ * archive's data to the cluster. Returns an exit status. */
 int point_confirm_archived(struct invocation *invocation, struct point point,
                            const struct archive_point *found);
 

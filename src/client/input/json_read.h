@@ -13,8 +13,9 @@
 typedef int json_taker(void *data, struct place place, const char *member, bool is_element,
                        struct json_object *value, struct failure *failure);
 
-/* Reads the next object of the source. If `wanted` is not NULL, sets `*found` when the object has
- * that member. Returns 0, what `take` returned, ERROR_INVALID_ARGUMENT, or a negative errno. */
+/* Reads the next JSON object of the source, and passes its members to `take`. `wanted` is NULL or a
+ * member's name; `*found` is set if the object has that member. Returns 0, what `take` returned,
+ * ERROR_INVALID_ARGUMENT, or a negative errno. */
 int json_read(struct source *source, const char *wanted, bool *found, json_taker *take, void *data,
               struct failure *failure);
 /* Reads the next JSON array of the source, and passes each element to `take` under the name

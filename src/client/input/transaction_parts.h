@@ -1,6 +1,7 @@
 /*
- * Builds the comparisons and operations of a transaction from the names of their members. Both
- * input forms (transaction_input.h) use it, so they accept the same names and values.
+ * Builds the parts of a transaction, which are its comparisons and operations. Their fields, here
+ * called members, are set by name. The parsers of both text and JSON (transaction_input.h) use
+ * these functions, so they accept the same names and values.
  */
 #pragma once
 
@@ -11,11 +12,13 @@
 
 /* A kind of comparison or operation. */
 struct part_kind {
-    const char *name;         /* such as "put"; "if" for a comparison */
-    const char *arguments[3]; /* members that the text form gives by position; ends with NULL */
-    size_t required;          /* how many of `arguments` are mandatory */
-    const char *members[10];  /* the names of all members; ends with NULL */
-    const char *usage;        /* the syntax in the text form */
+    const char *name; /* such as "put"; "if" for a comparison */
+    /* The names of the positional arguments in a transaction's text form, such as "key" and "value"
+     * for put. The list ends with NULL. */
+    const char *arguments[3];
+    size_t required;         /* how many of `arguments` are mandatory */
+    const char *members[10]; /* the names of all members; ends with NULL */
+    const char *usage;       /* the syntax in the text form */
     Raftkv__V1__TransactionOperation__BodyCase body;
     const ProtobufCMessageDescriptor *descriptor;
 };
@@ -41,8 +44,8 @@ int transaction_add_operation(Raftkv__V1__TransactionRequest *transaction, bool 
                               struct place place, const char *name, struct part *ret,
                               struct failure *failure);
 
-/* Looks up a member of a part by its name. Fails if there is no such member, or if it is already
- * set. */
+/* Looks up a field of a comparison or operation by its name. Fails if there is no such field, or if
+ * it is already set. */
 int part_find(const struct part *part, struct place place, const char *name, struct member *ret,
               struct failure *failure);
 /* Sets a member to a copy of the bytes. */
@@ -56,13 +59,14 @@ bool member_set_time(const struct member *member, const char *text);
 /* Explains why member_set_time() has refused a text. Returns a malloc'd sentence if the text is an
  * ambiguous or future time. Returns NULL otherwise, or if the member takes no time. */
 char *member_explain_time(const struct member *member, const char *text);
-/* Describes, for an error message, which values member_set_number() and member_set_time() accept
- * for the member. */
+/* Returns a phrase for an error message that says which values a numeric field accepts, such as "a
+ * non-negative integer". */
 const char *member_describe_number(const struct member *member);
 /* Sets the relation of a comparison. Returns false unless the text is "=", "!=", "<" or ">". */
 bool member_set_relation(const struct member *member, const char *text);
 
-/* Checks that a part has all its required members. Call this after setting the last member. */
+/* Checks that a comparison or operation has all its required fields. Call this after setting the
+ * last field. */
 int part_finish(const struct part *part, struct failure *failure);
 
 /* Returns ERROR_TOO_LARGE if the transaction has more comparisons and operations than a node would

@@ -21,7 +21,7 @@ struct output_changes {
     bool dry_run; /* for revert and import */
     /* The revert takes its keys from a backup or archive of another cluster. */
     bool foreign;
-    bool pushes; /* the keys come from pushed files; the JSON result also has "created" */
+    bool pushes; /* the command is push, whose JSON result also has "created" */
     struct json_array array;
 };
 

@@ -1,7 +1,7 @@
 /*
- * secrets: keeps messages from repeating what was typed in the wrong place, as in
- * --key="$(cat tls.key)". A secret is an argument, the value of an option, or a RAFTKV_ variable
- * that looks like a token or like the contents of a file.
+ * secrets: keeps error messages from quoting a secret that the user has put in the wrong place, as
+ * in --key="$(cat tls.key)". Arguments, values of options and RAFTKV_ variables count as secrets if
+ * they look like a token or like the contents of a file.
  */
 #pragma once
 
