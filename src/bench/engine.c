@@ -440,12 +440,22 @@ static void show_progress(struct engine *e, uint64_t time) {
     e->progress_done = e->done;
 }
 
-/* Until something happens or is due; what is due already waits for a client that is free. */
+static bool has_free_client(const struct engine *e) {
+    for (unsigned i = 0; i < e->options->clients; i++)
+        if (e->clients[i].started == 0 && e->connections[i % e->connections_count].up)
+            return true;
+    return false;
+}
+
+/* Sleeps until an event arrives or the next operation is due. An operation may have become due
+ * since begin_what_is_due(); the engine then sleeps only if no client is free to start it. */
 static int wait_for_events(struct engine *e, struct epoll_event *events) {
     uint64_t wait = 10 * MILLISECOND, time = engine_now(), next = schedule_next(&e->schedule);
 
     if (next > time && next - time < wait)
         wait = next - time;
+    else if (next <= time && has_free_client(e))
+        wait = 0;
     return epoll_pwait2(e->epoll, events, ENGINE_CONNECTIONS_MAX,
                         &(struct timespec){.tv_nsec = (long)wait}, NULL);
 }

@@ -53,6 +53,13 @@ unit_tests = [
   {'folder': 'client', 'names': ['client', 'client_bus', 'client_tcp'], 'link': client_libraries, 'dependencies': client_dependencies},
   {'folder': 'client', 'names': ['plan'], 'link': client_libraries, 'dependencies': client_dependencies},
   {'folder': 'client', 'names': ['bench'], 'link': [lib_bench, client_libraries], 'dependencies': client_dependencies},
+  {
+    'folder': 'client',
+    'names': ['bench-rate'],
+    'link': [lib_bench, client_libraries],
+    'dependencies': client_dependencies,
+    'link_args': '-Wl,--wrap=clock_gettime,--wrap=epoll_pwait2,--wrap=endpoint_reach',
+  },
 
   {
     'folder': 'daemon',
