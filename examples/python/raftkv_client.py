@@ -60,7 +60,7 @@ class Connection:
             context.load_verify_locations(directory / "ca.crt")
             context.load_cert_chain(directory / "tls.crt", directory / "tls.key")
         host, _, port = endpoint.rpartition(":")
-        if not port.isdigit():
+        if not port.strip().isdigit():
             raise ValueError(f'Invalid endpoint "{endpoint}": expected HOST:PORT.')
         self.endpoint, host = endpoint, host.strip("[]")
         try:

@@ -93,3 +93,10 @@ def test_a_lock_does_not_wait_for_a_lock_with_a_nested_name(store, monkeypatch):
 def test_an_endpoint_without_a_port_is_explained(endpoint):
     with pytest.raises(ValueError, match="expected HOST:PORT"):
         Client(endpoints=endpoint).get("a")
+
+
+def test_a_connection_ignores_white_space_after_the_port(cluster):
+    """As in an endpoint that a program has read from a file."""
+    node = cluster.nodes[0]
+    with MODULE["Connection"](f"{node.client_address}\n", None, LIMIT).socket as connected:
+        assert connected.getpeername()[1] == node.client_port
