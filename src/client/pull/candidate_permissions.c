@@ -23,7 +23,7 @@ struct adoption {
     struct candidate_permissions *permissions;
     const struct pull_target *target;
     bool is_prepared;
-    size_t reduced; /* how many modes have been reduced */
+    size_t reduced; /* how many modes from --prepare= were too permissive, and were restricted */
 };
 
 enum { WARNINGS_MAX = 5 };
@@ -53,8 +53,8 @@ static const char *fault_of_entry(const struct walk_entry *entry) {
         return link_stays_inside(entry)
                    ? NULL
                    : "a symbolic link that is absolute or may lead outside the directory";
-    /* A hard link could share its file with a path outside the candidate. Pull would then change
-     * the permissions of that path too. */
+    /* Refuse hard links. The file's other name could be outside the new directory, and pull would
+     * change its permissions there too. */
     if (S_ISREG(entry->status.stx_mode))
         return entry->status.stx_nlink > 1 ? "a hard link" : NULL;
     return S_ISDIR(entry->status.stx_mode) ? NULL : "a special file";
@@ -62,8 +62,8 @@ static const char *fault_of_entry(const struct walk_entry *entry) {
 
 /* ---- what --prepare= has changed ---- */
 
-/* Returns what identifies the file. A member of the result is 0 if the file system does not provide
- * it. */
+/* Returns the file's inode number, generation and birth time. Each is 0 if the file system does not
+ * provide it. */
 static struct file_identity identity_of(int fd) {
     struct statx status = {0};
     long generation = 0;
@@ -75,9 +75,9 @@ static struct file_identity identity_of(int fd) {
                                       status.stx_btime.tv_nsec};
 }
 
-/* Reconstructs the permissions that the kernel gave to an entry when --prepare= created it. `own`
- * is what the entry has now, and `parent` is what its directory has. The result borrows memory from
- * `parent`. */
+/* For a file or directory that --prepare= has created, works out which permissions it had at first,
+ * before any chmod or chown. `own` holds its current permissions, and `parent` those of its
+ * directory. The result borrows memory from `parent`. */
 static struct file_permissions as_created(const struct file_permissions *own,
                                           const struct file_permissions *parent, mode_t umask) {
     struct file_permissions created = {
@@ -93,8 +93,9 @@ static struct file_permissions as_created(const struct file_permissions *own,
     return created;
 }
 
-/* Applies the changes between the permissions `before` and `own` to `result`, and returns it. The
- * returned value borrows memory from the arguments. */
+/* `before` and `own` are a path's permissions before and after --prepare= ran. Copies each
+ * attribute that --prepare= has changed into `result`, and returns `result`. The returned value
+ * borrows memory from the arguments. */
 static struct file_permissions with_changes(struct file_permissions result,
                                             const struct file_permissions *before,
                                             const struct file_permissions *own) {
@@ -106,9 +107,9 @@ static struct file_permissions with_changes(struct file_permissions result,
         result.acl = own->acl;
     if (bytes_compare(buffer_bytes(&own->default_acl), buffer_bytes(&before->default_acl)) != 0)
         result.default_acl = own->default_acl;
-    /* A change such as chmod +x does not say who may read the file. So unless --prepare= has
-     * changed a read or write bit, the file gets the read and write bits that it would have without
-     * --prepare=. */
+    /* If --prepare= has left the read and write bits alone, as "chmod +x" does, it has not chosen
+     * who may read the file. Keep pull's own choice for those bits, and take over only the
+     * others. */
     if (S_ISREG(own->mode) && ((own->mode ^ before->mode) & DEFFILEMODE) == 0)
         result.mode |= own->mode & ~(mode_t)DEFFILEMODE;
     else if (own->mode != before->mode)
@@ -133,8 +134,8 @@ static mode_t limit_mode(struct adoption *adoption, const char *path, mode_t mod
 
 /* ---- setting the permissions ---- */
 
-/* Sets the permissions of one path of the candidate. `usual` is what the path gets without
- * --prepare=. Attributes that --prepare= has changed take precedence over it. */
+/* Sets the permissions of one path in the new version's directory. The path gets the permissions
+ * `usual`, except for attributes that --prepare= has changed. */
 static int adopt(struct adoption *adoption, int fd, const char *path,
                  const struct file_permissions *parent, struct file_permissions usual) {
     _cleanup_(file_permissions_deinit) struct file_permissions own = {0};

@@ -6,8 +6,8 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 
-/* A file in the work directory, which holds "REVISION ID". The version is not part of the manifest,
- * because 0.7.0 must be able to read the manifest. */
+/* A file in the work directory, with the installed revision and version as "REVISION ID". It is
+ * separate from the manifest, whose format must stay readable for release 0.7.0. */
 #define HELD_VERSION "version"
 #define TRIAL_MARK "trial" /* an empty file in the work directory */
 

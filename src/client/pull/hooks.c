@@ -43,8 +43,9 @@ static int enter_user_namespace(void) {
     return write_setting("/proc/self/gid_map", group);
 }
 
-/* Mounts the working directory at `path`, for this process and its children. Root does not enter a
- * user namespace, because it could not open the files of other users there. */
+/* Bind-mounts the current directory at `path`, in a mount namespace that only this process and its
+ * children see. An ordinary user needs a user namespace for that. Root does without one, because
+ * inside it root could not open the files of other users. */
 static int mount_privately(const char *path) {
     int r = geteuid() == 0 ? 0 : enter_user_namespace();
 
@@ -67,7 +68,8 @@ static int try_namespace(const char *path, int work) {
         _exit(fchdir(work) < 0 ? errno : -mount_privately(path));
     if (child < 0 || TEMP_FAILURE_RETRY(waitpid(child, &status, 0)) < 0)
         return errno;
-    return WIFEXITED(status) ? WEXITSTATUS(status) : EPERM; /* a seccomp filter may kill it */
+    /* The child dies from a signal if a seccomp filter forbids one of its system calls. */
+    return WIFEXITED(status) ? WEXITSTATUS(status) : EPERM;
 }
 
 void pull_hooks_probe(struct pull_hooks *hooks, int work) {
@@ -130,7 +132,7 @@ int pull_hooks_prepare(const struct pull_hooks *hooks, uint64_t revision,
         .input = input,
         .mask = hooks->mask,
         .timeout_ms = hooks->invocation->arguments->timeout_ms,
-        .kill_descendants = true, /* nothing may write to the candidate once it is accepted */
+        .kill_descendants = true, /* no leftover process may change the checked files */
         .captures_output = true,
         .background = hooks->background,
         .set_up = enter_candidate,

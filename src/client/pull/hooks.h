@@ -10,10 +10,13 @@ struct pull_hooks {
     const char *prepare;   /* the shell command of --prepare=, or NULL */
     char **command;        /* the words of the command, or NULL */
     sigset_t mask;         /* the signal mask with which both hooks run */
-    bool has_namespace;    /* --prepare= sees the candidate in place of the directory */
-    bool shares_output;    /* as in struct job_command, for `command` */
+    /* --prepare= runs in a mount namespace, where it sees the new files at `directory`. */
+    bool has_namespace;
+    /* `command` shares standard output with pull's result line; see job/shared_output.h. */
+    bool shares_output;
     struct job_background background;
-    uint64_t command_timeout_ms; /* 0: no time limit, and the output is not captured */
+    /* The time limit for `command`. With 0 there is none, and its output is not captured. */
+    uint64_t command_timeout_ms;
 };
 
 /* Finds out whether --prepare= can have a private mount namespace, sets `has_namespace`, and warns

@@ -10,18 +10,19 @@
 #include "client/compare/unfinished.h"
 #include "client/input/walk.h"
 
-/* The space for naming invalid keys in a failure's message. Further keys are only counted. */
+/* An error message lists invalid keys up to this many bytes, and only counts the remaining ones. */
 enum { NAMED_SIZE_MAX = 440 };
 
-/* A file in the work directory, which records that a key without a lease has been pulled. Its
- * content is the prefix. */
+/* Pull creates this file in its work directory once it has pulled a key without a lease, so that it
+ * can notice if all such keys disappear. The file's content is the name of the prefix. */
 #define PUSHED "pushed"
 
 #define KEY_EACH(item, mirror)                                                                    \
     for (const struct raftkv_item *(item) = raftkv_mirror_next(mirror, (struct raftkv_bytes){0}); \
          (item); (item) = raftkv_mirror_next(mirror, (item)->key))
 
-/* Why this part of a key cannot be the name of a file or directory, or NULL. */
+/* Checks one component of a key, such as "b" in "a/b/c". Returns why it cannot be a file name, or
+ * NULL if it can. */
 static const char *fault_of_part(const uint8_t *part, size_t size) {
     if (size == 0)
         return "has an empty part";

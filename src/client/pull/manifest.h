@@ -1,5 +1,5 @@
-/* The record of a version that pull has written: its revision, its digest and its files' names.
- * Functions that return an int return 0 or a negative errno. */
+/* A manifest is a file that describes one version of the pulled directory: its revision, its digest
+ * and the names of its files. Functions that return an int return 0 or a negative errno. */
 #pragma once
 
 #include "client/pull/tree_listing.h"
@@ -8,15 +8,16 @@
 struct pull_manifest {
     uint64_t revision;
     uint8_t digest[FILE_DIGEST_SIZE];
-    struct buffer paths; /* sorted, each with its NUL */
+    struct buffer paths; /* the files' paths, sorted, each terminated by a NUL */
 };
 
-/* Writes and syncs the file, but not its directory. */
+/* Writes a manifest of `files` to the file `name` in the directory `at`. Syncs that file, but not
+ * the directory. */
 int pull_manifest_save(int at, const char *name, uint64_t revision,
                        const struct tree_listing *files);
 /* Reads a manifest. Returns -EBADMSG if the file is incomplete, or is not a manifest. */
 int pull_manifest_load(struct pull_manifest *manifest, int at, const char *name);
-/* The path of the first file that the manifest does not list, or NULL. */
+/* Returns the path of the first entry of `files` that the manifest does not list, or NULL. */
 const char *pull_manifest_find_unlisted(const struct pull_manifest *manifest,
                                         const struct tree_listing *files);
 void pull_manifest_deinit(struct pull_manifest *manifest);

@@ -1,18 +1,20 @@
 /*
- * A bad version must stop at the first machine, even if it takes that machine off the network. No
- * other failure may stop other machines. A turn therefore has these steps:
+ * With --one-at-a-time, a machine installs new files only during its turn, that is, while it holds
+ * the rollout's lock. A bad version must stop at the first machine, even if it takes that machine
+ * off the network. No other failure may stop other machines. A turn therefore has these steps:
  *
- * 1. The machine gets the lock, and reads the newest keys and the rollout's records.
- * 2. If the version is untried (rollout/rules.h), the machine leaves when it finds a trial of that
- *    version, or a machine that must go first. Otherwise it writes its own trial, which stops the
- *    rollout unless the machine deletes it again.
- * 3. The machine runs --prepare=, exchanges the directory, and runs the command.
+ * 1. The machine gets the lock, and reads the rollout's records and the newest keys.
+ * 2. If the version is not yet known to work (rollout_needs_trial()), the machine writes a trial
+ *    key, which says that it is trying the version. Until that key is deleted, no other machine
+ *    tries the version. A machine ends its turn here if it finds such a key, or if another machine
+ *    must go first.
+ * 3. The machine runs --prepare=, swaps the new directory into place, and runs the user's command.
  * 4. It opens a new connection to the cluster, which shows that the files have not cut it off.
- * 5. It deletes its trial, on condition that it still has the lock.
+ * 5. It deletes its trial key, on condition that it still holds the lock.
  *
- * After a failure, the machine puts its previous files back. If an untried version may be the
- * cause, the machine adds the reason to its trial. Otherwise it reports the reason and tries again
- * later.
+ * After a failure, the machine puts its previous files back. If the version on trial may be the
+ * cause, the machine leaves the trial key in place, and adds the reason to it. Otherwise it reports
+ * the reason and tries again later.
  */
 #include "client/pull/one_at_a_time.h"
 
@@ -32,9 +34,9 @@ enum { OTHER_MEMBERS_PROBE_MS = 3000 };
 struct attempt {
     struct pull *pull;
     struct pull_update update;
-    bool is_trial; /* the version is untried */
+    bool is_trial; /* the version is not yet known to work, so it needs a trial key */
     struct rollout_report trial;
-    bool is_announced;          /* the trial may have been written to the cluster */
+    bool is_announced;          /* the write of the trial key was attempted, so the key may exist */
     struct job_outcome outcome; /* the command's exit status and output */
     char *other_members; /* the result of find_other_members() before the files were exchanged */
     struct failure failure;
@@ -44,7 +46,8 @@ static bool is_ending(const struct pull *pull) {
     return poll(&(struct pollfd){.fd = pull->signals, .events = POLLIN}, 1, 0) > 0;
 }
 
-/* Ends the turn, and schedules another one. `problem` may be NULL. */
+/* Releases the rollout's lock, and schedules another attempt. Reports `problem` unless it is
+ * NULL. */
 static void try_again_later(struct pull *pull, const char *problem) {
     turn_leave(&pull->turn);
     pull_report_problem(&pull->report, PULL_TURN, problem);
@@ -53,9 +56,11 @@ static void try_again_later(struct pull *pull, const char *problem) {
 
 /* ---- stops ---- */
 
-/* Whether `trial` is an unfinished trial of this machine that must not stop the rollout. There are
- * two cases: an outage kept the machine from withdrawing the trial; or the machine has since
- * installed a later revision, and a restore of the cluster has brought the old trial back. */
+/* Whether the trial key `trial` wrongly says that this machine is still trying a version. Such a
+ * stale key must not stop the rollout. It has two possible causes:
+ * - The machine tried to delete the key, but could not reach the cluster.
+ * - The machine has installed a later revision since, and a restore of the cluster has brought the
+ *   old key back. */
 static bool is_void(const struct pull *pull, const struct rollout_report *trial) {
     const struct rollout_report *own = &pull->reporter.report;
 
@@ -64,7 +69,8 @@ static bool is_void(const struct pull *pull, const struct rollout_report *trial)
            !pull->keeps_failed_files && !DEFECT(PULL_RESTORED_TRIAL_STOPS);
 }
 
-/* Returns the failed trial that stops the current version, or NULL. */
+/* If a machine has tried the current version and failed, which stops the rollout, returns the
+ * report in its trial key. Otherwise returns NULL. */
 static const struct rollout_report *find_stop(const struct pull *pull) {
     const struct rollout *records = &pull->turn.records;
     const struct rollout_report *trial = &records->trials[TRIAL_VERSION].report;
@@ -79,16 +85,19 @@ static const struct rollout_report *find_stop(const struct pull *pull) {
     return rollout_needs_trial(records, trial) || DEFECT(PULL_EVERY_FAILURE_STOPS) ? trial : NULL;
 }
 
-/* Ends the turn and returns true if this machine may not take the untried version yet. */
+/* Checks whether this machine must wait before it tries a new version: the version has already
+ * failed on a machine, or another machine must go first. If so, releases the rollout's lock and
+ * returns true. */
 static bool wait_for_others(struct pull *pull) {
     const struct rollout_report *stop = find_stop(pull);
     const struct rollout_report *earlier =
         rollout_find_earlier(&pull->turn.records, &pull->reporter.report);
     _cleanup_free_ char *problem = NULL;
 
-    /* A pull of release 0.8.0 does not record on disk that its rollback has failed. If that has
-     * happened on this machine, record it now, so that this machine is the first to try the next
-     * version. */
+    /* The rollout may have stopped at this machine while it still ran release 0.8.0, whose reports
+     * have no ID. That release does not record a failed rollback on disk. If the user's command has
+     * still not succeeded, record the failure now, so that this broken machine tries the next
+     * version first. */
     if (stop && !*stop->id.text && pull->target.command_due &&
         report_is_same_machine(stop, &pull->reporter.report)) {
         trial_mark_set(&pull->target, true);
@@ -106,8 +115,8 @@ static bool wait_for_others(struct pull *pull) {
                       earlier->place == PLACE_FIRST ? "its rollback" : "this machine's last turn");
     pull_report_problem(&pull->report, PULL_TURN, problem);
     pull_set_state(pull, MACHINE_WAITING);
-    /* While another machine has to go first, check again periodically. turn_watch_records() notices
-     * only deleted keys, and so would miss a change of that machine's report. */
+    /* If this machine waits for another one to go first, poll as well as watch. The wait may end
+     * through a change in that machine's report, and the watch below notices only deleted keys. */
     pull_schedule(pull, PULL_TURN, !stop);
     turn_leave(&pull->turn);
     turn_watch_records(&pull->turn);
@@ -137,9 +146,10 @@ static int probe(struct pull *pull, const char *endpoints, uint32_t timeout_ms,
     return r != 0 ? r : turn_probe(&pull->turn, fresh, timeout_ms, failure);
 }
 
-/* If this machine is a member, and another member answers, returns the malloc'd endpoints of the
- * other members. Otherwise returns NULL. connect_again() needs them, because a machine that is cut
- * off can still reach its own node. */
+/* Chooses the endpoints with which connect_again() tests the network on a machine that runs a
+ * cluster member. The local member would answer even if the machine were cut off, so this function
+ * returns the malloc'd endpoints of the other members. Returns NULL if no member runs here, or if
+ * none of the others answers. */
 static char *find_other_members(struct pull *pull) {
     _cleanup_free_ char *endpoints = list_endpoints(pull), *others = NULL;
     char address[ADDRESS_MAX + 1];
@@ -157,8 +167,8 @@ static char *find_other_members(struct pull *pull) {
     return TAKE(others);
 }
 
-/* Most firewalls keep established connections, so only a new one shows that a machine is cut off.
- */
+/* Checks that the new files have not cut this machine off from the cluster. That takes a new
+ * connection, because most firewalls keep established ones open. */
 static int connect_again(struct attempt *attempt) {
     struct pull *pull = attempt->pull;
     _cleanup_free_ char *endpoints = list_endpoints(pull);
@@ -169,9 +179,11 @@ static int connect_again(struct attempt *attempt) {
 
 /* ---- the update ---- */
 
-/* Runs before --prepare=. For an untried version, writes this machine's trial to the cluster. It
- * writes none if the directory has files that pull has not written: such a machine cannot install
- * any version, and must not stop the rollout. */
+/* Runs before --prepare=. If the version is not yet known to work, writes the trial key, which
+ * stops the rollout unless this machine succeeds.
+ *
+ * It first checks that the directory contains only files that pull has written. Any other file
+ * would make every version fail here, and such a local problem must not stop the rollout. */
 static int before_prepare(void *data, struct failure *failure) {
     _cleanup_(tree_listing_deinit) struct tree_listing files = {0};
     struct attempt *attempt = data;
@@ -196,7 +208,7 @@ static int before_switch(void *data, const struct tree_listing *old_files,
 
     if (attempt->is_trial)
         attempt->other_members = find_other_members(pull);
-    r = turn_verify(&pull->turn, failure); /* the turn may have been lost during --prepare= */
+    r = turn_verify(&pull->turn, failure); /* the lock may have been lost during --prepare= */
     if (r != 0)
         return r;
     if (attempt->is_trial)
@@ -204,8 +216,9 @@ static int before_switch(void *data, const struct tree_listing *old_files,
     return pull_target_keep_previous(&pull->target, old_files, failure);
 }
 
-/* Deletes this machine's trial, and all other trials except one that stops the current version. An
- * earlier version that has failed is therefore tried again if it is pushed again. */
+/* After a successful update, deletes the trial keys, which record attempts to install a version.
+ * Only a key that records a failure of the current version is kept. Failures of earlier versions
+ * are thus forgotten, and such a version gets a new attempt if it is pushed again. */
 static int delete_trials(struct attempt *attempt) {
     struct rollout_turn *turn = &attempt->pull->turn;
     const struct rollout_entry *trials = turn->records.trials;
@@ -219,7 +232,8 @@ static int delete_trials(struct attempt *attempt) {
     return DEFECT(PULL_LOST_TURN_IGNORED) ? 0 : r;
 }
 
-/* Returns the machine's new state, which is MACHINE_CURRENT after a success. */
+/* Installs the new files, runs the user's command, and checks that the cluster is still reachable.
+ * Returns the machine's new state, which is MACHINE_CURRENT after a success. */
 static enum machine_state install(struct attempt *attempt) {
     struct pull *pull = attempt->pull;
     struct pull_target *target = &pull->target;
@@ -232,10 +246,9 @@ static enum machine_state install(struct attempt *attempt) {
         return MACHINE_REJECTED;
     pull_report_update(&pull->report, &attempt->update, NULL);
     runs_command = target->command_due;
-    /* If this machine's service is already down, release the rollout's lock before running the
-     * command, unless the version is untried. Restarting that service while another machine
-     * restarts its own does no harm, whereas a command that hangs with the lock would delay all
-     * machines. */
+    /* The rollout's lock keeps two machines from taking their services down at once. If this
+     * machine's service is down already, release the lock now, so that a hanging command does not
+     * delay the others. A version that is not yet known to work still needs the lock. */
     if (is_down && !attempt->is_trial)
         turn_leave(&pull->turn);
     if (runs_command && pull_try_command(pull, &attempt->outcome, &attempt->failure) != 0)
@@ -254,8 +267,8 @@ static enum machine_state install(struct attempt *attempt) {
 
 /* ---- failures ---- */
 
-/* Undoes the last exchange. Returns a sentence about the result, or NULL if there was nothing to
- * undo. */
+/* Rolls the directory back to its previous files. Returns a sentence for the user about the result,
+ * or NULL if there was nothing to roll back. */
 static const char *put_files_back(struct pull *pull) {
     struct failure failure = {0};
     int r = pull_target_restore_previous(&pull->target, &failure);
@@ -277,15 +290,15 @@ void pull_undo_interrupted_turn(struct pull *pull) {
 
     if (result)
         service_log(LOG_WARNING, NULL, "The last turn was interrupted. %s", result);
-    /* If the command has not succeeded with the installed files, restore the machine's place in the
-     * order of the rollout. It goes first if an untried version has broken it, and otherwise
-     * last. */
+    /* If the user's command has not succeeded with the installed files, this machine is unhealthy.
+     * If a new version was the cause, the machine tries the next version first, where a bad one
+     * does no more harm. Otherwise the cause is local, and the machine goes last. */
     if (pull->target.command_due)
         pull->reporter.report.place = trial_mark_exists(&pull->target) ? PLACE_FIRST : PLACE_LAST;
 }
 
-/* Puts the previous files back, and runs the command for them. Returns the malloc'd reason for the
- * report. */
+/* After a failed update, puts the previous files back, and runs the user's command with them.
+ * Returns a malloc'd description of the failure and of the rollback's result. */
 static char *roll_back(struct attempt *attempt) {
     struct pull *pull = attempt->pull;
     const char *result = DEFECT(PULL_NO_ROLLBACK) ? NULL : put_files_back(pull), *command = "";
@@ -302,8 +315,9 @@ static char *roll_back(struct attempt *attempt) {
     return xasprintf("%s %s%s", attempt->failure.message, result, command);
 }
 
-/* Whether the new version may have caused the failure. Before the files are installed, only a
- * failure of --prepare= counts, and not if --prepare= was killed because pull is stopping. */
+/* Whether the version on trial may have caused the failure, which then stops the rollout. Any
+ * failure after the files were installed counts. A failure of --prepare= counts too, unless pull is
+ * being stopped, which kills --prepare=. */
 static bool blames_version(const struct attempt *attempt, enum machine_state state) {
     const struct job_outcome *prepared = &attempt->update.prepared;
 
@@ -324,8 +338,8 @@ static void handle_failure(struct attempt *attempt, enum machine_state state) {
         pull_report_update(&pull->report, &attempt->update, &attempt->failure);
     if (stops) {
         pull_describe(pull, &failed, state, reason, outcome);
-        /* The failure is recorded in the rollout's trial key, so the machine's own report only says
-         * that the machine is waiting. */
+        /* The details of the failure go into the trial key, which stops the rollout. This machine's
+         * own report only says "waiting", like those of the other blocked machines. */
         pull_set_state(pull, MACHINE_WAITING);
         if (state == MACHINE_FAILED && (pull->target.command_due || pull->keeps_failed_files))
             report->place = PLACE_FIRST;
@@ -336,8 +350,8 @@ static void handle_failure(struct attempt *attempt, enum machine_state state) {
         if (attempt->is_announced)
             pull->withdrawn_token = attempt->trial.token;
     }
-    /* Publish the report before the turn ends. The next machine in the queue reads its `place` to
-     * decide which machine tries a version first. */
+    /* Publish this machine's report before releasing the rollout's lock. The next holder of the
+     * lock needs the report's `place` to decide which machine tries a version first. */
     reporter_flush(&pull->reporter);
     if (attempt->is_announced)
         turn_amend_trial(&pull->turn, &attempt->trial, stops ? &failed : NULL);
@@ -352,14 +366,16 @@ static void handle_success(struct pull *pull) {
     pull->keeps_failed_files = false;
     pull->reporter.report.place = PLACE_NORMAL;
     pull_note_installed(pull);
-    /* If install() has released the rollout's lock early, queue for it again at once, because only
-     * its holder may update the rollout's records. */
+    /* install() releases the rollout's lock early if the service was already down. In that case,
+     * queue for the lock again at once: the rollout's records may still need an update, which only
+     * the lock's holder may write. */
     if (!pull->turn.lock) {
         pull->due[PULL_TURN] = pull->retry_ms[PULL_TURN] = 0;
         return;
     }
-    /* This machine may be the last one to install the version, which is then recorded as completed.
-     * If that write fails, a later turn repeats it. */
+    /* If this machine was the last to install the version, turn_read_records() records the rollout
+     * as completed. An error can be ignored, because the next holder of the lock makes the same
+     * check. */
     if (!version_equal(pull->turn.records.completed.report.held, pull->version.id))
         (void)turn_read_records(&pull->turn, &pull->version, &ignored);
     pull_schedule(pull, PULL_TURN, false);
@@ -404,13 +420,15 @@ static void use_turn(struct pull *pull) {
     struct rollout *records = &pull->turn.records;
     const struct raftkv_failure *unreadable;
 
-    /* Read the rollout's records before the keys, because the mirror of the keys can change during
-     * any request. */
+    /* Read the rollout's records first, and the keys to install last. Any request to the cluster
+     * also processes watch events, which could change pull's copy of the keys while it is in
+     * use. */
     if (read_records(pull, &attempt.failure) != 0) {
         try_again_later(pull, attempt.failure.message);
         return;
     }
-    /* The mirror may lag, and a version that has been undone must not be installed. */
+    /* Read the keys afresh. Pull's copy may lag behind the cluster, and so may still hold a version
+     * that has been reverted. */
     unreadable = pull_read_keys(pull);
     if (unreadable) {
         try_again_later(pull, unreadable->message);
@@ -419,8 +437,9 @@ static void use_turn(struct pull *pull) {
         turn_leave(&pull->turn);
     } else if (version_equal(records->version.id, records->completed.report.held) &&
                !version_equal(records->version.id, pull->version.id)) {
-        /* The keys have a new version, for which the machines' reports must be read too. Keep the
-         * lock, and begin the turn again. */
+        /* The keys have just changed to a new version. To decide which machine tries it first, pull
+         * needs the machines' reports, which read_records() has skipped. Return with the lock held,
+         * so that the main loop calls this function again. */
         return;
     } else {
         records->version = pull->version;
@@ -448,8 +467,9 @@ uint64_t pull_turn_due_time(const struct pull *pull) {
         return turn_is_due(&pull->turn) ? 0 : LOOP_NEVER;
     if (!pull->reporter.session || pull->reporter.obstacle)
         return LOOP_NEVER;
-    /* Take a turn after each new session. The old session may have ended because the cluster was
-     * restored, and a restore can bring back an old trial of this machine. */
+    /* Take the rollout's lock once in each new session, to clean up. The old session may have ended
+     * because the cluster was restored from a backup. That can bring back an old trial key of this
+     * machine, which would stop the rollout. */
     if (pull->turn.session_count > 0 && pull->turn.session_count != pull->reporter.session_count)
         return 0;
     return pull->turn.may_continue ? 0 : pull->due[PULL_TURN];

@@ -3,8 +3,8 @@
 #include <endian.h>
 #include <errno.h>
 
-/* An encoded row has these little-endian numbers of 32 bits, the path with its NUL, and the ACLs.
- */
+/* An encoded row starts with these numbers, each of 32 bits and little-endian. The NUL-terminated
+ * path, the ACL and the default ACL follow. */
 enum { OWNER, GROUP, MODE, PATH_SIZE, ACL_SIZE, DEFAULT_ACL_SIZE, NUMBER_COUNT };
 
 /* Returns the index of the path's row, or the index at which that row would be inserted. */
@@ -39,7 +39,8 @@ struct permission_row *permission_table_set(struct permission_table *table, cons
     struct permission_row *row;
 
     if (!row_is(table, i, path)) {
-        if ((table->count & (table->count + 1)) == 0) /* the capacity is 2^n - 1 */
+        /* The capacity grows as 1, 3, 7, 15, ..., so the array may be full at those counts. */
+        if ((table->count & (table->count + 1)) == 0)
             table->rows = xrealloc(table->rows, (2 * table->count + 1) * sizeof *row);
         memmove(&table->rows[i + 1], &table->rows[i], (table->count++ - i) * sizeof *row);
         table->rows[i] = (struct permission_row){.path = xstrdup(path)};

@@ -70,7 +70,7 @@ static int change_permissions(int fd, const struct file_permissions *from,
     r = change_attribute(fd, ACL, &from->acl, &to->acl);
     if (r < 0)
         return r;
-    /* Setting an ACL also sets the mode. */
+    /* Setting an ACL also changes the mode, so always set the mode again if there is an ACL. */
     if (((from->mode & ALLPERMS) != mode || to->acl.size > 0) && fchmod(fd, mode) < 0)
         return -errno;
     return 0;

@@ -10,7 +10,7 @@ struct file_permissions {
     uid_t owner;
     gid_t group;
     mode_t mode;
-    struct buffer acl, default_acl, label; /* empty: none */
+    struct buffer acl, default_acl, label; /* each is empty if the file has none */
 };
 
 /* Reads the permissions of `fd` into `permissions`, which is zeroed or holds an earlier result. */
@@ -23,6 +23,7 @@ struct file_permissions file_permissions_inherit(const struct file_permissions *
                                                  const struct file_permissions *top, mode_t type);
 /* Compares the owner, group, mode and ACL. */
 bool file_permissions_equal(const struct file_permissions *a, const struct file_permissions *b);
-/* Compares two ACLs, but ignores the rights that are also bits of the mode. */
+/* Whether two ACLs are equal, apart from the rights that chmod sets: those of the owner, the mask
+ * and others. */
 bool file_acls_equal(const struct buffer *a, const struct buffer *b);
 void file_permissions_deinit(struct file_permissions *permissions);

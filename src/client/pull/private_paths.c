@@ -1,6 +1,7 @@
-/* Pull records a path as private if it has permissions of its own, which do not let all users read
- * it. All other paths inherit their permissions, so a change to those of the pulled directory still
- * reaches its ordinary files. */
+/* Pull records a path as private if two things hold: its permissions differ from those that it
+ * would inherit, and they do not let all users read it. A private path keeps its permissions in
+ * later versions. All other paths inherit theirs at each update, and so follow a chmod of the
+ * pulled directory. */
 #include "client/pull/private_paths.h"
 
 #include <errno.h>
@@ -14,8 +15,9 @@
 #include "client/input/walk.h"
 #include "client/output/notice.h"
 
-/* The name of a special row in the table of private paths. That row holds the permissions that the
- * pulled directory had when the installed files inherited theirs from it. */
+/* A special row in the table of private paths, which holds the permissions that the pulled
+ * directory had at the last update. If the directory's permissions are changed later, this row
+ * shows which files had merely inherited the old ones. */
 #define INHERITED "/"
 
 enum { ABSENT_FILES_MAX = 10000, RECORD_SIZE_MAX = 1 << 30 };
@@ -148,10 +150,12 @@ static int scan_entry(void *data, struct walk_entry *entry, struct failure *fail
     r = fd < 0 ? fd : file_permissions_read(&own, fd) ?: file_permissions_read(&parent, entry->at);
     if (r < 0)
         return r;
-    if (type == S_IFREG) /* only --prepare= decides what is executable */
+    /* Do not record execute bits, because only --prepare= decides which files are executable. */
+    if (type == S_IFREG)
         own.mode &= S_IFMT | DEFFILEMODE;
-    /* If the administrator has opened the parent directory to more users, a subdirectory keeps its
-     * stricter mode, because it may be meant to stay private. */
+    /* The administrator may have opened the parent directory to more users since the last update.
+     * Do not treat a subdirectory's stricter mode as inherited then, because the subdirectory may
+     * be meant to stay private. */
     if (type == S_IFDIR && (parent.mode & ~own.mode & ACCESSPERMS) != 0)
         former = NULL;
     if (!(known && file_permissions_equal(known, &own)) &&
@@ -163,7 +167,8 @@ static int scan_entry(void *data, struct walk_entry *entry, struct failure *fail
     return 0;
 }
 
-/* Drops the rows of deleted files, so that changing file names cannot fill the record. */
+/* Removes the rows of files that no longer exist. Otherwise the table would grow without limit if
+ * each version used new file names. */
 static void forget_absent_files(struct permission_table *table, int fd) {
     for (size_t i = table->count; i-- > 0;)
         if (S_ISREG(table->rows[i].permissions.mode) &&

@@ -1,8 +1,9 @@
 /*
  * Keys have no modes, so pull records which paths of its directory are private, and keeps them
- * private in later versions. The record outlasts a version that lacks the path, the deletion of the
- * directory and, for a directory in memory, a reboot. Functions that return an int return 0, or
- * nonzero with `failure` set.
+ * private in later versions. A path stays recorded even if one version lacks it, or if the
+ * directory is deleted. For a directory on a tmpfs, the record also survives a reboot.
+ *
+ * Functions that return an int return 0, or nonzero with `failure` set.
  */
 #pragma once
 
@@ -14,21 +15,24 @@ struct private_paths {
     struct permission_table table;
     const char *directory;
     char *file;
-    /* A copy of the record on disk, if `file` is on a file system in memory; otherwise NULL. */
+    /* If `file` is on a tmpfs or ramfs: the path of a copy on disk, which survives a reboot.
+     * Otherwise NULL. */
     char *lasting_file;
     struct buffer saved;
 };
 
-/* Loads the record from the work directory, or from its copy on disk. `directory` is borrowed. */
+/* Loads the record of private paths from pull's work directory. If a reboot has erased it there,
+ * loads the copy in `lasting_file`. `directory` is borrowed. */
 int private_paths_load(struct private_paths *paths, const char *directory, const char *work_path,
                        struct failure *failure);
-/* Records and saves the permissions that the paths in the directory `fd` have now. */
+/* Finds the private paths in the directory `fd`, and saves their current permissions in the
+ * record. */
 int private_paths_scan(struct private_paths *paths, int fd, struct failure *failure);
-/* Records that the installed files have inherited their permissions from `top`. Call
- * private_paths_scan() afterwards. */
+/* Call it after an update, and before private_paths_scan(). Records `top`, the permissions of the
+ * pulled directory, from which the new files have inherited theirs. */
 void private_paths_set_inherited(struct private_paths *paths, const struct file_permissions *top);
-/* The permissions that a path of this type (S_IFREG or S_IFDIR) keeps, or NULL if it inherits them.
- * The directory itself is ".". */
+/* Returns the recorded permissions of a private path, or NULL if the path inherits its permissions.
+ * `type` is S_IFREG or S_IFDIR. The path of the pulled directory itself is ".". */
 const struct file_permissions *private_paths_find(const struct private_paths *paths,
                                                   const char *path, mode_t type);
 void private_paths_deinit(struct private_paths *paths);

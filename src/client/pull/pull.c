@@ -16,8 +16,8 @@
 #include "library/internal.h"
 
 enum { READ_RETRY_MS = 2000, COMMAND_TIMEOUT_DEFAULT_MS = 90000 };
-/* The bounds for the TTL of the lease that holds this machine's report. Within them, the TTL is
- * --timeout=. A machine whose lease has expired counts as absent. */
+/* A machine counts as absent once the lease of its report has expired. The TTL of that lease is
+ * --timeout=, clamped to this range. */
 enum { ABSENT_MIN_MS = 2000, ABSENT_MAX_MS = 20000 };
 
 /* ---- once ---- */
@@ -33,8 +33,9 @@ static int read_keys(struct pull *pull) {
     return fail_call(pull->invocation, r, NULL, &failure);
 }
 
-/* Updates the directory once, and runs the user's command if it is due. If an earlier pull has left
- * the command due, it runs even if this update fails. */
+/* Updates the directory once, and runs the user's command if the files have changed. The command
+ * also runs if an earlier pull has changed the files without running it successfully, even if this
+ * update fails. */
 static int pull_once(struct pull *pull) {
     int status = read_keys(pull), command_status;
 
@@ -70,8 +71,9 @@ static void reload_endpoints(struct pull *pull) {
     pull->client = client;
 }
 
-/* Reports the mirror's problems, and schedules a new mirror after a failure. Even a refusal is
- * retried, because a role or a certificate can be corrected. */
+/* Reports any problem with reading the keys. If the mirror (pull's copy of the keys in memory) has
+ * failed, schedules a new one. Pull tries again even if access was denied, because the
+ * administrator may correct the role or the certificate. */
 static void check_mirror(struct pull *pull) {
     const struct raftkv_failure *failure = raftkv_mirror_failure(pull->mirror);
 
@@ -109,8 +111,8 @@ static enum pull_step next_step(const struct pull *pull) {
     return next;
 }
 
-/* Leaves the rollout's queue, and runs the command. Otherwise this machine's turn could come while
- * the command hangs, and all other machines would have to wait. */
+/* Runs the user's command, but first leaves the queue for the rollout's lock. Otherwise this
+ * machine could get the lock while the command hangs, and all other machines would have to wait. */
 static void run_command_outside_queue(struct pull *pull) {
     if (pull->turn.lock) {
         turn_leave(&pull->turn);
@@ -137,7 +139,8 @@ static void run_due_step(struct pull *pull) {
     malloc_trim(0);
 }
 
-/* Keeps the lease and the report alive while a hook runs. */
+/* Processes the client's events while a hook runs, so that this machine's lease is renewed and its
+ * report is sent. */
 static uint64_t serve_client(void *data, int *ret_fd) {
     struct pull *pull = data;
 

@@ -58,8 +58,9 @@ static bool is_public(const char *directory) {
     return true;
 }
 
-/* Returns the malloc'd end of a failed check's output, or NULL. The output for a private directory
- * is withheld, because it may quote a secret, and every user can read a unit's status. */
+/* If --prepare= has failed, returns the end of its output as a malloc'd string, and otherwise NULL.
+ * The string goes into the systemd unit's status, which every user can read. The output may quote a
+ * secret, so for a private directory the string only refers to the journal. */
 static char *excerpt_of(const struct job_outcome *outcome, const char *directory) {
     size_t size = outcome->output_size < EXCERPT_MAX ? outcome->output_size : EXCERPT_MAX;
     char *text;

@@ -17,12 +17,13 @@ struct pull_report {
     const struct output *output;
     const struct pull_target *target;
 
-    char *problems[PULL_STEP_COUNT]; /* why each step has failed; NULL: it has not */
+    char *problems[PULL_STEP_COUNT]; /* each step's error message, or NULL */
     char *excerpt;                   /* the end of the output of a failed --prepare= */
     char *status;                    /* the status that was last sent to systemd */
 
-    /* The command may write data to standard output, so the result of an update is held back until
-     * the command has run. See job/shared_output.h. */
+    /* Pull's result line must not mix with data that the user's command writes to standard output
+     * (job/shared_output.h). With `awaits_command`, the line is held back until the command has
+     * run. `command_has_written` then tells whether the line must avoid standard output. */
     bool awaits_command, command_has_written;
     struct pull_result unprinted;
 };
@@ -33,7 +34,8 @@ void pull_report_problem(struct pull_report *report, enum pull_step step, const 
  * success. */
 void pull_report_update(struct pull_report *report, const struct pull_update *update,
                         const struct failure *failure);
-/* Call it after the command has run. Prints the result that was held back, if there is one. */
+/* Call it after the user's command has run. Prints the update's result line, if
+ * pull_report_update() has held it back. */
 void pull_report_command(struct pull_report *report, const struct job_outcome *outcome);
 /* Sends the unit's status to systemd, and reports the unit as ready if the directory holds a
  * revision. `activity` is a sentence about what pull is doing, or NULL. */

@@ -1,8 +1,10 @@
 /*
- * Finds the services that are starting, and may have read the previous files. Pull waits for them,
- * because systemd merges a reload into a running start, so that the reload succeeds without any
- * effect. Pull considers a service if it is ordered after pull's unit, or if its name is a word of
- * the user's command. Without systemd, no service is found.
+ * A service that is starting during an update may have read the old files. Reloading it does not
+ * help: systemd merges the reload into the running start, and reports success. So pull waits for
+ * such services before it runs the user's command.
+ *
+ * Pull considers a service if it is ordered after pull's unit, or if the command mentions its name.
+ * Without systemd, no service is found.
  */
 #pragma once
 
@@ -25,8 +27,9 @@ void starting_services_find(struct starting_services *ret, char **command);
  * services whose starts have ended from the list. */
 void starting_services_wait(struct starting_services *services, uint64_t limit_ms,
                             struct job_background background);
-/* Returns the current state of the service's recorded start. START_REPLACED means that the service
- * has been started again since. */
+/* Asks systemd whether the service is still starting (START_RUNNING) or no longer is
+ * (START_FINISHED). Returns START_REPLACED if the service has been started again since
+ * starting_services_find(). */
 enum start_state starting_service_state(const struct starting_service *service);
 
 /* Whether systemd is restarting pull's own unit, or shutting the machine down. Also returns true if

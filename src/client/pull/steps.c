@@ -7,7 +7,8 @@
 #include "client/pull/held_version.h"
 #include "library/internal.h"
 
-/* An update waits for a pause in the changes, but at most BURST_MAX_MS. */
+/* Keys often change in bursts. Pull updates the directory once no key has changed for
+ * BURST_PAUSE_MS, but at most BURST_MAX_MS after the first change. */
 enum { BURST_PAUSE_MS = 100, BURST_MAX_MS = 2000 };
 
 void pull_schedule(struct pull *pull, enum pull_step step, bool has_failed) {
@@ -90,7 +91,7 @@ const struct raftkv_failure *pull_read_keys(struct pull *pull) {
 int pull_begin_update(struct pull *pull, struct pull_update *ret, struct failure *failure) {
     struct rollout_report *report = &pull->reporter.report;
 
-    check(pull->mirror && pull->revision > 0); /* the mirror holds one whole revision */
+    check(pull->mirror && pull->revision > 0); /* the mirror is not in the middle of a change */
     *ret = (struct pull_update){.target = &pull->target,
                                 .hooks = &pull->hooks,
                                 .keys = {pull->mirror, pull->prefix, pull->target.work_path},
@@ -140,9 +141,9 @@ int pull_update_directory(struct pull *pull) {
     if (status == 0 && pull_update_run(&update, &failure) != 0)
         status = EXIT_STATUS_LOCAL;
     pull_end_update(pull, &update, status != 0 ? &failure : NULL);
-    /* Schedule a retry only after a failure on this machine. Keys that are not valid as files would
-     * just fail again. If the keys have changed during this update (`burst_end` is set), the next
-     * update is already scheduled. */
+    /* Retry the update only after a local failure, such as a full disk; invalid keys would just
+     * fail again. If `burst_end` is set, leave the schedule alone: the keys have changed meanwhile,
+     * which has already scheduled the next update. */
     if (pull->burst_end == LOOP_NEVER)
         pull_schedule(pull, PULL_UPDATE, status == EXIT_STATUS_LOCAL);
     if (update.changed || pull->retry_ms[PULL_COMMAND] == 0)
@@ -153,8 +154,8 @@ int pull_update_directory(struct pull *pull) {
 /* ---- the command ---- */
 
 int pull_try_command(struct pull *pull, struct job_outcome *outcome, struct failure *failure) {
-    /* Report the unit as ready first, because the command may wait for a service that is ordered
-     * after this unit. */
+    /* Tell systemd that pull's unit is ready before running the user's command. The command may
+     * wait for a service that is ordered after this unit, which would otherwise be a deadlock. */
     pull_report_status(&pull->report, pull->hooks.command ? "The command is running." : NULL);
     return pull_hooks_run_command(&pull->hooks, pull->target.revision, outcome, failure);
 }
@@ -193,9 +194,9 @@ int pull_run_command(struct pull *pull) {
         pull_schedule(pull, PULL_COMMAND, pull->target.revision > 0);
     }
     if (pull->invocation->arguments->one_at_a_time) {
-        /* If the command has succeeded with the files that a rollback has put back, the machine is
-         * repaired, and need not be the first to try the next version. It becomes current only when
-         * it installs the new version in a turn. */
+        /* A broken machine must try new versions first (PLACE_FIRST). If the user's command now
+         * succeeds with the rolled-back files, the machine works again, and returns to its normal
+         * place. Its state stays as it is, because it has yet to install the new version. */
         if (r == 0 && report->place == PLACE_FIRST && !pull->keeps_failed_files)
             report->place = PLACE_NORMAL;
         if (r == 0 && pull->due[PULL_TURN] != LOOP_NEVER)

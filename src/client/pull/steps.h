@@ -12,50 +12,59 @@ struct pull {
     struct pull_hooks hooks;
     struct pull_report report;
     int signals;
-    /* An earlier pull has changed the files without running its command successfully, and this pull
-     * has no command to run. */
+    /* An earlier pull has changed the files, but has not run the user's command successfully. This
+     * pull was given no command, so it leaves that job to a later pull. */
     bool leaves_command;
 
-    struct raftkv_client *client; /* owned by the transport, unless `endpoints` is set */
-    char *endpoints;              /* the endpoints in client.conf, if they have changed */
-    struct raftkv_mirror *mirror; /* with --follow, it changes whenever the client runs */
+    /* Normally borrowed from the transport. If `endpoints` is set, pull has created its own client,
+     * and must free it. */
+    struct raftkv_client *client;
+    /* The endpoints in client.conf if they have changed since pull started, and otherwise NULL. */
+    char *endpoints;
+    /* A copy of the prefix's keys in memory. With --follow, it can change whenever `client`
+     * processes events. */
+    struct raftkv_mirror *mirror;
     /* The revision of the mirror's last change, or 0 while the mirror is still loading the keys. */
     uint64_t revision;
-    uint64_t burst_end; /* the latest time for the update; LOOP_NEVER: no change is waiting */
+    /* While keys keep changing, the update is delayed until this time at most. LOOP_NEVER if no
+     * change is waiting to be installed. */
+    uint64_t burst_end;
 
     /* When each step runs next, on the clock of loop_now(), or LOOP_NEVER. */
     uint64_t due[PULL_STEP_COUNT];
-    uint64_t retry_ms[PULL_STEP_COUNT]; /* each step's last pause; 0: the step has succeeded */
+    /* For each step, the delay before its latest retry; 0 once the step has succeeded. */
+    uint64_t retry_ms[PULL_STEP_COUNT];
 
-    struct rollout_version version; /* the version of the last update that has begun */
+    struct rollout_version version; /* the version of the running or most recent update */
     struct reporter reporter;
     struct rollout_turn turn;
-    /* The fencing token of the last trial that this machine has withdrawn because the failure was
-     * not the version's fault. If an outage leaves that trial in the cluster, the token identifies
-     * it. */
+    /* When an update fails for a local reason, the machine deletes its trial key, which would
+     * otherwise stop the rollout. An outage can make that delete fail. This is the fencing token
+     * stored in that key, by which the machine recognizes the key later. */
     uint64_t withdrawn_token;
     bool keeps_failed_files; /* a rollback could not put the previous files back */
 };
 
-/* Replaces the mirror with one that has yet to read the keys. */
+/* Discards pull's copy of the keys (`mirror`), and starts reading them again without waiting. */
 void pull_start_mirror(struct pull *pull);
-/* Replaces the mirror, and waits until it has the newest keys. Returns NULL, or the reason why the
- * keys cannot be read. */
+/* Reads the newest keys from the cluster into a new pull->mirror, and waits until that is done.
+ * Returns NULL, or the reason why the keys cannot be read. */
 const struct raftkv_failure *pull_read_keys(struct pull *pull);
-/* Schedules a failed step again, with a growing pause. A step that has succeeded is no longer
- * due. */
+/* If `has_failed`, schedules a retry of the step, with a delay that grows after each failure.
+ * Otherwise takes the step off the schedule. */
 void pull_schedule(struct pull *pull, enum pull_step step, bool has_failed);
 
-/* Starts an update to the mirror's keys; a later change needs another update. Fails, with `failure`
- * set, if the keys cannot be installed as files. */
+/* Prepares *ret for installing the keys that pull->mirror holds now. Later changes of the keys need
+ * another update. Fails, with `failure` set, if the keys cannot be installed as files. */
 int pull_begin_update(struct pull *pull, struct pull_update *ret, struct failure *failure);
 /* Reports the result of pull_begin_update() or pull_update_run(). `failure` is NULL after a
  * success. */
 void pull_end_update(struct pull *pull, const struct pull_update *update,
                      const struct failure *failure);
-/* Installs the mirror's keys in the directory, and reports the result. */
+/* Installs the keys in pull->mirror as files in the pulled directory, and reports the result. */
 int pull_update_directory(struct pull *pull);
-/* Records that the directory holds the version of the update. */
+/* After a successful update, records the installed version in the machine's report. With --follow,
+ * also saves the version's ID on disk. */
 void pull_note_installed(struct pull *pull);
 
 /* Runs the command without recording its result. Returns 0, or nonzero with `failure` set. */
@@ -65,8 +74,8 @@ int pull_finish_command(struct pull *pull, struct failure *failure);
 /* Runs the command, and records and reports its result. After a failure, schedules it again. */
 int pull_run_command(struct pull *pull);
 
-/* Sets the state, reason and output of `report`, which is the machine's report or a trial. `reason`
- * and `outcome` may be NULL. */
+/* Sets the state, the reason and the hook's output in `report`. That is either the machine's
+ * regular report, or the one for its trial key. `reason` and `outcome` may be NULL. */
 void pull_describe(const struct pull *pull, struct rollout_report *report, enum machine_state state,
                    const char *reason, const struct job_outcome *outcome);
 

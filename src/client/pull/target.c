@@ -1,16 +1,16 @@
 /*
- * After a crash, pull must know which version the directory holds, and whether the command has run
- * for it. The name of the version's manifest records that.
+ * After a crash, pull must know which version the directory holds, and whether the user's command
+ * has run for it. Each version has a manifest, a file with its digest and its file names. Pull
+ * records its progress by renaming the manifest, which needs no free space:
  *
- * A version's manifest is renamed as the version advances, which needs no free space:
+ * 1. The new version's manifest is written as NEXT, and synced.
+ * 2. One rename exchanges the pulled directory with the candidate, which holds the new files.
+ * 3. NEXT is renamed to INSTALLED. If NEXT is found after a crash, comparing its digest with the
+ *    directory tells whether step 2 has happened.
+ * 4. INSTALLED is renamed to CURRENT once the command has succeeded.
  *
- * 1. NEXT is synced before the exchange.
- * 2. One rename exchanges the candidate and the directory.
- * 3. NEXT becomes INSTALLED. After a crash, its digest tells whether step 2 has happened.
- * 4. INSTALLED becomes CURRENT once the command has succeeded.
- *
- * PREVIOUS is the manifest of the old version while an exchange may have to be undone. A rollback
- * links it as NEXT, and repeats steps 1 to 3.
+ * While a rollback may be needed, the old version's manifest is kept as PREVIOUS. A rollback links
+ * that file as NEXT, and repeats steps 1 to 3.
  */
 #include "client/pull/target.h"
 
@@ -31,10 +31,12 @@
 #define INSTALLED "installed"
 #define CURRENT "current"
 #define PREVIOUS "previous"
-/* The directory in which the next version is built. After the exchange it holds the old version,
- * which a service may still be reading. */
+/* The directory in which the next version is built. After it is swapped with the pulled directory,
+ * this name holds the old files, which a service may still be reading. */
 #define CANDIDATE "candidate"
-#define PERMISSIONS "permissions" /* an empty directory with the target's permissions */
+/* An empty directory with the pulled directory's permissions, for creating it again if it is
+ * deleted. */
+#define PERMISSIONS "permissions"
 
 /* How long to wait for the work directory's lock. A killed pull holds it until its hooks have been
  * killed too. */
@@ -66,9 +68,11 @@ static int save_permissions(const struct pull_target *target,
     return fd < 0 ? fd : file_permissions_copy(permissions, fd);
 }
 
-/* Renames the empty directory PERMISSIONS to the path of the pulled directory, which must be
- * missing or empty. If PERMISSIONS is part of a container's image, overlayfs refuses to rename it.
- * It is then deleted, created again and renamed. */
+/* Puts an empty directory with the right permissions at the pulled directory's path, by renaming
+ * PERMISSIONS from the work directory. The pulled directory must be missing or empty.
+ *
+ * overlayfs refuses the rename if PERMISSIONS is part of a container's image. In that case,
+ * PERMISSIONS is deleted and created again first. */
 static int install_empty_directory(const struct pull_target *target) {
     _cleanup_(file_permissions_deinit) struct file_permissions permissions = {0};
     _cleanup_close_ int fd = -1;
@@ -141,8 +145,9 @@ static int refuse_file(const struct pull_target *target, const char *path,
 
 /* ---- the manifests ---- */
 
-/* Renames the manifest NEXT to INSTALLED. The exchange of the directories is synced first, so that
- * no crash leaves an INSTALLED manifest beside the old files. */
+/* Records that the new version is installed, by renaming its manifest from NEXT to INSTALLED. The
+ * swap of the directories is synced first. Otherwise a crash could undo the swap, but keep the
+ * record. */
 static int note_installed(const struct pull_target *target) {
     if (fsync(target->parent) < 0 || renameat(target->work, NEXT, target->work, INSTALLED) < 0 ||
         fsync(target->work) < 0)
@@ -369,8 +374,9 @@ static int remove_candidate(const struct pull_target *target, struct failure *fa
     const struct directory_walk walk = {
         .visit = remove_file, .leave = remove_directory, .top = target->work_path};
 
-    /* Sync the last exchange before deleting the old version, which a power failure could otherwise
-     * bring back. */
+    /* If NEXT still exists, the last swap of the directories may not be on disk yet. Sync it before
+     * deleting the old files. Otherwise a power failure could undo the swap, and put a half-deleted
+     * directory in place. */
     if (faccessat(target->work, NEXT, F_OK, 0) == 0 && fsync(target->parent) < 0)
         return failure_at_path(failure, -errno, target->path, NULL);
     return directory_walk(target->work, &walk, failure);
@@ -403,8 +409,9 @@ static int exchange_directories(const struct pull_target *target) {
     return r < 0 ? -errno : 0;
 }
 
-/* Fails for a directory that is part of a container's image. The message advises mv(1), which
- * copies a directory that it cannot rename; the copy is then no longer part of the image. */
+/* Reports that the pulled directory cannot be swapped, because it is part of a container's image.
+ * The message advises moving it away and back. That helps because mv(1) falls back to copying, and
+ * the copy is not part of the image. */
 static int refuse_image(const struct pull_target *target, struct failure *failure) {
     _cleanup_free_ char *path =
         text_shell_word((const uint8_t *)target->path, strlen(target->path));
@@ -416,9 +423,9 @@ static int refuse_image(const struct pull_target *target, struct failure *failur
                        path, path, path, path);
 }
 
-/* Exchanges the candidate with the pulled directory, and records the new version as installed. `r`
- * is the result of the caller's attempt to create the manifest NEXT. If `r` is negative, this
- * function only reports that error. */
+/* Swaps the candidate directory into place, and records its version as installed. The caller first
+ * creates the manifest NEXT, and passes the result as `r`. If `r` is negative, this function only
+ * reports that error. */
 static int switch_to_next(struct pull_target *target, int r, uint64_t revision,
                           struct failure *failure) {
     if (r == 0 && fsync(target->work) < 0)
@@ -426,7 +433,8 @@ static int switch_to_next(struct pull_target *target, int r, uint64_t revision,
     if (r < 0)
         return fail_in_work(target, r, NEXT, failure);
     r = exchange_directories(target);
-    /* overlayfs cannot move a directory of a container's image, but can replace an empty one. */
+    /* overlayfs refuses to move a directory that is part of a container's image. If that directory
+     * is empty, replace it with a new one, which can be moved, and try again. */
     if (r == -EXDEV && install_empty_directory(target) == 0)
         r = exchange_directories(target);
     if (r == -EXDEV)
@@ -475,12 +483,11 @@ static bool has_files_of(int at, const char *name, const struct pull_manifest *m
            tree_listing_digests_equal(files.digest, manifest->digest);
 }
 
-/* Prepares the previous version for a rollback. If a chmod has restricted a path of the installed
- * version, the same path of the previous version is restricted too, so that the rollback does not
- * make it readable again.
+/* Prepares the previous files for a rollback. If someone has made an installed file more private
+ * with chmod, its previous copy is restricted too, so that the rollback does not expose it.
  *
- * The digest in the manifest PREVIOUS covers the modes. That manifest is rewritten only if a mode
- * has changed, because the disk may be full. */
+ * A changed mode changes the directory's digest, so the manifest PREVIOUS must then be rewritten.
+ * Otherwise nothing is written, so that a rollback also works on a full disk. */
 static int restrict_previous(const struct pull_target *target, const struct pull_manifest *previous,
                              struct failure *failure) {
     _cleanup_(tree_listing_deinit) struct tree_listing files = {0};

@@ -1,7 +1,7 @@
 /*
- * The target is the directory that pull manages. A private work directory beside it holds pull's
- * state, and the candidate for the next version. Functions that return an int return 0, or nonzero
- * with `failure` set.
+ * The target is the directory that pull manages. Beside it, pull has a private work directory. That
+ * holds pull's state and the candidate, a directory in which the next version is built. Functions
+ * that return an int return 0, or nonzero with `failure` set.
  */
 #pragma once
 
@@ -9,7 +9,7 @@
 #include "client/pull/private_paths.h"
 
 struct pull_target {
-    char *path, *work_path; /* absolute */
+    char *path, *work_path; /* the absolute paths of the target and its work directory */
     const char *name;       /* the last part of `path` */
     int parent, work;       /* directory descriptors; `work` is locked with flock() */
     struct private_paths private;
@@ -21,38 +21,42 @@ struct pull_target {
 #define PULL_TARGET_NULL ((struct pull_target){.parent = -1, .work = -1})
 
 /* Opens the pulled directory `path`, and locks its work directory. Creates either directory if it
- * is missing. If an earlier pull was interrupted while it installed a version, brings the manifests
- * up to date. */
+ * is missing. If an earlier pull was interrupted during an update, finds out and records which
+ * version is installed. */
 int pull_target_open(struct pull_target *target, const char *path, struct failure *failure);
-/* Whether the work directory is no longer at its path. */
+/* Whether pull's work directory has been deleted, moved or replaced since it was opened. */
 bool pull_target_is_lost(const struct pull_target *target);
 void pull_target_close(struct pull_target *target);
 
-/* Reads the directory's permissions, and updates `private`. A directory that has been deleted is
- * created again with its last permissions. */
+/* Reads the pulled directory's permissions, and records its private paths in target->private. If
+ * the directory has been deleted, first creates it again with its last permissions. */
 int pull_target_read_permissions(struct pull_target *target, struct file_permissions *permissions,
                                  struct failure *failure);
-/* Records the directory's private paths in `private`. Ignores errors, which the next update
- * reports. */
+/* Records in target->private which paths of the pulled directory are private. Errors are ignored,
+ * because the next update repeats this scan and reports them. */
 void pull_target_remember_permissions(struct pull_target *target);
-/* Lists the directory, and refuses a file that pull has not written. */
+/* Lists the pulled directory into `files`. Fails if it contains a file that pull has not
+ * written. */
 int pull_target_examine(struct pull_target *target, struct tree_listing *files,
                         struct failure *failure);
 
-/* Creates an empty candidate. The caller closes *ret_fd. */
+/* Creates the empty candidate directory, in which the next version is built. The caller closes
+ * *ret_fd. */
 int pull_target_new_candidate(const struct pull_target *target, int *ret_fd,
                               struct failure *failure);
 void pull_target_drop_candidate(const struct pull_target *target);
-/* Exchanges the directory with the candidate, which the caller must have synced. */
+/* Atomically swaps the pulled directory with the candidate directory, which holds the new version.
+ * The caller must have synced the candidate. */
 int pull_target_switch(struct pull_target *target, uint64_t revision,
                        const struct tree_listing *files, struct failure *failure);
 int pull_target_note_command_done(struct pull_target *target, struct failure *failure);
 
-/* Saves a manifest with which the next exchange can be undone, also after a crash. `files` lists
- * the directory before that exchange. */
+/* Call it before pull_target_switch() to make a rollback possible, also after a crash. It saves
+ * `files`, the listing of the version that is about to be replaced. */
 int pull_target_keep_previous(const struct pull_target *target, const struct tree_listing *files,
                               struct failure *failure);
 void pull_target_forget_previous(const struct pull_target *target);
-/* Undoes the exchange that followed pull_target_keep_previous(), and makes the command due. Returns
- * ERROR_NOT_FOUND if there is no exchange to undo. */
+/* Rolls the pulled directory back to the version that pull_target_keep_previous() has recorded.
+ * Sets `command_due`, because the files have changed again. Returns ERROR_NOT_FOUND if there is
+ * nothing to roll back. */
 int pull_target_restore_previous(struct pull_target *target, struct failure *failure);

@@ -21,8 +21,8 @@ struct tree_listing {
     uint8_t digest[FILE_DIGEST_SIZE]; /* covers all files and subdirectories */
 };
 
-/* Lists the directory `fd`, and refuses a mount point below it. `top` is the directory's name for
- * messages. Returns as directory_walk() does. */
+/* Lists the directory `fd` recursively, and fails if it contains a mount point. `top` is the
+ * directory's name for messages. Returns 0, or nonzero with `failure` set. */
 int tree_listing_read(struct tree_listing *list, int fd, const char *top, struct failure *failure);
 /* Returns the file with this path, or NULL. */
 const struct listed_file *tree_listing_find(const struct tree_listing *list, const char *path);

@@ -1,7 +1,8 @@
 /*
- * The file is an EnvironmentFile= (systemd.exec(5)), so it may also set variables for the commands.
- * systemd silently skips what it cannot read. A mistake is an error if it loses or changes one of
- * pull's settings, and otherwise a warning.
+ * Checks the settings file of raftkv-pull@.service, because systemd silently skips lines that it
+ * cannot parse. The file is an EnvironmentFile= (systemd.exec(5)), so besides pull's settings it
+ * may set variables for the user's commands. A mistake that loses or changes one of pull's settings
+ * is an error. Any other mistake is a warning.
  */
 #include "client/pull/unit_settings.h"
 
@@ -45,7 +46,8 @@ enum { KEY_COUNT = sizeof keys / sizeof *keys };
 
 struct settings_file {
     const char *path, *text;
-    const char *places[KEY_COUNT]; /* where `text` sets each key; NULL: nowhere */
+    /* For each setting, its position in `text`, or NULL if the file does not set it. */
+    const char *places[KEY_COUNT];
     bool has_error;
 };
 
@@ -71,7 +73,8 @@ report_at(struct settings_file *file, const char *place, bool is_error, const ch
 
 /* ---- the lines ---- */
 
-/* The index of the most similar key, or -1. */
+/* Returns the index in `keys` of the setting that is spelled most like `name`, or -1 if none is
+ * similar. */
 static int closest_key(const char *name) {
     size_t least = TYPOS_MAX + 1;
     int closest = -1;
@@ -117,7 +120,8 @@ static const char *skip_to(const char *at, char stop) {
     return at;
 }
 
-/* Checks the unquoted part of a value. A backslash at the end of a line only continues the line. */
+/* Warns of a backslash in the unquoted part of a value, because systemd removes it. A backslash at
+ * the end of a line is fine: it continues the line. */
 static void check_backslashes(struct settings_file *file, const char *at, const char *end) {
     for (; at < end; at++)
         if (*at == '\\' && !strchr("\r\n", at[1])) {
@@ -129,8 +133,9 @@ static void check_backslashes(struct settings_file *file, const char *at, const 
         }
 }
 
-/* Checks a value, which systemd reads as quoted parts followed by an unquoted rest. `key` is -1 for
- * a variable that is not a setting. Returns the end of the value. */
+/* Checks the value of a KEY=VALUE line, and returns the value's end. systemd parses a value as any
+ * number of quoted strings, followed by unquoted text. `key` is an index into `keys`, or -1 if the
+ * variable is not one of pull's settings. */
 static const char *check_value(struct settings_file *file, const char *start, int key) {
     const char *at = start + strspn(start, BLANKS), *end;
     bool is_quoted = *at == '\'' || *at == '"';
@@ -156,7 +161,8 @@ static const char *check_value(struct settings_file *file, const char *start, in
     return end;
 }
 
-/* Returns the end of the line, or of its continuation. */
+/* Checks one KEY=VALUE line of the settings file. Returns the end of that line, including any
+ * continuation lines. */
 static const char *check_line(struct settings_file *file, const char *start) {
     const char *word = starts_with(start, "export ") ? start + 7 : start;
     _cleanup_free_ char *name = xasprintf("%.*s", (int)strcspn(word, BLANKS "=\n"), word);
@@ -237,8 +243,9 @@ int pull_settings_apply(struct invocation *invocation, struct arguments *argumen
     struct settings_file file = {.path = arguments->settings};
     int r = file_load(file.path, 0, SETTINGS_SIZE_MAX, &text);
 
-    /* An unreadable settings file is only a warning, because a drop-in may name another file, or a
-     * User= who cannot read this one. */
+    /* If the settings file cannot be read, only warn, because the unit may still be correct. A
+     * systemd drop-in may take the settings from another file, or may run pull as a User= who
+     * cannot read this file. */
     if (r < 0)
         report_at(&file, NULL, false, "the file cannot be checked: %s.", strerror(-r));
     file.text = r < 0 ? "" : (const char *)text.data;

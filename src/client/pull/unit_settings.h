@@ -3,6 +3,7 @@
 
 #include "client/core/invocation.h"
 
-/* Checks the file that --unit-settings= names, which systemd has read into the environment, and
- * sets the options that are not on the unit's command line. Returns an exit status. */
+/* Checks the settings file that --unit-settings= names, and applies settings such as TIMEOUT= to
+ * `arguments`. The values come from the environment, into which systemd has already read the file.
+ * Returns an exit status. */
 int pull_settings_apply(struct invocation *invocation, struct arguments *arguments);

@@ -42,8 +42,9 @@ static int sync_entry(void *data, struct walk_entry *entry, struct failure *fail
     return fsync(fd) < 0 ? -errno : 0;
 }
 
-/* An unchanged file keeps its modification time. It is not a hard link to the old one, because
- * cron ignores files that have two names. */
+/* Syncs one file of the new version. If the file is unchanged, it first gets the modification time
+ * of the installed copy. A hard link to that copy would keep the time too, but cron ignores files
+ * with several links. */
 static int date_and_sync(void *data, struct walk_entry *entry, struct failure *failure) {
     struct pull_candidate *candidate = data;
     const struct listed_file *file = tree_listing_find(&candidate->files, entry->path);

@@ -1,28 +1,29 @@
-/* One attempt to bring the directory to a revision. */
+/* An update is one attempt to make the pulled directory equal to the keys at one revision. */
 #pragma once
 
 #include "client/pull/hooks.h"
 #include "client/pull/key_files.h"
 #include "client/pull/target.h"
 
-/* Optional callbacks with which the caller can end an update, by returning nonzero with `failure`
- * set. They may run the client and so change the mirror, because the candidate is already
- * written. */
+/* Optional callbacks that run during an update. A callback aborts the update by returning nonzero
+ * with `failure` set. It may send requests to the cluster: that can change pull's copy of the keys,
+ * but the new files are already written by then. */
 struct update_guard {
     int (*before_prepare)(void *data, struct failure *failure);
     int (*before_switch)(void *data, const struct tree_listing *old_files, struct failure *failure);
     void *data;
 };
 
-/* The caller sets the first group of members, and pull_update_run() sets the second. */
+/* The caller sets the members from `target` to `may_be_undone`. pull_update_run() stores its
+ * results in the others. */
 struct pull_update {
     struct pull_target *target;
     const struct pull_hooks *hooks;
-    struct key_files keys; /* accepted by key_files_check() */
+    struct key_files keys; /* must have passed key_files_check() */
     uint64_t revision;
     struct update_guard guard;
-    /* The caller may roll this update back. It must then call key_files_note_pushed() itself, once
-     * it has accepted the update. */
+    /* Set it if the caller may roll this update back. pull_update_run() then leaves the call of
+     * key_files_note_pushed() to the caller, who makes it once the update is final. */
     bool may_be_undone;
 
     bool changed;
@@ -30,6 +31,6 @@ struct pull_update {
     struct job_outcome prepared; /* the exit status and output of --prepare= */
 };
 
-/* Builds and checks a candidate, and exchanges it with the directory if the two differ. Returns 0,
- * or nonzero with `failure` set. */
+/* Builds the new version in a separate directory, and checks it. If it differs from the pulled
+ * directory, swaps the two. Returns 0, or nonzero with `failure` set. */
 int pull_update_run(struct pull_update *update, struct failure *failure);
