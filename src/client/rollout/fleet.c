@@ -33,8 +33,8 @@ static int read_range(struct fleet *fleet, const char *range, struct failure *fa
     return scan_prefix(fleet->invocation, (struct prefix_scan){range, 0, take_key, fleet}, failure);
 }
 
-/* Also reads the reports of enclosing prefixes, whose machines get these keys too. Those are
- * skipped if the user's role does not cover them. */
+/* Reads the machines' reports for fleet->prefix. A machine that pulls "a/" also gets the keys of
+ * "a/b/", so the reports for enclosing prefixes are read too, if the user's role allows it. */
 static int read_reports(struct fleet *fleet) {
     _cleanup_free_ char *range = xasprintf(ROLLOUT_ROOT "%s", fleet->prefix);
     struct failure failure = {0};
@@ -60,7 +60,9 @@ static int read_reports(struct fleet *fleet) {
     return r != 0 ? fail_call(fleet->invocation, r, NULL, &failure) : 0;
 }
 
-/* Returns the newest reported version, or an empty ID if all reports predate the push. */
+/* For a user who may not read the keys, takes their version from the newest record instead: a
+ * machine's report, or the record of the last push. Returns an empty ID if all records are older
+ * than the push that is being waited for. */
 static struct version_id newest_reported(const struct fleet *fleet, const struct rollout *rollout) {
     struct version_id id = rollout->push.version;
     uint64_t newest = rollout->push.revision;
@@ -120,16 +122,18 @@ static void merge_reports(struct rollout *rollout) {
     rollout->machine_count = kept;
 }
 
-/* Whether the report is about the current version, and not from before the push. */
+/* Whether a machine's report is about the version that the keys have now. When waiting for a push,
+ * the report must also be newer than that push. */
 static bool is_up_to_date(const struct fleet *fleet, const struct rollout *rollout,
                           const struct rollout_report *report) {
     return version_equal(report->wanted, rollout->version.id) &&
            (report->seen > fleet->changed_after || !starts_with(fleet->prefix, rollout->prefix));
 }
 
-/* Whether a machine that runs the pull of release 0.8.0 is waiting. Two kinds of failure on another
- * machine stop such a pull, but not a newer one: a failure after a change of backends (keys with a
- * lease), and a failure with a version that was already completed. */
+/* Whether any waiting machine runs the pull of release 0.8.0. Such a pull stops in two cases in
+ * which newer ones continue:
+ * - Another machine has failed after a change of the keys with a lease.
+ * - Another machine has failed with a version that was already rolled out completely. */
 static bool has_waiting_old_pull(const struct rollout *rollout) {
     for (size_t i = 0; i < rollout->machine_count; i++) {
         const struct rollout_entry *machine = &rollout->machines[i];
@@ -192,8 +196,9 @@ static void judge_machine(struct fleet *fleet, const struct rollout *rollout,
     fleet->running++;
     fleet->current += machine->state == MACHINE_CURRENT;
     fleet->pending += machine->state == MACHINE_WAITING || machine->state == MACHINE_UPDATING;
-    /* Show a machine as failed if it is still broken after its rollback. This comes after the
-     * counting, so that a waiting machine still counts as pending: its next turn may repair it. */
+    /* Show a machine as failed if its rollback has not repaired it. Do so only after the counters
+     * above are updated: if the machine is waiting for a new version, which may repair it, it must
+     * still count as pending. */
     if (report->place == PLACE_FIRST &&
         (machine->state == MACHINE_WAITING || machine->state == MACHINE_STOPPED)) {
         machine->state = MACHINE_FAILED;
@@ -211,8 +216,8 @@ static void judge_rollout(struct fleet *fleet, struct rollout *rollout) {
     fleet->is_stopped |= rollout_stop(rollout) != NULL;
     for (size_t i = 0; i < rollout->machine_count; i++)
         judge_machine(fleet, rollout, &rollout->machines[i]);
-    /* Note a prefix whose machines are all absent. Skip this for a push (`revision` is set),
-     * because a push waits only for running machines. */
+    /* Remember a prefix that has known machines, none of which is running. "push --wait", which
+     * sets `revision`, ignores such prefixes, because it waits only for running machines. */
     if (fleet->revision == 0 && starts_with(rollout->prefix, fleet->prefix) &&
         rollout->machine_count > 0 && fleet->running == running_before)
         fleet->deserted = rollout->prefix;

@@ -1,32 +1,38 @@
-/* Reads the reports, and concludes where each rollout stands. */
+/* Reads the reports that the pulling machines write to the cluster, and works out how far each
+ * rollout has got. */
 #pragma once
 
 #include "client/core/invocation.h"
 #include "client/rollout/rules.h"
 
-/* The caller sets the first group of members, and zeroes the rest. */
+/* The rollouts that affect one prefix, with the states of their machines. The caller sets the
+ * members from `invocation` to `only_trials`, and zeroes the rest. */
 struct fleet {
     struct invocation *invocation;
     /* Selects the rollouts whose keys overlap this prefix. An empty prefix selects all. */
     const char *prefix;
-    uint64_t revision; /* the revision whose versions the machines should have; 0: the latest */
-    uint64_t changed_after; /* a push has changed the prefix after this revision; 0: no push */
-    /* Makes fleet_read() skip the rollouts that have no running or failed trial, which saves
-     * reading their keys. */
+    /* The machines should have the keys as of this revision. 0 means the latest keys. */
+    uint64_t revision;
+    /* When waiting for a push: a revision from before the push changed the keys. Otherwise 0. */
+    uint64_t changed_after;
+    /* Makes fleet_read() evaluate only the rollouts in which a machine is trying a version, or has
+     * failed with one. That saves reading the keys of the other rollouts. */
     bool only_trials;
 
     struct rollout *rollouts;
     size_t count;
-    /* The user may lack permission to read the reports of a prefix that encloses `prefix`, such as
-     * "a/" for "a/b/". This is the length of the longest such prefix, or 0. */
+    /* fleet_read() also reads the reports of enclosing prefixes, such as "a/" for "a/b/". This is
+     * the length of the longest one for which permission was denied, or 0. Later calls skip the
+     * prefixes up to this length. */
     size_t denied_size;
 
-    /* Counts of machines. The running ones that are neither current nor pending are stuck. */
+    /* How many machines run a pull, how many of those have installed the version, and how many are
+     * still waiting or updating. The other running machines have failed or are blocked. */
     size_t running, current, pending;
     size_t vanished;      /* machines that became absent while they were installing the push */
     const char *deserted; /* a prefix within `prefix` whose machines are all absent */
     bool is_stopped;
-    /* A machine has seen that the prefix changed to another version after `revision`. */
+    /* The keys have changed again since `revision`: a machine reports a newer version. */
     bool is_superseded;
 };
 
@@ -34,8 +40,9 @@ struct fleet {
     for (struct rollout * (rollout) = (fleet)->rollouts; \
          (rollout) && (rollout) < (fleet)->rollouts + (fleet)->count; (rollout)++)
 
-/* Reads and judges the selected rollouts, and returns an exit status. A repeated call reads the
- * reports again, but keeps the versions of the first call. */
+/* Reads the reports of the selected rollouts, and works out the state of each machine. Returns an
+ * exit status. A repeated call reads the reports again, but not the pushed keys, so it compares the
+ * machines with the same version as before. */
 int fleet_read(struct fleet *fleet);
 void fleet_deinit(struct fleet *fleet);
 
@@ -44,5 +51,6 @@ static inline bool fleet_is_complete(const struct fleet *fleet) {
            !fleet->is_stopped && !fleet->deserted;
 }
 
-/* The trial that stops the rollout, or NULL. */
+/* If the rollout is stopped, returns the report of the failed attempt that has stopped it.
+ * Otherwise returns NULL. */
 const struct rollout_report *rollout_stop(const struct rollout *rollout);

@@ -47,8 +47,8 @@ const char *report_reason(const struct rollout_report *report) {
 
 /* ---- JSON ---- */
 
-/* A member of a record: a string of `size` bytes, or a uint64_t if `size` is 0. Empty strings and
- * zeros are not encoded. */
+/* Describes one member of a struct for the conversion to and from JSON. The member is a char array
+ * of `size` bytes, or a uint64_t if `size` is 0. The JSON omits empty strings and zeros. */
 struct record_field {
     const char *name;
     size_t offset, size;
@@ -76,7 +76,8 @@ static const struct record_field push_fields[] = {
     {0},
 };
 
-/* Adds the record's fields to `object`, and frees the object. Returns its malloc'd JSON text. */
+/* Adds the fields of `record` to the JSON `object`, and returns the result as malloc'd text. Frees
+ * `object`. */
 static char *encode(struct json_object *object, const struct record_field *field,
                     const void *record) {
     char *text;

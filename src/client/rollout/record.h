@@ -8,23 +8,30 @@
 #include "client/compare/rollout_root.h"
 #include "client/rollout/version.h"
 
-#define ROLLOUT_RUNNING "running/" /* the report of each pull, attached to its lease */
-#define ROLLOUT_LAST "last/"       /* copies without a lease, which keep absent machines listed */
-#define ROLLOUT_QUEUE "queue"      /* the lock whose holder has the turn */
-#define ROLLOUT_TRIALS "trial/"    /* the reports of trials that are running or have failed */
-#define ROLLOUT_COMPLETED "completed" /* a report whose `held` is the completed version */
-#define ROLLOUT_PUSH "push"           /* a struct push_record */
+/* The report of each running pull, attached to that pull's lease. */
+#define ROLLOUT_RUNNING "running/"
+/* A permanent copy of each report, so that a machine stays listed after its pull ends. */
+#define ROLLOUT_LAST "last/"
+/* The lock that a machine holds while it installs a version with --one-at-a-time. */
+#define ROLLOUT_QUEUE "queue"
+/* A "trial" is the report of a machine that is trying a new version, or has failed with it. */
+#define ROLLOUT_TRIALS "trial/"
+/* A machine's report, whose `held` names the last version that was rolled out completely. */
+#define ROLLOUT_COMPLETED "completed"
+/* Who has pushed last, as a struct push_record. */
+#define ROLLOUT_PUSH "push"
 
-/* What a machine is trying: a new version of the pushed files (TRIAL_VERSION), or a change of the
- * keys with a lease (TRIAL_LEASED). Only pulls of release 0.8.0 write and honour TRIAL_LEASED. */
+/* A trial key records that a machine is trying a change. TRIAL_VERSION is for a new version of the
+ * pushed files. TRIAL_LEASED is for a change of the keys with a lease; only pulls of release 0.8.0
+ * write and honour that kind. */
 enum trial_kind { TRIAL_VERSION, TRIAL_LEASED, TRIAL_KIND_COUNT };
 
-/* A machine's place in the order in which machines take an untried version. Reports store these
- * numbers. */
+/* Whether a machine tries a new version before or after the other machines. The numeric values are
+ * stored in the cluster, and must not change. */
 enum machine_place {
     PLACE_NORMAL,
     PLACE_FIRST, /* a version has broken the machine, and the rollback has not repaired it */
-    PLACE_LAST,  /* the machine fails for reasons of its own, so it is a poor test of a version */
+    PLACE_LAST,  /* the machine has a local problem, and might fail with a good version too */
     PLACE_NONE,  /* the pull runs without --one-at-a-time */
 };
 
@@ -33,7 +40,7 @@ enum machine_state {
     MACHINE_UPDATING,
     MACHINE_CURRENT,
     MACHINE_REJECTED, /* the update has failed before it installed the new files */
-    MACHINE_FAILED,   /* the command has failed */
+    MACHINE_FAILED,   /* the command, or a later step of the update, has failed */
     MACHINE_DENIED,   /* the machine may not read the keys */
     /* The states from here on never appear in a machine's report. fleet_read() derives them from
      * the rollout's records. */
@@ -45,25 +52,26 @@ enum { REPORT_OUTPUT_MAX = 1000 };
 
 struct rollout_report {
     char host[256], directory[1024];
-    struct version_id id;   /* tells machines with one name apart; empty for a pull of 0.8.0 */
+    /* Distinguishes machines that have the same host name. Release 0.8.0 leaves it empty. */
+    struct version_id id;
     struct version_id held; /* the version that is in the directory */
     uint64_t revision;      /* the revision that is in the directory */
     uint64_t place;         /* an enum machine_place */
 
     struct version_id wanted; /* the newest version that the machine has seen */
-    /* A revision at which the machine has seen that the prefix had the version `wanted`. */
+    /* A revision at which the machine saw `wanted`. */
     uint64_t seen;
     enum machine_state state; /* the machine's progress with the wanted version */
     char reason[1024];
     char output[2 * REPORT_OUTPUT_MAX]; /* a failed hook's output, from version_encrypt() */
 
-    uint64_t token; /* only in a trial: the fencing token of the turn's lock */
+    uint64_t token; /* only in a trial key: the fencing token of the rollout's lock */
 };
 
 struct push_record {
     char user[256], host[256];
     uint64_t time, revision;
-    uint64_t undo; /* the revision in the revert command that the push has printed; 0: unknown */
+    uint64_t undo; /* the revision to revert to in order to undo the push; 0: unknown */
     struct version_id version;
 };
 
@@ -71,8 +79,8 @@ struct push_record {
 
 char *rollout_key(const char *prefix, const char *name);
 char *record_key_text(const struct raftkv_item *item);
-/* Whether the prefix is below ROLLOUT_ROOT. Such a prefix gets no records, because writing them
- * could change its version. */
+/* Whether the prefix is below ROLLOUT_ROOT, where rollouts keep their own records. A push or pull
+ * of such a prefix writes no records, because they could change the very keys that it copies. */
 bool rollout_is_own_prefix(const char *prefix);
 const char *trial_key_name(enum trial_kind kind);
 const char *machine_state_name(enum machine_state state);
@@ -82,7 +90,8 @@ bool report_is_same_machine(const struct rollout_report *a, const struct rollout
  * sentence says that the rollback has failed, or that the machine vanished during its update. */
 const char *report_reason(const struct rollout_report *report);
 
-/* Decoding returns false if the value is no such record. Decoded texts are safe for a terminal. */
+/* These functions convert records to and from JSON. The decoders return false for an invalid
+ * record. They escape all strings, so that the strings are safe to print on a terminal. */
 char *report_encode(const struct rollout_report *report);
 bool report_decode(struct raftkv_bytes value, struct rollout_report *ret);
 char *push_record_encode(const struct push_record *record);

@@ -1,11 +1,13 @@
 /*
  * A machine's report must be up to date while its pull runs, and must disappear when the pull ends.
- * The reporter therefore attaches it to a session:
+ * The reporter therefore attaches the report's key to the lease of a session:
  *
- * 1. It reads its own key. That tests the permission without a write, and finds the lease of a pull
- *    that was killed here, which would keep its place in the queue.
+ * 1. It reads the key, which tests the permission without a write. If a killed pull has left the
+ *    key behind, the reporter revokes that pull's lease. Otherwise the dead pull would stay in the
+ *    queue for the rollout's lock.
  * 2. It starts a session.
- * 3. It writes the report, one request at a time, so that an older one cannot overtake.
+ * 3. It writes the report after each change. Only one write is in flight at a time, so that an
+ *    older report cannot overwrite a newer one.
  *
  * When the session ends, the reporter starts again at step 1.
  */
@@ -47,8 +49,9 @@ void reporter_init(struct reporter *reporter, const char *prefix, const char *di
     gethostname(host, sizeof host - 1);
     escape_line(report->host, sizeof report->host, host);
     escape_line(report->directory, sizeof report->directory, directory);
-    /* The key in running/ depends on the machine ID, because two running machines may share a host
-     * name. The key in last/ does not, because a reinstalled machine gets a new ID, and must not be
+    /* The report is stored under two keys. The name of the key in running/ is derived from the
+     * machine ID too, because two running machines may share a host name. The name of the permanent
+     * copy in last/ leaves that ID out, so that a reinstalled machine, which has a new ID, is not
      * listed twice. */
     (void)sd_id128_get_machine(&machine);
     report->id = id_of_machine(report, machine);
@@ -87,8 +90,9 @@ static char *describe_obstacle(const struct reporter *reporter,
                      reporter->prefix);
 }
 
-/* Schedules the next attempt, and logs a refusal once. An outage is not logged here, because pull
- * logs that it cannot read its keys. */
+/* Schedules another attempt to write the report. If the cluster refuses the report, logs that the
+ * first time. An outage is not logged here, because pull already logs that it cannot read its
+ * keys. */
 static void retry_later(struct reporter *reporter, const struct raftkv_failure *failure) {
     bool is_refusal =
         failure->code == RAFTKV_ERROR_PERMISSION_DENIED || failure->code == RAFTKV_ERROR_NO_SPACE ||
@@ -119,14 +123,16 @@ static void take_own_key(void *data, const struct raftkv_answer *answer) {
         retry_later(reporter, failure);
         return;
     }
-    /* Revoke the lease of an earlier pull only once. Otherwise two clones of a machine would keep
-     * ending each other's sessions. */
+    /* If an earlier pull on this machine has left its report behind, revoke its lease. Do so only
+     * at the first session: two clones of a machine share the key, and would otherwise keep
+     * revoking each other's leases. */
     if (item && item->lease != 0 && !reporter->has_ended_predecessor)
         raftkv_call_async(reporter->client, raftkv_revoke_lease(item->lease), ignore_answer, NULL);
     reporter->has_ended_predecessor = true;
     reporter->session = raftkv_session_new(reporter->client, reporter->ttl_ms, NULL, NULL);
     reporter->session_count++;
-    /* A restore of the cluster may bring back an outdated report, which must expire. */
+    /* Restoring the cluster from a backup may bring back an outdated report of this machine. End
+     * the session in that case, so that the old report expires with the session's lease. */
     session_end_at_restore(reporter->session);
 }
 

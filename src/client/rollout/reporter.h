@@ -1,5 +1,5 @@
-/* Keeps the report of one pull in the cluster, and writes it only after a change. Only
- * reporter_flush() blocks. */
+/* Publishes a pull's report, which says which version the machine has, as a key in the cluster. The
+ * key is written only when the report changes. Only reporter_flush() blocks. */
 #pragma once
 
 #include "client/rollout/record.h"
@@ -24,13 +24,16 @@ struct reporter {
     char *obstacle; /* why the cluster refuses the report; NULL if it is accepted */
 };
 
-/* The prefix must outlive the reporter. The machine counts as absent after `ttl_ms` of silence. */
+/* Sets up the report for a pull of `prefix` into `directory`. `prefix` must outlive the reporter.
+ * The machine counts as absent once the cluster has not heard from it for `ttl_ms`. */
 void reporter_init(struct reporter *reporter, const char *prefix, const char *directory,
                    uint32_t ttl_ms);
-/* Ends the session, and continues with this client. Call it before the previous client is freed. */
+/* Ends the reporter's session, and makes the reporter use `client` from now on. Call it before the
+ * previous client is freed. */
 void reporter_set_client(struct reporter *reporter, struct raftkv_client *client);
-/* Sends the next request, if one is due. Call it after the client's events and after changes of the
- * report. Returns the latest time for the next call, on the clock of loop_now(). */
+/* Sends the next request that is needed to publish the report, if any. Call it after
+ * raftkv_client_process(), and after each change of the report. Returns the time by which it must
+ * be called again, on the clock of loop_now(). */
 uint64_t reporter_advance(struct reporter *reporter);
 /* Sends a changed report, and waits until the write has succeeded, failed or timed out. */
 void reporter_flush(struct reporter *reporter);

@@ -18,10 +18,10 @@
 enum { POLL_MIN_MS = 50, POLL_MAX_MS = 500 };
 /* The shortest time between two lines of progress, when the output is not a terminal. */
 enum { PROGRESS_LINE_MS = 2000 };
-/* How long --wait waits for a machine that has become absent. After an outage, a pull looks absent
- * until it has a new lease. */
+/* How long "push --wait" waits for a machine to come back after its report has expired. After an
+ * outage of the cluster, a healthy pull needs a moment to get a new lease and report again. */
 enum { RETURN_MS = 5000 };
-/* How many writes the search for the completed version goes back. Each step reads the prefix. */
+/* How many revisions search_before_puts() tests at most. Each test reads the whole prefix. */
 enum { STEPS_BACK_MAX = 16 };
 
 static int judge(const struct fleet *fleet) {
@@ -60,8 +60,8 @@ static void show(const struct fleet *fleet) {
 
 /* ---- rollout ---- */
 
-/* Deletes the entry's key only if the key has not changed since it was read. A machine may have
- * started its turn or restarted its pull meanwhile, and its new record must not be deleted. */
+/* Deletes one of a rollout's records, but only if it has not changed since it was read. A machine
+ * may have written a new record to the same key meanwhile, which must be kept. */
 static int delete_entry(struct invocation *invocation, const struct rollout_entry *entry) {
     Raftkv__V1__DeleteRequest body = RAFTKV__V1__DELETE_REQUEST__INIT;
     Raftkv__V1__Compare unchanged = RAFTKV__V1__COMPARE__INIT;
@@ -161,8 +161,8 @@ static void discard_failure(struct command_failure *failure) {
     *failure = (struct command_failure){.advice = failure->advice};
 }
 
-/* Returns `revision` if the prefix had the rollout's last completed version at that revision.
- * Otherwise returns 0. */
+/* Tests whether the keys at `revision` were the last version whose rollout was completed. Returns
+ * `revision` if so, and otherwise 0. */
 static uint64_t if_completed_at(const struct fleet *fleet, const struct rollout *rollout,
                                 uint64_t revision) {
     struct rollout_version version;
@@ -181,10 +181,11 @@ static void note_last_put(void *data, const struct raftkv_item *item) {
         *revision = MAX(*revision, item->modify_revision);
 }
 
-/* Searches the history for a revision at which the prefix had the last completed version. Returns
- * that revision, or 0. The search goes back from put to put, and tests the revision just before
- * each one. It cannot see deletes, so it fails if the first change after the completed version was
- * a delete. */
+/* Searches the history for a revision at which the keys were the last completely rolled-out
+ * version. Returns that revision, or 0.
+ *
+ * The search walks back through the puts, and tests the revision just before each one. It cannot
+ * see deletes, so it fails if the first change after the wanted version was a delete. */
 static uint64_t search_before_puts(const struct fleet *fleet, const struct rollout *stopped) {
     uint64_t revision = 0;
 
@@ -195,8 +196,8 @@ static uint64_t search_before_puts(const struct fleet *fleet, const struct rollo
 
         if (scan_prefix(fleet->invocation, scan, &ignored) != 0 || last_put == 0)
             return 0;
-        /* A put later than `revision` means that `revision` has been compacted, and that the scan
-         * has read the latest keys instead. */
+        /* If `revision` has been compacted, scan_prefix() reads the latest keys instead. A key that
+         * is newer than `revision` reveals that, and ends the search. */
         if (step > 0 && last_put > revision)
             return 0;
         revision = last_put - 1;
@@ -206,9 +207,9 @@ static uint64_t search_before_puts(const struct fleet *fleet, const struct rollo
     return 0;
 }
 
-/* Returns a revision at which the prefix had the completed version, or 0. The revision that the
- * last push has printed is preferred, because the revision in the machines' reports may be weeks
- * old and compacted. */
+/* Returns a revision at which the keys were the last completely rolled-out version, or 0. It first
+ * tests the revisions that pushes have suggested for undoing them. The revision in the machines'
+ * reports comes last, because it may be weeks old and already compacted. */
 static uint64_t find_completed_revision(const struct fleet *fleet, const struct rollout *stopped,
                                         uint64_t printed) {
     uint64_t revision = if_completed_at(fleet, stopped, printed);
@@ -216,18 +217,19 @@ static uint64_t find_completed_revision(const struct fleet *fleet, const struct 
     ROLLOUT_EACH(rollout, fleet) {
         revision = revision ?: if_completed_at(fleet, stopped, rollout->push.undo);
     }
-    /* Search the older history only if the selected prefix lies within the stopped rollout's
-     * prefix. Reverting a wider prefix to such a revision would also undo the pushes for other
-     * services. */
+    /* Do not search further back if the pushed prefix is wider than the stopped rollout's, such as
+     * "a/" for a rollout of "a/b/". Reverting all of "a/" to an old revision would also undo the
+     * pushes for other services. */
     if (revision > 0 || !starts_with(fleet->prefix, stopped->prefix))
         return revision;
     return search_before_puts(fleet, stopped)
                ?: if_completed_at(fleet, stopped, rollout_completed(stopped)->revision);
 }
 
-/* If a rollout is stopped, returns a revision to revert to: one that had the last version that the
- * machines have completed. Returns 0 if no rollout is stopped, or no such revision is found.
- * `printed` is the revision in the revert command that this push has printed, or 0. */
+/* Finds the revision to which the user should revert after a rollout has stopped. At that revision,
+ * the keys were the last version whose rollout was completed. Returns 0 if no rollout is stopped,
+ * or if no such revision is found. `printed` is tested first: it is the revision that this push has
+ * suggested for undoing it, or 0. */
 static uint64_t find_way_back(const struct fleet *fleet, uint64_t printed) {
     ROLLOUT_EACH(rollout, fleet) {
         struct version_id completed = rollout_completed(rollout)->held;
@@ -252,7 +254,8 @@ uint64_t rollout_undo_revision(struct invocation *invocation, const char *prefix
 
     if (fleet_read(&fleet) == 0)
         return find_way_back(&fleet, 0);
-    discard_failure(&invocation->failure); /* a push needs no permission to read the reports */
+    /* Ignore the error, because a user may push without permission to read the reports. */
+    discard_failure(&invocation->failure);
     return 0;
 }
 
@@ -284,8 +287,8 @@ static void describe_pusher(struct invocation *invocation, struct push_record *r
     gethostname(record->host, sizeof record->host - 1);
 }
 
-/* Writes the push record. Errors are ignored, because the keys are already pushed, and the user's
- * role need not cover the record. */
+/* Records in the cluster who has pushed which version, for "raftkvctl rollout". Errors are ignored,
+ * because the push itself has succeeded, and the user may lack permission to write this record. */
 static void record_push(struct invocation *invocation, const char *prefix,
                         struct push_revisions push) {
     struct push_record record = {
@@ -328,8 +331,8 @@ static int read_despite_outage(struct fleet *fleet, uint64_t start) {
     }
 }
 
-/* Carries out --wait. It lists the reports periodically instead of watching them, because the turns
- * of a large fleet would cause too many events. */
+/* Implements "push --wait". It polls the machines' reports instead of watching them, because a
+ * rollout to many machines would cause too many watch events. */
 static int wait_for_machines(struct fleet *fleet, uint64_t undo_revision) {
     uint64_t start = transport_now(), told_at = start, return_by = 0;
     size_t told = SIZE_MAX, most_running = 0;

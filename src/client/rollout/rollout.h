@@ -11,18 +11,21 @@
 
 int run_rollout(struct invocation *invocation, const struct arguments *arguments);
 
-/* Refuses --wait if the reports cannot be read. */
+/* Call it before a push, so that "push --wait" fails without writing any key if the machines'
+ * reports cannot be read. */
 int rollout_before_push(struct invocation *invocation, const char *prefix);
-/* If a rollout of the prefix is stopped, returns a revision that had the completed version, so that
- * undoing the next push does not install the stopped version again. Otherwise returns 0. */
+/* A push prints a revert command for undoing it. If the prefix's rollout is stopped, that command
+ * must not lead back to the version that has failed. In that case, this function returns a revision
+ * with the last version whose rollout was completed. Otherwise it returns 0. */
 uint64_t rollout_undo_revision(struct invocation *invocation, const char *prefix);
 
 struct push_revisions {
-    uint64_t changed_after; /* the push has changed keys after this revision; 0: it changed none */
+    uint64_t changed_after; /* a revision from before the push; 0: the push changed no key */
     uint64_t written;       /* a revision at which the keys were equal to the pushed files */
-    uint64_t undo;          /* the revision in the printed revert command; 0: none was printed */
+    uint64_t undo;          /* the revision to revert to in order to undo the push, or 0 */
 };
 
-/* Records who has pushed. With --wait, then waits for the machines and shows their reports. */
+/* Call it after a push. If the push has changed keys, records who has pushed. With --wait, it then
+ * waits for the machines to install the files, and shows their reports. */
 int rollout_after_push(struct invocation *invocation, const char *prefix,
                        struct push_revisions push);

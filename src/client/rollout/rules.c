@@ -55,10 +55,12 @@ static bool takes_turns(const struct rollout_entry *machine) {
     return machine->state != MACHINE_ABSENT && machine->report.place != PLACE_NONE;
 }
 
-/* Whether the machine `other` must also install the version that the machine `holder` has, before
- * that version counts as completed. It need not if it fails for a local reason, or if its pull
- * started after `holder` had finished. These exceptions apply only if `holder` is current, and no
- * version has broken `other`. */
+/* The machine `holder` has installed a version. Returns whether the machine `other` must install it
+ * too before the version's rollout counts as completed.
+ *
+ * The answer is always yes while `holder` is not in the state MACHINE_CURRENT, or while a bad
+ * version has left `other` broken. Otherwise the rollout skips two kinds of machine: those that
+ * fail for a local reason, and those whose pull started after `holder` had finished. */
 static bool is_awaited(const struct rollout_entry *other, const struct rollout_entry *holder) {
     if (holder->report.state != MACHINE_CURRENT || other->report.place == PLACE_FIRST)
         return true;
@@ -72,7 +74,8 @@ static bool holds_completed(const struct rollout *rollout, const struct rollout_
     if (!takes_turns(holder) || !*held.text ||
         version_equal(held, rollout->trials[TRIAL_VERSION].report.wanted))
         return false;
-    /* A machine that returns with old files must not make its old version the completed one. */
+    /* A machine that was offline may come back with outdated files. Their version must not replace
+     * a newer one that is already recorded as completed. */
     if (!version_equal(held, rollout->version.id) &&
         holder->report.revision <= rollout->completed.report.revision)
         return false;

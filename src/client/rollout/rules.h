@@ -1,6 +1,7 @@
 /*
- * The records of one prefix, and the rules that follow from them: which version is completed, and
- * which machine has to wait for another. Pulls and the rollout command share these rules.
+ * The rollout records of one prefix, such as the machines' reports, and the rules for evaluating
+ * them. The rules decide when a version's rollout is completed, and which machine has to wait for
+ * another. Both pull and the rollout command use them.
  */
 #pragma once
 
@@ -22,14 +23,15 @@ struct rollout_entry {
 struct rollout {
     char *prefix;
     enum { FILES_UNREAD, FILES_READ, FILES_DENIED } files;
-    /* The version that the prefix has now. With FILES_DENIED, only its ID is set. */
+    /* The version that the prefix has now. If the user may not read the keys (FILES_DENIED), only
+     * its ID is set. */
     struct rollout_version version;
 
     struct push_record push; /* zeroed: no push is recorded */
     struct rollout_entry *machines;
     size_t machine_count;
     struct rollout_entry trials[TRIAL_KIND_COUNT], completed;
-    uint64_t token; /* the fencing token of the running turn; 0: no machine has the turn */
+    uint64_t token; /* the fencing token of the rollout's lock; 0: no machine holds it */
 };
 
 /* Decodes a key from the rollout's folder, and adds its record to the rollout. The name is relative
@@ -38,14 +40,16 @@ void rollout_add_record(struct rollout *rollout, const char *name, const struct 
 /* Frees all records, and keeps `prefix`, `files` and `version`. */
 void rollout_drop_records(struct rollout *rollout);
 
-/* Finds the last completed version, that is, the last one that the running machines have installed.
- * Returns a report whose `held` and `revision` identify it; `held` is empty if there is none. The
- * result is a machine's report if the reports show a completed version, and otherwise the record in
- * the key "completed". */
+/* Finds the last completed version, that is, the last one that the running machines have finished
+ * installing. Returns a report whose `held` and `revision` identify that version; `held` is empty
+ * if there is none. The machines' own reports are checked first. If they show no completed version,
+ * the result is the report stored in the key "completed". */
 const struct rollout_report *rollout_completed(const struct rollout *rollout);
 
-/* Whether this machine must write a trial before it installs the current version, so that its
- * failure would stop the other machines. */
+/* Whether the current version is still unproven for `machine`. If so, the machine must write a
+ * trial key before it installs the version, so that a failure stops the other machines. No trial is
+ * needed for the version that the machine already has, for the last completed version, or if all
+ * keys have a lease. */
 bool rollout_needs_trial(const struct rollout *rollout, const struct rollout_report *machine);
 
 /* Whether the machine has reported that it cannot install the current version. */

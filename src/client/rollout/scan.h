@@ -1,6 +1,6 @@
 /* Reads the keys of a prefix at a revision, page by page. If the revision is 0 or has been
- * compacted, the latest keys are read. Functions return as transport_call_checked() does, so that
- * the caller can tolerate a refusal. */
+ * compacted, the latest keys are read. Functions return 0, or an error of transport_call_checked().
+ * They do not fail the command, so the caller can ignore an error such as PermissionDenied. */
 #pragma once
 
 #include "client/core/invocation.h"

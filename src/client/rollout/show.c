@@ -5,7 +5,9 @@
 #include "client/output/json.h"
 #include "client/output/text.h"
 
-/* Returns malloc'd lines that are safe for a terminal, each after `indent`, or NULL. */
+/* Decrypts the output of the failed hook in the report `problem`. Returns it as malloc'd text,
+ * escaped for a terminal, with `indent` before each line. Returns NULL if there is no output that
+ * the user may read. */
 static char *output_of(const struct rollout *rollout, const struct rollout_report *problem,
                        const char *indent) {
     _cleanup_free_ char *text =

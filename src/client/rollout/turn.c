@@ -40,8 +40,8 @@ static int call(const struct rollout_turn *turn, struct raftkv_request *request,
     struct raftkv_client *client = turn->reporter->client;
     int r;
 
-    /* Wait for a node to come back, because the command may have restarted the network or the only
-     * node. */
+    /* If no node is reachable, wait instead of failing at once. The user's command may just have
+     * restarted the network, or the cluster's only node. */
     raftkv_client_set_wait_for_nodes(client, true);
     raftkv_request_set_timeout(request, turn->reporter->ttl_ms);
     r = raftkv_call(client, request, ret);
@@ -81,7 +81,8 @@ static int write_in_turn(struct rollout_turn *turn, const char *name,
 
     if (raftkv_lock_failure(turn->lock))
         return fail_lost(turn, failure);
-    check(turn->token > 0 && turn->reporter->session); /* the lock ends with the session */
+    /* The lock is still held, so the session that owns it must exist. */
+    check(turn->token > 0 && turn->reporter->session);
     transaction = raftkv_transaction();
     raftkv_request_if_number(transaction, raftkv_text(raftkv_lock_key(turn->lock)),
                              RAFTKV_CREATE_REVISION, RAFTKV_EQUAL, turn->token);
@@ -142,7 +143,8 @@ static char *name_of(const struct rollout_turn *turn, const struct raftkv_item *
     return xstrdup(starts_with(key, folder) ? key + strlen(folder) : "");
 }
 
-/* Adds the records whose names begin with `start`. */
+/* Reads the rollout's keys whose names begin with `start`, such as "running/", into
+ * turn->records. */
 static int list_records(struct rollout_turn *turn, const char *start, struct failure *failure) {
     _cleanup_free_ char *prefix = rollout_key(turn->reporter->prefix, start);
     struct raftkv_request *list = raftkv_list(raftkv_prefix(prefix));
@@ -241,7 +243,8 @@ static void take_probe(void *data, const struct raftkv_answer *answer) {
 
 int turn_probe(struct rollout_turn *turn, struct raftkv_client *fresh, uint32_t timeout_ms,
                struct failure *failure) {
-    struct raftkv_client *client = turn->reporter->client; /* it must keep renewing the lease */
+    /* Keep serving the regular client during the test, so that it renews the session's lease. */
+    struct raftkv_client *client = turn->reporter->client;
     struct raftkv_request *get = raftkv_get(raftkv_text(turn->reporter->running_key));
     struct probe probe = {-EINPROGRESS, failure};
 

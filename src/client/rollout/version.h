@@ -1,4 +1,5 @@
-/* Identifies a set of keys by its names and values, whichever command has written them. */
+/* A version identifies the contents of a prefix. It is a digest of the keys and their values, so it
+ * does not depend on when or how they were written. */
 #pragma once
 
 #include <openssl/evp.h>
@@ -7,14 +8,14 @@
 #include "library/raftkv.h"
 
 struct version_id {
-    char text[13]; /* hexadecimal; empty: unknown */
+    char text[13]; /* hexadecimal digits; empty if the version is unknown */
 };
 
 struct rollout_version {
     struct version_id id;
     size_t key_count;
-    /* A digest of the version's keys and values, which only a user who may read them all can
-     * compute. */
+    /* A digest of the version's keys and values. It serves as an encryption key, because only a
+     * user who may read all those keys can compute it. */
     uint8_t secret[32];
 };
 
@@ -32,11 +33,13 @@ void version_add(struct version_builder *builder, const struct raftkv_item *item
 /* Returns the version of the added keys, and releases the builder. */
 struct rollout_version version_finish(struct version_builder *builder);
 
-/* The version of a prefix is that of its pushed keys, which are those without a lease. */
+/* Computes the version of the keys in the mirror. Keys with a lease do not count, because they do
+ * not come from a push. */
 struct rollout_version version_of_mirror(const struct raftkv_mirror *mirror);
 
-/* Encrypts text for the readers of a version. Returns malloc'd base64, or NULL if the version has
- * no keys, and so no secret. */
+/* Encrypts `text` so that only a user who may read all keys of the version can decrypt it. Returns
+ * malloc'd base64. Returns NULL for a version without keys, whose secret anyone could compute. */
 char *version_encrypt(const struct rollout_version *version, struct bytes text);
-/* Returns a malloc'd string, or NULL if the text was not encrypted for this version. */
+/* Decrypts a result of version_encrypt(). Returns a malloc'd string, or NULL if the text was not
+ * encrypted with this version's secret. */
 char *version_decrypt(const struct rollout_version *version, const char *encrypted);
