@@ -1,7 +1,8 @@
 /*
- * A conflict on one key must not fail the whole batch, so each conditional item is a nested
- * transaction. One branch cannot hold that many operations, so the items are nested once more, in
- * groups.
+ * A batch is sent as one transaction. A conflict on one key must not fail the others, so each
+ * conditional write is a nested transaction of its own. A batch can have more writes than a
+ * transaction may have operations, so there are three levels: the batch, groups of writes, and
+ * single writes.
  */
 #include "client/write/batch.h"
 
@@ -32,7 +33,8 @@ _Static_assert(GROUPS_MAX + BATCH_ITEMS_MAX * (1 + COMPARES_MAX) + 2 <= TRANSACT
 struct batch *batch_new(struct invocation *invocation, bool conditional) {
     struct batch *batch = xcalloc(1, sizeof *batch);
 
-    /* A repeated batch writes the same values, or fails its conditions. Both are harmless. */
+    /* Sending a batch twice is harmless: the second attempt either writes the same values again, or
+     * fails its conditions. */
     batch->writes = (struct writes){.invocation = invocation, .repeatable = true};
     batch->conditional = conditional;
     return batch;
@@ -101,7 +103,7 @@ struct nested {
     Transaction transaction;
 };
 
-/* The messages for one item. */
+/* The protobuf messages that make up one item's part of the transaction. */
 struct part {
     struct batch_item *item;
     struct nested nested;
@@ -212,7 +214,8 @@ int lease_look_up(struct invocation *invocation, uint64_t lease, struct lease_id
     int r, status;
 
     body.lease = lease;
-    body.keys_from = bytes_field_of("\xff\xff"); /* skips the lease's keys */
+    /* The lease's keys are not needed, so start their list at a very high key. */
+    body.keys_from = bytes_field_of("\xff\xff");
     r = invocation_try(invocation, REQUEST_OF(LEASES, leases, &body), &response, &failure);
     *ret = (struct lease_identity){0};
     if (r == 0 && response_code(response) == ERROR_NOT_FOUND)
@@ -227,8 +230,9 @@ int lease_look_up(struct invocation *invocation, uint64_t lease, struct lease_id
     return status;
 }
 
-/* Leaves out the items whose lease has ended or is another user's. This is checked only after the
- * node has refused the batch, because a node with etcd's access rules lets users share leases. */
+/* After the node has refused a batch, marks the items whose lease has ended or belongs to another
+ * user, so that the next attempt skips them. Checking in advance would skip too much, because a
+ * node with etcd's access rules accepts another user's lease. */
 static int drop_unusable_leases(struct batch *batch, bool *ret_any) {
     for (struct batch_item *item = batch->items; item < batch->items + batch->count; item++) {
         struct lease_identity lease;
@@ -247,8 +251,8 @@ static int drop_unusable_leases(struct batch *batch, bool *ret_any) {
     return 0;
 }
 
-/* Adds the items that are still to be written. Returns whether one of their conditions needs the
- * history. */
+/* Adds the batch's unwritten items to the request. Returns whether any of them has an
+ * `absent_since` condition, which the node can check only with its history. */
 static bool add_writes(struct batch *batch, struct message *message) {
     bool needs_history = false;
 
@@ -273,7 +277,8 @@ static bool add_writes(struct batch *batch, struct message *message) {
     return needs_history;
 }
 
-/* Adds the guard's condition and write to the transaction that finish() has built. */
+/* Adds two things to the transaction that finish() has built: the condition that the key
+ * batch->guard still has its value, and a put that rewrites that key. */
 static void add_guard(struct batch *batch, struct message *message) {
     Transaction *transaction = &message->transaction;
     struct part *guard = &message->guard;
@@ -288,8 +293,8 @@ static void add_guard(struct batch *batch, struct message *message) {
             batch_operation_set(&guard->write, &batch->guard);
 }
 
-/* Returns the reason why a transaction could not check its conditions against the history, or
- * NULL. */
+/* A condition that needs the key history has failed with the error `code`. Returns an explanation
+ * for the user, or NULL if the error has nothing to do with the history. */
 static const char *history_obstacle(enum error_code code) {
     switch (code) {
     case ERROR_COMPACTED:
@@ -306,7 +311,8 @@ static const char *history_obstacle(enum error_code code) {
 /* Returns the error with which a transaction was refused, or ERROR_OK. `r` is the result of
  * writes_try(). */
 static enum error_code refusal_of(int r, const Response *response) {
-    /* The library itself refuses a request with an option that the node is too old to know. */
+    /* If r is not 0, no node has responded. ERROR_UNSUPPORTED still counts as a refusal: libraftkv
+     * returns it if the node is too old for an option of the request. */
     if (r != 0)
         return r == ERROR_UNSUPPORTED ? ERROR_UNSUPPORTED : ERROR_OK;
     return response_code(response);
@@ -383,8 +389,8 @@ int batch_write(struct batch *batch) {
 
 /* ---- comparing ---- */
 
-/* The node does the comparing, because the current values of a batch's keys may not fit into a
- * response. */
+/* Sends the values to the node for comparison. Fetching the current values instead could exceed the
+ * size limit of a response. */
 int batch_compare(struct batch *batch) {
     _cleanup_free_ struct message *message = xcalloc(1, sizeof *message);
     _cleanup_(response_free) Response *response = NULL;
@@ -399,8 +405,8 @@ int batch_compare(struct batch *batch) {
         if (item->deletes)
             continue;
         add_compare(part, RAFTKV__V1__COMPARE__TARGET_VALUE)->value = field_of(item->value);
-        /* Each comparison repeats the key. Do not compare the lease if the key and the value are so
-         * large that a third comparison would not fit into the request. */
+        /* Compare the lease too, if the request has room for it. Each comparison carries a copy of
+         * the key, so a third one may not fit if the key and the value are very large. */
         if (batch_item_size(item) <= CONDITIONAL_BYTES_MAX)
             add_compare(part, RAFTKV__V1__COMPARE__TARGET_LEASE)->lease = item->lease;
     }

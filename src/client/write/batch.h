@@ -11,7 +11,7 @@ enum { BATCH_ITEMS_MAX = 500 };
 
 enum batch_outcome {
     BATCH_WRITTEN,
-    BATCH_CONFLICT, /* the key is not as expected */
+    BATCH_CONFLICT, /* the key's modify revision is not the expected one */
     BATCH_LEASE_GONE,
     BATCH_NO_SPACE,
 };
@@ -35,16 +35,19 @@ struct batch_item {
 
 struct batch {
     struct writes writes;
-    /* Whether each item is written only if its key has the `expected` revision. A batch without
-     * these conditions holds fewer items. */
+    /* If true, each item is written only if its key has the modify revision `expected`. A
+     * conditional batch uses nested transactions, and so can hold more items than a plain one. */
     bool conditional;
-    /* A revision, or 0. If it is set, an item that expects a missing key is written only if the key
-     * has been missing ever since this revision. If the cluster cannot check that, batch_write()
-     * warns and sets this member to 0. */
+    /* Detects keys that another client has created and deleted again. If this revision is not 0, an
+     * item creates its key only if the key has not existed at any time since the revision. If the
+     * cluster cannot check that, batch_write() warns and sets this member to 0. */
     uint64_t absent_since;
-    bool tolerates_no_space; /* NoSpace gives the outcome BATCH_NO_SPACE instead of an error */
-    /* A key that guards all batches: batch_write() fails unless the key has this value, and
-     * rewrites the key with each batch. Key and value are borrowed. An empty key means no guard. */
+    /* If the cluster is full, the items get the outcome BATCH_NO_SPACE, and batch_write()
+     * succeeds. */
+    bool tolerates_no_space;
+    /* An optional key that shows that no other writer has taken over. batch_write() fails unless
+     * the key still has this value, and rewrites the key with each batch. Key and value are
+     * borrowed. An empty key turns the check off. */
     struct batch_item guard;
 
     struct batch_item items[BATCH_ITEMS_MAX];
@@ -70,14 +73,14 @@ bool batch_can_take(const struct batch *batch, const struct batch_item *item);
 /* Adds an item that fits, with copies of its key and value. */
 void batch_append(struct batch *batch, const struct batch_item *item);
 
-/* Writes the items in one transaction, and sets each `outcome`, which says if an item was left
- * out. */
+/* Writes the items in one transaction. Afterwards, each item's `outcome` says whether it was
+ * written, or why it was skipped. */
 int batch_write(struct batch *batch);
 /* Compares the items with the keys in the cluster, and sets each `state`. Writes nothing. */
 int batch_compare(struct batch *batch);
 
-/* The messages of one put or delete, for a caller that builds its own transaction from the
- * items. */
+/* The protobuf messages of one put or delete, for a caller that builds its own transaction from a
+ * batch's items. */
 struct batch_operation {
     Raftkv__V1__TransactionOperation operation;
     Raftkv__V1__PutRequest put;

@@ -65,9 +65,10 @@ static const char *path_below(int top, const char *path) {
     return rest;
 }
 
-/* Adds an --exclude= pattern in all three ways in which the user may have meant it: as a key, as a
- * path below the directory `top`, and as a path that the shell has completed. With only one
- * reading, push could publish a file that was to be left out. */
+/* Adds an --exclude= pattern in each way in which the user may have meant it, so that push does not
+ * publish a file by mistake. In "push conf app/", the file conf/secret can be named in three ways:
+ * by its key (app/secret), by its path in the pushed directory `top` (secret), or by the path that
+ * the shell completes (conf/secret). */
 static void add_pattern(struct exclusions *exclusions, int top, const char *pattern) {
     const char *prefix = exclusions->prefix;
     const char *path = without_dot(pattern), *rest = path_below(top, path);

@@ -1,30 +1,32 @@
-/* The --exclude= patterns of push, as patterns for whole keys. */
+/* Converts push's --exclude= patterns, which may name files, into patterns that match whole
+ * keys. */
 #pragma once
 
 #include "client/core/invocation.h"
 
 struct exclusion {
     const char *given;
-    size_t first, count; /* the entries of `patterns` that were made from `given` */
+    size_t first, count; /* the range in exclusions.patterns that was derived from `given` */
     bool has_matched;
 };
 
 /* A zeroed struct excludes nothing. */
 struct exclusions {
-    struct word_list patterns; /* owned */
+    /* The patterns for whole keys. This struct owns the strings. */
+    struct word_list patterns;
     struct exclusion *list;
     size_t count;
     const char *prefix;
 };
 
-/* Converts the --exclude= options. `top` is a descriptor of the pushed directory, and `prefix` is
- * borrowed. */
+/* Converts the --exclude= options into patterns for whole keys. `top` is a descriptor of the pushed
+ * directory, and `prefix` is borrowed. */
 void exclusions_init(struct exclusions *exclusions, const struct arguments *arguments,
                      const char *prefix, int top);
-/* Whether the key is left out. Records the patterns that match it. */
+/* Whether an --exclude= pattern matches the key. Sets `has_matched` for each pattern that does. */
 bool exclusions_match(struct exclusions *exclusions, const char *key);
-/* Returns an --exclude= pattern that would match this path without some of its leading directories,
- * or NULL. For example, "secret" misses "conf/secret". */
+/* Finds an --exclude= pattern that was probably meant for `path`, but lacks its leading
+ * directories, such as "secret" for "conf/secret". Returns that pattern, or NULL. */
 const char *exclusions_find_missed(const struct exclusions *exclusions, const char *path);
 /* Warns of each pattern that has matched no file, and matches no key of the selected prefix.
  * Returns an exit status. */

@@ -21,18 +21,20 @@
 struct import {
     struct invocation *invocation;
     struct source source;
-    uint64_t size;              /* the size of the input; 0: not known */
-    uint64_t total;             /* how many keys the validation of the input has counted */
-    bool is_typed;              /* the input is a terminal */
-    bool only_checks;           /* nothing is written yet */
-    uint64_t skip;              /* keys to leave out, from the beginning */
-    uint64_t written;           /* how many input keys are written or skipped so far */
-    uint64_t batched;           /* how many input keys the current batch covers */
-    int status;                 /* the exit status of a failed request */
-    uint64_t archived_revision; /* the revision read from an archive; 0: another input */
+    uint64_t size;    /* the size of the input; 0: not known */
+    uint64_t total;   /* how many keys the validation of the input has counted */
+    bool is_typed;    /* the input is a terminal */
+    bool only_checks; /* this pass only validates the input */
+    uint64_t skip;    /* keys to leave out, from the beginning */
+    uint64_t written; /* how many input keys are written or skipped so far */
+    uint64_t batched; /* how many input keys the current batch covers */
+    int status;       /* the exit status of a failed request */
+    /* If the input is an archive, the revision that is imported from it. Otherwise 0. */
+    uint64_t archived_revision;
     struct batch *batch;
     struct output_changes changes;
-    struct action_counts counts; /* only a dry run knows which keys are created */
+    /* The number of keys for each action. Only a dry run tells created from overwritten keys. */
+    struct action_counts counts;
 };
 
 static void show_progress(const struct import *import) {
@@ -45,15 +47,15 @@ static void show_progress(const struct import *import) {
 
 /* ---- batches ---- */
 
-/* Records that the first `written` keys are imported, and that the next `in_flight` keys may have
- * been written too. */
+/* Updates the message that is printed if the import is interrupted. It says that the first
+ * import->written keys are imported, and that the next `in_flight` keys may be. */
 static void note_progress(const struct import *import, uint64_t in_flight) {
     uint64_t written = import->changes.dry_run ? 0 : import->written;
     char unknown[80] = "", until[48] = "";
 
-    /* The command that is printed for resuming the import names the archive's revision. --skip=
-     * counts the keys of one particular state, and a relative time or the end of the archive would
-     * select another state later. */
+    /* When importing an archive, the advice for resuming must name the revision with --until=.
+     * Otherwise the resumed import could read a later revision with other keys, and --skip= would
+     * skip the wrong ones. */
     if (import->archived_revision > 0)
         snprintf(until, sizeof until, "--until=%" PRIu64 " ", import->archived_revision);
     if (in_flight > 0)
@@ -94,9 +96,9 @@ static int preview_batch(struct import *import) {
     return status;
 }
 
-/* Counts the keys that the batch has left alone because they already existed. If the batch was sent
- * twice, its first attempt may have created some of them. In that case, a key that has the imported
- * value is not counted. */
+/* For --keep-existing, counts the keys of the batch that were skipped because they already existed.
+ * If the batch was sent twice, the second attempt also skips the keys that the first has created.
+ * So in that case, a key that has the imported value counts as written. */
 static int count_kept(struct import *import) {
     struct batch *batch = import->batch;
     bool was_repeated = batch->writes.was_repeated;
@@ -168,7 +170,8 @@ static int read_export(struct import *import, struct failure *failure) {
     return export_read(&import->source, import->skip, take_item, import, failure);
 }
 
-/* Input that can be read twice is validated completely before anything is written. */
+/* Imports the output of "export". If the input is a regular file, a first pass validates all of it
+ * before any key is written. */
 static int import_export(struct import *import, off_t start, struct failure *failure) {
     int fd = import->source.fd, r;
 
@@ -203,8 +206,8 @@ static int import_keys(struct import *import, struct backup_keys *keys, struct f
     int r;
 
     import->only_checks = false;
-    /* If the backup has unfinished range deletes, the number of its keys is known only after all
-     * have been read. */
+    /* Set the total for the progress line if it is known. It is unknown if the backup has
+     * tombstones (unfinished range deletes), because they hide some of the stored keys. */
     if (keys->tombstones_count == 0 && keys->stored > import->skip)
         import->total = keys->stored - import->skip;
     while ((r = backup_keys_next(keys, &record, failure)) == 0) {
@@ -223,7 +226,8 @@ static int import_keys(struct import *import, struct backup_keys *keys, struct f
     return 0;
 }
 
-/* Imports the archive in `directory`, or with NULL the backup that is already open. */
+/* Imports the archive in `directory`. If `directory` is NULL, imports the backup file that is open
+ * in import->source. */
 static int import_backup(struct import *import, const char *directory, struct failure *failure) {
     const struct arguments *arguments = import->invocation->arguments;
     const struct backup_source_options options = {

@@ -10,7 +10,8 @@
 
 #include "base/check.h"
 
-/* The report is formatted in advance, because a signal handler cannot do that safely. */
+/* The message to print if the command is interrupted. It is formatted in advance, because a signal
+ * handler cannot do that safely. */
 static char *_Atomic report;
 static const char *command_name;
 static bool on_terminal;
@@ -40,8 +41,8 @@ static void print(const char *text) {
     (void)ignored;
 }
 
-/* Prints the report, and then lets the signal end the process. With a normal exit, a calling shell
- * script would continue. */
+/* Prints how far the command got, and then lets the signal end the process. After a normal exit, a
+ * calling shell script would continue with its next command. */
 static void on_signal(int number) {
     if (on_terminal)
         print("\n"); /* after the progress line or "^C" */

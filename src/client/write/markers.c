@@ -1,16 +1,18 @@
 /*
- * A large push or revert takes several transactions. Pulls must not install a state in between, and
- * two such runs must not mix their keys. Markers ensure both:
+ * A large push or revert writes its keys in several transactions (batches). Meanwhile, pulls must
+ * not install the half-written keys, and a second push or revert must not mix its keys in. The
+ * writer prevents both with markers, which are keys that flag a folder as unfinished:
  *
- * 1. One transaction checks that the keys are as in the preview, and writes the top marker. It also
- *    overwrites the markers of other runs, which stops those.
- * 2. Each batch requires that the top marker still has this run's value. It also rewrites it, so
- *    that step 1 of another run notices even a batch that only deletes.
- * 3. A pull of a subdirectory does not see the top marker. So the deepest folder that has keys in
- *    two successive batches gets a marker too, before the first of them.
- * 4. The markers are deleted, the top one last.
+ * 1. The first transaction checks that no key has changed since the writes were planned. It writes
+ *    the top marker, which covers the whole prefix, with a random value. It also overwrites the
+ *    markers of other writers, so that their next batch fails.
+ * 2. Each batch requires that the top marker still has this writer's value. The batch also rewrites
+ *    the marker. Otherwise a writer in step 1 could miss a batch that only deletes keys.
+ * 3. A pull of a subfolder does not see the top marker. So when two successive batches have keys in
+ *    the same subfolder, the deepest such folder first gets a marker of its own.
+ * 4. After the last batch, the writer deletes the markers, the top one last.
  *
- * A marker has no lease, because it must outlive a run that is killed.
+ * A marker has no lease, because it must remain if the writer is killed.
  */
 #include "client/write/markers.h"
 
@@ -24,8 +26,8 @@
 #include "client/rollout/record.h"
 #include "client/write/push_atomic.h"
 
-/* Finds out whether the key exists or is in the history, as far as the user's permissions reveal
- * that. */
+/* Sets *ret to whether the key exists now or appears in the history. A key that the user may not
+ * read counts as never having existed. */
 static int has_existed(struct invocation *invocation, const char *key, bool *ret) {
     Raftkv__V1__HistoryRequest body = RAFTKV__V1__HISTORY_REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
@@ -47,8 +49,9 @@ static int has_existed(struct invocation *invocation, const char *key, bool *ret
     return 0;
 }
 
-/* Finds out whether the folder, or one above it, has ever been pushed. revert writes markers only
- * there, because other programs may fail on an unknown key among their own. */
+/* Sets *ret to whether `folder`, or a folder above it, has ever been the target of a push. A revert
+ * writes its marker keys only in such folders. Other folders belong to programs that may fail on an
+ * unknown key. */
 static int was_pushed(struct invocation *invocation, const char *folder, bool *ret) {
     bool found = false;
 
@@ -67,8 +70,9 @@ static int was_pushed(struct invocation *invocation, const char *folder, bool *r
     return 0;
 }
 
-/* Decides whether the plan writes or deletes markers. `folder` is NULL unless --prefix= selects the
- * keys. */
+/* Sets *ret to whether this push or revert has to write marker keys, or delete those of an
+ * interrupted command. `folder` is the selected prefix, or NULL if the keys are selected in another
+ * way. */
 static int needs_markers(const struct write_plan *plan, const char *folder, bool *ret) {
     bool is_large = !batch_holds(plan->writes, plan->writes_size);
 
@@ -86,8 +90,9 @@ static void add_put(struct markers *markers, struct bytes key, uint64_t expected
         batch_append(markers->batch, &item);
 }
 
-/* Lets a revert continue if there is no space for its marker, because the revert may be the way to
- * free space in a full cluster. */
+/* Returns true, and turns the error into a warning, if a revert could not write its marker key
+ * because the cluster is full. The revert must continue, because it may be the way to free
+ * space. */
 static bool tolerate_no_space(const struct markers *markers, int status) {
     struct command_failure *failure = &markers->plan->invocation->failure;
 
@@ -128,8 +133,8 @@ static int write_top(struct markers *markers, struct batch *writes) {
 
 int markers_begin(struct markers *markers, struct write_plan *plan, struct batch *writes) {
     const struct arguments *arguments = plan->invocation->arguments;
-    /* A run with --match= gets no marker. After an interruption, the repeated command would not
-     * select the marker's key, and so would never delete it. */
+    /* With --match=, write no marker key. The pattern would not select that key, so after an
+     * interruption, running the same command again would never delete it. */
     _cleanup_free_ char *folder = arguments->prefix && arguments->match.count == 0
                                       ? selection_folder(arguments->prefix)
                                       : NULL;
@@ -142,8 +147,8 @@ int markers_begin(struct markers *markers, struct write_plan *plan, struct batch
     markers->batch = batch_new(plan->invocation, false);
     if (!folder)
         return 0;
-    /* The keys that a revert restores may include the marker of an earlier, unfinished revert. The
-     * revision in the name keeps this run's marker distinct from such a key. */
+    /* The name of a revert's marker key includes the current revision, to make it unique. Otherwise
+     * it could collide with an old marker among the keys that the revert restores. */
     markers->name = plan->pushes ? xstrdup(UNFINISHED_PUSH)
                                  : xasprintf(UNFINISHED_REVERT "%" PRIu64, plan->preview_revision);
     markers->top = xasprintf("%s%s", folder, markers->name);

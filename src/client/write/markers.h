@@ -1,5 +1,6 @@
-/* A marker is a key that makes pulls keep their files while a plan is written in several
- * transactions. Functions that return an int return an exit status. */
+/* A marker is a key that flags a folder as half written, while a push or revert writes it in
+ * several transactions. A pull that sees a marker keeps its current files. Functions that return an
+ * int return an exit status. */
 #pragma once
 
 #include "client/write/write_plan.h"
@@ -8,19 +9,21 @@
  * do nothing. */
 struct markers {
     struct write_plan *plan;
-    struct batch *batch; /* NULL: not in use */
+    struct batch *batch; /* writes the markers; NULL if the plan needs none */
     char *name;          /* a marker's key is its folder followed by this name */
-    char *top;           /* the marker of the whole prefix; NULL: there is none */
-    char token[33];      /* the markers' value, which is unique to this run */
+    char *top;           /* the marker key that covers the whole prefix, or NULL */
+    char token[33];      /* the value of the marker keys; random for each push or revert */
 };
 
-/* Decides whether the plan needs markers. If so, writes the first one, and makes it the guard of
- * `writes`. Fails with CompareFailed if the keys have changed since the preview. */
+/* Call it before the plan's first write. If the plan needs markers, writes the marker key for the
+ * whole prefix. It also sets writes->guard, so that later batches fail if another writer takes that
+ * marker over. Fails with CompareFailed if the keys have changed since the plan was made. */
 int markers_begin(struct markers *markers, struct write_plan *plan, struct batch *writes);
-/* Writes a marker into the deepest folder that has keys in two successive batches, so that a pull
- * of that folder does not install the state between them. Call it before writing the first of the
- * two. `last` is that batch's last key, and `next` is the second batch's first key. */
+/* Call it before writing a batch that another one follows. `last` is this batch's last key, and
+ * `next` is the next batch's first key. If both are in one subfolder, that folder will be half
+ * written between the batches. This function then writes a marker key into the deepest such folder,
+ * so that its pulls wait. */
 int markers_split(struct markers *markers, struct bytes last, struct bytes next);
-/* Deletes all markers, including those of earlier runs. */
+/* Deletes all marker keys, including those that an interrupted push or revert has left. */
 int markers_end(struct markers *markers);
 void markers_deinit(struct markers *markers);

@@ -1,5 +1,5 @@
-/* A plan is written in batches. Each write requires that its key is still as the plan has found it.
- */
+/* Writes the planned changes of a push or revert in batches. Each key is written only if it has not
+ * changed since the plan was made. */
 #include "client/write/plan_run.h"
 
 #include <inttypes.h>
@@ -114,8 +114,8 @@ static int write_batch(struct plan_writer *writer) {
         writer->options->write ? writer->options->write(batch, writer->plan) : batch_write(batch);
     if (is_first && status == 0 && has_outcome(batch, BATCH_WRITTEN))
         result->undo_revision = batch->revision - 1;
-    /* If the batch was sent twice without a session, a conflict may only mean that its first
-     * attempt has already written the key. */
+    /* Check whether the conflicting keys already have the wanted values. If the batch was sent
+     * twice without a session, it may only have conflicted with its own first attempt. */
     if (status == 0 && has_outcome(batch, BATCH_CONFLICT)) {
         status = batch_compare(batch);
         batch->outcome_unknown = status != 0;

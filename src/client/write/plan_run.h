@@ -1,4 +1,5 @@
-/* Shows the plan of a revert or a push, asks, and writes it. Functions return an exit status. */
+/* Shows the planned changes of a revert or a push, asks the user for confirmation, and writes them.
+ * Functions return an exit status. */
 #pragma once
 
 #include "client/write/write_plan.h"
@@ -6,8 +7,8 @@
 struct plan_options {
     const char *heading;  /* starts the summary before the confirmation prompt */
     const char *activity; /* the verb in the progress line, such as "pushing" */
-    const char *finish;   /* the command that completes an interrupted run */
-    /* Writes one batch. NULL selects batch_write(). */
+    const char *finish;   /* the command line that the user can run after an interruption */
+    /* The function that writes one batch. If it is NULL, batch_write() is used. */
     int (*write)(struct batch *batch, const struct write_plan *plan);
 };
 

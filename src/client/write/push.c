@@ -1,5 +1,5 @@
-/* push: makes the keys below a prefix equal to a directory. It uses revert's plan, with the files
- * in place of the old keys. */
+/* push: makes the keys below a prefix equal to the files of a directory. It shares write_plan.h
+ * with revert: only the source of the wanted values differs. */
 #include <inttypes.h>
 
 #include "client/compare/selection.h"

@@ -1,14 +1,16 @@
 /*
- * Two pushes must not mix their files, but backends and excluded keys may change at any time. The
- * conditions therefore cover only the keys that the push manages:
+ * Two concurrent pushes must not mix their files. But keys with a lease and excluded keys may
+ * change at any time, and must not make a push fail. So a push checks only the other keys of its
+ * prefix, called the managed keys:
  *
- * 1. The keys are listed again. The push fails if a managed key has changed since the preview.
- * 2. The transaction requires that no key was created since that list, and that no managed key has
- *    changed. If it fails, step 1 is repeated, which finds out whether the change matters.
+ * 1. The push lists the keys again, and fails if a managed key has changed since it made its plan.
+ * 2. Its transaction requires that, since step 1, no key was created and no managed key has
+ *    changed. If that is not so, the push returns to step 1, which finds out whether the change
+ *    matters.
  *
- * A large prefix gets conditions on ranges, which cannot notice a deleted key. So a push that only
- * deletes keys of such a prefix also rewrites one remaining key, which a competing push does
- * notice.
+ * If there are too many keys for a condition on each, the conditions cover ranges of keys. Such a
+ * condition cannot notice a deleted key. So a push that only deletes keys also rewrites one
+ * remaining key, which a competing push does notice.
  */
 #include "client/write/push_atomic.h"
 
@@ -28,7 +30,7 @@ enum {
 
 _Static_assert(WRITES_MAX + CONDITIONS_MAX <= TRANSACTION_PARTS_MAX, "a push is one transaction");
 
-/* A key that the push manages, or a range of such keys. */
+/* One key, or a range of adjacent keys, that a condition of the transaction checks for changes. */
 struct span {
     struct buffer first, end;
     uint64_t modify_revision; /* the modify revision of the key `first` */
@@ -43,12 +45,14 @@ struct spans {
 struct push_attempt {
     struct batch *batch;
     uint64_t revision; /* the revision at which the keys were listed */
-    uint64_t keys;     /* how many of the listed keys the push manages */
-    /* The managed keys one by one, and as ranges of adjacent keys. The transaction's conditions use
-     * `singles` if all keys fit into it, and otherwise `runs`. */
+    uint64_t keys;     /* how many listed keys have no lease and are not excluded */
+    /* Two ways to cover the keys that must not change: `singles` has a span for each key, and
+     * `runs` has one for each range of adjacent keys. The transaction uses `singles` if it has room
+     * for that many conditions. */
     struct spans singles, runs;
-    /* The first managed key that is not in the batch. A push that only deletes keys of a large
-     * prefix rewrites this key, so that a competing push notices it. */
+    /* The first key that an earlier push has written and that this batch leaves unchanged. If the
+     * prefix is large and the batch only deletes keys, this key is rewritten with its current
+     * value. A competing push would miss the deletes, but notices that write. */
     struct buffer kept;
 
     Raftkv__V1__TransactionRequest transaction;
@@ -77,8 +81,9 @@ static int refuse_changed(struct invocation *invocation) {
 
 /* ---- the list ---- */
 
-/* Adds a span that starts at the item's key, unless the transaction has no room for the span's
- * condition. `copies` is how many times the key's size counts towards the transaction's size. */
+/* Starts a new span at the item's key. Each span becomes a condition of the transaction, so nothing
+ * is added if the transaction is full. `copies` is the number of keys in that condition: 1 for a
+ * single key, and 2 for a range. */
 static void add_span(struct spans *spans, const struct batch *batch, const KeyValue *item,
                      size_t copies) {
     size_t bytes = spans->bytes + copies * item->key.len + CONDITION_OVERHEAD;
@@ -91,8 +96,8 @@ static void add_span(struct spans *spans, const struct batch *batch, const KeyVa
     buffer_set(&spans->list[spans->count++].first, bytes_in(item->key));
 }
 
-/* Sets `successor` to the lowest possible key after `key`. One exists, because `key` contains a
- * slash. */
+/* Sets `successor` to the key that directly follows `key` in sort order. There always is one: the
+ * highest possible key has only 0xff bytes, whereas `key` contains a slash. */
 static void set_successor(struct buffer *successor, struct bytes key) {
     buffer_set(successor, key);
     if (key.size < KEY_SIZE_MAX) {
@@ -110,7 +115,7 @@ static void add_own_key(struct push_attempt *attempt, const KeyValue *item, bool
     add_span(&attempt->singles, batch, item, 1);
     if (starts_run)
         add_span(&attempt->runs, batch, item, 2);
-    check(attempt->runs.count > 0); /* the first key starts a run, which always has room */
+    check(attempt->runs.count > 0); /* add_span() never refuses the first span */
     end = &attempt->runs.list[attempt->runs.count - 1].end;
     set_successor(end, bytes_in(item->key));
     if (attempt->kept.size == 0 && !batch_has_key(batch, bytes_in(item->key)))
@@ -233,7 +238,9 @@ int push_write_atomically(struct batch *batch, const struct write_plan *plan) {
 
     if (batch->count == 0)
         return 0;
-    batch->writes.repeatable = false; /* a retry would mistake its first attempt for another push */
+    /* Never resend this transaction without a session. If the first attempt took effect, the second
+     * would mistake those writes for a competing push. */
+    batch->writes.repeatable = false;
     do {
         bool written = false;
         int status = try_push(batch, plan, &written);

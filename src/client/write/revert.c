@@ -7,8 +7,9 @@
 #include "client/write/plan_run.h"
 #include "client/write/write.h"
 
-/* Returns the malloc'd command that finishes an interrupted revert. It names the revision, because
- * a relative time or the end of an archive would select another one later. */
+/* Returns the malloc'd command line that finishes an interrupted revert. It always gives --to= as a
+ * revision number, because a relative time, or the end of a growing archive, would mean a different
+ * revision by the time the user runs it. */
 static char *describe_command(const struct write_plan *plan, const struct arguments *arguments) {
     const char *path = arguments->source;
     _cleanup_free_ char *selection = selection_words(arguments);

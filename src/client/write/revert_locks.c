@@ -47,15 +47,15 @@ static void print_exclusion(struct bytes folder) {
     _cleanup_free_ char *word = NULL;
 
     for (size_t i = 0; i < folder.size; i++)
-        /* Replace bytes that are special in the quoted pattern with "?". strchr() also matches
-         * NUL. */
+        /* Replace quotes and glob characters with the wildcard "?", so that they need no escaping.
+         * A NUL byte is replaced too, because strchr() finds the terminator. */
         if (strchr("'*[\\", folder.data[i]))
             buffer_append_text(&pattern, "?");
         else
             buffer_append(&pattern, &folder.data[i], 1);
     buffer_append_text(&pattern, "/*");
-    /* Prefer plain quotes. A shell without $'...' would read that syntax as a pattern that excludes
-     * nothing. */
+    /* Quote the pattern as '...' if possible, not as $'...'. A shell that lacks the second syntax
+     * would silently pass on a wrong pattern, which excludes nothing. */
     if (text_is_printable(pattern.data, pattern.size, false))
         word = xasprintf("'%.*s'", (int)pattern.size, (const char *)pattern.data);
     else

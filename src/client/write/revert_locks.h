@@ -1,4 +1,5 @@
-/* The locks and elections whose live keys a revert would delete. */
+/* Finds the locks and elections that a revert would break by deleting their keys, so that the user
+ * can be warned. */
 #pragma once
 
 #include "client/core/invocation.h"
@@ -12,8 +13,8 @@ struct broken_locks {
     bool has_more;
 };
 
-/* Call it for each key that a revert deletes or detaches from its lease. If the key is in the queue
- * of a lock, that lock is added. */
+/* Call it for each key that a revert deletes or detaches from its lease. If the key belongs to a
+ * client that holds or waits for a lock, adds that lock to `locks`. */
 void broken_locks_add(struct broken_locks *locks, const Raftkv__V1__KeyValue *item);
 /* Names the locks on standard error, with the --exclude= options that would spare them. */
 void broken_locks_warn(const struct broken_locks *locks, const struct arguments *arguments);

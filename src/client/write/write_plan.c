@@ -10,7 +10,7 @@
 #include "client/core/point.h"
 #include "client/output/text.h"
 
-/* The fields of a plan's step, as they are stored in front of the step's value. */
+/* A plan stores each step as this header, followed by the value to write. */
 struct step_header {
     uint64_t action, lease, expected;
 };
@@ -42,24 +42,24 @@ static int find_out_if_foreign(struct write_plan *plan, const struct key_stream 
     return status;
 }
 
-/* Whether the cluster's lease is the one that the old key had, and not another lease with the same
- * ID. */
+/* Lease IDs can be reused. Returns whether `lease`, which exists in the cluster now, is really the
+ * lease that the key `old` was attached to. */
 static bool is_same_lease(const struct planner *planner, const Raftkv__V1__KeyValue *old,
                           const struct lease_identity *lease) {
     const struct write_plan *plan = planner->plan;
     const struct lease_identity *original = key_stream_find_lease(planner->before, lease->id);
 
-    if (lease->granted == 0) /* the leader runs an older version */
+    if (lease->granted == 0) /* the leader is too old to report the revision of the grant */
         return !plan->foreign;
-    /* If the old key is from this cluster's history, the ID identifies the lease unless a client
-     * has chosen it. A chosen ID can be granted again, so that grant must not be newer than the
-     * key. */
+    /* This case is a revert from the cluster's own history. An ID that the cluster has assigned
+     * equals the revision of the grant, and is never reused. An ID that a client has chosen can be
+     * reused, so the lease is the same only if it already existed when the old key was written. */
     if (!planner->before->path)
         return lease->granted == lease->id || lease->granted <= old->modify_revision;
-    /* If the old keys are from another cluster, compare the leases only if this cluster has been
-     * restored. All new clusters count their revisions from 1, so their unrelated leases can look
-     * equal by chance. A restored cluster has either inherited a lease, or granted it at a revision
-     * that no other cluster uses. */
+    /* With a backup of another cluster, unrelated leases can look equal by chance, because all new
+     * clusters count their revisions from 1. So treat the leases as different, unless this cluster
+     * was itself restored from a backup. Then the comparison below is reliable: each lease was
+     * either inherited, or granted at a revision that no other cluster uses. */
     if (plan->foreign && MAX(plan->preview_revision, lease->granted) < RESTORED_REVISION_MIN)
         return false;
     return original && original->granted == lease->granted && original->ttl_ms == lease->ttl_ms &&
@@ -154,7 +154,8 @@ static void show_lines(const struct write_plan *plan, const Raftkv__V1__KeyValue
     if (directory_keys_is_private(plan->files, key))
         fprintf(changes.output->file, "Private file %s differs (contents not shown)\n", name);
     else if (!file && plan->files->private_keys.size > 0)
-        /* Hide the contents of a deleted key too: it may be the old name of a private file. */
+        /* The push has private files, so hide the contents of a deleted key too. The key may hold a
+         * private file that has been renamed. */
         fprintf(changes.output->file, "Deleted file %s may be private (contents not shown)\n",
                 name);
     else
@@ -162,9 +163,9 @@ static void show_lines(const struct write_plan *plan, const Raftkv__V1__KeyValue
     fflush(changes.output->file);
 }
 
-/* Whether the key marks an unfinished revert. A revert deletes such a key even with --only-deleted,
- * which leaves other existing keys alone. Otherwise the marker of an interrupted run would remain
- * when the command is repeated. */
+/* Whether the key is the marker that an unfinished revert leaves behind. A revert must delete that
+ * marker even with --only-deleted, which normally leaves existing keys alone. Otherwise repeating
+ * an interrupted revert would never remove it. */
 static bool is_marker_of_revert(struct bytes key) {
     size_t size = unfinished_folder_size(key);
 

@@ -28,12 +28,12 @@ struct write_plan {
     /* Whether the revert's source has several revisions that --to= can select. The cluster's
      * history and an archive do, and a backup does not. */
     bool has_points;
-    bool foreign; /* the old keys are from another cluster */
+    bool foreign; /* the keys to restore come from another cluster */
     /* The plan is for a push: the wanted keys come from files, and current keys with a lease are
      * left alone. */
     bool pushes;
     uint64_t preview_revision;   /* the revision at which the current keys were read */
-    uint64_t keys_without_lease; /* how many selected keys had no lease at that revision */
+    uint64_t keys_without_lease; /* how many selected keys had no lease at `preview_revision` */
     struct action_counts counts;
     uint64_t steps;
     /* The number of writes and their total size, as arguments for batch_holds(). */
@@ -41,19 +41,21 @@ struct write_plan {
     struct {
         enum key_action action;
         struct buffer key;
-    } examples[PLAN_EXAMPLES_MAX]; /* the first steps */
+    } examples[PLAN_EXAMPLES_MAX]; /* the first steps, shown at the confirmation prompt */
     struct broken_locks locks;
 
-    /* The markers of unfinished runs (compare/unfinished.h), which are deleted at the end. */
+    /* The marker keys to delete after the last write. A marker flags a folder as half written by a
+     * push or revert; see compare/unfinished.h. */
     struct {
         struct buffer key;
         uint64_t revision; /* the key's modify revision when the plan was made, or 0 */
     } * markers;
     size_t marker_count;
 
-    /* The revision in the revert command that is printed for undoing this plan. plan_run() normally
-     * sets it when it writes a key. It is set earlier if an undo must not return to the current
-     * keys, because they belong to an unfinished run or a stopped rollout. */
+    /* After writing, push and revert print a "revert --to=REVISION" command that undoes their
+     * changes. This is that revision. Normally plan_run() sets it to a revision just before its
+     * first write. If the keys are half written by an interrupted command, or hold a version that
+     * has stopped a rollout, it is set in advance to an older, good revision. */
     uint64_t undo_revision;
 
     struct sorter *store, *postponed;
@@ -69,9 +71,11 @@ int write_plan_make_push(struct write_plan *plan, struct invocation *invocation,
  * The steps are in key order. */
 int write_plan_next(struct write_plan *plan, struct plan_step *ret);
 int write_plan_postpone(struct write_plan *plan, const struct batch_item *item);
-/* After the last step, makes write_plan_next() go on with the postponed ones. */
+/* Call it after write_plan_next() has returned the last step. Further calls of write_plan_next()
+ * then return the steps that were passed to write_plan_postpone(). */
 void write_plan_resume(struct write_plan *plan);
-/* Adds a marker to delete at the end. Returns false if the plan already has that marker. */
+/* Adds a marker key to those that are deleted after the plan's last write. Returns false if the
+ * plan already has that marker. */
 bool write_plan_add_marker(struct write_plan *plan, struct bytes key, uint64_t revision);
 void write_plan_deinit(struct write_plan *plan);
 

@@ -7,8 +7,8 @@ static uint64_t ttl_of(const struct invocation *invocation) {
     return 3ull * invocation->arguments->timeout_ms + 1000;
 }
 
-/* After the session has failed to start: whether it is worth sending the write without a
- * session. */
+/* Decides whether to send a write without a session, after the session has failed to start. That is
+ * worth trying if a node has refused the session, but not during an outage. */
 static bool can_do_without(const struct raftkv_session *lease) {
     int code = raftkv_session_failure(lease)->code;
 
@@ -16,7 +16,9 @@ static bool can_do_without(const struct raftkv_session *lease) {
            code != ERROR_TIMEOUT;
 }
 
-/* Starts or replaces the session, or sets `plain`. Returns as transport_call() does. */
+/* Starts a session for the writes, in place of any previous one. If the cluster refuses sessions,
+ * sets writes->plain, so that the writes are sent without one. Errors are returned as by
+ * transport_call(). */
 static int begin(struct writes *writes, const Request *request, uint32_t timeout_ms,
                  struct failure *failure) {
     struct invocation *invocation = writes->invocation;
@@ -80,13 +82,12 @@ static int call(struct writes *writes, Request *request, uint64_t deadline, Resp
     return call_plainly(writes, request, deadline, ret, failure);
 }
 
-/* Repeats a write in a new session, after the write has failed with SESSION_ENDED in a session that
- * began early (library/early_session.h).
+/* Handles a write that has failed with SESSION_ENDED in an early session, which is one that was
+ * used before its lease was committed (library/early_session.h).
  *
- * Usually the leader has failed before it committed that session's lease, so the write had no
- * effect. But the session may also have ended after the write took effect. If that is possible,
- * this function does not repeat the write: it returns `result`, and leaves `response` and `failure`
- * unchanged. */
+ * Usually the leader has failed before it committed the lease. The write then had no effect, and
+ * this function repeats it in a new session. But if the write may have taken effect, it must not be
+ * repeated. The function then returns `result`, and leaves `response` and `failure` unchanged. */
 static int call_in_new_session(struct writes *writes, Request *request, uint64_t deadline,
                                int result, Response **response, struct failure *failure) {
     bool outcome_unknown =
