@@ -19,8 +19,8 @@
 
 #define REPLACED_DIRECTORY "replaced-clusters"
 
-/* Where to look for the files of replaced clusters, and for which CA. The directories `tls` and
- * `fallback` may be NULL. */
+/* The directories that hold the files of replaced clusters, and the CA whose clusters are of
+ * interest. The directories `tls` and `fallback` may be NULL. */
 struct replaced_places {
     const char *tls;
     bool only_reads_tls;

@@ -194,9 +194,9 @@ int pull_run_command(struct pull *pull) {
         pull_schedule(pull, PULL_COMMAND, pull->target.revision > 0);
     }
     if (pull->invocation->arguments->one_at_a_time) {
-        /* A broken machine must try new versions first (PLACE_FIRST). If the user's command now
-         * succeeds with the rolled-back files, the machine works again, and returns to its normal
-         * place. Its state stays as it is, because it has yet to install the new version. */
+        /* A broken machine tries new versions before the other machines (PLACE_FIRST). If the
+         * user's command now succeeds with the rolled-back files, the machine returns to its normal
+         * place. It is not reported as current, because it has yet to install the new version. */
         if (r == 0 && report->place == PLACE_FIRST && !pull->keeps_failed_files)
             report->place = PLACE_NORMAL;
         if (r == 0 && pull->due[PULL_TURN] != LOOP_NEVER)

@@ -4,8 +4,9 @@
  *   UNIT.lease     the deadlines; exists from before the unit starts until it is dead
  *   UNIT.standby   while it exists, systemd refuses to start the unit
  *   UNIT.env       the unit's variables, such as the fencing token
- *   UNIT.lock      locked by the supervisor
- *   UNIT.claim     exists for a service, and is locked by the one supervisor that covers it
+ *   UNIT.lock      locked by the supervisor, so that the unit gets no second supervisor
+ *   UNIT.claim     the same kind of lock for the service that the singleton runs; it keeps, for
+ *                  example, a timer and its service from being two singletons
  *
  * raftkv-singleton-generator makes the unit of an enabled singleton require UNIT.lease as well.
  * Functions return 0 or a negative errno.

@@ -36,8 +36,8 @@ struct route {
      * in use. raftkvctl points the user to that file if no node can be reached. */
     char *unused_file;
 
-    /* The environment variables from a parent raftkvctl that this command's own settings override,
-     * separated by spaces. route_export() unsets them. */
+    /* Names of environment variables, separated by spaces, which route_export() unsets. A parent
+     * raftkvctl has set them, but this command has settings of its own that take their place. */
     char *dropped;
     bool selects_no_user;
 };
