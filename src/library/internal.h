@@ -77,8 +77,10 @@ struct client_status {
     uint64_t answered_at;    /* when a node last answered a call */
     const char *unreachable; /* why no endpoint can be reached */
     bool reached_node;       /* the last call that has ended reached a node */
-    bool was_in_doubt;       /* a try of the last ended call had an unknown outcome */
-    uint64_t revision;       /* if the last ended call was a watch: its last revision */
+    /* For the call that ended last: one of the attempts to send it may have taken effect, although
+     * no answer has confirmed that. */
+    bool was_in_doubt;
+    uint64_t revision; /* if the last ended call was a watch: its last revision */
 };
 
 struct client_status client_status(const struct raftkv_client *client);

@@ -1,6 +1,7 @@
 /*
- * Visits everything below a directory, in the same order each time. It follows no symbolic link
- * by itself, even if another user changes the tree meanwhile.
+ * Visits everything below a directory, in the same order each time. The walk follows a symbolic
+ * link only if the caller asks for that with walk_entry_follow(). This holds even if another user
+ * replaces a directory with a link during the walk.
  */
 #pragma once
 

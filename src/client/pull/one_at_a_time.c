@@ -290,9 +290,10 @@ void pull_undo_interrupted_turn(struct pull *pull) {
 
     if (result)
         service_log(LOG_WARNING, NULL, "The last turn was interrupted. %s", result);
-    /* If the user's command has not succeeded with the installed files, this machine is unhealthy.
-     * If a new version was the cause, the machine tries the next version first, where a bad one
-     * does no more harm. Otherwise the cause is local, and the machine goes last. */
+    /* This machine is unhealthy if the user's command has not succeeded with the installed files.
+     * If a new version has broken it, it goes first in the next rollout, because another bad
+     * version does the least harm here. Otherwise it has a local problem, and goes last, because it
+     * might fail with a good version too. */
     if (pull->target.command_due)
         pull->reporter.report.place = trial_mark_exists(&pull->target) ? PLACE_FIRST : PLACE_LAST;
 }

@@ -226,10 +226,11 @@ static uint64_t find_completed_revision(const struct fleet *fleet, const struct 
                ?: if_completed_at(fleet, stopped, rollout_completed(stopped)->revision);
 }
 
-/* Finds the revision to which the user should revert after a rollout has stopped. At that revision,
- * the keys were the last version whose rollout was completed. Returns 0 if no rollout is stopped,
- * or if no such revision is found. `printed` is tested first: it is the revision that this push has
- * suggested for undoing it, or 0. */
+/* After a rollout has stopped, finds a revision to revert to: one that holds the last version that
+ * was rolled out completely. Returns 0 if no rollout is stopped, or if no such revision is found.
+ *
+ * If push has already printed a revision for undoing its changes, pass it as `printed`, and it is
+ * tried first. Otherwise pass 0. */
 static uint64_t find_way_back(const struct fleet *fleet, uint64_t printed) {
     ROLLOUT_EACH(rollout, fleet) {
         struct version_id completed = rollout_completed(rollout)->held;
