@@ -23,6 +23,9 @@ FIRST_RESULTS = {
     "forward to leader": "guide/one-machine.html|man/raftkv.7.html",
     "AddVoter": "man/org.raftkv1.5.html",
 }
+ENTER_QUERY = """const field = document.querySelector(".md-search__input");
+    field.value = arguments[0];
+    field.dispatchEvent(new KeyboardEvent("keyup"));"""
 
 
 @pytest.fixture
@@ -41,21 +44,28 @@ def test_a_reader_finds_guides_and_manual_pages_without_another_server(url, dire
         script = f"return [...document.querySelectorAll('{selector}')].map(each => each.{expression})"
         return browser.execute_script(script)
 
-    def search(word, result):
-        browser.get(f"{url}?q={word}")
-        wait_until(f"it finds {result}", lambda: result in str(of_each(".md-search-result__link", "href")))
+    def results():
+        return of_each(".md-search-result__link", "href")
+
+    def search(words):
+        """Stays on the page, because each page builds the search index anew. The words arrive all at once, so
+        no result belongs to only a part of them."""
+        browser.execute_script(ENTER_QUERY, "")
+        wait_until("the previous results are gone", lambda: not results())
+        browser.execute_script(ENTER_QUERY, words)
+        return wait_until("there are results", results)
 
     with chromium(directory) as browser:
-        browser.get(url)
+        browser.get(f"{url}?q=majority")
         assert of_each(".md-tabs__link", "textContent.trim()") == ["Contents", *PARTS, "Manual pages"]
         assert f"{url}guide/restore.html" in of_each("article a", "href")
         loaded = of_each("script[src], img", "src") + of_each("link", "href")
         assert loaded and all(address.startswith(url) for address in loaded)
-        search("majority", "guide/lost-majority.html")
-        search("ScrubSec", "#scrubsec")
+        wait_until("it finds the guide", lambda: "guide/lost-majority.html" in str(results()))
+        search("ScrubSec")
+        wait_until("it finds the setting", lambda: "#scrubsec" in str(results()))
         for words, page in FIRST_RESULTS.items():
-            browser.get(f"{url}?q={words}")
-            links = wait_until("there are results", lambda: of_each(".md-search-result__link", "href"))
+            links = search(words)
             assert re.search(page, links[0]), (words, links)
 
         browser.get(f"{url}guide/undo.html")
