@@ -48,86 +48,6 @@ tests:
         exp_samples: *bad
   - interval: 1m
     input_series:
-      - {series: 'raftkv_alarm{job="bad",alarm="data-differs"}', values: '1x15'}
-      - {series: 'raftkv_alarm{job="good",alarm="data-differs"}', values: '0x15'}
-    promql_expr_test:
-      - expr: count by (job) (ALERTS{alertname="RaftkvDataDiffers", alertstate="firing"})
-        eval_time: 15m
-        exp_samples: *bad
-  - interval: 1m
-    input_series:
-      - {series: 'raftkv_alarm{job="bad",alarm="no-space"}', values: '1x15'}
-      - {series: 'raftkv_alarm{job="good",alarm="no-space"}', values: '0x15'}
-    promql_expr_test:
-      - expr: count by (job) (ALERTS{alertname="RaftkvNoSpace", alertstate="firing"})
-        eval_time: 15m
-        exp_samples: *bad
-  - interval: 1m
-    input_series:
-      - {series: 'raftkv_alarm{job="bad",alarm="quota-reached"}', values: '1x15'}
-      - {series: 'raftkv_alarm{job="good",alarm="quota-reached"}', values: '0x15'}
-    promql_expr_test:
-      - expr: count by (job) (ALERTS{alertname="RaftkvQuotaReached", alertstate="firing"})
-        eval_time: 15m
-        exp_samples: *bad
-  - interval: 1m
-    input_series:
-      - {series: 'raftkv_alarm{job="bad",alarm="quota-near"}', values: '1x15'}
-      - {series: 'raftkv_alarm{job="good",alarm="quota-near"}', values: '0x15'}
-    promql_expr_test:
-      - expr: count by (job) (ALERTS{alertname="RaftkvQuotaNear", alertstate="firing"})
-        eval_time: 15m
-        exp_samples: *bad
-  - interval: 1m
-    input_series:
-      - {series: 'raftkv_alarm{job="bad",alarm="other-cluster"}', values: '1x15'}
-      - {series: 'raftkv_alarm{job="good",alarm="other-cluster"}', values: '0x15'}
-    promql_expr_test:
-      - expr: count by (job) (ALERTS{alertname="RaftkvOtherCluster", alertstate="firing"})
-        eval_time: 15m
-        exp_samples: *bad
-  - interval: 1m
-    input_series:
-      - {series: 'raftkv_alarm{job="bad",alarm="writes-lost"}', values: '1x15'}
-      - {series: 'raftkv_alarm{job="good",alarm="writes-lost"}', values: '0x15'}
-    promql_expr_test:
-      - expr: count by (job) (ALERTS{alertname="RaftkvWritesLost", alertstate="firing"})
-        eval_time: 15m
-        exp_samples: *bad
-  - interval: 1m
-    input_series:
-      - {series: 'raftkv_alarm{job="bad",alarm="old-ca-trusted"}', values: '1x15'}
-      - {series: 'raftkv_alarm{job="good",alarm="old-ca-trusted"}', values: '0x15'}
-    promql_expr_test:
-      - expr: count by (job) (ALERTS{alertname="RaftkvOldCATrusted", alertstate="firing"})
-        eval_time: 15m
-        exp_samples: *bad
-  - interval: 1m
-    input_series:
-      - {series: 'raftkv_alarm{job="bad",alarm="no-space-for-snapshot"}', values: '1x15'}
-      - {series: 'raftkv_alarm{job="good",alarm="no-space-for-snapshot"}', values: '0x15'}
-    promql_expr_test:
-      - expr: count by (job) (ALERTS{alertname="RaftkvNoSpaceForSnapshot", alertstate="firing"})
-        eval_time: 15m
-        exp_samples: *bad
-  - interval: 1m
-    input_series:
-      - {series: 'raftkv_alarm{job="bad",alarm="overloaded"}', values: '1x15'}
-      - {series: 'raftkv_alarm{job="good",alarm="overloaded"}', values: '0x15'}
-    promql_expr_test:
-      - expr: count by (job) (ALERTS{alertname="RaftkvOverloaded", alertstate="firing"})
-        eval_time: 15m
-        exp_samples: *bad
-  - interval: 1m
-    input_series:
-      - {series: 'raftkv_alarm{job="bad",alarm="certificate-ends"}', values: '1x15'}
-      - {series: 'raftkv_alarm{job="good",alarm="certificate-ends"}', values: '0x15'}
-    promql_expr_test:
-      - expr: count by (job) (ALERTS{alertname="RaftkvCertificateExpires", alertstate="firing"})
-        eval_time: 15m
-        exp_samples: *bad
-  - interval: 1m
-    input_series:
       - {series: 'raftkv_disk_free_bytes{job="bad"}', values: '1000-1x70'}
       - {series: 'raftkv_disk_free_bytes{job="good"}', values: '9000-1x70'}
     promql_expr_test:
@@ -254,46 +174,6 @@ tests:
       - expr: count by (job) (ALERTS{alertname="RaftkvClusterDown", alertstate="firing"})
         eval_time: 9m
         exp_samples: *bad
-  - interval: 1m
-    input_series:
-      - {series: 'raftkv_alarm{job="bad",alarm="file-damaged"}', values: '1x15'}
-      - {series: 'raftkv_alarm{job="good",alarm="file-damaged"}', values: '0x15'}
-    promql_expr_test:
-      - expr: count by (job) (ALERTS{alertname="RaftkvFileDamaged", alertstate="firing"})
-        eval_time: 15m
-        exp_samples: *bad
-  - interval: 1m
-    input_series:
-      - {series: 'raftkv_alarm{job="bad",alarm="disk-slow"}', values: '1x15'}
-      - {series: 'raftkv_alarm{job="good",alarm="disk-slow"}', values: '0x15'}
-    promql_expr_test:
-      - expr: count by (job) (ALERTS{alertname="RaftkvDiskTooSlow", alertstate="firing"})
-        eval_time: 15m
-        exp_samples: *bad
-  - interval: 1m
-    input_series:
-      - {series: 'raftkv_alarm{job="bad",alarm="repair-blocked"}', values: '1x15'}
-      - {series: 'raftkv_alarm{job="good",alarm="repair-blocked"}', values: '0x15'}
-    promql_expr_test:
-      - expr: count by (job) (ALERTS{alertname="RaftkvRepairBlocked", alertstate="firing"})
-        eval_time: 15m
-        exp_samples: *bad
-  - interval: 1m
-    input_series:
-      - {series: 'raftkv_alarm{job="bad",alarm="repaired"}', values: '1x15'}
-      - {series: 'raftkv_alarm{job="good",alarm="repaired"}', values: '0x15'}
-    promql_expr_test:
-      - expr: count by (job) (ALERTS{alertname="RaftkvRepaired", alertstate="firing"})
-        eval_time: 15m
-        exp_samples: *bad
-  - interval: 1m
-    input_series:
-      - {series: 'raftkv_alarm{job="bad",alarm="repairing"}', values: '1x15'}
-      - {series: 'raftkv_alarm{job="good",alarm="repairing"}', values: '0x10 1x4'}
-    promql_expr_test:
-      - expr: count by (job) (ALERTS{alertname="RaftkvRepairSlow", alertstate="firing"})
-        eval_time: 15m
-        exp_samples: *bad
   # One member that is stopped (a), or cut off (b), is not critical while the others have a leader.
   - interval: 1m
     input_series:
@@ -329,3 +209,56 @@ tests:
       - expr: count by (job) (ALERTS{alertname="RaftkvArchiveBehind", alertstate="firing"})
         eval_time: 6m
         exp_samples: *bad
+  # The alarms share one test, because promtool evaluates all rules for each minute of each test. Here, each bad job
+  # has the name of its only alarm.
+  - interval: 1m
+    input_series:
+      - {series: 'raftkv_alarm{job="data-differs",alarm="data-differs"}', values: '1x15'}
+      - {series: 'raftkv_alarm{job="good",alarm="data-differs"}', values: '0x15'}
+      - {series: 'raftkv_alarm{job="no-space",alarm="no-space"}', values: '1x15'}
+      - {series: 'raftkv_alarm{job="good",alarm="no-space"}', values: '0x15'}
+      - {series: 'raftkv_alarm{job="quota-reached",alarm="quota-reached"}', values: '1x15'}
+      - {series: 'raftkv_alarm{job="good",alarm="quota-reached"}', values: '0x15'}
+      - {series: 'raftkv_alarm{job="quota-near",alarm="quota-near"}', values: '1x15'}
+      - {series: 'raftkv_alarm{job="good",alarm="quota-near"}', values: '0x15'}
+      - {series: 'raftkv_alarm{job="other-cluster",alarm="other-cluster"}', values: '1x15'}
+      - {series: 'raftkv_alarm{job="good",alarm="other-cluster"}', values: '0x15'}
+      - {series: 'raftkv_alarm{job="writes-lost",alarm="writes-lost"}', values: '1x15'}
+      - {series: 'raftkv_alarm{job="good",alarm="writes-lost"}', values: '0x15'}
+      - {series: 'raftkv_alarm{job="old-ca-trusted",alarm="old-ca-trusted"}', values: '1x15'}
+      - {series: 'raftkv_alarm{job="good",alarm="old-ca-trusted"}', values: '0x15'}
+      - {series: 'raftkv_alarm{job="no-space-for-snapshot",alarm="no-space-for-snapshot"}', values: '1x15'}
+      - {series: 'raftkv_alarm{job="good",alarm="no-space-for-snapshot"}', values: '0x15'}
+      - {series: 'raftkv_alarm{job="overloaded",alarm="overloaded"}', values: '1x15'}
+      - {series: 'raftkv_alarm{job="good",alarm="overloaded"}', values: '0x15'}
+      - {series: 'raftkv_alarm{job="certificate-ends",alarm="certificate-ends"}', values: '1x15'}
+      - {series: 'raftkv_alarm{job="good",alarm="certificate-ends"}', values: '0x15'}
+      - {series: 'raftkv_alarm{job="file-damaged",alarm="file-damaged"}', values: '1x15'}
+      - {series: 'raftkv_alarm{job="good",alarm="file-damaged"}', values: '0x15'}
+      - {series: 'raftkv_alarm{job="disk-slow",alarm="disk-slow"}', values: '1x15'}
+      - {series: 'raftkv_alarm{job="good",alarm="disk-slow"}', values: '0x15'}
+      - {series: 'raftkv_alarm{job="repair-blocked",alarm="repair-blocked"}', values: '1x15'}
+      - {series: 'raftkv_alarm{job="good",alarm="repair-blocked"}', values: '0x15'}
+      - {series: 'raftkv_alarm{job="repaired",alarm="repaired"}', values: '1x15'}
+      - {series: 'raftkv_alarm{job="good",alarm="repaired"}', values: '0x15'}
+      - {series: 'raftkv_alarm{job="repairing",alarm="repairing"}', values: '1x15'}
+      - {series: 'raftkv_alarm{job="good",alarm="repairing"}', values: '0x10 1x4'}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="RaftkvDataDiffers",job="data-differs"}', value: 1}
+          - {labels: '{alertname="RaftkvNoSpace",job="no-space"}', value: 1}
+          - {labels: '{alertname="RaftkvQuotaReached",job="quota-reached"}', value: 1}
+          - {labels: '{alertname="RaftkvQuotaNear",job="quota-near"}', value: 1}
+          - {labels: '{alertname="RaftkvOtherCluster",job="other-cluster"}', value: 1}
+          - {labels: '{alertname="RaftkvWritesLost",job="writes-lost"}', value: 1}
+          - {labels: '{alertname="RaftkvOldCATrusted",job="old-ca-trusted"}', value: 1}
+          - {labels: '{alertname="RaftkvNoSpaceForSnapshot",job="no-space-for-snapshot"}', value: 1}
+          - {labels: '{alertname="RaftkvOverloaded",job="overloaded"}', value: 1}
+          - {labels: '{alertname="RaftkvCertificateExpires",job="certificate-ends"}', value: 1}
+          - {labels: '{alertname="RaftkvFileDamaged",job="file-damaged"}', value: 1}
+          - {labels: '{alertname="RaftkvDiskTooSlow",job="disk-slow"}', value: 1}
+          - {labels: '{alertname="RaftkvRepairBlocked",job="repair-blocked"}', value: 1}
+          - {labels: '{alertname="RaftkvRepaired",job="repaired"}', value: 1}
+          - {labels: '{alertname="RaftkvRepairSlow",job="repairing"}', value: 1}
