@@ -44,7 +44,15 @@ class Bus:
         self.process = start_child(
             ["dbus-daemon", f"--config-file={configuration}", "--nofork", "--nopidfile"],
         )
-        wait_until("the bus answers", lambda: self.busctl("list").returncode == 0)
+        wait_until("the bus answers", lambda: self.has_name("org.freedesktop.DBus"))
+
+    def has_name(self, name):
+        """dbus-send takes a fraction of the CPU time of "busctl list"."""
+        result = run(
+            "dbus-send", f"--bus={self.address}", "--print-reply", "--dest=org.freedesktop.DBus",
+            "/org/freedesktop/DBus", "org.freedesktop.DBus.NameHasOwner", f"string:{name}",
+        )  # fmt: skip
+        return "boolean true" in result.stdout
 
     def kill(self):
         self.process.kill()

@@ -120,7 +120,7 @@ class Machine(Namespaces):
         wait_until(f"{name} is ready", lambda: " is ready" in journal.read_text() or self.nodes[name].poll())
         assert self.nodes[name].poll() is None, journal.read_text()
         if self.bus:
-            wait_until("it is on the bus", lambda: f"org.raftkv1.{name}" in self.bus.busctl("list").stdout)
+            wait_until("it is on the bus", lambda: self.bus.has_name(f"org.raftkv1.{name}"))
 
     def wait_until_it_has_left(self):
         """A node learns of its removal after "member remove" has returned. It records that, and exits."""
