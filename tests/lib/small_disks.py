@@ -34,9 +34,9 @@ class Disk:
 
     def fill(self, leave):
         """Leaves so many bytes free."""
-        if self.free() < leave:
-            self.empty()
         with self.filler.open("ab", buffering=0) as file:
+            if (missing := leave - self.free()) > 0:
+                file.truncate(max(0, file.tell() - missing))
             while (free := self.free()) > leave:
                 try:
                     file.write(bytes(min(MIB, free - leave)))
