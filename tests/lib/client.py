@@ -110,15 +110,19 @@ class Client:
 
     def list_all(self, prefix=b"", stale=False):
         """All items below a prefix, over as many pages as it takes."""
-        items, continuation = [], b""
+        return list(self.each_item(prefix, stale))
+
+    def each_item(self, prefix=b"", stale=False):
+        """Like list_all(), but keeps only one page in memory."""
+        continuation = b""
         while True:
             page = self.list(
                 prefix, stale=stale, continuation=continuation, limit=10000, max_bytes=4 << 20
             )
-            items += page.items
+            yield from page.items
             continuation = page.continuation
             if not continuation:
-                return items
+                return
 
     def status(self, **options):
         return self.call("status", **options)

@@ -273,8 +273,8 @@ class Node:
         hear first what is committed."""
         wait_until(f"{self.name} reads its own state", self.reads_its_own_state)
         with self.client() as client:
-            items = client.list_all(prefix, stale=True)
-        return {item.key: (item.value, item.modify_revision) for item in items}
+            items = client.each_item(prefix, stale=True)
+            return {item.key: (item.value, item.modify_revision) for item in items}
 
     def reads_its_own_state(self):
         try:
@@ -414,11 +414,20 @@ class Cluster:
 
     def put(self, node, key, value):
         """Through this node; once more when the leader changes meanwhile, which ends what it has not acknowledged."""
+        return self.put_each(node, [(key, value)])
+
+    def put_each(self, node, pairs):
+        """Like put() for each key and value in turn, over one connection. Returns the last answer."""
+        pairs = iter(pairs)
+        pair = next(pairs)
         while True:
             term = self.leader().status().term
             try:
                 with node.client() as client:
-                    return client.put(key, value)
+                    while pair:
+                        answer = client.put(*pair)
+                        pair = next(pairs, None)
+                    return answer
             except Refused:
                 if self.leader().status().term == term:
                     raise

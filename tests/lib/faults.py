@@ -1,6 +1,5 @@
 """Running members whose disk fails or hangs (programs/failing_disk.c), or whose data differs."""
 
-import os
 from contextlib import contextmanager
 
 import pytest
@@ -10,6 +9,7 @@ from lib.damage import damage_unnoticed, wait_until_flushed
 from lib.processes import AS_UNITS
 from lib.proxy import Proxy
 from lib.small_disks import MIB
+from lib.values import random_value
 from lib.waiting import BUILD, LIMIT, SANITIZED, wait_until
 
 FAILING_DISK = BUILD / "tests/lib/programs/failing-disk.so"
@@ -53,8 +53,8 @@ def damaged_member_behind_proxy(cluster, harm):
         node.start()
         cluster.change("add_nonvoter", name=node.name, peer_address=proxy.address)
         try:
-            for number in range(16):
-                cluster.put(cluster.leader(), b"repaired/%d" % number, os.urandom(MIB))
+            pairs = ((b"repaired/%d" % number, random_value(MIB)) for number in range(16))
+            cluster.put_each(cluster.leader(), pairs)
             wait_until("it has the data", lambda: len(node.contents(b"repaired/")) == 16)
             wait_until_flushed(node)
             node.stop()

@@ -17,6 +17,7 @@ from lib.cluster import RAFTKVCTL, environment
 from lib.contenders import Contenders, Network
 from lib.figures import Peak, disk_use, percentile, record
 from lib.load import SteadyLoad, fill, overwrite
+from lib.values import random_value
 from lib.waiting import PATIENT, SANITIZED, wait_until
 from lib.writers import Writers, assert_nothing_is_lost
 
@@ -246,7 +247,7 @@ def write_mebibytes(cluster, values):
     with cluster.leader().client() as client:
         for number in range(0, values, 4):
             for further in range(4):
-                client.send("put", key=b"a-large-%06d" % (number + further), value=os.urandom(MIB))
+                client.send("put", key=b"a-large-%06d" % (number + further), value=random_value(MIB))
             for _ in range(4):
                 answer = client.receive()
                 assert not answer.HasField("error"), answer.error

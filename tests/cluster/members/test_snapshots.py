@@ -1,7 +1,6 @@
 """The log is cut, and who is behind it gets the state: streamed while writes go on."""
 
 import json
-import os
 import re
 
 import pytest
@@ -11,6 +10,7 @@ from lib.doors import make_door
 from lib.protocol import raftkv
 from lib.proxy import Proxy
 from lib.terminal import Terminal
+from lib.values import random_value
 from lib.waiting import LIMIT, SANITIZED, wait_until
 from lib.writers import Writers, assert_nothing_is_lost
 
@@ -24,7 +24,7 @@ def raftkvctl(node, *arguments, **options):
 
 def write(node, count, size=100, prefix=b"w/large/"):
     """Writes keys, many at a time. Returns them with their values."""
-    values = {prefix + b"%06d" % number: os.urandom(size) for number in range(count)}
+    values = {prefix + b"%06d" % number: random_value(size) for number in range(count)}
     window = max(1, min(count, 4 * MIB // size, 500))
     with node.client() as client:
         keys = list(values)
@@ -39,8 +39,12 @@ def write(node, count, size=100, prefix=b"w/large/"):
 
 
 def assert_has(node, values, prefix=b"w/large/"):
-    found = node.contents(prefix)
-    assert {key: value for key, (value, _) in found.items()} == values
+    """Compares each value as it arrives, which is faster than collecting a large state."""
+    wait_until(f"{node.name} reads its own state", node.reads_its_own_state)
+    with node.client() as client:
+        items = client.each_item(prefix, stale=True)
+        is_right = {item.key: item.value == values.get(item.key) for item in items}
+    assert is_right == dict.fromkeys(values, True)
 
 
 def assert_all_have(cluster, values, prefix=b"w/large/"):

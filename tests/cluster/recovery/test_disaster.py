@@ -21,10 +21,15 @@ from lib.writers import Writers
 NOBODY = 65534
 
 
-def write(cluster, count, prefix=b"kept"):
+def write(cluster, count, prefix=b"kept", at_once=1):
     with cluster.leader().client() as client:
-        for number in range(count):
-            client.put(prefix + b"/%d" % number, os.urandom(200))
+        for first in range(0, count, at_once):
+            numbers = range(first, min(first + at_once, count))
+            for number in numbers:
+                client.send("put", key=prefix + b"/%d" % number, value=os.urandom(200))
+            for _ in numbers:
+                answer = client.receive()
+                assert answer.HasField("put"), answer.error
 
 
 def members(node):
@@ -473,7 +478,7 @@ def test_restored_and_recovered_files_belong_to_the_user_of_the_service(make_nod
 def test_a_node_ends_when_a_write_needs_a_damaged_page(make_cluster):
     """And says how to look at the rest; the others serve on."""
     cluster = make_cluster(3, ["Repair=no"])
-    write(cluster, 2000)
+    write(cluster, 2000, at_once=100)
     cluster.wait_until_all_are_equal()
     damaged = cluster.followers()[0]
     damaged.stop()

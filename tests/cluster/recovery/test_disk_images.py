@@ -52,8 +52,7 @@ def start(*nodes):
 
 
 def write(cluster, value, times=1):
-    for _ in range(times):
-        cluster.put(cluster.leader(), b"owner", value)
+    cluster.put_each(cluster.leader(), [(b"owner", value)] * times)
     cluster.wait_until_all_are_equal()
 
 

@@ -1,6 +1,5 @@
 """Damage on members without which the cluster has no majority."""
 
-import os
 import shutil
 from signal import SIGCONT, SIGHUP, SIGSTOP
 
@@ -12,6 +11,7 @@ from lib.damage import FINISHED, PAGE, flip, largest, lose_keys, wait_until_flus
 from lib.scraping import ctl
 from lib.secured import says
 from lib.small_disks import MIB
+from lib.values import random_value
 from lib.waiting import PATIENT, wait_until
 from lib.writers import Writers, assert_nothing_is_lost
 
@@ -34,8 +34,7 @@ def damage_value(node, files="state/*/*.values"):
 
 def fill_a_log_file(cluster):
     """A compaction removes only whole files. This is also more than the cache of entries holds."""
-    for _ in range(10):
-        cluster.put(cluster.leader(), b"filler", os.urandom(MIB))
+    cluster.put_each(cluster.leader(), ((b"filler", random_value(MIB)) for _ in range(10)))
 
 
 def assert_repaired(*nodes):

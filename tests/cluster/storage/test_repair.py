@@ -1,7 +1,6 @@
 """A damaged member repairs itself from a healthy majority, and otherwise changes nothing."""
 
 import json
-import os
 import re
 import shutil
 
@@ -17,6 +16,7 @@ from lib.releases import FROM_0_3, build_release
 from lib.scraping import ctl, metrics_of, numbers
 from lib.secured import says
 from lib.small_disks import MIB, needs_mounts, own_disk
+from lib.values import random_value
 from lib.waiting import PATIENT, wait_until
 from lib.writers import Writers, assert_nothing_is_lost
 
@@ -50,9 +50,8 @@ def configure(node, *settings):
 
 
 def fill(cluster):
-    leader = cluster.leader()
-    for number in range(40):
-        cluster.put(leader, b"key/%03d" % number, b"%03d" % number * 30)
+    pairs = ((b"key/%03d" % number, b"%03d" % number * 30) for number in range(40))
+    cluster.put_each(cluster.leader(), pairs)
     cluster.wait_until_all_are_equal()
     for node in cluster.running():
         wait_until_flushed(node)
@@ -197,8 +196,8 @@ def test_a_repair_that_lacks_space_deletes_the_damaged_files(make_cluster, lost,
     with own_disk(node) as disk:
         node.start()
         cluster.add(node)
-        for number in range(80):
-            cluster.put(cluster.nodes[0], b"large/%d" % number, os.urandom(MIB))
+        pairs = ((b"large/%d" % number, random_value(MIB)) for number in range(80))
+        cluster.put_each(cluster.nodes[0], pairs)
         cluster.wait_until_all_are_equal()
         node.stop()
         for file in disk.path.glob(lost):
@@ -509,8 +508,8 @@ def test_interrupted_repairs_continue_one_after_the_other(make_cluster):
         shutil.rmtree(node.data / "state")
         (node.data / "state").mkdir()
         record_unfinished_repair(node)
-    for number in range(30):
-        cluster.put(leader, b"large/%d" % number, os.urandom(MIB))
+    pairs = ((b"large/%d" % number, random_value(MIB)) for number in range(30))
+    cluster.put_each(leader, pairs)
     leader.stop()
     before = len(leader.said())
     for node in *nodes, leader:

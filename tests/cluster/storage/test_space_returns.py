@@ -1,12 +1,12 @@
 """A full node keeps working, and deleting keys or history frees space."""
 
 import itertools
-import os
 
 import pytest
 
 from lib.client import Refused
 from lib.small_disks import MIB, needs_mounts, own_disk
+from lib.values import random_value
 from lib.waiting import PATIENT, wait_until
 
 pytestmark = needs_mounts
@@ -92,7 +92,7 @@ def test_a_full_node_ends_a_lease_whose_history_does_not_fit(node, count, key_si
         with node.client() as client:
             lease = client.call("grant_lease", ttl_ms=3_600_000).lease
             for _ in range(count // 100):
-                keys = [os.urandom(key_size) for _ in range(100)]
+                keys = [random_value(key_size) for _ in range(100)]
                 wait_until("they fit", lambda: put_all(client, keys, size, lease))
             for prefix in (b"first", b"second", b"third"):
                 client.call("compact", revision=client.delete(b"none").revision)
@@ -127,7 +127,7 @@ def test_deleting_a_range_of_long_keys_frees_space_on_a_disk_that_others_have_fi
         node.start()
         with node.client() as client:
             for _ in range(200):
-                keys = [b"long/" + os.urandom(4000) for _ in range(100)]
+                keys = [b"long/" + random_value(4000) for _ in range(100)]
                 wait_until("they fit", lambda: put_all(client, keys, 0))
             disk.fill(leave=0)
             client.call("delete", range={"prefix": b"long/"})

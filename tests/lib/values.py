@@ -1,0 +1,8 @@
+"""Data for tests that store many megabytes."""
+
+import ssl
+
+
+def random_value(size):
+    """For kilobytes and more, OpenSSL's generator is several times as fast as os.urandom()."""
+    return ssl.RAND_bytes(size)
