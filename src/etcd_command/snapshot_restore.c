@@ -32,7 +32,7 @@ static void report(const struct restored *restored, const struct translation *tr
     printf("Restored %" PRIu64 " keys of revision %" PRIu64 " to %s.\n", restored->backup.records,
            restored->backup.header.snapshot.index, translation->values[KEY_DATA_DIRECTORY]);
     if (origin)
-        puts(origin);
+        fprintf(stderr, "%s\n", origin);
     if (strchr(translation->values[KEY_INITIAL_CLUSTER], ' '))
         puts("Restore the same file on the other members. Stop all old members before you start "
              "the first new one.");

@@ -26,10 +26,10 @@ def items(client):
     return list(client.call("Range", key=b"\0", range_end=b"\0").kvs)
 
 
-def snapshot(*words, status=0):
+def snapshot(*words, status=0, stderr=False):
     result = run(RAFTKV_ETCD, "snapshot", *words)
     assert result.returncode == status, result.stderr
-    return result.stdout if status == 0 else result.stderr
+    return result.stdout if status == 0 and not stderr else result.stderr
 
 
 def restore(member, file, members, *words, **keywords):
@@ -204,7 +204,7 @@ def test_the_remains_of_a_restore_with_etcds_tool_are_recognized(members, connec
         assert "Rename `member` to `member.failed`" in said and "snapshot save" not in said
     (member.data / "member").rename(member.data / "member.failed")
     assert "would create an empty cluster" in member.fails_to_start()[1]
-    said = restore(member, file, [member])
+    said = restore(member, file, [member], stderr=True)
     assert re.search(r"of cluster \w{16} at 2\d{3}-", said)
     member.start()
     assert [item.value for item in items(connect(member))] == [b"value"]

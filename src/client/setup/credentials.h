@@ -6,9 +6,10 @@
 #include "client/setup/marker.h"
 #include "client/setup/plan.h"
 
-#define INVITE_AGAIN                                                                              \
-    "These users need \"raftkvctl invite --user=NAME\", and \"join --force\" on their machines, " \
-    "in the directory that they use for this cluster: "
+#define INVITE_AGAIN \
+    "These users need \"raftkvctl invite --user=NAME\", and \"join --force\" on their machines: "
+/* Follows INVITE_AGAIN on standard error, because scripts may rely on the text of a step. */
+#define WHERE_TO_JOIN "Those users must join in the directory that they use for this cluster."
 #define SAVE_AUTHORITY \
     "Backups hold no CA. Keep a copy of /etc/raftkv/authority in a safe place, for a restore."
 

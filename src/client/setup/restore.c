@@ -433,7 +433,7 @@ void restore_begin(const struct restore *restore) {
     task_report(task, "Checked %s: %" PRIu64 " keys at revision %" PRIu64 ".", restore->label,
                 restore->summary.records, restore->summary.header.snapshot.index);
     if (restore->origin)
-        task_report(task, "%s", restore->origin);
+        notice("%s", restore->origin);
 }
 
 /* Options and drop-ins come first. So does an existing file, which may be newer than the backup. */
@@ -550,13 +550,21 @@ int restore_data(const struct restore *restore) {
 
 /* ---- the users ---- */
 
+static void report_users_to_invite(struct new_node *node, const char *reason, const char *names) {
+    bool replaces = node->plan.steps & STEP_REPLACE_CLUSTER;
+
+    task_report(node->task, "%s %s%s.", reason, replaces ? INVITE_AGAIN : INVITE_TO_COPY,
+                names ?: "none");
+    if (replaces && names)
+        notice(WHERE_TO_JOIN);
+}
+
 /* Users and roles stay as they were saved, because applications depend on them. */
 int restore_report(struct new_node *node, const char *own_directory) {
     Raftkv__V1__AccessRequest body = access_request_for_all();
     _cleanup_(response_free) Response *response = NULL;
     _cleanup_free_ char *names = NULL;
     struct task *task = node->task;
-    const char *invite = node->plan.steps & STEP_REPLACE_CLUSTER ? INVITE_AGAIN : INVITE_TO_COPY;
     bool has_administrator = false;
     int r = new_node_call(node, own_directory, REQUEST_OF(ACCESS, access, &body), &response);
 
@@ -578,10 +586,10 @@ int restore_report(struct new_node *node, const char *own_directory) {
         task_report(task, "The CA was being replaced. Finish that with \"raftkvctl certificate "
                           "rotate\", so that all users can connect.");
     else if (node->survey.current_ca == EVIDENCE_AGAINST)
-        task_report(task, "The CA is not the cluster's latest. %s%s.", invite, names ?: "none");
+        report_users_to_invite(node, "The CA is not the cluster's latest.", names);
     else if (node->survey.current_ca != EVIDENCE_NOT_NEEDED)
         task_report(task, "The CA is unchanged, so users keep their certificates.");
     else if (names)
-        task_report(task, "The CA is new. %s%s.", invite, names);
+        report_users_to_invite(node, "The CA is new.", names);
     return 0;
 }

@@ -227,9 +227,11 @@ static void report_users(const struct rotate *rotate, struct rotate_users *users
         text_join(&users->locked_out, ", ", users->behind);
     if (users->unknown && rotate->node.survey.rotation.authority == ROTATED_CA_EXTENDED)
         text_join(&users->locked_out, ", ", users->unknown);
-    if (users->locked_out)
+    if (users->locked_out) {
         task_report(rotate->node.task, "Root keeps its access on the members. " INVITE_AGAIN "%s.",
                     users->locked_out);
+        notice(WHERE_TO_JOIN);
+    }
     if (users->renewing)
         notice("hint: A machine that has not connected for a day, or since the members were "
                "restarted, may have missed the new CA. It then needs a new invitation.");

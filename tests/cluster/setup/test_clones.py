@@ -115,7 +115,7 @@ class ObedientUser:
             output += self.type(self.copy, *words)
             self.try_the_copy()
         for line in output.splitlines():
-            self.obey(line, words)
+            self.obey(line, words, output)
         return output
 
     def try_the_copy(self):
@@ -124,13 +124,13 @@ class ObedientUser:
         self.type(self.original.application, endpoint, "--timeout=1", "get", "app/key")
         self.type(self.copy, endpoint, "backup", "--keep=1", self.original.backups)
 
-    def obey(self, line, words):
+    def obey(self, line, words, output):
         if re.search("[Ss]kip .* a clone|To replace it, stop its members", line):
             return
         line = re.sub(".*On a clone", "", line)
         assert not re.search("(?i)stop (the other|its|them)|remove the member from", line), line
-        if invitation := re.search(r'"raftkvctl invite --user=NAME", and "(join .*?)"(.*)', line):
-            return self.invite_application(*invitation.groups())
+        if invitation := re.search(r'"raftkvctl invite --user=NAME", and "(join .*?)"', line):
+            return self.invite_application(invitation[1], output)
         for command, elsewhere in re.findall(r'"raftkvctl ([^"]*)"( on a| there)?', line):
             command = command.replace("PATH", str(self.original.backup)).replace("NAME", "db-9")
             if elsewhere or command.startswith("member remove"):
@@ -140,10 +140,10 @@ class ObedientUser:
         if re.search("(use|only|with|add) --force", line) and "--force" not in words:
             self.run(*words, "--force")
 
-    def invite_application(self, join, rest):
+    def invite_application(self, join, output):
         directory = self.original.application.home / "for-copy"
         words = join.replace("DIR", str(directory)).split()
-        if "the directory that they use for this cluster" in rest:
+        if "the directory that they use for this cluster" in output:
             words.append(f"--directory={directory}")
         else:
             shutil.rmtree(directory, ignore_errors=True)
