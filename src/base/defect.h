@@ -163,6 +163,7 @@ enum defect {
     DEFECT_END_NOT_SYNCED,
     DEFECT_REPLACED_WRITE_LOGGED,
     DEFECT_REST_OF_RANGE_NOT_LOGGED,
+    DEFECT_ANCESTOR_TAKEN_FOR_COPY,
     /* These are in raftkvctl-defects, and test_random_rollouts.py has to find them. */
     DEFECT_PULL_NO_TURN,
     DEFECT_PULL_FAILURE_IGNORED,

@@ -83,6 +83,7 @@ static const char *const defect_names[DEFECT_COUNT] = {
     [DEFECT_SLOW_DISKS_CIRCLE] = "slow-disks-circle",
     [DEFECT_TAKEOVER_SEEMS_FREE] = "takeover-seems-free",
     [DEFECT_COPY_TAKES_PART] = "copy-takes-part",
+    [DEFECT_ANCESTOR_TAKEN_FOR_COPY] = "ancestor-taken-for-copy",
     [DEFECT_SECOND_CLUSTER_SERVES] = "second-cluster-serves",
     [DEFECT_OTHER_CLUSTER_UNNOTICED] = "other-cluster-unnoticed",
     [DEFECT_LAST_BACKUP_NOT_SHARED] = "last-backup-not-shared",

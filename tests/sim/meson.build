@@ -404,6 +404,14 @@ scenarios = {
       'all-reads-admitted': [1, 'the node completed .* lists'],
     },
   },
+  'quick_restarts': {
+    'seeds': 10,
+    'hooks': ['node/peers/copies'],
+    'defects': {
+      # An earlier incarnation of a running member can be recorded as its copy.
+      'ancestor-taken-for-copy': [1, 'refused like a copy|false advice: .* is a copy'],
+    },
+  },
   'quotas': {
     'seeds': 10,
     'hooks': ['kv/apply', 'service/core/data_limit'],

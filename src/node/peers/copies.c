@@ -59,15 +59,26 @@ static bool was_set_back(const struct node *node, const struct identity *from) {
            from->start_index < match;
 }
 
-/* Also matches later incarnations of a copy. */
-static bool is_known_copy(const struct known_member *known, const struct identity *from) {
-    for (size_t i = 0; i < COPIES_KNOWN; i++)
-        for (size_t k = 0; k < RUNS_KEPT && known->copies[i] != 0; k++)
-            if (from->runs[k] == known->copies[i])
-                return true;
+/* Whether the identity is the incarnation with this nonce, or a later one of the same directory. */
+static bool descends_from(const struct identity *identity, uint64_t nonce) {
+    for (size_t i = 0; i < RUNS_KEPT && nonce != 0; i++)
+        if (identity->runs[i] == nonce)
+            return true;
     return false;
 }
 
+/* Also matches later incarnations of a copy. */
+static bool is_known_copy(const struct known_member *known, const struct identity *from) {
+    for (size_t i = 0; i < COPIES_KNOWN; i++)
+        if (descends_from(from, known->copies[i]))
+            return true;
+    return false;
+}
+
+/*
+ * The member may have restarted since the probe began. A late reply then says nothing about whether
+ * the new incarnation has ended, and the examined incarnation may be its predecessor, not its copy.
+ */
 static void examined(void *data, const struct identity *there, const struct failure *failure) {
     struct node *node = data;
     struct copies *copies = &node->peers->copies;
@@ -79,8 +90,8 @@ static void examined(void *data, const struct identity *there, const struct fail
     if (!there || !known || known->nonce == copies->examined_nonce)
         return;
     if (there->member_id != known->id || compare(known, there) != SAME_INCARNATION)
-        known->ended = true;
-    else
+        known->ended |= known->nonce == copies->probed_nonce;
+    else if (!descends_from(there, copies->examined_nonce) || DEFECT(ANCESTOR_TAKEN_FOR_COPY))
         known->copies[known->copy_count++ % COPIES_KNOWN] = copies->examined_nonce;
 }
 
@@ -99,6 +110,7 @@ static void examine(struct node *node, const struct known_member *known,
     copies->examining = true;
     copies->examined_id = from->member_id;
     copies->examined_nonce = from->runs[0];
+    copies->probed_nonce = known->nonce;
     node->host->identify(node->host, known->peer_address, ANSWER_MS, examined, node);
 }
 

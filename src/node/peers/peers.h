@@ -100,7 +100,9 @@ struct copies {
     /* The check whether a member's last known incarnation is alive when a later one connects. */
     bool examining;
     uint64_t examine_at;
-    uint64_t examined_id, examined_nonce;
+    uint64_t examined_id;
+    uint64_t examined_nonce; /* of the incarnation that has tried to connect */
+    uint64_t probed_nonce;   /* of the last known incarnation when the probe began */
 };
 
 /* An incarnation of another member, at that member's address, with an older data directory. */
