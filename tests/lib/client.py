@@ -2,6 +2,7 @@
 
 import socket
 import struct
+from itertools import islice
 
 from lib.protocol import raftkv
 from lib.waiting import LIMIT
@@ -98,6 +99,14 @@ class Client:
 
     def put(self, key, value, **options):
         return self.call("put", key=key, value=value, **options)
+
+    def put_all(self, items, at_once):
+        """Puts each (key, value), and sends at_once requests before it reads their answers."""
+        items = iter(items)
+        while sent := [self.send("put", key=key, value=value) for key, value in islice(items, at_once)]:
+            for _ in sent:
+                answer = self.receive()
+                assert answer.HasField("put"), answer.error
 
     def get(self, key, **options):
         return self.call("get", key=key, **options).item.value

@@ -27,14 +27,7 @@ def write(node, count, size=100, prefix=b"w/large/"):
     values = {prefix + b"%06d" % number: random_value(size) for number in range(count)}
     window = max(1, min(count, 4 * MIB // size, 500))
     with node.client() as client:
-        keys = list(values)
-        for at in range(0, count, window):
-            part = keys[at : at + window]
-            for key in part:
-                client.send("put", key=key, value=values[key])
-            for _ in part:
-                answer = client.receive()
-                assert not answer.HasField("error"), answer.error
+        client.put_all(values.items(), window)
     return values
 
 

@@ -28,13 +28,7 @@ def raftkvctl(node, *arguments, **options):
 
 def write(node, count, size, prefix=b"old/"):
     with node.client() as client:
-        for at in range(0, count, 20):
-            part = range(at, min(at + 20, count))
-            for number in part:
-                client.send("put", key=prefix + b"%06d" % number, value=os.urandom(size))
-            for _ in part:
-                answer = client.receive()
-                assert not answer.HasField("error"), answer.error
+        client.put_all(((prefix + b"%06d" % number, os.urandom(size)) for number in range(count)), 20)
 
 
 @pytest.fixture

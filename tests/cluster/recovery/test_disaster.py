@@ -23,13 +23,7 @@ NOBODY = 65534
 
 def write(cluster, count, prefix=b"kept", at_once=1):
     with cluster.leader().client() as client:
-        for first in range(0, count, at_once):
-            numbers = range(first, min(first + at_once, count))
-            for number in numbers:
-                client.send("put", key=prefix + b"/%d" % number, value=os.urandom(200))
-            for _ in numbers:
-                answer = client.receive()
-                assert answer.HasField("put"), answer.error
+        client.put_all(((prefix + b"/%d" % number, os.urandom(200)) for number in range(count)), at_once)
 
 
 def members(node):
