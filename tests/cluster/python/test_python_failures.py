@@ -228,6 +228,7 @@ def test_ctrl_c_interrupts_every_wait(store, address):
 
 
 def test_an_interruption_at_any_moment_leaves_the_client_usable(address):
+    """The loop is in a function, because Python 3.14 can skip a try statement that contains it directly."""
     text = """
         import random, signal, warnings
         warnings.filterwarnings("ignore", "coroutine .* was never awaited")
@@ -236,13 +237,15 @@ def test_an_interruption_at_any_moment_leaves_the_client_usable(address):
         def interrupt(*_):
             assert store.get("b") == "b"
             raise KeyboardInterrupt
+        def keep_reading():
+            while True:
+                assert store.get("a") == "a"
         signal.signal(signal.SIGALRM, interrupt)
         random.seed(1)
         for _ in range(300):
             try:
                 signal.setitimer(signal.ITIMER_REAL, random.uniform(1e-6, 5e-4))
-                while True:
-                    assert store.get("a") == "a"
+                keep_reading()
             except KeyboardInterrupt:
                 pass
         print(store.get("a"))
