@@ -11,17 +11,6 @@ enum { VOTERS = 3, BURSTS = 6, RESTARTS_MAX = 5 };
 void scenario_check(void) {
 }
 
-static bool are_all_linked(void) {
-    for (unsigned i = 1; i <= VOTERS; i++) {
-        struct host *host = &machines[i].host.base;
-
-        for (unsigned k = 1; k <= VOTERS; k++)
-            if (k != i && !host->linked(host, node_identity(machines[k].node)->member_id))
-                return false;
-    }
-    return true;
-}
-
 static void restart_often(struct machine *machine) {
     for (uint64_t left = chance_between(2, RESTARTS_MAX); left > 0; left--) {
         machine_crash(machine, "it is restarted");
@@ -37,7 +26,7 @@ void scenario_run(void) {
     for (unsigned i = 0; i < BURSTS; i++) {
         restart_often(&machines[chance_between(1, VOTERS)]);
         scenario_pass(2 * SECOND);
-        scenario_wait_for(are_all_linked, 60, "a restarted member is refused like a copy");
+        scenario_wait_for(scenario_all_linked, 60, "a restarted member is refused like a copy");
     }
     scenario_wait_for(oracle_agree, 60, "the members do not agree");
 }

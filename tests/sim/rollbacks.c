@@ -112,17 +112,13 @@ static bool is_settled(void) {
         if (!leader || !is_well(&machines[i]))
             return false;
     for (unsigned i = 1; i <= machine_count; i++) {
-        struct host *host = &machines[i].host.base;
         uint64_t applied, term;
 
         state_applied(machines[i].node->state, &applied, &term);
         if (applied != node_identity(leader->node)->standing.last_index)
             return false;
-        for (unsigned k = 1; k <= machine_count; k++)
-            if (k != i && !host->linked(host, node_identity(machines[k].node)->member_id))
-                return false;
     }
-    return true;
+    return scenario_all_linked();
 }
 
 static void settle(void) {

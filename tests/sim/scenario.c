@@ -128,3 +128,14 @@ const struct server *scenario_own_server(const struct machine *machine) {
     return configuration_find(member_configuration(node_member(machine->node)),
                               node_identity(machine->node)->member_id);
 }
+
+bool scenario_all_linked(void) {
+    for (unsigned i = 1; i <= machine_count; i++) {
+        struct host *host = &machines[i].host.base;
+
+        for (unsigned k = 1; k <= machine_count; k++)
+            if (k != i && !host->linked(host, node_identity(machines[k].node)->member_id))
+                return false;
+    }
+    return true;
+}

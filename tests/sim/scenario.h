@@ -40,3 +40,5 @@ void scenario_write(void);
 
 /* The machine's server in its own configuration; NULL if it is off or no member. */
 const struct server *scenario_own_server(const struct machine *machine);
+/* Whether each machine has a link to every other one. All machines must be running. */
+bool scenario_all_linked(void);

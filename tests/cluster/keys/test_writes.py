@@ -112,10 +112,7 @@ def test_keys_may_hold_any_byte_and_are_listed_in_byte_order(cluster):
     keys += [prefix + bytes(range(256)), prefix + b"\xff" * 1000, prefix + b"\n\0\xff"]
     shuffled = random.Random(1).sample(keys, len(keys))
     with cluster.nodes[0].client() as client:
-        for key in shuffled:
-            client.send("put", key=key, value=key[::-1])
-        for _ in shuffled:
-            assert not client.receive().HasField("error")
+        client.put_all(((key, key[::-1]) for key in shuffled), at_once=len(shuffled))
     for node in cluster.nodes:
         with node.client() as client:
             assert [item.key for item in client.list_all(prefix)] == sorted(keys)
