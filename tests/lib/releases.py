@@ -22,6 +22,7 @@ RELEASES = {
     "fbf9cda7": 8,
     "16e22f13": 8,
     "32cdb90d": 8,
+    "21ec84d5": 8,
 }
 OLDEST, LAST_0_1, RELEASE_0_2, *FROM_0_3 = RELEASES
 LATEST = FROM_0_3[-1]
