@@ -52,7 +52,7 @@ terminal and as a service.
 *--bus*=_BUS_
 	Select the bus to connect to: _system_ (the default), _session_, a bus address, or _none_. If the bus is unreachable
 	at startup and this option was not given, or if the connection is lost later, the node serves TCP and keeps trying to
-	connect.
+	connect. It does the same, with or without this option, if the bus has not answered 3 seconds after the node's start.
 
 *--check-config*
 	Check the configuration and exit. If there are no errors,

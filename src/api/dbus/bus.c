@@ -11,6 +11,7 @@
 #include "api/dbus/flush.h"
 #include "api/dbus/core/objects.h"
 #include "base/address.h"
+#include "base/clock.h"
 #include "base/memory.h"
 #include "metrics/statistics.h"
 
@@ -212,6 +213,7 @@ int bus_begin(struct bus **ret, const struct bus_options *options, struct failur
                            "XDG_RUNTIME_DIR is set.");
     r = connect_to(&bus->connection, address);
     bus->backlog.connection = bus->polkit.connection = bus->connection;
+    bus->backlog.name = bus->name;
     bus->polkit.shares = &bus->shares;
     if (r >= 0)
         r = export_objects(bus);
@@ -228,19 +230,20 @@ bool bus_ready(const struct bus *bus) {
     return bus->ready;
 }
 
-int bus_open(struct bus **ret, const struct bus_options *options, struct failure *failure) {
+int bus_open(struct bus **ret, const struct bus_options *options, uint64_t timeout_ms,
+             struct failure *failure) {
     _cleanup_(bus_close_pointer) struct bus *bus = NULL;
+    uint64_t now = clock_ms(CLOCK_MONOTONIC), end = now + timeout_ms;
     int r = bus_begin(&bus, options, failure);
 
     if (r != 0)
         return r;
-    while (!bus->ready) {
+    for (; !bus->ready && now < end; now = clock_ms(CLOCK_MONOTONIC)) {
         r = bus_process(bus, failure);
         if (r != 0)
             return r;
-        /* A bus that does not answer is given up by sd-bus, after its usual time. */
         if (!bus->ready)
-            (void)sd_bus_wait(bus->connection, UINT64_MAX);
+            (void)sd_bus_wait(bus->connection, (end - now) * 1000);
     }
     *ret = TAKE(bus);
     return 0;

@@ -25,8 +25,10 @@ struct bus_options {
  * bus_process() goes on with it. ERROR_UNAVAILABLE with a failure that says which bus and why.
  */
 int bus_begin(struct bus **ret, const struct bus_options *options, struct failure *failure);
-/* The same, and waits until the name is the node's, for at most 25 s. */
-int bus_open(struct bus **ret, const struct bus_options *options, struct failure *failure);
+/* The same, and waits until the name is the node's. A timeout is not an error: bus_ready() is then
+ * false, and bus_process() continues to connect. */
+int bus_open(struct bus **ret, const struct bus_options *options, uint64_t timeout_ms,
+             struct failure *failure);
 /* Whether the name is the node's, so that it can be called. */
 bool bus_ready(const struct bus *bus);
 /* Calls under way are cancelled. Takes NULL; returns NULL. */

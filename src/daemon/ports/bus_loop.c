@@ -6,12 +6,17 @@
 #include "base/journal.h"
 #include "base/memory.h"
 
-enum { RETRY_FIRST_MS = 1000, RETRY_MAX_MS = 30000 };
+enum {
+    OPEN_TIMEOUT_MS = 3000, /* how long a bus that hangs may delay the node's start */
+    RETRY_FIRST_MS = 1000,
+    RETRY_MAX_MS = 30000,
+};
 
 /* One connection and what polls it. */
 struct attachment {
     struct bus_loop *owner;
     struct bus *bus;
+    bool is_first; /* made at the start, so no failure has been logged yet */
     bool was_ready;
     uv_poll_t poll;
     uv_timer_t timer;
@@ -74,7 +79,7 @@ static void retry_due(uv_timer_t *timer) {
 
 /* The first attempts that fail are silent: the loss was said. */
 static void lose(struct bus_loop *bus, const struct failure *failure) {
-    if (bus->attachment->was_ready)
+    if (bus->attachment->was_ready || bus->attachment->is_first)
         journal(LOG_WARNING, "%s Only TCP is served until the bus is back.", failure->message);
     detach(bus);
     retry_later(bus);
@@ -96,7 +101,8 @@ static void process(struct bus_loop *bus) {
         return;
     attachment->was_ready = true;
     bus->retry_after_ms = RETRY_FIRST_MS;
-    journal(LOG_NOTICE, "Reconnected to the bus '%s'.", bus->options.address);
+    journal(LOG_NOTICE, "%s to the bus '%s'.", attachment->is_first ? "Connected" : "Reconnected",
+            bus->options.address);
 }
 
 static void readable_or_writable(uv_poll_t *poll, int status, int events) {
@@ -166,13 +172,19 @@ int bus_loop_open(struct bus_loop *bus, uv_loop_t *loop, const struct bus_option
     *bus = (struct bus_loop){.loop = loop, .options = *options, .retry_after_ms = RETRY_FIRST_MS};
     check(uv_timer_init(loop, &bus->retry) == 0);
     bus->retry.data = bus;
-    r = bus_open(&first, options, failure);
+    r = bus_open(&first, options, OPEN_TIMEOUT_MS, failure);
     if (r != 0) {
         retry_later(bus);
         return r;
     }
     attach(bus, first);
-    bus->attachment->was_ready = true;
+    bus->attachment->is_first = true;
+    bus->attachment->was_ready = bus_ready(first);
+    if (!bus_ready(first))
+        journal(LOG_WARNING,
+                "The bus '%s' has not answered within %d s. Only TCP is served until the bus is "
+                "available.",
+                options->address, OPEN_TIMEOUT_MS / 1000);
     return 0;
 }
 

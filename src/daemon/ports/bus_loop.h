@@ -19,7 +19,7 @@ struct bus_loop {
 
 /* bus_open(), and then polls it. When that fails it is tried again; who can't do without a bus
  * calls bus_loop_close(). `bus` must stay where it is while the loop runs, and what `options` point
- * to, too.
+ * to, too. A bus that does not answer within a few seconds is logged, and is not a failure.
  */
 int bus_loop_open(struct bus_loop *bus, uv_loop_t *loop, const struct bus_options *options,
                   struct failure *failure);

@@ -1,4 +1,4 @@
-"""raftkvctl --timeout= over D-Bus, where the node does not know the caller's time limit."""
+"""Time limits on D-Bus: a bus that hangs, and a node that does not know the timeout of its caller."""
 
 import os
 import time
@@ -51,6 +51,18 @@ def test_commands_end_in_time_when_nothing_answers(make_cluster, tmp_path, what)
             statuses = pool.map(status_of, commands)
             assert watch.process.wait(PROMPT) != 0 and f"--from-revision={revision + 1}" in watch.said()
             assert dict(zip(commands, statuses)) == dict.fromkeys(commands, 17 if what == "node" else 1)
+
+
+def test_a_node_starts_and_stops_while_the_bus_hangs_and_joins_it_later(make_cluster):
+    cluster = make_cluster(1)
+    bus, [node] = cluster.bus, cluster.nodes
+    with frozen(bus.process):
+        node.stop()
+        node.start()
+        cluster.put(node, b"k", b"v")
+        assert "has not answered within 3 s" in node.said()
+    wait_until("the node is on the bus", lambda: "Connected to the bus" in node.said())
+    assert bus.call(node.name, "KV.Get", "s", "k")[0] == "v"
 
 
 def test_commands_wait_longer_than_the_node_does(make_cluster, tmp_path):

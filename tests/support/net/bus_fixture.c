@@ -279,7 +279,7 @@ void fixture_open(struct fixture *f) {
 void fixture_open_on(struct fixture *f, const char *bus) {
     const struct bus_options options = {.address = bus, .name = "nodeA"};
     struct failure failure;
-    int r = bus_open(&f->bus, &options, &failure);
+    int r = bus_open(&f->bus, &options, FIXTURE_OPEN_MS, &failure);
 
     if (r != 0)
         fail_msg("%s", failure.message);

@@ -23,6 +23,8 @@
 #define CLUSTER "org.raftkv1.Cluster"
 #define NODE "org.raftkv1.Node"
 
+enum { FIXTURE_OPEN_MS = 600 * 1000 }; /* for bus_open() */
+
 struct fixture {
     char directory[64];
     char address[128];

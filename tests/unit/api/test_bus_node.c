@@ -19,7 +19,7 @@ static void assert_open_fails(const char *address, const char *text) {
     struct failure failure = {0};
     struct bus *bus = NULL;
 
-    assert_int_equal(bus_open(&bus, &options, &failure), ERROR_UNAVAILABLE);
+    assert_int_equal(bus_open(&bus, &options, FIXTURE_OPEN_MS, &failure), ERROR_UNAVAILABLE);
     assert_null(bus);
     if (!strstr(failure.message, text))
         fail_msg("'%s' does not say '%s'", failure.message, text);

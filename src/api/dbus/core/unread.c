@@ -150,14 +150,11 @@ static int on_backlog(sd_bus_message *reply, void *userdata, sd_bus_error *error
 }
 
 void backlog_add(struct backlog *backlog, size_t size) {
-    const char *name;
-
     backlog->sent += size;
-    if (backlog->question || backlog->sent < BACKLOG_ASK_SIZE ||
-        sd_bus_get_unique_name(backlog->connection, &name) < 0)
+    if (backlog->question || backlog->sent < BACKLOG_ASK_SIZE)
         return;
     backlog->sent = 0;
-    ask_about(backlog->connection, name, &backlog->question, on_backlog, backlog);
+    ask_about(backlog->connection, backlog->name, &backlog->question, on_backlog, backlog);
 }
 
 void backlog_deinit(struct backlog *backlog) {

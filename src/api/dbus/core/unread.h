@@ -57,7 +57,8 @@ void unread_deinit(struct unread *unread);
  */
 struct backlog {
     sd_bus *connection;
-    size_t sent; /* bytes since the last query */
+    const char *name; /* of the node; sd_bus_get_unique_name() would wait for a bus that hangs */
+    size_t sent;      /* bytes since the last query */
     sd_bus_slot *question;
     bool is_full; /* the node must reconnect */
 };
