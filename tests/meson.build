@@ -1,5 +1,6 @@
 cmocka = dependency('cmocka', required: false)
 subdir('support')
+subdir('defects')
 
 # Only the simulator's programs use the shared libraft, which precedes the static one here. scripts/test replaces it with a build that
 # has assertions, through LD_LIBRARY_PATH, while the other tests run the library that is shipped.

@@ -4,7 +4,6 @@
 #include <errno.h>
 
 #include "base/check.h"
-#include "base/defect.h"
 #include "base/limits.h"
 #include "base/memory.h"
 #include "kv/access/access_edit.h"
@@ -99,7 +98,7 @@ static int record_shared(const struct writer *writer) {
 }
 
 static bool exceeds_quota(uint64_t quota, uint64_t before, uint64_t after) {
-    return quota > 0 && after > quota && (after > before || DEFECT(QUOTA_REFUSES_SHRINKING));
+    return quota > 0 && after > quota && after > before;
 }
 
 /* What it wrote is undone when it ends with an error, which is its result then. */

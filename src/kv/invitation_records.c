@@ -2,7 +2,6 @@
 #include <errno.h>
 
 #include "base/address.h"
-#include "base/defect.h"
 #include "base/limits.h"
 #include "kv/access/access_write.h"
 #include "kv/invitations.h"
@@ -179,8 +178,7 @@ static bool update(const Raftkv__V1__InvitationCommand *command,
         invitation->state = INVITATION_STATE(JOINED);
         return true;
     }
-    if (!kv_invitation_admits(invitation, request->key, command->time) &&
-        !DEFECT(TOKEN_WORKS_TWICE))
+    if (!kv_invitation_admits(invitation, request->key, command->time))
         return false;
     invitation->state = INVITATION_STATE(USED);
     invitation->used = invitation->used ?: request->used;

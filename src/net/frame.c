@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 #include "base/crc32c.h"
-#include "base/defect.h"
 
 static uint32_t get_number(const uint8_t *data) {
     return (uint32_t)data[0] << 24 | (uint32_t)data[1] << 16 | (uint32_t)data[2] << 8 | data[3];
@@ -20,7 +19,7 @@ static void put_number(uint8_t *data, uint32_t number) {
 }
 
 static bool matches(const uint8_t *checksum, const uint8_t *data, size_t size) {
-    return get_number(checksum) == crc32c(0, data, size) || DEFECT(DAMAGE_ACCEPTED);
+    return get_number(checksum) == crc32c(0, data, size);
 }
 
 static void hold(struct frame_reader *reader, size_t size) {

@@ -2,7 +2,6 @@
  * Also sends and receives farewells. */
 #include <errno.h>
 
-#include "base/defect.h"
 #include "node/parts.h"
 
 static bool comes_from_a_leader(const Raftkv__V1__PeerMessage *message) {
@@ -65,7 +64,7 @@ static void say_farewell(struct node *node, const struct known_member *known) {
     uint8_t *data;
     size_t size;
 
-    farewell.last_forward_id = DEFECT(FAREWELL_TO_ALL) ? 0 : known->last_forward_id;
+    farewell.last_forward_id = known->last_forward_id;
     farewell.incarnation = node->identity.incarnation;
     message.body_case = RAFTKV__V1__PEER_MESSAGE__BODY_FAREWELL;
     message.farewell = &farewell;

@@ -11,7 +11,6 @@
 #include <string.h>
 
 #include "base/address.h"
-#include "base/defect.h"
 #include "raft/member_internal.h"
 
 /* ---- awaiting the promotion ---- */
@@ -135,7 +134,7 @@ static void fill_vacancy(struct member *member, const struct server *vacancy,
     }
     if (vacancy->reserved_role != MEMBER_NONE)
         newcomer->reservation_id = vacancy->id;
-    if (vacancy->role == MEMBER_VOTER || (DEFECT(NEWCOMER_VOTES_AT_ONCE) && newcomer->promoting)) {
+    if (vacancy->role == MEMBER_VOTER) {
         newcomer->role = MEMBER_VOTER;
         newcomer->promoting = false;
     }

@@ -15,7 +15,6 @@
  * but only for its own reads, which arrived before the request. If the member and the leader form a
  * majority, no round is needed.
  */
-#include "base/defect.h"
 #include "raft/member_internal.h"
 
 enum { ASK_AGAIN_MS = 50, QUICK_MS = 2 };
@@ -31,7 +30,7 @@ static struct voter_set voters_of(const struct confirmation *confirmation, uint6
     struct voter_set voters = {0};
 
     for (size_t i = 0; i < confirmation->voters.count; i++)
-        if (confirmation->answered[i] >= round || DEFECT(EARLIER_ROUND_CONFIRMS))
+        if (confirmation->answered[i] >= round)
             voters.ids[voters.count++] = confirmation->voters.ids[i];
     return voters;
 }
@@ -148,7 +147,7 @@ uint64_t confirm_deadline(const struct member *member) {
 
 bool confirm_is_overdue(const struct member *member) {
     return member_now(member) - member->confirmation.waits_since > member->election_timeout / 2 &&
-           needs_answers(member) && !DEFECT(UNCONFIRMED_TIME_COUNTS);
+           needs_answers(member);
 }
 
 void confirm_asked(struct member *member, uint64_t from, const Raftkv__V1__ConfirmTerm *confirm) {

@@ -6,7 +6,6 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "proto/bytes.h"
 #include "raft/member_internal.h"
 
@@ -36,7 +35,7 @@ void divergence_load(struct member *member, const struct member_options *options
         lineage_add(&divergence->own, span_of_mark(&options->mark));
     for (size_t i = 0; i < options->entry_count; i++)
         lineage_add_entry(&divergence->own, options->first_index + i, &options->entries[i]);
-    if (lineage_decode(options->lineage, &divergence->other) == 0 && !DEFECT(LINEAGE_FORGOTTEN))
+    if (lineage_decode(options->lineage, &divergence->other) == 0)
         lineage_merge(&divergence->own, &divergence->other);
     divergence->saved_term = entries_term(&member->entries, divergence->own.committed);
     if (saved.term != 0 && entries_term(&member->entries, saved.index) == saved.term)
@@ -164,7 +163,7 @@ static bool find_lineage(const Raftkv__V1__PeerMessage *peer, struct bytes *ret,
     case RAFTKV__V1__PEER_MESSAGE__BODY_APPEND_ENTRIES:
         *ret = bytes_in(peer->append_entries->lineage);
         *ret_term = peer->append_entries->term;
-        return !DEFECT(DIVERGED_LEADER_FOLLOWED);
+        return true;
     case RAFTKV__V1__PEER_MESSAGE__BODY_INSTALL_SNAPSHOT:
         *ret = bytes_in(peer->install_snapshot->lineage);
         *ret_term = peer->install_snapshot->term;
@@ -172,7 +171,7 @@ static bool find_lineage(const Raftkv__V1__PeerMessage *peer, struct bytes *ret,
     case RAFTKV__V1__PEER_MESSAGE__BODY_REQUEST_VOTE:
         *ret = bytes_in(peer->request_vote->lineage);
         *ret_term = 0;
-        return !DEFECT(DIVERGED_CANDIDATE_ELECTED);
+        return true;
     default:
         return false;
     }

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/defect.h"
 #include "base/memory.h"
 
 enum { RING_CAPACITY_MIN = 1024, WEIGHT_ENTRIES = 256, WEIGHT_BYTES = 1024 * 1024 };
@@ -241,8 +240,6 @@ static void evict(struct entries *entries, uint64_t index, size_t bytes_max) {
 }
 
 void entries_evict(struct entries *entries, uint64_t applied, uint64_t durable) {
-    if (DEFECT(CACHE_WITHOUT_LIMIT))
-        return;
     evict(entries, applied < durable ? applied : durable, entries->bytes_max);
     evict(entries, durable, UNAPPLIED_FACTOR * entries->bytes_max);
 }

@@ -5,7 +5,6 @@
  *
  * This only changes when pre-votes are requested and which are granted, so it cannot affect safety.
  */
-#include "base/defect.h"
 #include "raft/member_internal.h"
 
 /* Fractions of the election timeout. */
@@ -71,8 +70,7 @@ static void watch_leader(struct member *member, uint64_t leader) {
 
 /* A leader may be back so soon that its links never seem closed. It starts as a follower. */
 void member_note_restart(struct member *member, uint64_t id) {
-    if (libraft_followed_leader(&member->raft) != id || !can_run(member) ||
-        DEFECT(RESTARTED_LEADER_AWAITED))
+    if (libraft_followed_leader(&member->raft) != id || !can_run(member))
         return;
     failover_begin(member);
     member_changed(member);
@@ -86,19 +84,9 @@ void member_note_restart(struct member *member, uint64_t id) {
  */
 void member_receive_part(struct member *member, uint64_t from) {
     if (libraft_followed_leader(&member->raft) != from || member->expelled || member->failed ||
-        DEFECT(PARTS_OF_MESSAGES_IGNORED) ||
         member_now(member) < member->leader_heard + member->heartbeat * 3 / 2 ||
         !member->host->linked(member->host, from))
         return;
-    if (DEFECT(HEARTBEAT_MADE_UP)) {
-        Raftkv__V1__AppendEntries made_up = RAFTKV__V1__APPEND_ENTRIES__INIT;
-
-        made_up.term = member->raft.current_term;
-        (void)member_receive(member, from,
-                             PEER_MESSAGE_OF(APPEND_ENTRIES, append_entries, &made_up),
-                             &(const char *){NULL});
-        return;
-    }
     /* Hazard L32: after a vote, libraft still names the leader of the term before. */
     if (member->guard.leader_term != member->raft.current_term)
         return;
@@ -195,8 +183,6 @@ static bool ignores_request(struct member *member, const struct raft_request_vot
     struct candidate candidate = {request->last_log_term, request->last_log_index,
                                   request->candidate_id};
 
-    if (DEFECT(ONE_LINK_DEPOSES) && libraft_followed_leader(&member->raft) != 0)
-        libraft_forget_leader(&member->raft);
     if (has_stepped_down(member, request)) {
         failover_begin(member);
         return true;

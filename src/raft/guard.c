@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/defect.h"
 #include "raft/libraft.h"
 
 static unsigned count_voters(const struct raft_configuration *configuration) {
@@ -263,13 +262,8 @@ static enum guard_verdict receive_append_result(const struct raft *raft,
     raft_index match;
 
     /* L31: libraft steps down for the higher term of a server that has been removed. */
-    if (raft_match_index(raft, message->server_id, &match) != 0) {
-        if (DEFECT(REMOVED_COUNTS) && raft->state == RAFT_LEADER) {
-            message->server_id = raft->configuration.servers[raft->configuration.n - 1].id;
-            return message->server_id == raft->id ? GUARD_DROP : GUARD_PASS;
-        }
+    if (raft_match_index(raft, message->server_id, &match) != 0)
         return drop("this node is not the sender's leader", ret_reason);
-    }
     if (args->term != raft->current_term) {
         return GUARD_PASS;
     }

@@ -8,7 +8,6 @@
  */
 #include <string.h>
 
-#include "base/defect.h"
 #include "base/journal.h"
 #include "raft/member_internal.h"
 
@@ -49,7 +48,7 @@ static void drop_applied_samples(struct member *member) {
 static bool reaches(const struct member *member, uint64_t limit_ms, bool was_reached) {
     const struct lag *lag = &member->lag;
 
-    return lag->count > 0 && !DEFECT(LAG_IGNORED) &&
+    return lag->count > 0 &&
            member_now(member) - lag->samples[0].time >= (was_reached ? limit_ms / 2 : limit_ms);
 }
 
@@ -67,9 +66,7 @@ void lag_advance(struct member *member) {
     bool had_backlog = member->withdrawal.own.impairments & IMPAIRMENT_BACKLOG;
 
     drop_applied_samples(member);
-    member_set_impairment(member, IMPAIRMENT_BACKLOG,
-                          reaches(member, BACKLOG_MS, had_backlog) &&
-                              !DEFECT(LAGGING_SUCCESSOR_CHOSEN));
+    member_set_impairment(member, IMPAIRMENT_BACKLOG, reaches(member, BACKLOG_MS, had_backlog));
 }
 
 void lag_note_end(struct member *member, uint64_t last_index) {

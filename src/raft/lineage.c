@@ -5,7 +5,6 @@
 #include <sys/param.h>
 
 #include "base/check.h"
-#include "base/defect.h"
 #include "base/varint.h"
 
 void lineage_deinit(struct lineage *lineage) {
@@ -66,7 +65,7 @@ void lineage_trim(struct lineage *lineage, uint64_t index) {
 
 /* For two spans of one term: whether `other` cannot have the beginning of `span`. */
 static bool begins_otherwise(const struct term_span *span, const struct term_span *other) {
-    if (span->id == TERM_ID_UNKNOWN || DEFECT(TERM_IDS_IGNORED))
+    if (span->id == TERM_ID_UNKNOWN)
         return false;
     return other->first < span->first || (other->id != TERM_ID_UNKNOWN && other->id != span->id);
 }

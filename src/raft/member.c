@@ -3,7 +3,6 @@
  * what each of them brings, in the order that libraft wants: term and vote, entries, messages,
  * commit.
  */
-#include "base/defect.h"
 #include "raft/member_internal.h"
 
 #include <errno.h>
@@ -88,7 +87,7 @@ static void follow_state(struct member *member) {
         member->statistics.elections++;
     if (state == MEMBER_LEADER) {
         member->statistics.elections_won++;
-        member->serving = DEFECT(SKIP_BARRIER);
+        member->serving = false;
         member->propose.own_barrier_wanted = true;
         member->office_since = member_now(member);
         divergence_begin_term(member);
@@ -208,7 +207,7 @@ static void settle_change(struct member *member, const struct raft_message *next
     struct raft_event event = {.time = member_now(member)};
 
     if (guard_settles_change(&member->raft, &event) ||
-        (!DEFECT(LOST_SECOND_CHANGE) && guard_settles_change_before(&member->raft, next, &event)))
+        guard_settles_change_before(&member->raft, next, &event))
         member_step(member, &event);
 }
 

@@ -2,7 +2,6 @@
  * promotion: the leader promotes each non-voter that is marked so as soon as it has caught up, and
  * removes it if it stays silent. A successor is never removed, so several can be marked.
  */
-#include "base/defect.h"
 #include "raft/member_internal.h"
 
 enum {
@@ -65,7 +64,7 @@ static void advance_standby(struct member *member, const struct server *server) 
         follower_is_live(member, server->id))
         promote(member, server);
     else if (follower_silence(member, server->id) > PROMOTION_SILENCE_MS &&
-             (!is_successor(server->id) || DEFECT(SUCCESSOR_GIVEN_UP)))
+             !is_successor(server->id))
         give_up(member, server);
 }
 

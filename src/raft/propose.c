@@ -5,7 +5,6 @@
  */
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "raft/member_internal.h"
 
 enum {
@@ -56,7 +55,7 @@ static void update_deferral(struct member *member, enum deferral deferral) {
     struct propose_state *propose = &member->propose;
     uint64_t now, wait = DEFERRAL_MAX_MS;
 
-    if (deferral == DEFERRAL_NONE || DEFECT(DEFERRABLE_SYNCED_ALONE)) {
+    if (deferral == DEFERRAL_NONE) {
         propose->defers_until = 0;
         return;
     }
@@ -121,8 +120,7 @@ bool member_entry_is_lost(const struct member *member, struct log_position predi
 
     for (size_t i = 0; i < lineage->count; i++)
         if (lineage->spans[i].term > predicted.term)
-            return lineage->spans[i].first <= MIN(predicted.index, member->applied_index) ||
-                   DEFECT(ENDED_GRANT_SEEMS_LOST);
+            return lineage->spans[i].first <= MIN(predicted.index, member->applied_index);
     return false;
 }
 

@@ -4,7 +4,6 @@
  * (src/node/peers/announce.c). */
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "proto/reason.h"
 #include "raft/member_internal.h"
 
@@ -32,7 +31,7 @@ static bool is_proven(const struct member *member, uint64_t id) {
 
     if (id != member->id && !member_progress(member, id, &stored, &contact))
         return false;
-    return barrier != 0 && (stored >= barrier || DEFECT(HANGING_VOTER_COUNTS)) &&
+    return barrier != 0 && stored >= barrier &&
            (space_is_there(member, id) || member->space.growth_refused);
 }
 

@@ -11,7 +11,6 @@
  */
 #include <string.h>
 
-#include "base/defect.h"
 #include "raft/member_internal.h"
 
 bool member_is_answering(const struct member *member, uint64_t id) {
@@ -62,7 +61,7 @@ void repairing_reset_progress(struct member *member, const struct configuration 
     uint64_t unused = 1;
 
     if (!member->change || member->change->kind != CHANGE_REPLACE ||
-        member->raft.configuration.n != configuration->count || DEFECT(SUCCESSOR_INHERITS_PROGRESS))
+        member->raft.configuration.n != configuration->count)
         return;
     while (member_newest_server(member, unused) || configuration_find(configuration, unused))
         unused++;

@@ -11,7 +11,6 @@
 
 #include "base/without_const.h"
 #include "raft/codec.h"
-#include "base/defect.h"
 #include "raft/member_internal.h"
 
 enum {
@@ -153,9 +152,6 @@ void send_check_match(struct member *member, uint64_t id,
         result->term != member->raft.current_term ||
         raft_match_index(&member->raft, id, &match) != 0)
         return;
-    if (DEFECT(REVERTED_FOLLOWER_STUCK) || DEFECT(SUCCESSOR_INHERITS_PROGRESS) ||
-        DEFECT(WIPED_UNDER_OLD_ID) || DEFECT(COPY_TAKES_PART))
-        return;
     if (result->last_log_index >= match) {
         sender->denies_since = 0;
     } else if (sender->denies_since == 0) {
@@ -293,9 +289,8 @@ static size_t message_size(const struct log_entry *entries, size_t count) {
 
     while (n < count && n < APPEND_ENTRIES_MAX) {
         bytes += entries[n].size;
-        if (n > 0 && (bytes > APPEND_BYTES_MAX ||
-                      (!DEFECT(CHANGE_IN_THE_MIDDLE) &&
-                       (entries[n].type == ENTRY_CHANGE || entries[0].type == ENTRY_CHANGE))))
+        if (n > 0 && (bytes > APPEND_BYTES_MAX || entries[n].type == ENTRY_CHANGE ||
+                      entries[0].type == ENTRY_CHANGE))
             break;
         n++;
     }
@@ -368,7 +363,7 @@ static uint64_t end_of_sendable(const struct member *member, const struct pipeli
 
 static bool window_is_full(const struct member *member, const struct pipeline *pipeline,
                            uint64_t match) {
-    return pipeline->state == PIPELINE_OPEN && !DEFECT(UNCONFIRMED_BYTES_UNLIMITED) &&
+    return pipeline->state == PIPELINE_OPEN &&
            entries_bytes(&member->entries, match + 1, pipeline->next) >= UNCONFIRMED_BYTES_MAX;
 }
 
@@ -402,7 +397,7 @@ static uint64_t heartbeat_index(struct member *member, const struct sender *send
 
     if (pipeline->state == PIPELINE_STOPPED)
         return member->entries.last_index;
-    if (member->host->backlog(member->host, sender->id) == 0 || DEFECT(ENTRIES_SENT_AGAIN))
+    if (member->host->backlog(member->host, sender->id) == 0)
         return pipeline->next - 1;
     if (pipeline->state == PIPELINE_PROBING)
         return pipeline->start - 1;
@@ -411,8 +406,7 @@ static uint64_t heartbeat_index(struct member *member, const struct sender *send
 
 static void send_heartbeat(struct member *member, struct sender *sender, uint64_t match) {
     sender->heartbeat_at = member_now(member) + member->heartbeat;
-    send_append(member, sender, !DEFECT(HEARTBEAT_BEHIND_ENTRIES),
-                heartbeat_index(member, sender, match) + 1, NULL, 0);
+    send_append(member, sender, true, heartbeat_index(member, sender, match) + 1, NULL, 0);
 }
 
 static bool needs_compacted_entries(const struct member *member, const struct pipeline *pipeline) {
@@ -483,8 +477,7 @@ void send_loaded(struct member *member, uint64_t cookie, uint64_t first_index,
 
 /* The state has the effect of every applied entry. */
 bool member_load_failed(struct member *member, uint64_t cookie, uint64_t first_index) {
-    if (cookie == APPLY_COOKIE || first_index > member->applied_index ||
-        DEFECT(DAMAGED_ENTRY_ENDS_LEADER))
+    if (cookie == APPLY_COOKIE || first_index > member->applied_index)
         return false;
     for (size_t i = 0; i < member->send.sender_count; i++) {
         struct sender *sender = &member->send.senders[i];

@@ -5,7 +5,6 @@
  * (withdrawal.c). A follower without room gets no large values while the others can do without it.
  * (libraft's own threshold would refuse everything.)
  */
-#include "base/defect.h"
 #include "raft/member_internal.h"
 
 bool space_is_there(const struct member *member, uint64_t id) {
@@ -192,12 +191,10 @@ static void relieve(struct member *member, struct sender *sender, uint64_t state
     if (now < withholding->offer_at)
         return;
     withholding->offer_at = now + OFFER_MS;
-    if (state_bytes <= reserve && !withdrawal_withholds_state(member) &&
-        !DEFECT(FULL_MEMBER_GETS_NO_STATE)) {
+    if (state_bytes <= reserve && !withdrawal_withholds_state(member)) {
         withholding->offers_state = true;
         member->effects->snapshot_wanted(member->effects->data, sender->id);
-    } else if (withheld <= reserve / 4 * 3 && withholding->peak_bytes - state_bytes > withheld &&
-               !DEFECT(FULL_MEMBER_GETS_NO_DELETES)) {
+    } else if (withheld <= reserve / 4 * 3 && withholding->peak_bytes - state_bytes > withheld) {
         pipeline->released_until = member->applied_index;
     }
 }

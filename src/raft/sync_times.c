@@ -16,7 +16,6 @@
 #include <limits.h>
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "raft/member_internal.h"
 
 enum {
@@ -91,7 +90,7 @@ static Raftkv__V1__DiskHandover encode_handover(const struct member *member) {
 static void learn_handover(struct member *member, const Raftkv__V1__DiskHandover *reported) {
     struct disk_handover *last = &member->sync_times.handover;
 
-    if (reported && reported->number > last->number && !DEFECT(EACH_LEADER_WAITS_ALONE))
+    if (reported && reported->number > last->number)
         *last = (struct disk_handover){reported->number, member_now(member) - reported->age_ms,
                                        MIN(reported->pause_ms, PAUSE_MAX_MS),
                                        MIN(reported->tolerated_ms, hang_ms(member))};
@@ -150,7 +149,7 @@ static uint64_t round_trip(const struct sender *voter) {
 
     for (size_t i = 1; i < MIN(voter->syncs.round_trip_count, ROUND_TRIP_SAMPLES); i++)
         shortest = MIN(shortest, voter->syncs.round_trips_us[i]);
-    return DEFECT(DISTANCE_IGNORED) ? 0 : shortest;
+    return shortest;
 }
 
 /* A pessimistic estimate of how long a write from here would take to be stored by the voter, if the
@@ -180,8 +179,7 @@ static bool wins(const struct member *member, const struct sender *successor) {
 
 static bool may_succeed(const struct member *member, const struct sender *voter) {
     return voter->syncs.has_won && member->sync_times.voters_are_linked &&
-           (voter->syncs.score == SCORE_NEEDED || DEFECT(NOISE_MOVES_LEADER)) &&
-           transferring_is_harmless(member, voter->id) && !DEFECT(SLOW_LEADER_STAYS);
+           voter->syncs.score == SCORE_NEEDED && transferring_is_harmless(member, voter->id);
 }
 
 static bool is_paused(const struct member *member) {
@@ -210,8 +208,7 @@ bool sync_times_tolerate_stall(const struct member *member) {
 }
 
 void sync_times_note_stall_handover(struct member *member) {
-    if (member->sync_times.stalled_term == member->raft.current_term ||
-        DEFECT(STALLS_START_NO_PAUSE))
+    if (member->sync_times.stalled_term == member->raft.current_term)
         return;
     member->sync_times.stalled_term = member->raft.current_term;
     begin_pause(member);
@@ -277,8 +274,7 @@ static bool voters_are_linked(const struct member *member) {
         farthest = MAX(farthest, voter->syncs.first_us);
         detour = MAX(detour, voter->syncs.last_us - voter->syncs.first_us);
     }
-    return (fewest >= voters && detour <= farthest + member->sync_times.median_us / 4) ||
-           DEFECT(DISTANCE_IGNORED);
+    return fewest >= voters && detour <= farthest + member->sync_times.median_us / 4;
 }
 
 static void start_comparison(struct member *member) {

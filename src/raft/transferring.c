@@ -4,7 +4,6 @@
  * when another leader is known. */
 #include <string.h>
 
-#include "base/defect.h"
 #include "raft/member_internal.h"
 
 /* Checks both the applied configuration and libraft's. libraft knows of a committed change before
@@ -36,8 +35,6 @@ static bool has_backlog(const struct member *member, uint64_t id) {
 
 /* An impairment rules no voter out, because there may be no better one. */
 static bool is_eligible(const struct member *member, const struct server *server) {
-    if (DEFECT(LAGGING_MEMBER_NEVER_LEADS) && has_backlog(member, server->id))
-        return false;
     return server->id != member->id && is_voter(member, server) &&
            follower_is_live(member, server->id) && !is_lost(member, server->id);
 }

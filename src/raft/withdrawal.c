@@ -24,7 +24,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "raft/member_internal.h"
 
 /* In election timeouts. */
@@ -112,8 +111,6 @@ static bool has_faster_disk(const struct member *member, uint64_t id) {
 
     if (!sender || !follower_is_live(member, id))
         return false;
-    if (DEFECT(SLOW_DISKS_CIRCLE))
-        return member->withdrawal.disk.stall_ms > 0;
     return reports_faster_disk(member, id) &&
            (!member->write.in_flight ||
             (sender->stored >= send_last_sendable(member) &&
@@ -150,7 +147,7 @@ static bool others_are_majority(const struct member *member, voter_test passes) 
 /* Slow is relative: if that voter and a majority have faster disks, ours is the slow one. */
 static bool escapes_stall(const struct member *member, uint64_t successor) {
     return has_faster_disk(member, successor) && others_are_majority(member, would_be_faster) &&
-           !sync_times_tolerate_stall(member) && !DEFECT(HUNG_LEADER_STAYS);
+           !sync_times_tolerate_stall(member);
 }
 
 static bool is_healthier(const struct member *member, uint64_t id) {
@@ -162,8 +159,7 @@ static bool is_healthier(const struct member *member, uint64_t id) {
     if ((own & IMPAIRMENTS_OF_WRITING) && !others_are_majority(member, follower_is_live))
         return false;
     /* Another leader would not commit faster, so our slow disk is no reason to transfer. */
-    return impairments_are_milder(other, own & ~IMPAIRMENT_DISK_SLOW) &&
-           !DEFECT(DIFFERING_LEADER_STAYS);
+    return impairments_are_milder(other, own & ~IMPAIRMENT_DISK_SLOW);
 }
 
 /* A backlog is no reason to give leadership back: the predecessor may be stopping, or waiting for
@@ -274,7 +270,7 @@ static bool avoider_waits(const struct member *member) {
     uint64_t now = member_now(member);
 
     return only_avoids(member) &&
-           (now < member->withdrawal.avoid_at || DEFECT(AVOIDING_LEADER_STAYS) ||
+           (now < member->withdrawal.avoid_at ||
             now - member->office_since < AVOIDER_TERM * member->election_timeout);
 }
 
@@ -418,8 +414,7 @@ void member_set_impairment(struct member *member, enum impairment impairment, bo
 /* A disk that is always slow may be idle at this moment. It is still no better than a leader's disk
  * that stalls for about as long as taking over would take. */
 static void update_reported_delay(struct withdrawal *withdrawal) {
-    uint64_t takeover =
-        DEFECT(TAKEOVER_SEEMS_FREE) ? 0 : TAKEOVER_WRITES * withdrawal->usual_write_ms;
+    uint64_t takeover = TAKEOVER_WRITES * withdrawal->usual_write_ms;
 
     withdrawal->own.disk_delay_ms = (uint32_t)MAX(withdrawal->disk.delay_ms, takeover);
 }

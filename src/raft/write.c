@@ -2,7 +2,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "raft/member_internal.h"
 
 void batch_add(struct batch *batch, const struct log_entry *entry, struct blob *blob) {
@@ -37,8 +36,6 @@ bool write_vote_durable(const struct member *member) {
 }
 
 void write_vote(struct member *member) {
-    if (DEFECT(VOTE_NOT_SYNCED))
-        return;
     member->write.gathering.set_vote = true;
     member->write.vote_number = member->write.started + 1;
 }

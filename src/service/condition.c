@@ -1,7 +1,6 @@
 /* The table of what each obstacle refuses. docs/guide/troubleshooting.md lists every reason. */
 #include "service/condition.h"
 
-#include "base/defect.h"
 #include "base/host.h"
 #include "proto/health.h"
 
@@ -84,8 +83,6 @@ static const struct row {
 /* clang-format on */
 
 static const struct row *find_refusal(struct node_condition condition, enum use use) {
-    if (DEFECT(PROBE_IGNORES_REFUSALS) && use == USE_PROBE_STALE)
-        use = USE_PROMPT_STALE_READ;
     for (uint64_t rest = condition.obstacles; rest != 0; rest &= rest - 1) {
         const struct row *row = &rows[__builtin_ctzll(rest)];
 

@@ -14,7 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "defects.h"
+#include "tests/defects/defects.h"
 #include "excuses.h"
 #include "faults.h"
 #include "figures.h"

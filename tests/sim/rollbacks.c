@@ -9,10 +9,11 @@
 #include "rollbacks.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "admin.h"
 #include "advice.h"
-#include "base/defect.h"
+#include "tests/defects/defects.h"
 #include "damage.h"
 #include "network.h"
 #include "node/parts.h"
@@ -316,10 +317,9 @@ static void check_result(void) {
 }
 
 bool rollbacks_choose(void) {
-    if (defect_chosen == NO_DEFECT)
+    if (!defect_chosen)
         return chance_one_in(3);
-    return defect_chosen >= DEFECT_TERM_IDS_IGNORED &&
-           defect_chosen <= DEFECT_MISSING_VOTER_IGNORED;
+    return strcmp(defect_chosen->variant, "rollbacks") == 0;
 }
 
 void rollbacks_run(void) {

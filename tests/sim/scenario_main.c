@@ -7,7 +7,7 @@
 
 #include "advice.h"
 #include "base/check.h"
-#include "defects.h"
+#include "tests/defects/defects.h"
 #include "oracle.h"
 #include "scenario.h"
 #include "store/fs/hooks.h"

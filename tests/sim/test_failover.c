@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "admin.h"
-#include "base/defect.h"
+#include "tests/defects/defects.h"
 #include "clients.h"
 #include "network.h"
 #include "oracle.h"
@@ -20,8 +20,6 @@
 #include "store/fs/hooks.h"
 
 enum { ROUNDS = 21, ELECTION_TIMEOUT = SECOND, HEARTBEAT = 100 * MS };
-
-enum defect defect_chosen;
 
 static struct machine *leader;
 
@@ -120,9 +118,9 @@ static uint64_t restart_leader_and_follower(void) {
 static void a_leader_that_restarts_at_once_is_not_waited_for(void **fixture) {
     (void)fixture;
     assert_in_range(restart_leader_and_follower(), 0, ELECTION_TIMEOUT / 2);
-    defect_chosen = DEFECT_RESTARTED_LEADER_AWAITED;
+    assert_true(defects_choose("restarted-leader-awaited"));
     assert_true(restart_leader_and_follower() > ELECTION_TIMEOUT / 2);
-    defect_chosen = NO_DEFECT;
+    defects_turn_off();
 }
 
 static void ignore_response(void *data, const Raftkv__V1__Response *response) {
@@ -227,9 +225,9 @@ static bool a_broken_link_deposes(void) {
 static void one_broken_link_does_not_depose_the_leader(void **fixture) {
     (void)fixture;
     assert_false(a_broken_link_deposes());
-    defect_chosen = DEFECT_ONE_LINK_DEPOSES;
+    assert_true(defects_choose("one-link-deposes"));
     assert_true(a_broken_link_deposes());
-    defect_chosen = NO_DEFECT;
+    defects_turn_off();
 }
 
 /* ---- reads between distant sites ---- */
@@ -281,9 +279,9 @@ static void a_read_neither_waits_for_an_earlier_one_nor_shares_its_round(void **
     assert_in_range(read_twice(leader), trip, trip + trip / 5);
     assert_in_range(read_twice(&machines[leader->number % machine_count + 1]), trips * trip,
                     trips * trip + trip / 5);
-    defect_chosen = DEFECT_EARLIER_ROUND_CONFIRMS;
+    assert_true(defects_choose("earlier-round-confirms"));
     assert_in_range(read_twice(leader), 1, trip - 1);
-    defect_chosen = NO_DEFECT;
+    defects_turn_off();
     network_widen_all();
 }
 
@@ -332,9 +330,9 @@ static void a_lost_response_is_not_awaited_until_the_deadline(void **fixture) {
         assert_in_range(forward_through(lose_link_from_leader), 0, SECOND);
         assert_in_range(forward_through(pause_leader), 0, 3 * SECOND);
     }
-    defect_chosen = DEFECT_LOST_ANSWER_AWAITED;
+    assert_true(defects_choose("lost-answer-awaited"));
     assert_true(forward_through(lose_link_from_leader) > 10 * (uint64_t)SECOND);
-    defect_chosen = NO_DEFECT;
+    defects_turn_off();
 }
 
 int main(int argc, char **argv) {

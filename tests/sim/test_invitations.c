@@ -20,7 +20,7 @@
 
 #include "admin.h"
 #include "base/cluster/invitation_token.h"
-#include "base/defect.h"
+#include "tests/defects/defects.h"
 #include "base/journal.h"
 #include "clients.h"
 #include "faults.h"
@@ -32,8 +32,6 @@
 #include "tests/support/fake_signer.h"
 
 enum { VOTERS = 3, ROUNDS = 12, KEYS = 3, FORGER = KEYS, FAULTS_SEC = 15, SHORT_TTL_MS = 1000 };
-
-enum defect defect_chosen;
 
 struct guest {
     struct round *round;
@@ -331,31 +329,31 @@ static void a_token_that_works_twice_is_found(void **fixture) {
     char output[BUFSIZ];
 
     (void)fixture;
-    defect_chosen = DEFECT_TOKEN_WORKS_TWICE;
+    assert_true(defects_choose("token-works-twice"));
     /* A seed may fail earlier, when the second key has displaced the first. */
     for (uint64_t seed = 1; passes(seed, output) || !strstr(output, "worked twice"); seed++)
         assert_true(seed < 10);
-    defect_chosen = NO_DEFECT;
+    defects_turn_off();
 }
 
-static void assert_found(enum defect defect, const char *symptom) {
+static void assert_found(const char *defect, const char *symptom) {
     char output[BUFSIZ];
 
-    defect_chosen = defect;
+    assert_true(defects_choose(defect));
     for (uint64_t seed = 1; passes(seed, output); seed++)
         assert_true(seed < 10);
     assert_non_null(strstr(output, symptom));
-    defect_chosen = NO_DEFECT;
+    defects_turn_off();
 }
 
 static void an_overwritten_revocation_is_found(void **fixture) {
     (void)fixture;
-    assert_found(DEFECT_REVOCATION_OVERWRITTEN, "worked after its revocation");
+    assert_found("revocation-overwritten", "worked after its revocation");
 }
 
 static void a_revocation_by_a_clone_is_found(void **fixture) {
     (void)fixture;
-    assert_found(DEFECT_CLONE_REVOKES_ORIGINAL, "certificate 0 was refused");
+    assert_found("clone-revokes-original", "certificate 0 was refused");
 }
 
 int main(int argc, char **argv) {

@@ -100,8 +100,7 @@ unit_tests = [
   {
     'folder': 'node',
     'names': ['node-watches'],
-    'objects': lib_defects.extract_objects('../../src/service/watch/watch_slices.c'),
-    'c_args': '-DRAFTKV_DEFECTS',
+    'objects': defect_objects['node-watches'],
     'link': [support['node_world'], node_libraries],
     'timeout': 240,
   },
@@ -192,23 +191,6 @@ unit_tests = [
   {'folder': 'tls', 'names': ['certificate-kinds'], 'link': [lib_certificates, lib_base]},
 ]
 
-# Deliberate defects that are too rare for the simulator's seeds. For each test program: the defect, the file with its hook,
-# and the test and assertion that must fail.
-rare_defects = {
-  'member_changes': [
-    'lost-second-change', 'raft/member',
-    ['L25_a_member_that_receives_a_second_change_keeps_the_first', 'refuses the second change'],
-  ],
-  'node-doors': [
-    'replaced-member-locked-out', 'node/peers/admission',
-    ['a_replaced_member_is_let_in_by_who_has_not_heard_of_it', 'admitted('],
-  ],
-  'node-streams': [
-    'cut-under-stream', 'node/transfer/snapshot_streams',
-    ['what_the_follower_needs_afterwards_stays_in_the_log', 'streams_begun'],
-  ],
-}
-
 unoptimized = ['-O0', '-U_FORTIFY_SOURCE'] # halves the time to compile them
 foreach row : unit_tests
   foreach name : row['names']
@@ -227,22 +209,25 @@ foreach row : unit_tests
       timeout: row.get('timeout', 120),
       env: {'XDG_STATE_HOME': meson.current_build_dir() / 'state'}, # not the user's replaced clusters
     )
-    if name in rare_defects and not get_option('fuzz')
-      defect = rare_defects[name][0]
-      with_defect = executable(
-        program + '_with_defect',
-        [sources, '../support/chosen_defect.c'],
-        objects: lib_defects.extract_objects('../../src/@0@.c'.format(rare_defects[name][1])),
-        c_args: [unoptimized, '-DRAFTKV_DEFECTS', '-DCHOSEN_DEFECT=DEFECT_' + defect.underscorify().to_upper()],
+    # Deliberate defects that are too rare for the simulator's seeds. A row that links its defects itself also tests them itself.
+    if name in defects_of and 'objects' not in row and not get_option('fuzz')
+      with_defects = executable(
+        program + '_with_defects',
+        sources,
+        objects: [defect_objects[name], defect_from_environment],
+        c_args: unoptimized,
         kwargs: options,
       )
-      test(
-        'finds-' + defect,
-        find_program('../support/fails_with.py'),
-        args: [with_defect, files(sources[0]), rare_defects[name][2]],
-        suite: 'unit',
-        timeout: row.get('timeout', 120),
-      )
+      foreach defect : defects_of[name]
+        test(
+          'finds-' + defect['name'],
+          find_program('../support/fails_with.py'),
+          args: [with_defects, files(sources[0]), defect['options'], defect['symptom']],
+          env: {'DEFECT': defect['name']},
+          suite: 'unit',
+          timeout: row.get('timeout', 120),
+        )
+      endforeach
     endif
   endforeach
 endforeach

@@ -22,7 +22,6 @@
 #include <poll.h>
 
 #include "base/address.h"
-#include "base/defect.h"
 #include "base/saved_endpoints.h"
 #include "client/pull/held_version.h"
 #include "client/pull/starting_services.h"
@@ -66,7 +65,7 @@ static bool is_void(const struct pull *pull, const struct rollout_report *trial)
 
     return version_equal(trial->id, own->id) && trial->state == MACHINE_UPDATING &&
            (trial->token == pull->withdrawn_token || trial->token <= own->revision) &&
-           !pull->keeps_failed_files && !DEFECT(PULL_RESTORED_TRIAL_STOPS);
+           !pull->keeps_failed_files;
 }
 
 /* If a machine has tried the current version and failed, which stops the rollout, returns the
@@ -77,12 +76,7 @@ static const struct rollout_report *find_stop(const struct pull *pull) {
 
     if (!version_equal(trial->wanted, pull->version.id))
         return NULL;
-    if ((DEFECT(PULL_VANISHING_IGNORED) && trial->state == MACHINE_UPDATING) ||
-        (DEFECT(PULL_FAILURE_IGNORED) && trial->state == MACHINE_FAILED) ||
-        (DEFECT(PULL_BACKEND_ENDS_STOP) &&
-         raftkv_mirror_next(pull->mirror, raftkv_text(""))->lease != 0))
-        return NULL;
-    return rollout_needs_trial(records, trial) || DEFECT(PULL_EVERY_FAILURE_STOPS) ? trial : NULL;
+    return rollout_needs_trial(records, trial) ? trial : NULL;
 }
 
 /* Checks whether this machine must wait before it tries a new version: the version has already
@@ -106,7 +100,7 @@ static bool wait_for_others(struct pull *pull) {
     if (stop)
         problem = xasprintf("The rollout of version %s has stopped at %s: %s", stop->wanted.text,
                             stop->host, report_reason(stop));
-    else if (!earlier || DEFECT(PULL_BROKEN_MACHINE_IGNORED))
+    else if (!earlier)
         return false;
     else
         problem =
@@ -229,7 +223,7 @@ static int delete_trials(struct attempt *attempt) {
     if (r == 0 &&
         (attempt->is_announced || (trials[TRIAL_VERSION].key && !find_stop(attempt->pull))))
         r = turn_set_trial(turn, TRIAL_VERSION, NULL, &attempt->failure);
-    return DEFECT(PULL_LOST_TURN_IGNORED) ? 0 : r;
+    return r;
 }
 
 /* Installs the new files, runs the user's command, and checks that the cluster is still reachable.
@@ -286,7 +280,7 @@ static const char *put_files_back(struct pull *pull) {
 }
 
 void pull_undo_interrupted_turn(struct pull *pull) {
-    const char *result = DEFECT(PULL_RESTART_KEEPS_FILES) ? NULL : put_files_back(pull);
+    const char *result = put_files_back(pull);
 
     if (result)
         service_log(LOG_WARNING, NULL, "The last turn was interrupted. %s", result);
@@ -302,7 +296,7 @@ void pull_undo_interrupted_turn(struct pull *pull) {
  * Returns a malloc'd description of the failure and of the rollback's result. */
 static char *roll_back(struct attempt *attempt) {
     struct pull *pull = attempt->pull;
-    const char *result = DEFECT(PULL_NO_ROLLBACK) ? NULL : put_files_back(pull), *command = "";
+    const char *result = put_files_back(pull), *command = "";
 
     pull_schedule(pull, PULL_COMMAND, true);
     if (!result)
@@ -388,8 +382,7 @@ static void attempt_version(struct attempt *attempt) {
     struct rollout_report *report = &pull->reporter.report;
     enum machine_state state;
 
-    attempt->is_trial =
-        rollout_needs_trial(&pull->turn.records, report) || DEFECT(PULL_EVERY_FAILURE_STOPS);
+    attempt->is_trial = rollout_needs_trial(&pull->turn.records, report);
     if (attempt->is_trial && wait_for_others(pull))
         return;
     attempt->trial = *report;
@@ -452,15 +445,10 @@ void pull_request_turn(struct pull *pull) {
     struct failure failure = {0};
     struct pull_update update;
 
-    if (DEFECT(PULL_NO_TURN)) {
-        pull_update_directory(pull);
-        if (!pull->target.command_due || pull_run_command(pull) == 0)
-            pull_set_state(pull, MACHINE_CURRENT);
-    } else if (pull_begin_update(pull, &update, &failure) != 0) {
+    if (pull_begin_update(pull, &update, &failure) != 0)
         pull_end_update(pull, &update, &failure);
-    } else {
+    else
         pull->due[PULL_TURN] = pull->retry_ms[PULL_TURN] = 0;
-    }
 }
 
 uint64_t pull_turn_due_time(const struct pull *pull) {

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/defect.h"
 #include "base/limits.h"
 #include "base/memory.h"
 #include "kv/core/shared.h"
@@ -130,7 +129,7 @@ int access_check_unchanged(struct state *state, uint64_t version) {
 
     if (r != 0 || version == 0)
         return r;
-    if (kv_access_version(access) != version && !DEFECT(ALLOWED_BY_OLDER_ROLES))
+    if (kv_access_version(access) != version)
         r = ERROR_PERMISSION_DENIED;
     kv_access_unref(access);
     return r;

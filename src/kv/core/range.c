@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "base/defect.h"
 #include "base/memory.h"
 
 bool bytes_begin_with(struct bytes whole, struct bytes beginning) {
@@ -15,7 +14,7 @@ bool range_has_begun(const struct kv_range *range, struct bytes key) {
 }
 
 bool range_has_ended(const struct kv_range *range, struct bytes key) {
-    if (range->to.size > 0 && bytes_compare(key, range->to) >= DEFECT(RANGE_END_INCLUDED))
+    if (range->to.size > 0 && bytes_compare(key, range->to) >= 0)
         return true;
     return bytes_compare(key, range->prefix) > 0 && !bytes_begin_with(key, range->prefix);
 }

@@ -1,6 +1,5 @@
 #include "kv/mvcc/gaps.h"
 
-#include "base/defect.h"
 #include "kv/mvcc/compacted_deletes.h"
 #include "kv/mvcc/history.h"
 
@@ -99,7 +98,7 @@ static void check_gap(struct check *check) {
     for (size_t i = 0; i < gap->count && gap->empty; i++) {
         check_puts(check, &gap->interests[i]);
         /* A key that has not changed was not deleted, whatever happened to its neighbors. */
-        if (!(check->exists && is_one_key(&gap->interests[i])) && !DEFECT(GAP_HIDES_DELETES))
+        if (!(check->exists && is_one_key(&gap->interests[i])))
             check_deletes(check, &gap->interests[i]);
     }
     load_values(check);

@@ -2,7 +2,6 @@
 
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "kv/core/range.h"
 
 #define NOT_WANTED UINT64_MAX /* as from_revision */
@@ -100,7 +99,7 @@ bool kv_interests_include(struct kv_interests interests, const struct kv_interes
             wanted->from_revision < interest->from_revision)
             return false;
         key = interest->end;
-        if (key.size == 0 || !key_is_below(key, wanted->end) || DEFECT(SHARED_SLICE_LACKS_KEYS))
+        if (key.size == 0 || !key_is_below(key, wanted->end))
             return true;
     }
     return false;

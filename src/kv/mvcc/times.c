@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "base/varint.h"
 #include "kv/mvcc/history.h"
 #include "kv/core/shared.h"
@@ -106,7 +105,7 @@ int kv_advance_time(struct state *state, struct kv_moment command, bool clock_st
         r = may_reset(state, &stored, time, &reset);
     if (r != 0)
         return r;
-    if (time <= stored.current.time && !reset && !clock_step && !DEFECT(TIME_RUNS_BACKWARDS)) {
+    if (time <= stored.current.time && !reset && !clock_step) {
         *ret = stored.current.time;
         return 0;
     }
@@ -215,7 +214,7 @@ static int time_of_floor(struct state *state, uint64_t step, uint64_t *ret) {
     uint64_t compacted = kv_compacted_revision(state);
     int r = kv_read_stored_history(state, &stored);
 
-    if (compacted == 1 || step >= compacted || DEFECT(TIME_BEFORE_HISTORY))
+    if (compacted == 1 || step >= compacted)
         *ret = 1;
     else if (stored && stored->discarded_time > 0 && stored->compacted_revision == compacted)
         *ret = stored->discarded_time + 1;

@@ -1,5 +1,4 @@
 /* The conditions of transactions. */
-#include "base/defect.h"
 #include "base/limits.h"
 #include "kv/mvcc/deletes.h"
 #include "kv/mvcc/item.h"
@@ -95,8 +94,7 @@ static bool check_version(void *data, struct bytes key, const struct state_recor
                           uint64_t end) {
     struct search *search = data;
 
-    if (DEFECT(ABSENCE_MISSES_DELETED_KEY) && end != STATE_CURRENT)
-        return true;
+    (void)end;
     if (deletes_find(search->deletes, key, record->modify_revision, search->first + 1))
         return true;
     search->existed = record->modify_revision <= search->last;

@@ -5,7 +5,6 @@
  */
 #include "kv/transaction/transaction.h"
 
-#include "base/defect.h"
 #include "base/limits.h"
 #include "kv/transaction/execution.h"
 #include "proto/transactions.h"
@@ -61,7 +60,7 @@ static int decide(struct execution *execution, const Raftkv__V1__TransactionRequ
     struct branch branch = transaction_branch(request, response->succeeded);
 
     for (size_t i = 0; r == 0 && i < response->n_results; i++)
-        if (operation_is_nested(branch.operations[i]) && !DEFECT(NESTED_COMPARE_AFTER_WRITES))
+        if (operation_is_nested(branch.operations[i]))
             r = decide(execution, branch.operations[i]->transaction,
                        response->results[i]->transaction);
     return r;
@@ -81,7 +80,7 @@ static void prefetch(const struct execution *execution, struct branch branch, si
 
 static int execute(struct execution *execution, const Raftkv__V1__TransactionRequest *request,
                    Raftkv__V1__TransactionResponse *response) {
-    int r = DEFECT(NESTED_COMPARE_AFTER_WRITES) ? decide(execution, request, response) : 0;
+    int r = 0;
     struct branch branch = transaction_branch(request, response->succeeded);
 
     for (size_t i = 0; r == 0 && i < response->n_results; i++) {
@@ -96,10 +95,6 @@ static int execute(struct execution *execution, const Raftkv__V1__TransactionReq
             r = execution->slice->work > 0 ? operation_execute(execution, operation, result)
                                            : KV_AGAIN;
     }
-    if (DEFECT(TRANSACTION_IN_PART) && r == 0 && branch.count > 1 &&
-        branch.operations[0]->body_case == RAFTKV__V1__TRANSACTION_OPERATION__BODY_PUT)
-        r = write_delete(&execution->writer, bytes_in(branch.operations[0]->put->key),
-                         &(bool){false});
     return r;
 }
 

@@ -1,6 +1,5 @@
 #include "kv/write/delete_range.h"
 
-#include "base/defect.h"
 #include "base/memory.h"
 #include "kv/mvcc/deletes.h"
 #include "kv/mvcc/keys.h"
@@ -80,9 +79,8 @@ static bool take(void *data, const uint8_t *key, size_t key_size,
     step->stored->deleted++;
     if (!step->stored->whole_range)
         write_record_delete(step->writer, (struct bytes){key, key_size}, record, 0);
-    step->result =
-        remove_key(step->writer->state, &step->dropping, (struct bytes){key, key_size}, record,
-                   DEFECT(RANGE_REMOVED_LATE) ? step->writer->revision : step->stored->revision);
+    step->result = remove_key(step->writer->state, &step->dropping, (struct bytes){key, key_size},
+                              record, step->stored->revision);
     return step->result == 0;
 }
 

@@ -1,6 +1,5 @@
 #include "kv/write/write.h"
 
-#include "base/defect.h"
 #include "kv/access/access.h"
 #include "kv/mvcc/deletes.h"
 #include "kv/mvcc/keys.h"
@@ -93,7 +92,7 @@ static int read_usable_lease(const struct writer *writer, uint64_t lease,
 
     if (r != KV_FOREIGN_LEASE || !writer->shares_leases)
         return r;
-    r = DEFECT(LEASE_SHARED_WITH_ALL) ? 0 : check_keys_of_lease(writer, lease);
+    r = check_keys_of_lease(writer, lease);
     if (r == 0)
         r = lease_read_for(writer->state, 0, lease, ret);
     return r == ERROR_PERMISSION_DENIED ? KV_FOREIGN_LEASE : r;

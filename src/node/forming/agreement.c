@@ -4,7 +4,6 @@
 #include <sys/param.h>
 
 #include "base/check.h"
-#include "base/defect.h"
 #include "base/memory.h"
 #include "node/peers/peers.h"
 #include "raft/configuration.h"
@@ -147,8 +146,7 @@ static bool is_chosen(const struct agreement *agreement, const struct formation 
         count +=
             state && state->accepted == own->accepted && state->proposed_id == own->proposed_id;
     }
-    return own->accepted != 0 &&
-           (is_majority(&agreement->list, count) || DEFECT(FORMED_WITHOUT_MAJORITY));
+    return own->accepted != 0 && is_majority(&agreement->list, count);
 }
 
 /* Restored data or a new token is meant to replace the cluster that ran at these addresses before.

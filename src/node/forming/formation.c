@@ -16,7 +16,6 @@
 #include <sys/param.h>
 
 #include "base/crc32c.h"
-#include "base/defect.h"
 #include "node/forming/forming.h"
 #include "node/forming/formation_file.h"
 
@@ -346,10 +345,10 @@ int formation_open(struct node *node, const struct initial_cluster *list, const 
     if (result < 0 && result != -ENOENT && (is_empty || node->directory.bootstrapping))
         return failure_set(failure, ERROR_INTERNAL, "%s/" FORMATION_FILE " can't be read: %s. %s",
                            node->directory.path, strerror(-result), DAMAGE_ADVICE);
-    if (is_empty && (own->list != list->checksum || DEFECT(FORMATION_FORGOTTEN)))
+    if (is_empty && own->list != list->checksum)
         *own = (struct formation){.list = list->checksum};
     /* Otherwise the token of a member may be out of date. */
-    if (list && own->list == list->checksum && !DEFECT(TOKEN_IGNORED))
+    if (list && own->list == list->checksum)
         own->token = UINT64_C(1) << 32 | crc32c(0, token, strlen(token));
     if (is_empty)
         node->forming->initial = initial_node_new(node, list, election_timeout);

@@ -14,7 +14,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/defect.h"
 #include "base/without_const.h"
 #include "kv/backup.h"
 #include "node/forming/forming.h"
@@ -82,8 +81,7 @@ int restored_adapt_list(const struct node *node, const struct node_options *opti
 
     if (!restored->present)
         return 0;
-    if (!DEFECT(RESTORED_DATA_NOT_COMPARED))
-        list->checksum = restored->initial.checksum;
+    list->checksum = restored->initial.checksum;
     return node->identity.cluster_id == 0 ? check_place(list, options, failure) : 0;
 }
 

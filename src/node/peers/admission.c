@@ -2,7 +2,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/defect.h"
 #include "node/peers/peers.h"
 #include "store/fs/space.h"
 
@@ -32,8 +31,7 @@ static int check_against_configuration(const struct node *node, const struct ide
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "Member %016llx is named %s in the configuration, but calls itself %s.",
                            (unsigned long long)from->member_id, listed->name, from->name);
-    if (!server && named && !server_is_vacant(named) &&
-        (from->cluster_id == 0 || view.serving || DEFECT(REPLACED_MEMBER_LOCKED_OUT)))
+    if (!server && named && !server_is_vacant(named) && (from->cluster_id == 0 || view.serving))
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "The name %s belongs to member %016llx, not to %016llx. A further "
                            "node needs another name. Only if that member has lost its data, "
@@ -103,7 +101,7 @@ static void learn_replaced_clusters(struct node *node, const struct identity *fr
     struct identity *own = &node->identity;
 
     if (own->cluster_id == 0 || from->cluster_id != own->cluster_id || own->replaces.count > 0 ||
-        from->replaces.count == 0 || node->stopping || DEFECT(REPLACED_CLUSTERS_NOT_SHARED))
+        from->replaces.count == 0 || node->stopping)
         return;
     own->replaces = from->replaces;
     save_cluster(node);
@@ -171,8 +169,7 @@ int admission_write_cluster(struct node *node) {
     if (!node->peers->cluster_unwritten)
         return 0;
     /* It may have joined under another name. */
-    if (!DEFECT(OFFERED_NAME_FORGOTTEN))
-        strcpy(node->directory.name, node->identity.name);
+    strcpy(node->directory.name, node->identity.name);
     result = directory_set_cluster(&node->directory, node->identity.cluster_id, false);
     node->peers->cluster_unwritten = result < 0;
     return store_space_error(result);

@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "base/address.h"
-#include "base/defect.h"
 #include "node/peers/peers.h"
 
 enum {
@@ -166,7 +165,7 @@ static void plan_repeats(struct node *node, enum error_code code) {
 
     if (is_joining(node) || (code != ERROR_OK && code != ERROR_ALREADY_EXISTS))
         announcement->repeat_until = 0;
-    else if (announcement->repeat_until == 0 && !DEFECT(LEADER_ASKED_ONCE))
+    else if (announcement->repeat_until == 0)
         announcement->repeat_until = node_now(node) + ANNOUNCE_REPEAT_MS;
 }
 

@@ -24,7 +24,6 @@
  */
 #include <string.h>
 
-#include "base/defect.h"
 #include "node/peers/peers.h"
 
 enum { ANSWER_MS = 1500, PAUSE_MS = 1000 };
@@ -91,7 +90,7 @@ static void examined(void *data, const struct identity *there, const struct fail
         return;
     if (there->member_id != known->id || compare(known, there) != SAME_INCARNATION)
         known->ended |= known->nonce == copies->probed_nonce;
-    else if (!descends_from(there, copies->examined_nonce) || DEFECT(ANCESTOR_TAKEN_FOR_COPY))
+    else if (!descends_from(there, copies->examined_nonce))
         known->copies[known->copy_count++ % COPIES_KNOWN] = copies->examined_nonce;
 }
 
@@ -158,7 +157,7 @@ int copies_check(struct node *node, const struct identity *from, struct failure 
             "Member %s has other writes than the majority, because disk images were restored. "
             "Remove the member, and add it again with an empty directory.",
             from->name);
-    if (!known || DEFECT(WIPED_UNDER_OLD_ID) || DEFECT(COPY_TAKES_PART))
+    if (!known)
         return 0;
     if (is_known_copy(known, from))
         return say_copy(from->name, known->peer_address, failure);
@@ -186,8 +185,7 @@ static bool is_elsewhere(const struct node *node, char *ret_address) {
 
     member_peers(node->member, &members);
     self = configuration_find(&members, node->identity.member_id);
-    if (DEFECT(COPY_TAKES_PART) || !self || members.count < 2 ||
-        strcmp(self->peer_address, node->identity.peer_address) == 0)
+    if (!self || members.count < 2 || strcmp(self->peer_address, node->identity.peer_address) == 0)
         return false;
     strcpy(ret_address, self->peer_address);
     return true;

@@ -9,7 +9,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/defect.h"
 #include "node/peers/peers.h"
 #include "store/fs/files.h"
 #include "store/fs/sync.h"
@@ -32,8 +31,6 @@ static void parse(struct incarnations *file, const char *text) {
 
 /* Read errors are ignored: the members will send their hellos again. */
 void incarnations_load(struct node *node) {
-    if (DEFECT(RUNS_FORGOTTEN))
-        return;
     if (store_read_file(node->directory.path, RUNS_FILE, &node->peers->incarnations.text) == 0)
         parse(&node->peers->incarnations, node->peers->incarnations.text);
 }

@@ -5,7 +5,6 @@
  */
 #include <inttypes.h>
 
-#include "base/defect.h"
 #include "node/peers/peers.h"
 #include "store/fs/sync.h"
 
@@ -93,7 +92,7 @@ void last_backup_tick(struct node *node) {
         return;
     node->peers->last_backup.share_at = now + INTERVAL_S * 1000;
     save(node);
-    for (size_t i = 0; i < members->count && !DEFECT(LAST_BACKUP_NOT_SHARED); i++) {
+    for (size_t i = 0; i < members->count; i++) {
         uint64_t id = members->servers[i].id;
 
         if (id != node->identity.member_id && known_member_protocol(node, id) >= PROTOCOL_V8)

@@ -7,7 +7,6 @@
  */
 #include <inttypes.h>
 
-#include "base/defect.h"
 #include "node/peers/peers.h"
 
 enum { ALARM_MS = 10 * 1000 }; /* a member dials again several times within this time */
@@ -54,8 +53,7 @@ void other_cluster_explain(const struct node *node, const struct identity *from,
 void node_link_failed(struct node *node, const struct peer *peer, const struct failure *failure) {
     _cleanup_free_ char *message = NULL;
 
-    if (failure->reason != RAFTKV__V1__ERROR_REASON__ERROR_REASON_OTHER_CLUSTER ||
-        DEFECT(OTHER_CLUSTER_UNNOTICED))
+    if (failure->reason != RAFTKV__V1__ERROR_REASON__ERROR_REASON_OTHER_CLUSTER)
         return;
     message = xasprintf("%s at %s now belongs to another cluster", peer->name, peer->address);
     other_cluster_raise(node, peer->name, peer->address, message);

@@ -11,7 +11,6 @@
 #include <sys/param.h>
 
 #include "base/cluster/announce_reply.h"
-#include "base/defect.h"
 #include "node/peers/peers.h"
 
 enum {
@@ -181,8 +180,7 @@ static int check_count(struct node *node, const struct server *server, const str
                            "Member %s is down, and may be older than 0.4.0. Upgrade and start it, "
                            "or remove it.",
                            older->name);
-    if (count_earlier_repairs(node, server, &from->repair) < REPAIRS_MAX ||
-        DEFECT(REPAIRS_WITHOUT_LIMIT))
+    if (count_earlier_repairs(node, server, &from->repair) < REPAIRS_MAX)
         return 0;
     return failure_set(failure, ERROR_TOO_LARGE,
                        "%s was repaired %d times in a row, so its disk or memory is probably "
@@ -194,8 +192,7 @@ static int check_count(struct node *node, const struct server *server, const str
 static bool is_intact(const struct node *node, uint64_t id, enum impairment part) {
     unsigned impairments = member_impairments_of(node->member, id);
 
-    if (!(impairments & (IMPAIRMENT_LOG_DAMAGED | IMPAIRMENT_STATE_DAMAGED)) ||
-        DEFECT(REPAIR_NEEDS_INTACT_STATES))
+    if (!(impairments & (IMPAIRMENT_LOG_DAMAGED | IMPAIRMENT_STATE_DAMAGED)))
         return !(impairments & IMPAIRMENT_FILE_DAMAGED);
     return !(impairments & part);
 }
@@ -234,12 +231,11 @@ static int check_majority(const struct node *node, const struct server *damaged,
         helpers++;
         intact_logs += is_intact(node, server->id, IMPAIRMENT_LOG_DAMAGED);
         if (server->id == node->identity.member_id)
-            leads = is_intact(node, server->id, IMPAIRMENT_STATE_DAMAGED) ||
-                    DEFECT(REPAIR_FROM_DAMAGED_STATE);
+            leads = is_intact(node, server->id, IMPAIRMENT_STATE_DAMAGED);
     }
     raftkv__v1__member_status__free_unpacked(status, NULL);
     healthy = MIN(helpers, intact_logs);
-    if (healthy <= voters / 2 && !DEFECT(REPAIR_WITHOUT_MAJORITY))
+    if (healthy <= voters / 2)
         return failure_set(
             failure, ERROR_WOULD_LOSE_QUORUM,
             "Waiting for a healthy majority: only %zu of %zu voters are up and undamaged. Start "
@@ -378,7 +374,7 @@ static void decide(struct node *node, const struct server *server, const struct 
                    struct announce_reply *ret) {
     announce_reply_set(ret, ERROR_OK, "The leader is preparing the repair.");
     ret->repair_id = server->id;
-    if (from->repair.stands_in && !DEFECT(WRITES_LOST_SILENTLY))
+    if (from->repair.stands_in)
         compare_files(node, from, ret);
     if (from->repair.stands_in && server->id == from->member_id)
         ret->repair = DAMAGE_MEMBER;

@@ -5,7 +5,6 @@
  */
 #include <string.h>
 
-#include "base/defect.h"
 #include "node/peers/peers.h"
 
 enum { ANSWER_MS = 1500, SURVEY_PAUSE_MS = 250 };
@@ -175,7 +174,7 @@ static bool is_refused_by_any(const struct survey *survey, uint64_t nonce) {
 }
 
 static bool has_newest_log(const struct survey *survey, const struct standing *standing) {
-    for (size_t i = 0; i < survey->count && !DEFECT(OLDER_IMAGE_ELECTED); i++)
+    for (size_t i = 0; i < survey->count; i++)
         if (log_position_is_before(standing_last(standing),
                                    standing_last(&survey->voters[i].standing)))
             return false;
@@ -253,7 +252,7 @@ static void conclude(struct node *node, const struct configuration *members) {
     struct survey *survey = &node->peers->rollback.survey;
     size_t voters = configuration_voters(members);
 
-    if (!self || DEFECT(IMAGES_REFUSE_EACH_OTHER))
+    if (!self)
         return;
     add_voter(survey, &node->identity);
     if (self->role != MEMBER_VOTER) {
@@ -303,8 +302,6 @@ static void answered(void *data, const struct identity *there, const struct fail
         node_meet(node, there);
         (void)admission_check_identity(node, there, &ignored); /* it may be outdated too */
         add_voter(survey, there);
-        ask_next(node);
-    } else if (DEFECT(MISSING_VOTER_IGNORED)) {
         ask_next(node);
     } else {
         log_missing(node, survey->asked.name);

@@ -11,7 +11,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/defect.h"
 #include "node/peers/peers.h"
 #include "node/repair/repair.h"
 
@@ -117,7 +116,7 @@ void node_misdialled(struct node *node, const struct identity *from, const struc
         strcmp(expected->name, node->identity.name) == 0)
         note_call_while_empty(node, from, expected);
     if (member_is_restricted(node->member, RESTRICTION_SECOND_CLUSTER) ||
-        !replaces(node, from, expected) || DEFECT(SECOND_CLUSTER_SERVES))
+        !replaces(node, from, expected))
         return;
     check(from->cluster_id != 0 && from->cluster_id != node->identity.cluster_id);
     member_restrict(node->member, RESTRICTION_SECOND_CLUSTER, true);

@@ -5,7 +5,6 @@
  */
 #include <string.h>
 
-#include "base/defect.h"
 #include "base/released_phrases.h"
 #include "node/peers/peers.h"
 
@@ -164,8 +163,7 @@ static void report_wait(struct node *node, const struct witness *awaited) {
     bool knows_fault;
 
     member_get_view(node->member, &view);
-    knows_fault = node->peers->rollback.is_refused ||
-                  (awaited->is_damaged && !view.awaits_adding) || DEFECT(LAG_TAKEN_FOR_ROLLBACK);
+    knows_fault = node->peers->rollback.is_refused || (awaited->is_damaged && !view.awaits_adding);
     /* A member without a state leads now and then, but cannot pass on what it has compacted. */
     if (view.leader != awaited->id)
         witnesses->blocker[0] = '\0';
@@ -195,8 +193,7 @@ static void require_newest_log(struct node *node) {
         }
     }
     check(!awaited || (awaited->is_voter && !awaited->standing.superseded));
-    if (!DEFECT(SURVIVOR_OUTVOTED) && !DEFECT(OLDER_IMAGE_ELECTED))
-        member_require_log(node->member, awaited ? required : (struct log_position){0});
+    member_require_log(node->member, awaited ? required : (struct log_position){0});
     if (witnesses->awaited == 0)
         witnesses->awaited_since = node_now(node);
     if (witnesses->awaited == 0 || log_position_is_before(witnesses->required, required))
@@ -246,7 +243,7 @@ static bool is_other_history(const struct node *node, const struct witness *witn
 /* It can help to elect no one, and its list says nothing about which voters still exist. */
 static bool is_leftover(const struct witness *witness) {
     return !standing_lists_voter(&witness->standing, witness->id, witness->name) &&
-           !witness->standing.accepted && !DEFECT(LEFTOVER_SUPERSEDES);
+           !witness->standing.accepted;
 }
 
 /* The leader repairs only the nodes that it lists, so no alarm will point to these writes. */
@@ -269,8 +266,7 @@ static void compare_memberships(struct node *node, const struct witness *witness
     const struct log_relation relation = member_compare_log(node->member, other);
     _cleanup_free_ char *message = NULL;
 
-    if (own->superseded || other->superseded || !is_other_history(node, witness, &relation) ||
-        DEFECT(LATER_MEMBERSHIP_IGNORED))
+    if (own->superseded || other->superseded || !is_other_history(node, witness, &relation))
         return;
     if (is_leftover(witness)) {
         log_leftover(node, witness);

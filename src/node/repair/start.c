@@ -1,7 +1,6 @@
 /* Decides whether a start opens the member or a stand-in, and resumes an unfinished repair. */
 #include <string.h>
 
-#include "base/defect.h"
 #include "node/node.h"
 #include "node/peers/peers.h"
 #include "node/repair/repair.h"
@@ -78,8 +77,7 @@ struct repair *repair_if_wanted(const struct node_options *options) {
     wanted = wanted_repair_read(options->data_directory);
     if (wanted.request.damage != DAMAGE_NONE)
         return prepare_stand_in(options, wanted, true);
-    if (!repair_lacks_log(options->data_directory) || DEFECT(VOTE_AFTER_LOST_LOG) ||
-        DEFECT(REPAIR_DROPS_LOG))
+    if (!repair_lacks_log(options->data_directory))
         return NULL;
     wanted = (struct wanted_repair){.request = {DAMAGE_MEMBER, .cause = "log/floor is missing"},
                                     .unusable = true};

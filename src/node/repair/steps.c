@@ -1,7 +1,6 @@
 /* Notices damage while the node runs, and chooses the next step in each phase of a repair. */
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "base/released_phrases.h"
 #include "node/forming/forming.h"
 #include "node/node.h"
@@ -141,7 +140,7 @@ static bool is_occupied(const struct node *node) {
 static void advance_stand_in(struct node *node) {
     const struct repair *repair = node->repair;
     const struct wanted_repair *wanted = &repair->wanted;
-    bool is_missed = repair_is_missed(node) && !DEFECT(NEEDED_VOTER_STANDS_IN);
+    bool is_missed = repair_is_missed(node);
     bool is_late =
         repair->answer.code != ERROR_OK && node_now(node) >= repair->found_at + REPAIR_STAND_IN_MS;
     bool can_vote = wanted->request.damage == DAMAGE_STATE && !repair->cannot_vote;
@@ -181,7 +180,7 @@ static void advance_receiver(struct node *node) {
     struct repair *repair = node->repair;
 
     if (!member_awaits_newer_state(node->member) || staging_is_active(node) ||
-        node->repair_policy == REPAIR_NO || DEFECT(RECEIVER_BLOCKS_COMMITS)) {
+        node->repair_policy == REPAIR_NO) {
         repair->stuck_since = 0;
         finish_if_well(node);
     } else if (repair->stuck_since == 0) {
@@ -210,7 +209,7 @@ void repair_tick(struct node *node) {
     node->repair->look_at = node_now(node) + REPAIR_LOOK_MS;
     if (node->repair->stand_in_path && node->repair_policy == REPAIR_NO)
         node->repair->awaits = REPAIR_AWAITS_REOPENING;
-    else if (repair_recheck_is_due(node) && !DEFECT(FAILED_START_IS_FINAL))
+    else if (repair_recheck_is_due(node))
         repair_start_recheck(node);
     else if (node->repair->phase == REPAIR_STANDING_IN)
         advance_stand_in(node);

@@ -7,7 +7,6 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/defect.h"
 #include "node/storage/storage.h"
 
 enum { RETRY_MS = 5 * 1000 };
@@ -123,8 +122,7 @@ static void mark_done(struct job *job) {
 
 void compaction_resume(struct node *node) {
     struct compaction *compaction = &node->storage->compaction;
-    bool flushed = node->storage->merge.backlog.durable_index >= compaction->mark.index ||
-                   DEFECT(CUT_BEFORE_FLUSH);
+    bool flushed = node->storage->merge.backlog.durable_index >= compaction->mark.index;
 
     if (!compaction->awaits_merge || !(flushed || node->storage->install.under_way ||
                                        retry_is_needed(&node->storage->merge.retry)))

@@ -2,7 +2,6 @@
 
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "kv/mvcc/compacted_deletes.h"
 #include "metrics/statistics.h"
 #include "node/storage/storage.h"
@@ -77,8 +76,6 @@ int history_load(struct node *node) {
     r = kv_last_change(node->state, marked, &history->loaded.undated)
             ?: kv_current_time(node->state, &history->loaded.time);
     state_applied(node->state, &history->loaded.applied, &term);
-    if (DEFECT(LAST_ENTRY_AS_LAST_CHANGE) && history->loaded.undated > 0)
-        history->loaded.undated = history->loaded.applied;
     history->on_lane = (struct history_extent){0};
     history->loaded.extent = history_look(node);
     return r;
@@ -329,8 +326,7 @@ static enum compactor compactor_of(struct node *node) {
 static struct retention find_retention(struct node *node, enum compactor compactor) {
     const struct node_history *history = &node->storage->history;
     struct retention configured = {
-        .age = DEFECT(INFINITE_HISTORY_EXPIRES) ? MIN(history->max_age, LONGEST_FINITE_MS)
-                                                : history->max_age,
+        .age = history->max_age,
         .bytes = history->max_bytes,
         .tail = {history->min_changes, UINT64_MAX},
         .revisions = history->min_revisions,
@@ -340,8 +336,7 @@ static struct retention find_retention(struct node *node, enum compactor compact
 
     if (compactor == COMPACTOR_FALLBACK)
         return retention_as_fallback(configured);
-    if (history->keeps_recent && history->extent.state.bytes > configured.bytes &&
-        !DEFECT(LARGE_DELETE_COMPACTED))
+    if (history->keeps_recent && history->extent.state.bytes > configured.bytes)
         configured = retention_keeping_recent(configured, space);
     /* The tail of a full disk must not protect changes that have expired anyway. */
     if (disks_are_full && configured.tail.changes == 0 && configured.revisions == 0 &&

@@ -4,7 +4,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "metrics/statistics.h"
 #include "node/peers/peers.h"
 #include "node/storage/storage.h"
@@ -64,8 +63,6 @@ void scrubbing_note_failed_read(void *data, int error) {
     struct journal_event event = JOURNAL_EVENT(MESSAGE_READ_FAILED);
     char message[256];
 
-    if (DEFECT(DAMAGED_READ_ENDS_NODE))
-        node_state_fatal(node, "The state can't be read", error);
     if (error == -ENODATA || node_now(node) < scrubbing->quiet_until)
         return;
     scrubbing->quiet_until = node_now(node) + FAILED_READ_LOG_MS;
@@ -126,8 +123,7 @@ void scrubbing_tick(struct node *node) {
         .interval = scrubbing->interval,
         .budget = scrubbing->step_bytes,
         .looks = now >= scrubbing->look_at,
-        .retries = scrubbing->status.damaged_files > 0 && now >= scrubbing->retry_at &&
-                   !DEFECT(FAILED_READ_IS_FINAL),
+        .retries = scrubbing->status.damaged_files > 0 && now >= scrubbing->retry_at,
     };
     if (scrubbing->options.retries)
         plan_retry(scrubbing, now);

@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "kv/mvcc/events.h"
 #include "node/peers/peers.h"
 #include "node/storage/storage.h"
@@ -27,14 +26,12 @@ static int write_log(struct node *node) {
     if (!storage->write_put) {
         if (write->set_vote)
             result = log_store_set_vote(node->log, write->term, write->vote);
-        if (DEFECT(LOST_TRUNCATE) && write->first_index <= log_store_last_index(node->log))
-            return 0;
         if ((result == 0 || result == -ENOSPC) && write->count > 0)
             result = log_store_append(node->log, write->first_index, write->entries, write->count);
         storage->write_put = result == 0 || result == -ENOSPC;
     }
     log_store_set_committed(node->log, storage->write_committed);
-    if (storage->write_put && !DEFECT(ACKNOWLEDGE_BEFORE_FLUSH))
+    if (storage->write_put)
         result = log_store_flush(node->log);
     return result;
 }

@@ -8,7 +8,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/defect.h"
 #include "node/peers/peers.h"
 #include "node/storage/scrubbing.h"
 #include "node/transfer/transfer.h"
@@ -107,8 +106,6 @@ static void close_stream(struct stream *stream) {
 /* ---- making chunks ---- */
 
 static bool may_make(const struct stream *stream) {
-    if (DEFECT(WINDOW_WITHOUT_LIMIT))
-        return !stream->all_made;
     return !stream->all_made && stream->made - stream->arrived < STREAM_WINDOW &&
            (stream->window_bytes == 0 || stream->window_bytes < STREAM_BYTES_MAX);
 }
@@ -231,8 +228,6 @@ static void ask_for_ack(struct stream *stream, uint64_t now) {
         return;
     stream->ask_at = now + ASK_MS;
     send_part(stream, NULL, is_known);
-    if (DEFECT(CHUNKS_SENT_AGAIN))
-        stream->sent = stream->arrived;
 }
 
 static void advance(struct stream *stream) {
@@ -400,9 +395,6 @@ uint64_t streams_keep_from(const struct node *node) {
     for (size_t i = 0; i < STREAMS_MAX; i++) {
         const struct stream *stream = &node->transfers->streams[i];
         uint64_t index = stream->phase == STREAM_OPENING ? 1 : stream->mark.index;
-
-        if (DEFECT(CUT_UNDER_STREAM))
-            continue;
 
         if (stream->phase != STREAM_UNUSED && stream->phase != STREAM_CLOSING && index < keep_from)
             keep_from = index;

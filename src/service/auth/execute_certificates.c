@@ -4,7 +4,6 @@
 
 #include "base/address.h"
 #include "base/check.h"
-#include "base/defect.h"
 #include "base/starts_with.h"
 #include "proto/user_certificates.h"
 #include "service/auth/audit.h"
@@ -166,7 +165,7 @@ static bool has_other_address(const struct call *call, const Certificate *record
 static bool require_same_host(struct call *call, const Raftkv__V1__User *user) {
     const Certificate *requested = call->request->update_certificates->certificate, *recorded;
 
-    if (!gives_up_own(call) || !*requested->host || DEFECT(CLONE_REVOKES_ORIGINAL))
+    if (!gives_up_own(call) || !*requested->host)
         return true;
     recorded = user_certificate_find(user, requested);
     if (!recorded || !*recorded->host)

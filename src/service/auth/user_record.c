@@ -1,6 +1,5 @@
 #include "service/auth/user_record.h"
 
-#include "base/defect.h"
 #include "service/core/core.h"
 #include "service/core/protocol.h"
 #include "service/core/write.h"
@@ -18,7 +17,7 @@ void user_record_propose(struct call *call, const char *name, Raftkv__V1__Comman
 
     /* The writes of other callers always carry this condition. No revocation can be in flight for a
      * user that the leader does not know yet. */
-    if (call->caller.asker.machine && kv_find_user(access, name) && !DEFECT(REVOCATION_OVERWRITTEN))
+    if (call->caller.asker.machine && kv_find_user(access, name))
         command->access = kv_access_version(access);
     write_propose_command(call, command);
 }

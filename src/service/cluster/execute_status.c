@@ -3,7 +3,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "base/memory.h"
 #include "base/version.h"
 #include "proto/copy.h"
@@ -69,8 +68,7 @@ Raftkv__V1__MemberStatus *service_local_status(struct service *service) {
         status->local_revocations = xstrdup(service->cluster->revocations.local);
         status->unlisted_revocations = user_records_count_unlisted(service);
     }
-    if (!DEFECT(SETTINGS_NOT_REPORTED))
-        status->settings = xstrdup(service->shared_settings);
+    status->settings = xstrdup(service->shared_settings);
     if (not_ready)
         status->not_ready = xstrdup(not_ready);
     status->due_index = due_index(&service->due, service->host->now(service->host));

@@ -10,7 +10,6 @@
 
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "service/core/core.h"
 
 enum { INNER_RESERVE_DIVISOR = 8 }; /* a reserve within a tiny quota must leave room for data */
@@ -30,8 +29,6 @@ void service_set_data_quota(struct service *service, uint64_t bytes, bool includ
 void data_limit_take_leased_bytes(struct service *service, uint64_t bytes) {
     uint64_t size = service->data_quota > 0 ? data_size(service) : 0;
 
-    if (DEFECT(RESERVE_FOR_EACH_LEADER))
-        bytes = 0;
     service->reserve_start = MAX(service->reserve_start, size - MIN(bytes, size));
 }
 
@@ -45,10 +42,9 @@ static uint64_t reserve_size(const struct service *service) {
 static uint64_t reserve_end(struct service *service, uint64_t reserve) {
     uint64_t size = data_size(service), quota = service->data_quota;
 
-    if (service->data_quota_includes_reserve || DEFECT(QUOTA_REFUSES_LOCKS))
+    if (service->data_quota_includes_reserve)
         return quota;
-    if (size < service->reserve_start || size > MAX(service->reserve_start, quota) + reserve ||
-        DEFECT(LOCK_RESERVE_GROWS))
+    if (size < service->reserve_start || size > MAX(service->reserve_start, quota) + reserve)
         service->reserve_start = size;
     return MAX(service->reserve_start, quota) + reserve;
 }

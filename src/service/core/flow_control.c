@@ -2,7 +2,6 @@
 
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "proto/reason.h"
 #include "service/core/core.h"
 #include "proto/encode.h"
@@ -192,16 +191,14 @@ bool flow_control_defers(struct call *call, const Raftkv__V1__Response *response
     }
     if (response->error)
         return false;
-    may_defer = (!call->writes || DEFECT(WRITE_DEFERRED_LIKE_A_READ)) &&
-                call->phase == &phase_routing &&
+    may_defer = !call->writes && call->phase == &phase_routing &&
                 !call->caller.flow->has_capacity(call->caller.flow) && needs_reservation(call);
     if (!may_defer && call->reservation.bytes == 0)
         return false;
     size = encoded_size(&response->base);
     update_estimate(call, size);
     /* The margin keeps a slightly larger response from being read twice. */
-    if (!may_defer || (size <= call->reservation.bytes + SMALL_RESPONSE_MAX &&
-                       !DEFECT(WRITE_DEFERRED_LIKE_A_READ)))
+    if (!may_defer || size <= call->reservation.bytes + SMALL_RESPONSE_MAX)
         return false;
     repeat_later(call);
     return true;

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/defect.h"
 #include "base/memory.h"
 #include "proto/bytes.h"
 #include "proto/reason.h"
@@ -168,10 +167,6 @@ static void give_up(struct call *call) {
     struct failure failure;
 
     take_back(call);
-    if (DEFECT(WRITE_SENT_TWICE)) {
-        route_wait(call);
-        return;
-    }
     failure_set(&failure, ERROR_UNAVAILABLE,
                 "The connection to the leader was lost before it answered.");
     failure.outcome_unknown = true;
@@ -186,7 +181,7 @@ static void doubt(struct forward *forward) {
     const struct call *call = forward->call;
     struct host *host = call->service->host;
 
-    if (forward->lost_at == 0 && !DEFECT(LOST_ANSWER_AWAITED))
+    if (forward->lost_at == 0)
         forward->lost_at = host->now(host) + (call->operation ? OPERATION_DOUBT_MS : DOUBT_MS);
 }
 

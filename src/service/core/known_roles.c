@@ -1,6 +1,5 @@
 #include "service/core/known_roles.h"
 
-#include "base/defect.h"
 #include "base/memory.h"
 #include "service/core/core.h"
 #include "service/core/feature.h"
@@ -8,8 +7,6 @@
 static bool are_known(const struct service *service) {
     const struct member_view *view = &service->seen;
 
-    if (DEFECT(OLD_ROLES_TRUSTED))
-        return true;
     return view->readable && view->role != MEMBER_NONE && !view->installing &&
            view->access_revision <= kv_access_version(service->access) &&
            service->roles.grace_until == 0;

@@ -1,6 +1,5 @@
 #include "service/core/pinning.h"
 
-#include "base/defect.h"
 #include "base/memory.h"
 #include "service/core/core.h"
 
@@ -29,7 +28,7 @@ void pinning_set_expiring(struct service *service, struct kv_pin *pin, uint64_t 
 
 void service_pin(struct service *service, struct kv_pin *pin, uint64_t revision) {
     /* Overlapping pins on a compacted revision could retain it indefinitely. */
-    if (revision == 0 || pinning_is_compacted(service, revision) || DEFECT(HOLD_IGNORED))
+    if (revision == 0 || pinning_is_compacted(service, revision))
         return;
     if (pin->revision == 0)
         pinning_set_expiring(service, pin, revision, RESPONSE_PIN_MS);

@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "base/memory.h"
 #include "service/core/core.h"
 #include "store/state/view.h"
@@ -72,7 +71,7 @@ static bool start_read(const struct read_batch *batch, struct read *read,
 
 static bool resume_read(struct read *read, const struct kv_slice *latest) {
     read->slice.state = read->state;
-    read->slice.latest = read->slice.revision == latest->revision || DEFECT(SLICE_READS_LATEST);
+    read->slice.latest = read->slice.revision == latest->revision;
     read->started = read->generation == kv_generation(read->state);
     read->result = KV_AGAIN;
     return read->started;

@@ -9,7 +9,6 @@
  * majority has just stored it. A read that comes while a round is under way needs the next
  * one, which serves all that have gathered.
  */
-#include "base/defect.h"
 #include "base/memory.h"
 #include "service/core/core.h"
 #include "service/core/read.h"
@@ -73,8 +72,6 @@ void service_read_index_request(struct service *service, uint64_t from,
     member_get_view(service->member, &view);
     if (!view.serving)
         return;
-    if (DEFECT(READ_INDEX_WITHOUT_ROUND))
-        index = view.commit_index;
     if (index > 0) {
         send_index(service, &question, index);
         return;
@@ -154,11 +151,6 @@ void read_index_wait(struct call *call) {
 
     if (!member_is_leader(service->member)) {
         read_index_ask(call);
-        return;
-    }
-    if (DEFECT(STALE_READ)) {
-        call_read(call);
-        read_submit(service);
         return;
     }
     call_wait(call, &phase_read_index, &service->read_index_gathering);

@@ -2,7 +2,6 @@
 
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "base/journal.h"
 #include "base/memory.h"
 #include "base/message_ids.h"
@@ -49,8 +48,7 @@ static bool has_room(struct service *service) {
         if (each == &queue->admitted)
             return true;
     }
-    return now_of(service) - container_of(each, struct admitted_read, link)->since >= outlier_ms ||
-           DEFECT(ALL_READS_ADMITTED);
+    return now_of(service) - container_of(each, struct admitted_read, link)->since >= outlier_ms;
 }
 
 static struct admitted_read *admit(struct service *service) {

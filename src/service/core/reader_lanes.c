@@ -5,7 +5,6 @@
 #include <sys/param.h>
 
 #include "base/check.h"
-#include "base/defect.h"
 #include "base/memory.h"
 #include "service/service.h"
 #include "store/state/view.h"
@@ -63,8 +62,7 @@ static void request_view(struct reader_lanes *lanes) {
 }
 
 static bool has_view_for(const struct reader_lanes *lanes, const struct reader_job *job) {
-    return job->has_own_view || (lanes->view && (job->view_number <= lanes->view_number ||
-                                                 DEFECT(READER_GETS_OLD_VIEW)));
+    return job->has_own_view || (lanes->view && job->view_number <= lanes->view_number);
 }
 
 static bool holds_old_tables(const struct reader_lanes *lanes) {

@@ -1,6 +1,5 @@
 #include "service/core/stream.h"
 
-#include "base/defect.h"
 #include "base/memory.h"
 #include "service/core/core.h"
 #include "service/core/read.h"
@@ -45,7 +44,7 @@ void stream_restart_locally(struct call *call, uint64_t revision) {
 }
 
 static void fix_revision(struct call *call, uint64_t revision) {
-    if (!call->caller.holds_revision && !DEFECT(STREAM_NOT_PINNED))
+    if (!call->caller.holds_revision)
         pinning_set_expiring(call->service, &call->stream->reader.pin, revision, RESPONSE_PIN_MS);
     call->caller.holds_revision = true;
     call->read.revision = revision;

@@ -2,7 +2,6 @@
 
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "service/core/core.h"
 
 /* More than a slice of stored data. One such write is in flight at a time. */
@@ -25,8 +24,6 @@ static bool is_large(const struct call *call) {
 }
 
 static bool fits(const struct write_queue *queue, const struct call *call) {
-    if (DEFECT(WRITES_IN_ORDER_OF_ARRIVAL))
-        return true;
     return is_large(call) ? !queue->has_large
                           : call->turn.work == 0 || queue->work < WORK_IN_FLIGHT;
 }

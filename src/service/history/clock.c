@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "base/message_ids.h"
 #include "service/core/core.h"
 #include "service/core/protocol.h"
@@ -55,7 +54,7 @@ static struct cluster_clock aged(const struct service *service) {
     struct cluster_clock clock = *service->clock;
     int64_t drift, gain;
 
-    if (clock.is_own || DEFECT(CLOCK_GAIN_IGNORED))
+    if (clock.is_own)
         return clock;
     note_measured(&clock, service->host);
     drift = (clock.measured_at - service->clock->measured_at) / DRIFT_DIVISOR;
@@ -70,8 +69,7 @@ static bool is_step(const struct service *service, int64_t offset) {
     if (clock.time == 0)
         return false;
     return offset < clock.offset - TOLERANCE_MS ||
-           (clock.slack > 0 && offset > clock.offset + clock.slack + TOLERANCE_MS &&
-            !DEFECT(CLOCK_AHEAD_UNNOTICED));
+           (clock.slack > 0 && offset > clock.offset + clock.slack + TOLERANCE_MS);
 }
 
 /* The true offset is at least that of any entry. Earlier entries count less with each one that is

@@ -2,7 +2,6 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "base/released_phrases.h"
 #include "kv/mvcc/change_page.h"
 #include "metrics/statistics.h"
@@ -44,11 +43,6 @@ static int validate_changes(const Raftkv__V1__Request *request, struct failure *
 }
 
 static void execute_changes(struct call *call) {
-    if (DEFECT(CHANGES_READ_STALE)) {
-        read_enqueue(call);
-        read_submit(call->service);
-        return;
-    }
     read_index_wait(call);
 }
 

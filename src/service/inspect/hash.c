@@ -7,7 +7,6 @@
 #include <openssl/evp.h>
 
 #include "base/check.h"
-#include "base/defect.h"
 #include "kv/mvcc/history.h"
 #include "service/core/core.h"
 #include "service/core/read.h"
@@ -127,8 +126,6 @@ static int step_hash(struct read *read, size_t *bytes) {
         if (kv_access_version(read->access) <= read->slice.revision)
             hash->result.access_hash = hash_access(read->access);
     }
-    if (DEFECT(HASH_OF_LATEST_REVISION))
-        read->slice.revision = read->current_revision;
     return kv_scan(&read->slice, &hash->scan, add_key, hash);
 }
 

@@ -2,8 +2,6 @@
 
 #include <sys/param.h>
 
-#include "base/defect.h"
-
 enum {
     TOTALS_MAX = 64,
     /* A list that starts further on is probably not the next page, and may be much shorter. */
@@ -156,7 +154,7 @@ static void start_from(struct total_derivation *derivation, const struct total *
     counted_range_copy(earlier, &entry->range);
     derivation->update.total = entry->total;
     derivation->has_gap = !is_same_range(earlier, own);
-    if (!derivation->has_gap || DEFECT(TOTAL_INCLUDES_GAP))
+    if (!derivation->has_gap)
         return;
     derivation->gap.range = reverse ? keys_between(&own->end, &earlier->end)
                                     : keys_between(&earlier->first, &own->first);

@@ -1,6 +1,5 @@
 #include "service/keys/write_log.h"
 
-#include "base/defect.h"
 #include "kv/mvcc/events.h"
 #include "proto/transactions.h"
 #include "service/core/core.h"
@@ -140,7 +139,7 @@ static bool lists_all_keys(const struct write_log *log, const struct kv_changes 
         const struct kv_change *change = &changes->events[i].change;
 
         if (change->is_range && overlaps_range(log, change->key, change->range_end))
-            return DEFECT(REST_OF_RANGE_NOT_LOGGED);
+            return false;
     }
     return !changes->too_many;
 }
@@ -253,7 +252,7 @@ static bool has_changed_data(const struct service_batch *batch, const struct pro
     uint64_t i = proposal->index - batch->first_index;
 
     return proposal->index >= batch->first_index && i < batch->count && batch->results[i].changed &&
-           (batch->entries[i].term == proposal->term || DEFECT(REPLACED_WRITE_LOGGED));
+           batch->entries[i].term == proposal->term;
 }
 
 void write_log_applied(struct service *service, const struct service_batch *batch) {

@@ -2,7 +2,6 @@
 
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "service/core/core.h"
 
 enum {
@@ -108,8 +107,7 @@ void checkpoints_renew(struct leases *leases, struct lease *lease) {
 
     /* Adapt to an owner that renews rarely, so that its next renewal finds nothing to clear. */
     lease->idle_ms = MAX(lease->idle_ms, idle_ms);
-    if (!DEFECT(RENEWAL_KEEPS_SAVED_EXPIRY))
-        clear(&leases->checkpoints, lease);
+    clear(&leases->checkpoints, lease);
     if (lease->review.place == 0)
         schedule_review(&leases->checkpoints, lease, leases->time + lease->idle_ms);
 }
@@ -235,7 +233,7 @@ static void propose(struct service *service, bool completes_handover) {
 
 /* What a crash may add to the shortest saved lease, less the time until the next review. */
 static uint64_t longest_period(const struct checkpoints *checkpoints) {
-    uint64_t periods = DEFECT(LEASE_CLOCK_SAVED_RARELY) ? CLOCK_PERIODS_MAX : 0;
+    uint64_t periods = 0;
 
     while (periods < CLOCK_PERIODS_MAX && checkpoints->saved_by_period[periods] == 0)
         periods++;

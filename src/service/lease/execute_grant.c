@@ -1,5 +1,4 @@
 /* The leader's handler for grants, including early ones (docs/internals/leases.md#early-grants). */
-#include "base/defect.h"
 #include "proto/reason.h"
 #include "service/auth/rights.h"
 #include "service/core/core.h"
@@ -46,7 +45,7 @@ static uint64_t generate_id(struct service *service) {
     const uint64_t lowest = UINT64_C(1) << 52;
     uint64_t *last = &service->leases->last_id;
 
-    if (*last == 0 && !DEFECT(LEASE_IDS_REPEAT))
+    if (*last == 0)
         *last = service->host->random(service->host);
     *last = lowest + (*last + 1) % lowest;
     return *last;

@@ -1,6 +1,5 @@
 /* The leader's handlers for existing leases. Revocations are proposed; renewals and listings are
  * not. See lease.c for the leader's table of leases. */
-#include "base/defect.h"
 #include "base/memory.h"
 #include "proto/bytes.h"
 #include "proto/reason.h"
@@ -108,10 +107,7 @@ static void execute_renew_leases(struct call *call) {
     if (!call_require_protocol(call, PROTOCOL_V2, "leases") || !leases_ready(call))
         return;
     leases_renew(call);
-    if (DEFECT(RENEWAL_WITHOUT_ROUND))
-        answer_renewed(call);
-    else
-        read_index_wait(call);
+    read_index_wait(call);
 }
 
 static const struct phase phase_renewing = {.name = "waiting for a lease to be written"};

@@ -19,7 +19,6 @@
 #include <errno.h>
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "base/memory.h"
 #include "service/auth/rights.h"
 #include "service/core/core.h"
@@ -61,8 +60,6 @@ static struct lease *find_or_inherit(struct service *service, const struct kv_le
     lease = leases_add(leases, stored->id, stored->ttl_ms, stored->user);
     lease->granted = stored->granted;
     checkpoints_inherit(service, lease, stored);
-    if (DEFECT(LEASE_KEPT_BY_ITS_OLD_END))
-        lease->expires_at = leases->time;
     expiry_add(leases, lease);
     return lease;
 }

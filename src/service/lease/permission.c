@@ -1,6 +1,5 @@
 #include "service/lease/permission.h"
 
-#include "base/defect.h"
 #include "service/auth/rights.h"
 #include "service/core/core.h"
 #include "service/core/read.h"
@@ -36,7 +35,7 @@ int lease_check_keys(struct state *state, const struct kv_access *access, uint64
 /* ---- renewals ---- */
 
 static bool may_be_unrenewable(const struct leases *leases, const struct lease *lease) {
-    bool marks_are_old = (leases->page || leases->outdated) && !DEFECT(RENEWAL_TRUSTS_OLD_MARK);
+    bool marks_are_old = leases->page || leases->outdated;
 
     return lease->unrenewable || (marks_are_old && lease->user > 0);
 }
@@ -129,7 +128,7 @@ static void answer(struct read *read) {
             continue;
         if (lease->user == found->leases[i].user)
             lease->unrenewable = found->leases[i].unrenewable;
-        else if (!found->leases[i].unrenewable || DEFECT(RENEWAL_SHARED_WITH_ALL))
+        else if (!found->leases[i].unrenewable)
             renewal->shared[renewal->shared_count++] = lease->id;
     }
     qsort(renewal->shared, renewal->shared_count, sizeof *renewal->shared, lease_compare_ids);

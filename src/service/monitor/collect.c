@@ -3,7 +3,6 @@
  * waiting gets the same values. Metrics are needed most when the disk hangs, so they wait only
  * briefly.
  */
-#include "base/defect.h"
 #include "base/memory.h"
 #include "metrics/statistics.h"
 #include "service/auth/callers.h"
@@ -77,7 +76,7 @@ void service_measured(struct service *service) {
 }
 
 uint64_t collect_deadline(const struct service *service) {
-    return DEFECT(SCRAPE_WAITS_FOR_DISK) ? UINT64_MAX : service->monitor->scrape_deadline;
+    return service->monitor->scrape_deadline;
 }
 
 void collect_tick(struct service *service) {

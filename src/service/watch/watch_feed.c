@@ -2,7 +2,6 @@
  * it, and then each of those gets its responses. In a slice of the history, one watch at a time
  * finds its events. Nothing is queued for a watch that cannot accept more: it falls behind, and
  * reads the changes from the history later. */
-#include "base/defect.h"
 #include "base/memory.h"
 #include "service/core/core.h"
 #include "service/core/response.h"
@@ -136,7 +135,7 @@ static void match_in(struct matching *matching, enum watch_filter filter,
 }
 
 static bool reports_delete(const struct kv_change *change) {
-    return change->deleted || (change->replaces_deleted && !DEFECT(DELETE_HIDDEN_BY_PUT));
+    return change->deleted || change->replaces_deleted;
 }
 
 static void match_all(struct matching *matching) {

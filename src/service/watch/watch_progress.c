@@ -1,7 +1,6 @@
 /* Requests for a progress mark. Each waits until its watches are live. */
 #include <inttypes.h>
 
-#include "base/defect.h"
 #include "base/memory.h"
 #include "service/core/core.h"
 #include "service/watch/watches.h"
@@ -42,7 +41,7 @@ static bool try_answer(const struct progress_request *request) {
                     "This connection has no watch with the id %" PRIu64 ".", request->watch);
     } else if (watcher->count == 0) {
         failure_set(&failure, ERROR_NOT_FOUND, "This connection has no watches.");
-    } else if ((live || DEFECT(PROGRESS_WHILE_BEHIND)) && revision >= request->min_revision) {
+    } else if (live && revision >= request->min_revision) {
         send_mark(request, watch, revision);
         return true;
     } else if (service->host->now(service->host) < request->expires_at) {

@@ -9,7 +9,6 @@
  */
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "base/memory.h"
 #include "service/core/core.h"
 #include "service/watch/watches.h"
@@ -129,11 +128,8 @@ static void serve_slice(struct turn *turn, struct watch_slice *slice) {
         return;
     slice->used_at = service->host->now(service->host);
     watches->slices.may_serve = true;
-    LIST_DRAIN (struct watch, watch, &served, link) {
-        if (DEFECT(WATCH_SKIPS_AT_THE_SWITCH))
-            watch->next.revision = watches->newest + 2;
+    LIST_DRAIN (struct watch, watch, &served, link)
         watch_settle(watch);
-    }
 }
 
 void watch_slices_serve(struct service *service) {

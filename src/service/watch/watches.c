@@ -2,7 +2,6 @@
 #include <search.h>
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "base/memory.h"
 #include "base/without_const.h"
 #include "service/core/clients.h"
@@ -58,8 +57,7 @@ bool watch_takes_more(const struct watch *watch) {
 
 bool watch_needs_progress(const struct watch *watch) {
     const struct watches *watches = watch->watcher->service->watches;
-    bool leader_changed =
-        watch->no_leader != watches->no_leader && !DEFECT(WATCH_SILENT_WITHOUT_LEADER);
+    bool leader_changed = watch->no_leader != watches->no_leader;
 
     return (watch->sent < watches->newest || leader_changed) && watch_takes_more(watch);
 }

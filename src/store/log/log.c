@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/defect.h"
 #include "base/limits.h"
 #include "base/without_const.h"
 #include "store/fs/space.h"
@@ -313,7 +312,7 @@ struct position log_store_durable_end(const struct log_store *log) {
 }
 
 static int write_synced_file(struct log_store *log) {
-    int r = DEFECT(END_NOT_RECORDED) ? 0 : log_synced_write(log->synced_file.fd, synced_of(log));
+    int r = log_synced_write(log->synced_file.fd, synced_of(log));
 
     if (r == 0)
         log->synced_file.dirty = true;
@@ -336,7 +335,7 @@ static int record_end(struct log_store *log) {
 }
 
 void log_store_set_committed(struct log_store *log, struct log_position committed) {
-    if (log_position_is_before(log->committed, committed) && !DEFECT(COMMIT_NOT_SAVED))
+    if (log_position_is_before(log->committed, committed))
         log->committed = committed;
 }
 
@@ -347,7 +346,7 @@ int log_store_save_committed(struct log_store *log) {
 }
 
 void log_store_persist_end(struct log_store *log) {
-    if (atomic_exchange(&log->synced_file.dirty, false) && !DEFECT(END_NOT_SYNCED))
+    if (atomic_exchange(&log->synced_file.dirty, false))
         store_sync_data(log->synced_file.fd);
 }
 

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/defect.h"
 #include "base/limits.h"
 #include "base/without_const.h"
 #include "store/log/log_files.h"
@@ -259,9 +258,7 @@ static int settle(struct log_store *log, const struct opening *opening, struct f
     const struct log_scan *scan = &opening->scan;
     uint32_t from = scan->any && scan->last.file == log->end.file ? scan->flush_position.offset
                                                                   : log->end.offset;
-    int r = DEFECT(TORN_TAIL_ACCEPTED)
-                ? 0
-                : log_file_clean(log->directory, log->end.file, from, log->end.offset);
+    int r = log_file_clean(log->directory, log->end.file, from, log->end.offset);
 
     if (r == 0 && opening->cut.file > log->end.file)
         r = log_file_clean(log->directory, opening->cut.file, 0, 0);
@@ -287,7 +284,7 @@ static bool needs_reset(const struct log_store *log, const struct opening *openi
     const struct log_index *index = &log->content.index;
     uint64_t applied = options->applied_index;
 
-    if (!options->installed || applied <= log->content.mark.index || DEFECT(LOG_NOT_RESET))
+    if (!options->installed || applied <= log->content.mark.index)
         return false;
     if (applied < index->first_index || applied > index->last_index)
         return true;

@@ -8,7 +8,6 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/data_files.h"
-#include "base/defect.h"
 #include "base/memory.h"
 #include "store/fs/directory_internal.h"
 #include "store/fs/files.h"
@@ -196,8 +195,6 @@ int repair_set_aside(const struct directory *directory, const char *name,
           (is_successor(record->request.member_id) &&
            record->request.member_id != directory->member_id));
     r = begin(path, record) ?: make_set(&move);
-    if (r == 0 && DEFECT(REPAIR_DROPS_LOG))
-        r = move_content(&move, "log");
     if (r == 0)
         r = record->request.damage == DAMAGE_STATE
                 ? move_lost_files(&move, DAMAGE_STATE)

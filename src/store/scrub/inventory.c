@@ -7,7 +7,6 @@
 #include <time.h>
 
 #include "base/clock.h"
-#include "base/defect.h"
 #include "store/fs/directory_internal.h"
 #include "store/fs/sync.h"
 #include "store/fs/uncached.h"
@@ -195,8 +194,7 @@ static ssize_t check_pages(const char *path, const struct file *file, struct ite
     if (data.size != size || size % page_size != 0)
         return -EBADMSG;
     for (size_t at = 0; at < size; at += page_size, check->offset += page_size)
-        if (!page_is_intact(file, (uint32_t)(check->offset / page_size), data.data + at, format) &&
-            !DEFECT(SCRUB_IGNORES_PAGES))
+        if (!page_is_intact(file, (uint32_t)(check->offset / page_size), data.data + at, format))
             return -EBADMSG;
     check->finished = check->offset == file->size;
     return (ssize_t)size;

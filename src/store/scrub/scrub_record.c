@@ -3,13 +3,12 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "base/defect.h"
 #include "store/fs/sync.h"
 
 enum { STORED_FINDINGS_MAX = 32 }; /* they fit into a small file */
 
 static void read_findings(const char *text, struct scrub_record *record) {
-    for (size_t i = 0; i < STORED_FINDINGS_MAX && !DEFECT(DAMAGE_FORGOTTEN); i++) {
+    for (size_t i = 0; i < STORED_FINDINGS_MAX; i++) {
         _cleanup_free_ char *name_key = xasprintf("damaged-%zu", i);
         _cleanup_free_ char *error_key = xasprintf("error-%zu", i);
         char name[ITEM_NAME_SIZE];

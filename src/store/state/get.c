@@ -1,7 +1,6 @@
 /* Reading one key or shared record. */
 #include "store/state/state_internal.h"
 
-#include "base/defect.h"
 #include "store/lsm/value_batch.h"
 #include "store/lsm/value_file.h"
 
@@ -15,7 +14,7 @@ int state_check_revision(const struct state *state, uint64_t revision) {
 
 static bool find_in_table(const struct state *state, size_t table, const struct row_key *key,
                           uint32_t hash, struct row *ret) {
-    if (!state->tables[table] || (table == STATE_FROZEN && DEFECT(FROZEN_TABLE_NOT_READ)))
+    if (!state->tables[table])
         return false;
     return table_get(state->tables[table], state_visible_in(state, table), key, hash, ret);
 }

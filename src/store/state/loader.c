@@ -10,7 +10,6 @@
 #include <sys/param.h>
 
 #include "base/check.h"
-#include "base/defect.h"
 #include "store/fs/files.h"
 #include "store/fs/sync.h"
 #include "store/lsm/manifest.h"
@@ -277,8 +276,6 @@ static int replace(struct loader *loader, struct state *state, struct failure *f
     bool done;
     int r;
 
-    if (DEFECT(SWITCH_NOT_ATOMIC))
-        (void)store_remove_directory(old);
     r = loader_make_current(loader, &done);
     if (r != 0) {
         failure_set(failure, r == -ENOSPC && !done ? ERROR_NO_SPACE : ERROR_INTERNAL,

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/defect.h"
 #include "store/state/loader.h"
 
 struct stage {
@@ -40,13 +39,6 @@ static int load_record(struct loader *loader, const struct snapshot_record *item
                               item->end != 0 ? item->end : STATE_CURRENT);
 }
 
-static int load_shared(struct loader *loader, const struct snapshot_shared *item) {
-    /* As src/kv/core/shared.h names them. */
-    if (DEFECT(ANSWERS_NOT_IN_SNAPSHOTS) && item->name.data[0] == 'A')
-        return 0;
-    return loader_add_shared(loader, item->name, item->data);
-}
-
 static int load_changes(struct loader *loader, const struct snapshot_changes *item) {
     return loader_add_changes(loader, (struct change_place){item->revision, item->number},
                               item->data);
@@ -58,8 +50,8 @@ static int load_chunk(struct loader *loader, const struct snapshot_chunk *chunk)
     for (size_t i = 0; r == 0 && i < chunk->count; i++)
         r = load_record(loader, &chunk->records[i]);
     for (size_t i = 0; r == 0 && i < chunk->shared_count; i++)
-        r = load_shared(loader, &chunk->shared[i]);
-    for (size_t i = 0; r == 0 && i < chunk->old_count && !DEFECT(HISTORY_NOT_IN_SNAPSHOTS); i++)
+        r = loader_add_shared(loader, chunk->shared[i].name, chunk->shared[i].data);
+    for (size_t i = 0; r == 0 && i < chunk->old_count; i++)
         r = load_record(loader, &chunk->old_versions[i]);
     for (size_t i = 0; r == 0 && i < chunk->changes_count; i++)
         r = load_changes(loader, &chunk->changes[i]);

@@ -2,7 +2,6 @@
 #include "store/state/state_internal.h"
 
 #include "base/check.h"
-#include "base/defect.h"
 
 static struct state_savepoint savepoint(const struct state *state) {
     return (struct state_savepoint){state->header, table_savepoint(state->tables[STATE_ACTIVE])};
@@ -83,7 +82,7 @@ static int write_row(struct state *state, enum row_space space, struct bytes key
         return r;
     if (r == 0)
         lsm_header_count(&state->header, &old, -1);
-    else if (!DEFECT(DELETED_RANGE_HIDES_KEY))
+    else
         deleted_ranges_exclude(&state->deleted, &row_key);
     if (table_add_version(state->tables[STATE_ACTIVE], node, record, revision) >
         state->header.floor)

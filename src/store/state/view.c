@@ -2,7 +2,6 @@
 #include "store/state/state_internal.h"
 
 #include "base/check.h"
-#include "base/defect.h"
 
 struct state_memory *state_memory(struct state *state) {
     return &state->memory;
@@ -97,7 +96,7 @@ static void share_content(struct state *view, struct state *state) {
     view->memory = copy_memory(&state->memory);
     view->lasting_memory = copy_memory(&state->lasting_memory);
     view->visible = state->visible;
-    if (state != state->owner || DEFECT(VIEW_SEES_LATER_WRITES))
+    if (state != state->owner)
         return;
     table_sort(view->tables[STATE_ACTIVE]);
     view->visible = table_savepoint(view->tables[STATE_ACTIVE]);
@@ -110,7 +109,7 @@ struct state *state_view_open(struct state *state) {
     view->owner = owner;
     view->header = state->header;
     view->protocol = state->protocol;
-    view->pinned = DEFECT(VIEW_IGNORES_PINS) ? 0 : state->pinned;
+    view->pinned = state->pinned;
     view->commits = state->commits;
     view->layouts = state->layouts;
     view->flushes = state->flushes;

@@ -8,6 +8,7 @@ from collections import Counter
 
 import pytest
 
+from defects import table
 from lib.cluster import BUILD, RAFTKVCTL
 from lib.protocol import raftkv
 from lib.rollouts import Fleet
@@ -316,22 +317,8 @@ def test_the_fleet_recovers_unless_an_untried_version_has_failed(make_cluster, d
         Model(fleet, seed).run([*RECOVERY_STEPS, "wrong_fixes"])
 
 
-@pytest.mark.parametrize(
-    ("defect", "step", "symptom"),
-    [
-        ("no-turn", "good", "two machines have restarted at once"),
-        ("failure-ignored", "bad", "a second machine has taken a failed version"),
-        ("no-rollback", "bad", "keeps the files that have failed"),
-        ("backend-ends-stop", "backend", "a backend has ended the stop"),
-        ("vanishing-ignored", "vanish", "although a machine has vanished"),
-        ("restart-keeps-files", "vanish", "survives a restart"),
-        ("lost-turn-ignored", "lose_turn", "the cluster has not confirmed"),
-        ("broken-machine-ignored", "wrong_fixes", "has broken another machine"),
-        ("every-failure-stops", "slow_backend", "does not recover"),
-        ("restored-trial-stops", "restore", "does not recover"),
-    ],
-)
-def test_a_deliberate_defect_is_found(make_cluster, directory, defect, step, symptom):
-    with Fleet(make_cluster(1), directory, DEFECT=f"pull-{defect}") as fleet:
-        with pytest.raises(AssertionError, match=symptom):
-            Model(fleet, 1, WITH_DEFECTS, recovery_seconds=10).run([step] * 5)
+@pytest.mark.parametrize("defect", table.found_by("rollouts"), ids=lambda defect: defect.name)
+def test_a_deliberate_defect_is_found(make_cluster, directory, defect):
+    with Fleet(make_cluster(1), directory, DEFECT=defect.name) as fleet:
+        with pytest.raises(AssertionError, match=defect.fields["Symptom"]):
+            Model(fleet, 1, WITH_DEFECTS, recovery_seconds=10).run([defect.fields["Options"]] * 5)

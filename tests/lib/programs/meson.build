@@ -61,14 +61,11 @@ shared_module('lost-answers', 'lost_answers.c', name_prefix: '', dependencies: o
 # For test_pull_faults.py.
 shared_module('pull-faults', 'pull_faults.c', name_prefix: '', c_args: '-fno-sanitize=all')
 
-# For test_random_rollouts.py. The second file takes the place of the one in the library.
+# For test_random_rollouts.py.
 executable(
   'raftkvctl-defects',
   '../../../src/client/raftkvctl.c',
-  '../../../src/client/pull/one_at_a_time.c',
-  '../../sim/defects.c',
-  'defect_from_environment.c',
-  c_args: '-DRAFTKV_DEFECTS',
+  objects: [defect_objects['rollouts'], defect_from_environment],
   link_with: client_libraries,
   dependencies: [dep_proto, client_dependencies],
   include_directories: includes,

@@ -5,15 +5,13 @@
  */
 #include "tests/support/as_root.h"
 #include "base/crc32c.h"
-#include "base/defect.h"
+#include "tests/defects/defects.h"
 #include "service/core/core.h"
 #include "service/watch/watches.h"
 #include "tests/support/store/latest.h"
 #include "tests/support/worlds/node_world.h"
 
 enum { KEYS = 24, COPIES = 4, NODES = 3, STEPS = 250 };
-
-enum defect defect_chosen;
 
 struct item {
     uint64_t create_revision, modify_revision, version; /* all 0: there is none */
@@ -350,7 +348,7 @@ static void a_list_and_a_watch_behind_it_make_an_exact_copy(void **state) {
     uint64_t first = wanted ? strtoull(wanted, NULL, 0) : 1, count = wanted ? 1 : 4;
 
     (void)state;
-    defect_chosen = NO_DEFECT;
+    defects_turn_off();
     events = 0;
     for (uint64_t seed = first; seed < first + count; seed++)
         if (run(seed))
@@ -362,7 +360,7 @@ static void a_watch_that_skips_changes_when_it_becomes_live_is_found(void **stat
     uint64_t seed = 1;
 
     (void)state;
-    defect_chosen = DEFECT_WATCH_SKIPS_AT_THE_SWITCH;
+    assert_true(defects_choose("watch-skips-at-the-switch"));
     while (seed < 20 && !strstr(run(seed) ?: "", "a change was skipped"))
         seed++;
     assert_true(seed < 20);
@@ -373,7 +371,7 @@ static void watches_that_are_far_apart_in_the_past_both_go_on(void **state) {
     char key[16];
 
     (void)state;
-    defect_chosen = NO_DEFECT;
+    defects_turn_off();
     wrong = NULL;
     random_state = 1;
     world_start(1);
@@ -410,7 +408,7 @@ static struct copy start_with_history(unsigned puts) {
     struct copy start = {.node = 1, .end = KEYS, .takes = true};
     char key[16];
 
-    defect_chosen = NO_DEFECT;
+    defects_turn_off();
     wrong = NULL;
     memset(copies, 0, sizeof copies);
     world_has_default_sizes = true;
@@ -554,7 +552,7 @@ static void a_watch_continues_across_a_state_transfer(void **state) {
     struct copy *copy = &copies[0];
 
     (void)state;
-    defect_chosen = NO_DEFECT;
+    defects_turn_off();
     wrong = NULL;
     events = 0;
     world_start(NODES);

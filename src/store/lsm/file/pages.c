@@ -9,7 +9,6 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
-#include "base/defect.h"
 #include "base/without_const.h"
 #include "store/fs/files.h"
 #include "store/fs/gather.h"
@@ -342,8 +341,7 @@ int pages_finish(struct pages *pages) {
         r = seal_header(pages);
     if (r != 0)
         return r;
-    if (!DEFECT(MANIFEST_BEFORE_FILES))
-        store_sync_data(output->descriptor);
+    store_sync_data(output->descriptor);
     output->file->size = ((uint64_t)output->records + 1) * output->format.page_size;
     close_output(output);
     return 0;

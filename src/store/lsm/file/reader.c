@@ -2,7 +2,6 @@
 
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "store/lsm/file/filter.h"
 
 enum { FILTER_BLOCK_LINES = 64, NEARBY_BLOCKS = 8 };
@@ -11,7 +10,7 @@ int file_read_content(struct file_reader *reader, const struct file *file, uint6
                       uint8_t *data, size_t size) {
     bool may_wait = reader->refuses_from == 0 || size < reader->refuses_from;
 
-    if (!DEFECT(ATTEMPT_READS_FILE) && file_reader_spend(reader, WORK_UNBOUNDED) != 0)
+    if (file_reader_spend(reader, WORK_UNBOUNDED) != 0)
         return -EAGAIN;
     reader->bytes_read += size;
     return pages_read(reader->pages, file, offset, data, size, may_wait);

@@ -6,7 +6,6 @@
  */
 #include <sys/param.h>
 
-#include "base/defect.h"
 #include "store/lsm/cursor.h"
 #include "store/lsm/merge/merge.h"
 
@@ -103,8 +102,6 @@ static int copy_rows(struct merge_step *step, struct lsm_cursor *cursor, struct 
             r = reuse_file(step, cursor, file, output);
             continue;
         }
-        if (DEFECT(MERGE_DROPS_TOMBSTONES))
-            cursor->row.fresh = true;
         written += row_weight(&cursor->row);
         if (step->writer.file->weight >= file_weight)
             r = next_file(step, output);

@@ -1,7 +1,7 @@
 /* Switches on the deliberate defect that $DEFECT names, before main() runs. */
 #include <stdlib.h>
 
-#include "../../sim/defects.h"
+#include "tests/defects/defects.h"
 
 __attribute__((constructor)) static void choose_defect(void) {
     const char *name = getenv("DEFECT");
