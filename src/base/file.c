@@ -1,14 +1,18 @@
 #include "base/file.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <libgen.h>
+#include <signal.h>
 #include <stdio.h>
+#include <sys/file.h>
 #include <sys/param.h>
 #include <sys/stat.h>
 
 #include "base/cleanup.h"
 
-#define OWN_DESCRIPTORS "/proc/self/fd"
+/* How the temporary names of file_save() begin. */
+#define SAVING_PREFIX ".raftkv-incomplete"
 
 enum { READ_SIZE_MIN = 4096 };
 
@@ -64,30 +68,13 @@ int new_file_open(struct new_file *file, const char *prefix) {
     return 0;
 }
 
-/* Only a replacement needs a temporary name, between two system calls. The inode's number makes
- * that name unique. */
-static int link_unnamed(struct new_file *file, int at, const char *path, bool exclusive) {
-    _cleanup_free_ char *source = xasprintf(OWN_DESCRIPTORS "/%d", file->fd), *name = NULL;
-    struct stat status;
-
-    if (linkat(AT_FDCWD, source, at, path, AT_SYMLINK_FOLLOW) == 0)
-        return 0;
-    if (errno != EEXIST || exclusive || fstat(file->fd, &status) < 0)
-        return -errno;
-    name = xasprintf("%s.%ju", path, (uintmax_t)status.st_ino);
-    if (linkat(AT_FDCWD, source, at, name, AT_SYMLINK_FOLLOW) < 0)
-        return -errno;
-    file->temporary = TAKE(name);
-    return renameat(at, file->temporary, at, path) < 0 ? -errno : 0;
-}
-
-static int give_name(struct new_file *file, int at, const char *path, bool exclusive) {
-    if (!file->temporary)
-        return link_unnamed(file, at, path, exclusive);
+static int give_name(const struct new_file *file, int at, const char *path, bool exclusive) {
     if (!exclusive)
         return renameat(AT_FDCWD, file->temporary, at, path) < 0 ? -errno : 0;
-    /* A link never replaces a file, even one that was created concurrently. */
-    if (linkat(AT_FDCWD, file->temporary, at, path, 0) < 0)
+    if (renameat2(AT_FDCWD, file->temporary, at, path, RENAME_NOREPLACE) == 0)
+        return 0;
+    /* Some file systems lack that flag. A link never replaces a file either. */
+    if (errno == EEXIST || linkat(AT_FDCWD, file->temporary, at, path, 0) < 0)
         return -errno;
     (void)unlink(file->temporary);
     return 0;
@@ -114,26 +101,66 @@ void new_file_close(struct new_file *file) {
     *file = (struct new_file){0};
 }
 
-/* A file without a name disappears if the process is killed. That needs /proc, and a file system
- * with O_TMPFILE. */
-static bool open_unnamed(struct new_file *file, const char *path) {
-    _cleanup_free_ char *copy = xstrdup(path);
+static void remove_unless_locked(int directory, const char *name) {
+    _cleanup_close_ int fd =
+        openat(directory, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 
-    if (access(OWN_DESCRIPTORS, F_OK) < 0)
-        return false;
-    file->fd = open(dirname(copy), O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
-    file->is_open = file->fd >= 0;
-    return file->is_open;
+    if (fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) == 0)
+        (void)unlinkat(directory, name, 0);
 }
 
-int file_save(const char *path, struct bytes data, const struct file_options *options) {
-    _cleanup_(new_file_close) struct new_file file = {0};
-    int r = open_unnamed(&file, path) ? 0 : new_file_open(&file, path);
+void file_remove_incomplete(const char *path) {
+    _cleanup_closedir_ DIR *directory = opendir(path);
+    const struct dirent *entry;
 
+    while (directory && (entry = readdir(directory)))
+        if (fnmatch(SAVING_PREFIX ".??????", entry->d_name, 0) == 0)
+            remove_unless_locked(dirfd(directory), entry->d_name);
+}
+
+/* The lock protects the file from file_remove_incomplete() in other processes. One of them may
+ * remove the file just before it is locked, and then another file is created. */
+static int open_locked(struct new_file *file, const char *directory) {
+    _cleanup_free_ char *prefix = xasprintf("%s/" SAVING_PREFIX, directory);
+
+    for (;;) {
+        int r = new_file_open(file, prefix);
+
+        if (r < 0)
+            return r;
+        (void)flock(file->fd, LOCK_EX); /* a file system without locks has nothing removed */
+        if (path_exists(file->temporary))
+            return 0;
+        new_file_close(file);
+    }
+}
+
+/* O_TMPFILE would leave nothing behind. But if btrfs syncs a file before it has a name, the file
+ * can be empty after a power failure. */
+static int save(const char *path, struct bytes data, const struct file_options *options) {
+    _cleanup_(new_file_close) struct new_file file = {0};
+    _cleanup_free_ char *copy = xstrdup(path);
+    const char *directory = dirname(copy);
+    int r;
+
+    file_remove_incomplete(directory);
+    r = open_locked(&file, directory);
     if (r < 0)
         return r;
     if ((options->group && fchown(file.fd, 0, options->group->gr_gid) < 0) ||
         fchmod(file.fd, options->mode) < 0)
         return -errno;
     return fd_write(file.fd, data) ?: commit(&file, AT_FDCWD, path, options->exclusive);
+}
+
+/* Signals wait, so that only SIGKILL or a crash can leave a temporary file. */
+int file_save(const char *path, struct bytes data, const struct file_options *options) {
+    sigset_t all, before;
+    int r;
+
+    sigfillset(&all);
+    pthread_sigmask(SIG_BLOCK, &all, &before);
+    r = save(path, data, options);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return r;
 }

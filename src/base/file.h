@@ -42,5 +42,8 @@ struct file_options {
     bool exclusive;            /* fail with -EEXIST instead of replacing a file */
 };
 
-/* Writes a whole file atomically and durably. */
+/* Writes a whole file atomically and durably. Calls file_remove_incomplete() for its directory. */
 int file_save(const char *path, struct bytes data, const struct file_options *options);
+/* Removes the temporary files that killed calls of file_save() have left in a directory, as far as
+ * it can. They may hold private keys. */
+void file_remove_incomplete(const char *path);

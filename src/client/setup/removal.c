@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/data_files.h"
+#include "base/file.h"
 #include "base/store_text.h"
 #include "base/saved_endpoints.h"
 #include "base/text_join.h"
@@ -54,6 +55,7 @@ int remove_credentials(struct task *task, const char *directory, const char *wha
     _cleanup_free_ char *host = xasprintf("%s/" KEY_HOST_FILE, directory);
     bool deleted = false;
 
+    file_remove_incomplete(directory);
     if (unlink(host) < 0 && errno != ENOENT)
         return task_fail_errno(task, host);
     for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
