@@ -58,9 +58,12 @@ int restored_load(struct node *node, struct node_options *options, struct failur
     /* Why a directory cannot be used at all is reported when it is opened. */
     if (result == -ENOENT || (result < 0 && access(options->data_directory, X_OK) < 0))
         return 0;
-    if (result < 0)
+    if (result == -EBADMSG)
         return failure_set(failure, ERROR_INTERNAL,
                            "%s/" INITIAL_STATE_DIRECTORY " can't be read: %s. Restore it again.",
+                           options->data_directory, strerror(-result));
+    if (result < 0)
+        return failure_set(failure, ERROR_INTERNAL, "The data directory %s can't be read: %s.",
                            options->data_directory, strerror(-result));
     check(initial_cluster_parse(restored->initial.members, &list) == 0);
     restored->present = true;
