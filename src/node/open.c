@@ -7,6 +7,7 @@
 #include "base/address.h"
 #include "node/parts.h"
 #include "offline/migrate/upgrade.h"
+#include "store/fs/ballast.h"
 #include "store/state/current.h"
 
 enum {
@@ -39,6 +40,7 @@ static int open_log(struct node *node, const struct node_options *node_options,
         .file_size = node_options->log_file_size,
         .batch_size = node_options->log_batch_bytes,
     };
+    const uint64_t ballast = ballast_size(node->directory.ballast);
     int result;
 
     state_applied(node->state, &options.applied_index, &options.applied_term);
@@ -48,6 +50,7 @@ static int open_log(struct node *node, const struct node_options *node_options,
                         state_installed_index(node->state) == options.applied_index;
     options.lacks_state = repair_lacks_state(node);
     result = log_store_open(&node->log, &options, recovery, failure);
+    ballast_take_back(node->directory.ballast, ballast);
     if (result == 0 && recovery->cut_message[0])
         journal_with(LOG_WARNING, (const char *const[]){MESSAGE_LOG_CUT_AT_START, NULL}, "%s",
                      recovery->cut_message);

@@ -91,7 +91,7 @@ static void take_synced(const char *where) {
     int r = log_synced_read(where, &synced);
 
     check(r == 0 || r == -EBADMSG);
-    check(close(log_synced_open(where, synced)) == 0);
+    check(log_synced_replace(where, synced) == 0);
     check(log_synced_read(where, &again) == 0 && memcmp(&again, &synced, sizeof synced) == 0);
 }
 

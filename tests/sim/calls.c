@@ -163,8 +163,11 @@ int ftruncate64(int fd, off64_t size) {
 }
 
 int fallocate(int fd, int mode, off_t offset, off_t size) {
-    return disk_descriptor(fd) ? (int)answer(disk_allocate(fd, offset + size))
-                               : (int)syscall(SYS_fallocate, fd, mode, offset, size);
+    if (!disk_descriptor(fd))
+        return (int)syscall(SYS_fallocate, fd, mode, offset, size);
+    if (mode & FALLOC_FL_PUNCH_HOLE)
+        return (int)answer(disk_punch(fd, offset, size));
+    return (int)answer(disk_allocate(fd, offset + size));
 }
 
 int fallocate64(int fd, int mode, off64_t offset, off64_t size) {

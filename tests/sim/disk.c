@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/check.h"
 #include "base/crc32c.h"
@@ -14,6 +15,7 @@ enum {
     DESCRIPTOR_FIRST = 1 << 20,
     DESCRIPTORS_MAX = 4096,
     PATH_MAX_HERE = 256,
+    BLOCK_SIZE = 4096,
 };
 
 /*
@@ -31,6 +33,9 @@ struct inode {
     size_t before_capacity;
     size_t dirty_first, dirty_end; /* sectors; empty: first >= end */
     size_t in_memory; /* bytes from the beginning that need no disk to be read, until a crash */
+    /* Bytes whose write has failed, and what the medium has there. No later write reaches them. */
+    size_t stuck_from, stuck_end;
+    uint8_t *stuck;
 };
 
 struct entry {
@@ -60,6 +65,7 @@ struct disk {
     size_t journal_count, journal_capacity;
     uint64_t next_number;
     bool crashed;
+    bool lost_power; /* in that crash; otherwise only the process has ended */
     struct names survivors; /* of a crash */
     uint64_t crash_after;
     struct disk_faults faults;
@@ -111,6 +117,7 @@ static void inode_unref(struct inode *inode) {
     clear_dirty(inode);
     free(inode->data);
     free(inode->before);
+    free(inode->stuck);
     free(inode);
 }
 
@@ -250,13 +257,41 @@ static void inode_crash(struct inode *inode, enum survival survival, uint64_t od
     }
 }
 
+/* As ext4 does: the blocks of a failed sync stay readable from the page cache and later syncs
+ * succeed, but the medium keeps its old content. */
+static void inode_fail_sync(struct inode *inode) {
+    if (inode->stuck || inode->dirty_first >= inode->dirty_end)
+        return;
+    inode->stuck_from = inode->dirty_first * SECTOR_SIZE;
+    inode->stuck_end = roundup(inode->dirty_end * SECTOR_SIZE, BLOCK_SIZE);
+    fill(inode, inode->stuck_end);
+    inode->stuck = xmemdup(inode->data + inode->stuck_from, inode->stuck_end - inode->stuck_from);
+    for (size_t i = inode->dirty_first; i < inode->dirty_end; i++)
+        if (inode->before[i])
+            memcpy(inode->stuck + (i - inode->dirty_first) * SECTOR_SIZE, inode->before[i],
+                   SECTOR_SIZE);
+}
+
+/* The file gives up its blocks from `offset` on. New ones can be written. */
+static void release_stuck(const struct disk *disk, struct inode *inode, size_t offset) {
+    if (disk->crashed)
+        return;
+    inode->stuck_end = MIN(inode->stuck_end, offset);
+    if (inode->stuck_end <= inode->stuck_from)
+        free(TAKE(inode->stuck));
+}
+
 /* Nobody uses it any more: brings back what was durable. */
-static void inode_restart(struct inode *inode) {
+static void inode_restart(struct inode *inode, bool lost_power) {
     inode->in_memory = 0;
     for (size_t i = inode->dirty_first; i < inode->dirty_end; i++)
         if (inode->before[i])
             memcpy(inode->data + i * SECTOR_SIZE, inode->before[i], SECTOR_SIZE);
     clear_dirty(inode);
+    if (lost_power && inode->stuck) {
+        memcpy(inode->data + inode->stuck_from, inode->stuck, inode->stuck_end - inode->stuck_from);
+        free(TAKE(inode->stuck));
+    }
     clear(inode, inode->durable_size, inode->size);
     inode->size = inode->durable_size;
 }
@@ -436,6 +471,7 @@ static void crash(struct disk *disk, enum survival survival) {
 }
 
 void disk_crash(struct disk *disk) {
+    disk->lost_power |= !disk->crashed;
     crash(disk, disk->faults.tears ? chance_between(SURVIVAL_TORN, SURVIVAL_HOLE)
                                    : chance_below(SURVIVAL_COUNT));
 }
@@ -472,10 +508,10 @@ void disk_restart(struct disk *disk) {
     if (disk->crashed) {
         adopt(disk, &disk->survivors);
         for (size_t i = 0; i < disk->names.count; i++)
-            inode_restart(disk->names.entries[i].inode);
+            inode_restart(disk->names.entries[i].inode, disk->lost_power);
     }
     clear_names(&disk->survivors);
-    disk->crashed = false;
+    disk->crashed = disk->lost_power = false;
     disk->crash_after = 0;
     disk->faults.write_fails = disk->faults.sync_fails = 0;
     disk->faults.sync_failed = disk->faults.tears = false;
@@ -639,6 +675,7 @@ int disk_open(struct disk *disk, const char *any_path, int flags) {
     } else if (flags & O_TRUNC) {
         count_operation(disk);
         set_size(entry->inode, 0);
+        release_stuck(disk, entry->inode, 0);
     }
     return make_descriptor(disk, path, entry->inode, flags);
 }
@@ -772,14 +809,25 @@ off_t disk_seek(int descriptor, off_t offset, int whence) {
     return d->position = offset;
 }
 
+/* The process ends. A file system that cannot write a directory has to be mounted again, which is
+ * like a power failure. After a failure in a file, the page cache stays. */
+static void fail_sync(struct disk *disk, struct inode *inode) {
+    disk->faults.sync_failed = true;
+    disk->figures.failures++;
+    if (inode->directory || disk->crashed) {
+        disk_crash(disk);
+        return;
+    }
+    inode_fail_sync(inode);
+    disk_kill(disk);
+}
+
 /* A failed sync ends the real process; here the disk only says so, and nothing was synced. */
 int disk_sync(int descriptor) {
     struct descriptor *d = get(descriptor);
 
     if (d->disk->faults.sync_fails > 0 && --d->disk->faults.sync_fails == 0) {
-        d->disk->faults.sync_failed = true;
-        d->disk->figures.failures++;
-        disk_crash(d->disk);
+        fail_sync(d->disk, d->inode);
         return 0;
     }
     count_operation(d->disk);
@@ -799,6 +847,7 @@ int disk_truncate(int descriptor, off_t size) {
         return -ENOSPC;
     count_operation(d->disk);
     set_size(d->inode, (size_t)size);
+    release_stuck(d->disk, d->inode, (size_t)size);
     if ((size_t)size < before && (d->disk->faults.log_full || d->disk->faults.state_full))
         d->disk->faults.room += before - (size_t)size;
     return 0;
@@ -811,6 +860,18 @@ int disk_allocate(int descriptor, off_t size) {
         return -ENOSPC;
     if ((size_t)size > d->inode->size)
         set_size(d->inode, (size_t)size);
+    return 0;
+}
+
+int disk_punch(int descriptor, off_t offset, off_t size) {
+    struct descriptor *d = get(descriptor);
+    struct inode *inode = d->inode;
+
+    check((size_t)(offset + size) >= inode->size);
+    count_operation(d->disk);
+    mark_dirty(inode, (size_t)offset, MIN(inode->size, inode->filled));
+    clear(inode, (size_t)offset, inode->size);
+    release_stuck(d->disk, inode, (size_t)offset);
     return 0;
 }
 

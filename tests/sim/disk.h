@@ -3,7 +3,8 @@
  * functions itself (calls.c); what lies below /raftkv-sim/N/ goes here, for raftkv's own code and
  * for Berkeley DB alike, so the store runs unchanged. A disk knows what of each file is synced, and
  * what of the directories; a crash leaves that, and of the rest what chance decides, sector by
- * sector.
+ * sector. The blocks of a failed sync lose all later writes too, which shows at the next power
+ * failure.
  */
 #pragma once
 
@@ -89,6 +90,8 @@ off_t disk_seek(int descriptor, off_t offset, int whence);
 int disk_sync(int descriptor);
 int disk_truncate(int descriptor, off_t size);
 int disk_allocate(int descriptor, off_t size);
+/* Only up to the end of the file. */
+int disk_punch(int descriptor, off_t offset, off_t size);
 int disk_rename(struct disk *disk, const char *from, const char *to);
 int disk_unlink(struct disk *disk, const char *path);
 int disk_mkdir(struct disk *disk, const char *path);

@@ -35,7 +35,10 @@ foreach name, row : {
   'system_calls': [['store/system_calls.c'], []],
   'state': [['store/state_fixture.c', 'store/backup_fixture.c'], ['directories']],
   'kv': [['store/kv_fixture.c'], ['state']],
-  'failing': [['store/failing_calls.c', 'store/failing_library.c', 'store/failing_run.c', 'store/failing_state.c'], ['state']],
+  'failing': [
+    ['store/failing_calls.c', 'store/failing_library.c', 'store/failing_run.c', 'store/failing_state.c', 'store/lost_writes.c'],
+    ['state'],
+  ],
   'wire': [['net/wire.c'], []],
   'links': [['net/links_world.c'], ['wire', 'journal_fields']],
   'library_node': [['net/library_node.c'], []],

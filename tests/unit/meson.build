@@ -170,8 +170,8 @@ unit_tests = [
   {
     'folder': 'store',
     'names': [
-      'backup', 'backup_verify', 'ballast', 'set_aside', 'snapshot', 'snapshot_chunk', 'snapshot_stage', 'snapshot_walk', 'state',
-      'state_damage', 'state_merge', 'state_model', 'state_pages', 'state_salvage', 'state_shared', 'state_values', 'state_views',
+      'backup', 'backup_verify', 'ballast', 'log_start', 'set_aside', 'snapshot', 'snapshot_chunk', 'snapshot_stage', 'snapshot_walk',
+      'state', 'state_damage', 'state_merge', 'state_model', 'state_pages', 'state_salvage', 'state_shared', 'state_values', 'state_views',
     ],
     'whole': support['system_calls'],
     'link': [support['state'], store_libraries],

@@ -187,6 +187,11 @@ int ballast_build(struct ballast *ballast, uint64_t size) {
     return r;
 }
 
+void ballast_take_back(struct ballast *ballast, uint64_t size) {
+    if (size > ballast_size(ballast) + PORTION)
+        (void)ballast_build(ballast, size - PORTION);
+}
+
 void ballast_keep(struct ballast *ballast, uint64_t size) {
     pthread_mutex_lock(&lock);
     ballast->kept = size;

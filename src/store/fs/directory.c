@@ -15,6 +15,7 @@
 #include "base/data_files.h"
 #include "base/memory.h"
 #include "store/fs/ballast.h"
+#include "store/fs/files.h"
 #include "store/fs/sync.h"
 
 /* As `identity` says it: indexes are enum directory_work. */
@@ -314,6 +315,8 @@ static int open_directory(struct directory *directory, const char *name, bool an
         return r;
     if (directory->fresh || (directory->cluster_id == 0 && !is_successor(directory->member_id)))
         snprintf(directory->name, sizeof directory->name, "%s", name);
+    /* An interrupted start may have left it, and the identity may need its space. */
+    (void)store_remove_file(directory->log_path, DIRECTORY_LOG_COPY);
     directory_begin_run(directory, run);
     r = directory_write_identity(directory);
     return r < 0 ? directory_refused(failure, directory->path, "can't be written to", r) : 0;

@@ -25,6 +25,9 @@
 /* How a message about the data of a newer release ends. */
 #define NEWER_ADVICE "It was written by a newer version of raftkvd. Install that version again."
 
+/* In the directory of the log: the copy of the last file, until it replaces that file. */
+#define DIRECTORY_LOG_COPY "log.incomplete"
+
 /* What a tool was doing with the directory when it was interrupted. */
 enum directory_work { DIRECTORY_FINISHED, DIRECTORY_RESTORING, DIRECTORY_RECOVERING };
 

@@ -173,36 +173,42 @@ static int write_all(int fd, const char *data, size_t size) {
 }
 
 /* Root may be writing into a directory of another user, who may have put a link there. */
-static int write_and_sync(const char *path, const char *text) {
-    _cleanup_close_ int fd =
-        open(path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
+static int write_and_sync(const char *path, struct bytes data, size_t file_size) {
+    _cleanup_close_ int fd = store_open(path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW, 0600);
     int r;
 
     if (fd < 0)
         return -errno;
-    r = write_all(fd, text, strlen(text));
+    r = write_all(fd, (const char *)data.data, data.size);
     if (r < 0)
         return r;
+    if (file_size > data.size && ftruncate(fd, (off_t)file_size) < 0)
+        return -errno;
     store_sync(fd);
     return 0;
 }
 
-int store_replace_file(const char *directory, const char *name, const char *text) {
+int store_replace_data(const char *directory, const char *name, const char *temporary,
+                       struct bytes data, size_t file_size) {
     _cleanup_free_ char *path = xasprintf("%s/%s", directory, name);
-    _cleanup_free_ char *new_path = xasprintf("%s/%s.new", directory, name);
-    _cleanup_free_ char *whole =
-        xasprintf("%schecksum=%08" PRIx32 "\n", text, crc32c(0, text, strlen(text)));
-    int r;
+    _cleanup_free_ char *new_path = xasprintf("%s/%s", directory, temporary);
+    int r = write_and_sync(new_path, data, file_size);
 
-    guard_check();
-    r = write_and_sync(new_path, whole);
+    if (r == 0 && rename(new_path, path) < 0)
+        r = -errno;
     if (r < 0) {
         unlink(new_path);
         return r;
     }
-    if (rename(new_path, path) < 0)
-        return -errno;
     return store_sync_directory(directory);
+}
+
+int store_replace_file(const char *directory, const char *name, const char *text) {
+    _cleanup_free_ char *temporary = xasprintf("%s.new", name);
+    _cleanup_free_ char *whole =
+        xasprintf("%schecksum=%08" PRIx32 "\n", text, crc32c(0, text, strlen(text)));
+
+    return store_replace_data(directory, name, temporary, text_bytes(whole), strlen(whole));
 }
 
 int store_read_through(const char *path) {

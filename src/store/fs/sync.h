@@ -12,6 +12,7 @@
 #include <sys/uio.h>
 
 #include "base/error.h"
+#include "base/memory.h"
 #include "base/store_text.h"
 
 /*
@@ -58,12 +59,19 @@ int store_write_if_free(int fd, const void *data, size_t size, off_t offset);
 bool store_finds_space(int fd);
 
 /*
+ * Replaces directory/name durably with a new file of `file_size` bytes: the data, and then a hole.
+ * Writes and syncs directory/temporary, renames it, and syncs the directory. Negative errno.
+ */
+int store_replace_data(const char *directory, const char *name, const char *temporary,
+                       struct bytes data, size_t file_size);
+
+/*
  * Small text files that are replaced as a whole: lines `key=value`, and a last line with the
  * CRC-32C of those before.
  */
 enum { SMALL_FILE_MAX = 32 * 1024 };
 
-/* Replaces directory/name durably: write, fsync, rename, fsync of the directory. Negative errno. */
+/* As store_replace_data(), through NAME.new. */
 int store_replace_file(const char *directory, const char *name, const char *text);
 /*
  * Reads directory/name; *ret_text (to free) is without the last line. -ENOENT when there is none;

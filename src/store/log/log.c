@@ -246,13 +246,21 @@ static struct log_synced synced_of(const struct log_store *log) {
     return (struct log_synced){log->durable_sequence, log->committed};
 }
 
-/* The file must be durable before a floor requires it. */
+/*
+ * The file must be durable before a floor requires it, and is replaced because a write to its block
+ * may have failed. On a full disk, one that a floor already requires will do: it has been synced,
+ * so lost writes can only leave it behind.
+ */
 static int open_synced_file(struct log_store *log) {
-    if (log->synced_file.fd < 0)
-        log->synced_file.fd = log_synced_open(log->directory, synced_of(log));
-    if (log->synced_file.fd < 0)
-        return log->synced_file.fd;
-    return log->synced_file.is_required ? 0 : store_sync_directory(log->directory);
+    int r;
+
+    if (log->synced_file.fd >= 0)
+        return 0;
+    r = log_synced_replace(log->directory, synced_of(log));
+    if (r < 0 && (r != -ENOSPC || !log->synced_file.is_required))
+        return r;
+    log->synced_file.fd = log_synced_open(log->directory);
+    return MIN(log->synced_file.fd, 0);
 }
 
 static void close_synced_file(struct log_store *log) {

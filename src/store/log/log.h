@@ -65,8 +65,8 @@ struct log_store_options {
 };
 
 /*
- * Opens the log (creating it in an empty directory) and scans it. A torn tail is cut, zeroed and
- * synced, and said in *ret_recovery; any other damage is ERROR_INTERNAL with a failure that says
+ * Opens the log (creating it in an empty directory), scans it, and makes its end durable. A torn
+ * tail is cut, and said in *ret_recovery; any other damage is ERROR_INTERNAL with a failure that says
  * which file, what is wrong and how the node can rejoin; nothing is changed then. A log written by
  * another member or a newer format is ERROR_INVALID_ARGUMENT.
  */

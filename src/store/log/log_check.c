@@ -44,6 +44,15 @@ static bool pass_record(struct log_check *check, struct bytes data) {
     return true;
 }
 
+bool log_check_records(uint32_t file, struct bytes data) {
+    struct log_check check = {.position.file = file};
+
+    for (size_t done = 0; done < data.size; done = check.position.offset)
+        if (!pass_record(&check, (struct bytes){data.data + done, data.size - done}))
+            return false;
+    return true;
+}
+
 /* Reads `size` bytes, or more if the first record is longer. */
 static int read_records(const char *directory, struct position from, size_t size,
                         struct buffer *ret) {

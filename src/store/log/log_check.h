@@ -3,7 +3,11 @@
 
 #include <sys/types.h>
 
+#include "base/memory.h"
 #include "store/log/log.h"
+
+/* Whether the start of that log file consists of its header and whole, intact records. */
+bool log_check_records(uint32_t file, struct bytes data);
 
 /* Set position.file and zero the rest. */
 struct log_check {

@@ -10,12 +10,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/check.h"
 #include "base/cleanup.h"
 #include "store/fs/directory.h"
 #include "store/fs/files.h"
 #include "store/fs/guard.h"
+#include "store/fs/space.h"
 #include "store/fs/sync.h"
+#include "store/log/log_check.h"
 
 /* How the library begins each file: the header of a record (offset of the previous one, length,
  * checksum), then magic, version, size of the file, and a field that is not used. */
@@ -327,37 +328,42 @@ int log_file_search(const char *directory, struct position from, struct log_rest
     return 0;
 }
 
-int log_file_clean(const char *directory, uint32_t file, uint32_t rewrite_from,
-                   uint32_t zero_from) {
-    _cleanup_free_ char *path = log_file_path(directory, file);
-    _cleanup_close_ int fd = store_open(path, O_RDWR, 0); /* an overlay may have to copy it */
-    _cleanup_free_ uint8_t *data = NULL;
-    size_t size, kept = zero_from - rewrite_from;
-    int r;
+int log_file_replace(const char *directory, struct position end) {
+    _cleanup_close_ int fd = open_file(directory, end.file, O_RDONLY);
+    _cleanup_free_ uint8_t *data = xmalloc(end.offset);
+    _cleanup_free_ char *path = log_file_path(directory, end.file);
+    ssize_t n = fd < 0 ? fd : store_read_at(fd, data, end.offset, 0);
+    const struct bytes records = {data, end.offset};
+    struct stat status;
 
-    check(rewrite_from <= zero_from);
-    if (fd < 0)
+    if (n < 0)
+        return (int)n;
+    if (fstat(fd, &status) < 0)
         return -errno;
-    r = read_rest(fd, rewrite_from, &data, &size);
-    if (r < 0)
-        return r;
-    check(size >= kept);
-    r = store_write_at(fd, data, kept, rewrite_from);
-    for (size_t at = kept; r == 0 && at < size; at += CHUNK_SIZE) {
-        size_t n = size - at < CHUNK_SIZE ? size - at : CHUNK_SIZE;
-
-        if (all_zero(data + at, n))
-            continue;
-        memset(data + at, 0, n);
-        r = store_write_at(fd, data + at, n, (off_t)rewrite_from + (off_t)at);
-    }
-    if (r < 0)
-        return r;
-    store_sync(fd);
-    return 0;
+    /* The kernel may have dropped pages whose write had failed since they were scanned. */
+    if ((size_t)n != records.size || !log_check_records(end.file, records))
+        return -EIO;
+    return store_space_error(store_replace_data(directory, basename(path), DIRECTORY_LOG_COPY,
+                                                records, (size_t)status.st_size));
 }
 
-int log_file_clear_lone_header(const char *directory, uint32_t file) {
+int log_file_discard_rest(const char *directory, struct position end) {
+    _cleanup_free_ char *path = log_file_path(directory, end.file);
+    _cleanup_close_ int fd = store_open(path, O_RDWR, 0); /* an overlay may have to copy it */
+    const int mode = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE;
+    struct stat status;
+
+    if (fd < 0 || fstat(fd, &status) < 0)
+        return store_space_error(-errno);
+    /* The hole extends past the file's size, so that it includes a partial last block. */
+    while (fallocate(fd, mode, end.offset, 2 * status.st_size) < 0)
+        if (errno != EINTR && !store_finds_space(fd))
+            return store_space_error(-errno);
+    store_sync(fd);
+    return store_sync_directory(directory); /* the last start may have ended before this step */
+}
+
+int log_file_clear_lone_header(const char *directory, uint32_t file, uint32_t size) {
     _cleanup_close_ int fd = open_file(directory, file, O_RDONLY);
     struct file_header header = {0};
     ssize_t n = fd < 0 ? fd : store_read_at(fd, &header, sizeof header, 0);
@@ -369,7 +375,7 @@ int log_file_clear_lone_header(const char *directory, uint32_t file) {
     if (all_zero((const uint8_t *)&header, sizeof header))
         return 0;
     r = log_file_search(directory, (struct position){file, sizeof header}, &rest);
-    return r < 0 || rest.nonzero ? r : log_file_clean(directory, file, 0, 0);
+    return r < 0 || rest.nonzero ? r : log_file_prepare(directory, file, size);
 }
 
 int log_floor_read(const char *directory, struct log_floor *ret) {

@@ -37,8 +37,8 @@ int log_files_list(const char *directory, uint32_t first, struct log_files *ret,
 void log_files_span(const char *directory, uint32_t *ret_first, uint32_t *ret_last);
 /* Checks the header and the size of a file that was begun. -EBADMSG: they are wrong. */
 int log_file_check_header(const char *directory, uint32_t file);
-/* Overwrites the header, which may be incomplete, with zeros if nothing follows it. */
-int log_file_clear_lone_header(const char *directory, uint32_t file);
+/* Prepares the file again if it has nothing but a header, which may be incomplete. */
+int log_file_clear_lone_header(const char *directory, uint32_t file, uint32_t size);
 char *log_file_path(const char *directory, uint32_t file);
 
 /* Makes an empty file of that size, durably; what was there under that name goes. Negative errno:
@@ -63,11 +63,11 @@ struct log_rest {
 /* Negative errno. */
 int log_file_search(const char *directory, struct position from, struct log_rest *ret);
 
-/*
- * Writes the bytes from one offset up to another one again, zeroes those behind, and syncs.
- * Negative errno.
- */
-int log_file_clean(const char *directory, uint32_t file, uint32_t rewrite_from, uint32_t zero_from);
+/* Durably replaces a file with a copy of its records before `end`. Negative errno. */
+int log_file_replace(const char *directory, struct position end);
+/* Durably turns the rest of a file from `end` on into a hole. Negative errno; -EOPNOTSUPP: the file
+ * system cannot do that. */
+int log_file_discard_rest(const char *directory, struct position end);
 
 struct log_floor {
     uint64_t member_id;

@@ -106,10 +106,8 @@ struct log_scan {
     bool any;                       /* there is a record at all */
     struct position last;           /* the last record's position ... */
     uint32_t last_size;             /* ... and size, with the library's header */
-    struct position flush_position; /* where the last flush begins, as far as it is in that file */
     uint64_t sequence;
     uint64_t run;
-    uint64_t durable;
     uint64_t records;
     struct log_entry *entries; /* those of log->content.index */
     size_t capacity;

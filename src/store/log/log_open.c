@@ -11,6 +11,7 @@
 #include "store/log/log_internal.h"
 #include "store/log/log_synced.h"
 #include "store/fs/hooks.h"
+#include "store/fs/space.h"
 #include "store/fs/sync.h"
 
 enum {
@@ -249,21 +250,60 @@ static int judge_range(const struct log_store *log, const struct opening *openin
     return 0;
 }
 
+/* Whether a sync is known to have succeeded for all that the last file holds before the end. */
+static bool is_known_synced(const struct log_store *log, const struct opening *opening) {
+    const struct log_scan *scan = &opening->scan;
+
+    return scan->last.file == log->end.file && scan->sequence == opening->floor.sequence;
+}
+
+static bool has_room_for_copy(const struct log_store *log) {
+    uint64_t free;
+
+    return store_free_space(log->directory, &free) < 0 || free > 2 * (uint64_t)log->end.offset;
+}
+
 /*
- * Makes durable what the scan found, and removes what a drop has left. The last flush is written
- * again first: if its sync failed in the process before, the kernel holds those pages as clean, and
- * a sync alone would not write them.
+ * A sync may have failed in the previous process. The kernel then still shows the data, but may
+ * never write those blocks, even if they are written and synced again. So the last file is replaced
+ * with a copy. On a full disk, it is enough to give up the blocks after the end, provided that all
+ * before it was synced. See docs/internals/crash-safety.md#after-a-failed-sync.
  */
+static int renew_last_file(const struct log_store *log, const struct opening *opening) {
+    int r;
+
+    if (!is_known_synced(log, opening))
+        return log_file_replace(log->directory, log->end);
+    r = has_room_for_copy(log) ? log_file_replace(log->directory, log->end) : -ENOSPC;
+    if (r == -ENOSPC)
+        r = log_file_discard_rest(log->directory, log->end);
+    return r == -EOPNOTSUPP ? log_file_replace(log->directory, log->end) : r;
+}
+
+/* Makes what the scan has found durable, and removes all that follows it. */
+static int secure_end(const struct log_store *log, const struct opening *opening,
+                      struct failure *failure) {
+    int r = renew_last_file(log, opening);
+
+    if (r == -ENOSPC)
+        return failure_set(failure, ERROR_INTERNAL,
+                           "%s: the last write to the log may not have reached the disk, and there "
+                           "is no space for a safe copy of its file (%s). Free %" PRIu32
+                           " MiB there, and start the node again.",
+                           log->directory, strerror(store_exceeded_quota() ? EDQUOT : ENOSPC),
+                           log->end.offset / (1024 * 1024) + 2);
+    if (r == 0 && opening->cut.file > log->end.file)
+        r = log_file_prepare(log->directory, opening->cut.file, log->file_size);
+    return r < 0 ? refused(log, "the end of the log cannot be made durable", r, failure) : 0;
+}
+
+/* Makes durable what the scan found, and removes what a drop has left. */
 static int settle(struct log_store *log, const struct opening *opening, struct failure *failure) {
     const struct log_scan *scan = &opening->scan;
-    uint32_t from = scan->any && scan->last.file == log->end.file ? scan->flush_position.offset
-                                                                  : log->end.offset;
-    int r = log_file_clean(log->directory, log->end.file, from, log->end.offset);
+    int r = secure_end(log, opening, failure);
 
-    if (r == 0 && opening->cut.file > log->end.file)
-        r = log_file_clean(log->directory, opening->cut.file, 0, 0);
-    if (r < 0)
-        return refused(log, "cannot clear the end of the log", r, failure);
+    if (r != 0)
+        return r;
     log->sequence = log->put_sequence = log->durable_sequence = scan->sequence;
     log_note_synced(log);
     log->put_file = scan->last.file;
@@ -358,7 +398,7 @@ static int find_files(struct log_store *log, struct opening *opening, struct fai
 
     /* The library refuses a torn header. A failure here shows again when the file is read. */
     if (opening->may_write && floor_result == 0 && opening->floor.member_id == log->member_id)
-        (void)log_file_clear_lone_header(log->directory, opening->floor.file + 1);
+        (void)log_file_clear_lone_header(log->directory, opening->floor.file + 1, log->file_size);
     r = log_files_list(log->directory, opening->floor.first, &opening->files, failure);
     if (r == 0)
         r = judge_floor(log, opening, floor_result, failure);

@@ -170,15 +170,12 @@ static int scan_record(struct log_store *log, struct log_scan *scan, const DBT *
                            "the record at offset %" PRIu32
                            " is inconsistent with the previous records",
                            position.offset);
-    if (!scan->any || record.first || record.durable != scan->durable)
-        scan->flush_position = position;
     scan->any = true;
     scan->records++;
     scan->last = position;
     scan->last_size = data->size + LIBRARY_RECORD_HEADER_SIZE;
     scan->sequence = record.sequence;
     scan->run = record.run;
-    scan->durable = record.durable;
     return 0;
 }
 

@@ -8,6 +8,7 @@
 
 #include "base/cleanup.h"
 #include "base/crc32c.h"
+#include "store/fs/space.h"
 #include "store/fs/sync.h"
 
 /* The disk or the scrub may read the page in the middle of a write, which tears one copy. */
@@ -46,30 +47,34 @@ static int open_file(const char *directory, int flags) {
     return fd < 0 ? -errno : fd;
 }
 
-int log_synced_write(int fd, struct log_synced synced) {
-    struct copy copies[COPIES] = {{
+static void encode(struct log_synced synced, struct copy copies[static COPIES]) {
+    copies[0] = (struct copy){
         .sequence = htole64(synced.sequence),
         .committed = {htole64(synced.committed.term), htole64(synced.committed.index)},
-    }};
-
+    };
     copies[0].checksum = checksum_of(&copies[0]);
     copies[0].committed_checksum = committed_checksum_of(&copies[0]);
     copies[1] = copies[0];
+}
+
+int log_synced_write(int fd, struct log_synced synced) {
+    struct copy copies[COPIES];
+
+    encode(synced, copies);
     return store_write_at(fd, copies, sizeof copies, 0);
 }
 
-int log_synced_open(const char *directory, struct log_synced synced) {
-    int r, fd = open_file(directory, O_WRONLY | O_CREAT);
+int log_synced_replace(const char *directory, struct log_synced synced) {
+    struct copy copies[COPIES];
+    const struct bytes data = {(const uint8_t *)copies, sizeof copies};
 
-    if (fd < 0)
-        return fd;
-    r = log_synced_write(fd, synced);
-    if (r < 0) {
-        close(fd);
-        return r;
-    }
-    store_sync_data(fd);
-    return fd;
+    encode(synced, copies);
+    return store_space_error(
+        store_replace_data(directory, LOG_SYNCED_NAME, LOG_SYNCED_NAME ".new", data, data.size));
+}
+
+int log_synced_open(const char *directory) {
+    return open_file(directory, O_WRONLY);
 }
 
 int log_synced_read(const char *directory, struct log_synced *ret) {

@@ -21,8 +21,10 @@ struct log_synced {
     struct log_position committed; /* zero: unknown */
 };
 
-/* Creates or overwrites the file, syncs it, and returns its descriptor. */
-int log_synced_open(const char *directory, struct log_synced synced);
+/* Durably puts a new file in the place of the old one, if any. */
+int log_synced_replace(const char *directory, struct log_synced synced);
+/* Returns a descriptor for log_synced_write(). */
+int log_synced_open(const char *directory);
 /* Does not sync. */
 int log_synced_write(int fd, struct log_synced synced);
 /* -EBADMSG: the file is damaged. */

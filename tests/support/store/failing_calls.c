@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "lost_writes.h"
 #include "system_calls.h"
 
 static struct {
@@ -43,7 +44,7 @@ static void note_failed(const struct system_call *call) {
     failing.failed_fd = call->path ? -1 : call->fd;
 }
 
-static int answer(const struct system_call *call) {
+static int decide(const struct system_call *call) {
     int otherwise = system_call_syncs(call) ? SYSTEM_CALL_IS_LEFT_OUT : SYSTEM_CALL_IS_MADE;
     int error;
 
@@ -59,6 +60,14 @@ static int answer(const struct system_call *call) {
         return otherwise;
     note_failed(call);
     return error;
+}
+
+static int answer(const struct system_call *call) {
+    int result = decide(call);
+
+    if (failing.kind == FAILING_SYSTEM)
+        lost_writes_note(call, result > 0);
+    return result;
 }
 
 /* Berkeley DB waits for seconds when it finds no space for a file, and between the pages of a

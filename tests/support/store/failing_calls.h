@@ -18,7 +18,7 @@ enum failing_kind {
  * to a hundred times. With ENOSPC only those count that need space. What closes or ends something
  * has done so when it fails.
  *
- * Syncs are left out meanwhile, unless it is their turn to fail: nothing here loses power.
+ * Syncs are left out meanwhile, unless it is their turn to fail (lost_writes.h).
  */
 void failing_begin(enum failing_kind kind, int error, unsigned long n, const char **ret_failed);
 /* From now on none fails: the disk has space again. */

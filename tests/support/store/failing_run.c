@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "failing_calls.h"
+#include "lost_writes.h"
 #include "tests/support/directories.h"
 
 enum {
@@ -30,6 +31,7 @@ enum {
 /* What the processes of a run share. */
 struct run {
     const char *failed; /* the name of the call */
+    struct lost_blocks lost;
     _Alignas(16) char acknowledged[FAILING_ACKNOWLEDGED_MAX];
 };
 
@@ -73,6 +75,7 @@ static void work(struct series *series, const char *directory) {
     struct failure failure = {0};
     int r;
 
+    lost_writes_record(&series->run->lost);
     failing_begin(series->kind, series->error, series->n, &series->run->failed);
     r = scenario->work(scenario, directory, series->run->acknowledged, &failure);
     failing_end();
@@ -88,6 +91,7 @@ static void check(struct series *series, const char *directory) {
 
     /* What fails now is no matter for the tests' own process to go on from. */
     setenv("CMOCKA_TEST_ABORT", "1", 1);
+    lost_writes_resume(&series->run->lost);
     scenario->check(scenario, directory, series->run->acknowledged);
     _exit(FINISHED);
 }

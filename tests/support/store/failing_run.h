@@ -27,7 +27,8 @@ struct failing_scenario {
      */
     int (*work)(const struct failing_scenario *scenario, const char *directory, void *acknowledged,
                 struct failure *failure);
-    /* Fails the test when something is lost, or when the directory can't be worked with. */
+    /* Fails the test when something is lost, or when the directory can't be worked with. It should
+     * write more, call lost_writes_cut_power(), and look again. */
     void (*check)(const struct failing_scenario *scenario, const char *directory,
                   const void *acknowledged);
 };

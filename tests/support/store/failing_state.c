@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "store/state/snapshot.h"
+#include "tests/support/store/lost_writes.h"
 
 int failing_open(struct state **ret, const char *directory, struct failure *failure) {
     struct state_options options = {.directory = directory, .file_size = 128 * 1024};
@@ -89,6 +90,7 @@ void failing_go_on(struct state *state, const char *directory) {
 
     assert_int_equal(model_apply(state, 3, FAILING_VALUE_SIZE), 0);
     state_close(state);
+    lost_writes_cut_power();
     state = failing_open_again(directory);
     assert_int_equal(model_verify(state, FAILING_VALUE_SIZE), index + 3 * MODEL_BATCH);
     state_close(state);

@@ -109,7 +109,7 @@ static inline void rename_file(struct test_log *test, int from, int to) {
 /* Puts an earlier floor back, as after a power failure that lost all writes to the file synced. */
 static inline void rewind_floor(struct test_log *test, const char *floor) {
     assert_int_equal(store_replace_file(test->directory, "floor", floor), 0);
-    assert_int_equal(close(log_synced_open(test->directory, (struct log_synced){0})), 0);
+    assert_int_equal(log_synced_replace(test->directory, (struct log_synced){0}), 0);
 }
 
 /* Closes the log, but leaves the floor as it is when the power fails. */

@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "store/fs/directory.h"
 #include "tests/support/directories.h"
+#include "tests/support/store/lost_writes.h"
 
 enum { MEMBER = 4711, ANOTHER_MEMBER = 4712, CLUSTER = 1234, ANOTHER_CLUSTER = 5678 };
 
@@ -168,6 +169,9 @@ static void check(const struct failing_scenario *scenario, const char *directory
     _cleanup_free_ char *second = second_path(directory);
 
     (void)scenario;
+    check_first(first, acknowledged);
+    check_second(second, acknowledged);
+    lost_writes_cut_power();
     check_first(first, acknowledged);
     check_second(second, acknowledged);
 }

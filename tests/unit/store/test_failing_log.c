@@ -16,6 +16,7 @@
 #include "tests/support/store/system_calls.h"
 #include "tests/support/directories.h"
 #include "tests/support/store/log_tools.h"
+#include "tests/support/store/lost_writes.h"
 
 enum {
     MEMBER = 4711,
@@ -333,6 +334,7 @@ static void check(const struct failing_scenario *scenario, const char *directory
     after.last = recovery->last_index;
     assert_int_equal(append(&log, after.last + 3), 0);
     close_log(&log);
+    lost_writes_cut_power();
     open_again(&log);
     assert_int_equal(recovery->last_index, after.last);
     assert_int_equal(read_all(log.store), 0);

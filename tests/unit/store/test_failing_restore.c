@@ -15,6 +15,7 @@
 #include "store/state/backup.h"
 #include "store/state/snapshot.h"
 #include "tests/support/store/backup_fixture.h"
+#include "tests/support/store/lost_writes.h"
 
 enum { CLUSTER = 1234, BATCHES = 10, INDEX = BATCHES * MODEL_BATCH };
 
@@ -82,6 +83,7 @@ static void check(const struct failing_scenario *scenario, const char *directory
         if (restore(directory, &failure) != 0)
             fail_msg("%s", failure.message);
     }
+    lost_writes_cut_power();
     if (verify(directory, &failure) != 0)
         fail_msg("%s", failure.message);
 }

@@ -226,7 +226,7 @@ static void kill_process(struct test_log *test) {
 
     assert_int_equal(log_synced_read(test->directory, &synced), 0);
     crash(test);
-    assert_int_equal(close(log_synced_open(test->directory, synced)), 0);
+    assert_int_equal(log_synced_replace(test->directory, synced), 0);
 }
 
 static void damage_to_the_last_flush_after_a_kill_is_refused(void **state) {
@@ -262,8 +262,10 @@ static void one_copy_of_the_synced_sequence_is_enough(void **state) {
     struct log_synced found;
 
     for (off_t offset = 0; offset < 512; offset += 4) {
-        int fd = log_synced_open(test->directory, written);
+        int fd;
 
+        assert_int_equal(log_synced_replace(test->directory, written), 0);
+        fd = log_synced_open(test->directory);
         assert_int_equal(pwrite(fd, "torn", 4, offset), 4);
         close(fd);
         assert_int_equal(log_synced_read(test->directory, &found), 0);
@@ -323,7 +325,7 @@ static void the_synced_file_is_ignored_after_an_earlier_release(void **state) {
     expect_clean(test, FLUSHED + TAIL);
     test_log_close(test);
     rewind_floor(test, floor);
-    assert_int_equal(close(log_synced_open(test->directory, (struct log_synced){9999, {0}})), 0);
+    assert_int_equal(log_synced_replace(test->directory, (struct log_synced){9999, {0}}), 0);
     expect_clean(test, FLUSHED + TAIL);
     kill_process(test);
     expect_clean(test, FLUSHED + TAIL);
