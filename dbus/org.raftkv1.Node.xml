@@ -222,6 +222,7 @@
         watches.behind: watches with undelivered changes;
         watches.bytes (bytes): size of the watched keys and ranges;
         watches.events: changes sent to watches;
+        limits.refused: requests refused because their user was at a limit of leases, watches or requests;
         users.USER.requests: the user's requests in flight;
         users.USER.bytes (bytes): size of these requests;
         users.USER.watches: open watches of this user;

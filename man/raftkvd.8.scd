@@ -477,6 +477,9 @@ _0c7f3b52d9e84a61b5a2c48e17f09d63_
 _5e0dba38a1c84d0e9d4b87c1f62b9e37_
 	Node _NODE_ refused the request _REQUEST_ from _USER_. Repeats from the same address are suppressed until they pause for a minute. RAFTKV_TERM, RAFTKV_USER, RAFTKV_REQUEST, RAFTKV_PEER.
 
+_130daa2e61a34d0bb55e12f4e567e951_
+	Node _NODE_ is refusing requests of _USER_ because a limit is reached. Repeats for the same user and limit are suppressed until they pause for a minute. RAFTKV_TERM, RAFTKV_USER.
+
 ## Keys
 
 _6d41b9e07c2a4f35a8e3d5170b9c64f2_

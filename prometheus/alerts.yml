@@ -393,6 +393,16 @@ groups:
             Read "journalctl -u raftkv-archive@NAME" for the cause. Fix it while the cluster's history still has
             the missing changes; otherwise the archive gets a gap.
 
+      - alert: RaftkvUserAtLimit
+        expr: increase(raftkv_user_limit_refusals_total[5m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} refuses the requests of a user who is at a limit'
+          description: >-
+            A user has too many leases, watches or requests. The node's journal names the user and the
+            limit. Look for a program that does not release them.
+
       - alert: RaftkvConnectionsRefused
         expr: |
           increase(raftkv_client_connections_refused_total[5m]) > 0

@@ -179,6 +179,9 @@ const struct metric metric_registry[STATISTIC_COUNT] = {
           "Size of the watched keys and ranges"),
     COUNTER(WATCHES_EVENTS, NONE, "watches.events", "raftkv_watch_events_total",
             "Changes sent to watches"),
+    /* The journal names the user. */
+    COUNTER(LIMIT_REFUSALS, NONE, "limits.refused", "raftkv_user_limit_refusals_total",
+            "Requests refused because their user was at a limit of leases, watches or requests"),
 
     /* No metrics, which must not contain user names. */
     GAUGE(USER_REQUESTS, NONE, "users.*.requests", NULL, "The user's requests in flight", "user"),

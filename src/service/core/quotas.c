@@ -33,17 +33,28 @@ static struct quota_charge charge_to(struct tenant *tenant, enum quota_kind kind
     return (struct quota_charge){tenant, kind, bytes};
 }
 
+void quota_report_refusal(struct service *service, const char *user, const char *what) {
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_USER_AT_LIMIT);
+
+    service->quotas.refused++;
+    member_event(&event, service->member, NULL);
+    journal_field(&event, "RAFTKV_USER=%s", user);
+    complain(&service->quotas.complaints, service->host->now(service->host), &event,
+             "Refusing further %s of user %s, because a limit is reached.", what, user);
+}
+
 /* A user who was refused stays in the statistics. */
-static void count_refusal(struct tenant *tenant) {
+static void count_refusal(struct service *service, struct tenant *tenant, enum quota_kind kind) {
+    quota_report_refusal(service, tenant->key.user, kinds[kind].name);
     if (tenant->refused++ == 0)
         tenant->references++;
 }
 
-static int refuse(const struct service *service, struct tenant *tenant, enum quota_kind kind,
+static int refuse(struct service *service, struct tenant *tenant, enum quota_kind kind,
                   struct failure *failure) {
     const struct quota_amount *used = &tenant->used[kind], *limit = &kinds[kind].limit;
 
-    count_refusal(tenant);
+    count_refusal(service, tenant, kind);
     return failure_set(failure, ERROR_BUSY,
                        "User %s has %zu %s (%zu bytes) open on member %s; the limit per user "
                        "is %zu (%zu bytes). The request had no effect.",
@@ -102,7 +113,7 @@ static void expire(struct call *call) {
                        allowed);
         return;
     }
-    count_refusal(call->tenant);
+    count_refusal(call->service, call->tenant, QUOTA_REQUESTS);
     call_fail_with(call, ERROR_BUSY,
                    "Earlier requests of user %s used up their share on member %s for %llu ms; the "
                    "request had no effect.",
@@ -138,7 +149,7 @@ static void start_waiting(struct call *call) {
 
 /* Callers without a user must not take memory that is meant for the bursts of users. */
 static int check_may_wait(const struct call *call, struct failure *failure) {
-    const struct service *service = call->service;
+    struct service *service = call->service;
     const struct quota_amount *waiting = &service->quotas.waiting;
 
     if (tenant_is_anonymous(call->tenant))
@@ -147,7 +158,7 @@ static int check_may_wait(const struct call *call, struct failure *failure) {
         return refuse(service, call->tenant, QUOTA_WAITING, failure);
     if (waiting->count < OVER_QUOTA_MAX && waiting->bytes + call->bytes <= OVER_QUOTA_BYTES_MAX)
         return 0;
-    count_refusal(call->tenant);
+    count_refusal(service, call->tenant, QUOTA_WAITING);
     return failure_set(
         failure, ERROR_BUSY,
         "User %s has used up their share on member %s, where %zu requests "
@@ -217,5 +228,6 @@ static void add_statistics(const void *node, VISIT visit, void *statistics) {
 }
 
 void quotas_add_statistics(const struct service *service, struct statistics *statistics) {
+    statistics_add(statistics, STATISTIC_LIMIT_REFUSALS, NULL, service->quotas.refused);
     twalk_r(service->tenants.by_key, add_statistics, statistics);
 }

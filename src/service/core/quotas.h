@@ -3,12 +3,15 @@
  * Nothing is charged while access control is off, nor to root over D-Bus. */
 #pragma once
 
+#include "base/complaints.h"
 #include "service/core/tenants.h"
 
 struct quotas {
     struct list over_quota;      /* a rotation of the users with waiting calls */
     struct quota_amount waiting; /* these do not count toward the node's limits */
     bool has_capacity;           /* quotas_resume() is due */
+    uint64_t refused;            /* see quota_report_refusal() */
+    struct complaints complaints;
 };
 
 /* What one request or watch takes of a user's quota. Zero-initialized: nothing. */
@@ -33,5 +36,9 @@ void quota_detach_flow(struct call *call);
 /* Charges the waiting calls that fit now, and passes them to admit(). A stopping node refuses
  * them instead. */
 void quotas_resume(struct service *service, void (*admit)(struct call *call));
+
+/* Counts and logs that a request is refused because the user cannot have more of `what`, such as
+ * "leases". */
+void quota_report_refusal(struct service *service, const char *user, const char *what);
 
 void quotas_add_statistics(const struct service *service, struct statistics *statistics);

@@ -1,5 +1,6 @@
 /* The leader's handler for grants, including early ones (docs/internals/leases.md#early-grants). */
 #include "proto/reason.h"
+#include "service/auth/audit.h"
 #include "service/auth/rights.h"
 #include "service/core/core.h"
 #include "service/core/protocol.h"
@@ -15,6 +16,12 @@ struct grant {
     bool has_majority; /* one has confirmed the leader's term since the request arrived */
 };
 
+static void report_limit(struct call *call) {
+    const struct audit_name user = audit_name_of(call->service, &call->caller.asker);
+
+    quota_report_refusal(call->service, user.text, "leases");
+}
+
 /* Returns false if the caller may not have another lease; the call has been answered then. */
 static bool within_limit(struct call *call) {
     const struct service *service = call->service;
@@ -25,12 +32,14 @@ static bool within_limit(struct call *call) {
     size_t limit = user && user->role_count > 0 ? USER_LEASES_MAX : ROLELESS_LEASES_MAX;
 
     if (owner > 0 && user && leases_owned_by(service->leases, owner) >= limit) {
+        report_limit(call);
         call_fail_with(call, ERROR_BUSY, "User %s has reached the limit of %zu leases for %s.",
                        user->stored->user->name, limit,
                        user->role_count > 0 ? "one user" : "a user without a role");
         return false;
     }
     if (of_group >= LEASES_MAX - LEASES_RESERVED) {
+        report_limit(call);
         call_fail_with(call, ERROR_BUSY, "%s have reached their shared limit of %d leases.",
                        owner == 0 ? "Administrators" : "Users who are not administrators",
                        LEASES_MAX - LEASES_RESERVED);
@@ -134,6 +143,7 @@ static void answer_granted(struct call *call, const struct kv_result *result) {
     Raftkv__V1__GrantLeaseResponse granted = RAFTKV__V1__GRANT_LEASE_RESPONSE__INIT;
 
     if (result->code == ERROR_BUSY) {
+        report_limit(call);
         call_fail_with(call, ERROR_BUSY, "The cluster has reached its limit of %d leases.",
                        LEASES_MAX);
         return;

@@ -98,6 +98,14 @@ tests:
         exp_samples: *bad
   - interval: 1m
     input_series:
+      - {series: 'raftkv_user_limit_refusals_total{job="bad"}', values: '0+1x3'}
+      - {series: 'raftkv_user_limit_refusals_total{job="good"}', values: '5x3'}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="RaftkvUserAtLimit", alertstate="firing"})
+        eval_time: 3m
+        exp_samples: *bad
+  - interval: 1m
+    input_series:
       - {series: 'raftkv_etcd_connections_refused_total{job="bad"}', values: '0+1x3'}
       - {series: 'raftkv_etcd_connections_refused_total{job="good"}', values: '5x3'}
     promql_expr_test:
