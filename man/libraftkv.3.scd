@@ -181,6 +181,9 @@ when it has not been renewed for its time to live (TTL). After five sixths of th
 state becomes _RAFTKV_SESSION_UNSURE_.
 This leaves the program time to stop exclusive work before the lease expires.
 
+A put replaces the lease of its key, with that of *raftkv_request_set_lease*() or with none. After *raftkv_request_keep_lease*(), the
+key keeps its lease, even if that belongs to another user.
+
 A write that belongs to a session takes effect at most once, however often it is retried. Its outcome is therefore known as soon
 as the cluster executes any of the attempts, and that answer arrives.
 

@@ -279,8 +279,8 @@ Put "--" before an argument that starts with "-", unless it is a number.
 		Attach the key to this lease. A *put* without this option detaches the key from any lease.
 
 	*--ttl*=_SECONDS_
-		Attach the key to a lease of its own, with this time to live. Repeating the command renews that lease. A *put* with a
-		condition gets a new lease each time.
+		Attach the key to a lease of its own, with this time to live. Repeating the command renews that lease, or replaces
+		and revokes it. A *put* whose condition is false does not prolong the key.
 
 *get* [_KEY_]
 	Prints the value, followed by a newline. On a terminal, a value that is not text is escaped. The result reflects every write

@@ -15,7 +15,7 @@ from ._errors import (
 )
 from ._lock import AsyncLock, Lock
 from ._mirror import AsyncMirror, Mirror
-from ._on_lost import END_PROCESS, FINISH_BLOCK
+from ._on_lost import END_PROCESS, FINISH_BLOCK, OnLost
 from ._registration import AsyncRegistration, Registration
 from ._requests import (
     Condition, CreateRevision, Delete, DeletePrefix, Exists, Get, Missing, ModifyRevision, Operation, Put,
@@ -31,11 +31,12 @@ __all__ = [
     "Closed", "Compacted", "CompareFailed", "Condition", "CreateRevision", "Delete", "DeletePrefix",
     "END_PROCESS", "Error", "Event", "Exists", "FINISH_BLOCK", "Get", "InvalidArgument", "Item", "Items",
     "Lock", "LockLost", "LockTaken", "Mirror", "Missing", "ModifyRevision", "NoLeader", "NoSpace",
-    "NotFound", "Operation", "PermissionDenied", "Put", "Registration", "SessionEnded", "Timeout",
-    "TooLarge", "TransactionResult", "Unauthenticated", "Unavailable", "Unsupported", "Value", "Version",
-    "Watch",
+    "NotFound", "OnLost", "Operation", "PermissionDenied", "Put", "Registration", "SessionEnded",
+    "Timeout", "TooLarge", "TransactionResult", "Unauthenticated", "Unavailable", "Unsupported", "Value",
+    "Version", "Watch",
 ]
 
 # Tracebacks and help() show the names that programs use.
 for _name in __all__:
-    globals()[_name].__module__ = __name__
+    if _name != "OnLost":  # a union of types has no module of its own
+        globals()[_name].__module__ = __name__

@@ -1,7 +1,6 @@
 """Executes requests, for both kinds of client."""
 
 import sys
-import time
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Generic
@@ -9,9 +8,8 @@ from typing import Generic
 from ._driver import Driver, Handle, T
 from ._errors import Busy, Closed, CompareFailed, Error, NoSpace, NotFound, SessionEnded, TooLarge, error_of
 from ._library import NO_CALLBACK, Callback, lib
-from ._requests import Condition, Conditions, Get, GrantLease, Operation, Page, Put, Request, RevokeLease
-from ._requests import Transaction, TransactionResult, list_of
-from ._values import TTL_MAX, Data, Item, Items, encode, milliseconds, unsigned
+from ._requests import Conditions, Get, Operation, Page, Request, RevokeLease, Transaction, TransactionResult
+from ._values import Data, Item, Items, encode, unsigned
 
 REVOKE_SECONDS = 3
 PAGE_ITEMS = 1000
@@ -97,31 +95,6 @@ async def transact(driver: Driver, transaction: Transaction) -> TransactionResul
         return await execute(driver, transaction)
     except CompareFailed:  # which a node reports if there is no other branch
         return TransactionResult(False, 0, [])
-
-
-async def put(driver: Driver, key: Data, value: Data, ttl: float | None, only_if: Conditions | None) -> int:
-    """With `ttl`, the key gets a lease of its own, which is never renewed."""
-    if ttl is None:
-        return await execute_if(driver, Put(key, value), only_if)
-    grant = GrantLease(milliseconds(ttl, "ttl", 1, TTL_MAX))
-    key, value = encode(key, "key"), encode(value, "value")
-    conditions: list[Condition] | None = None if only_if is None else list_of(Condition, only_if, "only_if")
-    end = time.monotonic() + driver.timeout_ms / 1000
-    while True:
-        try:
-            lease = await execute(driver, grant)
-        except Error as error:
-            error.outcome_unknown = False  # the put was not sent
-            raise
-        try:
-            return await execute_if(driver, Put(key, value, lease=lease), conditions)
-        except NotFound as error:  # a short lease can expire during a failover
-            if error.outcome_unknown or time.monotonic() >= end:
-                raise
-        except Error as error:
-            if not error.outcome_unknown:
-                await revoke(driver, lease)
-            raise
 
 
 async def list_prefix(driver: Driver, prefix: Data, limit: int | None) -> Items:

@@ -13,12 +13,15 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
 
-from ._errors import Closed, Error
+from ._errors import Closed, Compacted, CompareFailed, Error, NoLeader, NoSpace, NotFound, PermissionDenied
 from ._library import check_errno, lib
 from ._settings import Settings
 
 T = TypeVar("T")
 Process = tuple[int, int]
+
+# Only a node reports these errors, so they show that the address is right.
+ANSWERS = (Compacted, CompareFailed, NoLeader, NoSpace, NotFound, PermissionDenied)
 
 forks: list[None] = []
 os.register_at_fork(after_in_child=lambda: forks.append(None))
@@ -58,6 +61,8 @@ class Handle:
         self.notify()
 
     def end(self, error: Error) -> None:
+        if isinstance(error, ANSWERS):
+            self.driver.note_contact()
         self.free()
         self.error = self.error or error
         self.driver.handles.discard(self)

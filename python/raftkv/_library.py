@@ -6,7 +6,20 @@ from ctypes import CFUNCTYPE, POINTER, c_char_p, c_int, c_size_t, c_uint, c_uint
 from ctypes import py_object
 from typing import Any
 
-PREVIOUS = 2
+SONAME = "libraftkv.so.0"
+LIBRARY_ADVICE = (
+    "raftkv needs the C library libraftkv 0.10.0 or later. Install the package libraftkv0; or install "
+    "raftkv's wheel, which contains the library and is built by scripts/tarball; or build the library with "
+    f'"meson setup -Dlibrary_only=true", and add the directory of {SONAME} to LD_LIBRARY_PATH.'
+)
+WHEEL_ADVICE = (
+    "The library in raftkv's wheel needs glibc 2.34 or later, and OpenSSL 3. Install the system's package "
+    "libssl3 or openssl-libs. On a system without these versions, install raftkv from its source, and build "
+    'the library with "meson setup -Dlibrary_only=true".'
+)
+
+ERROR_ALREADY_EXISTS = 3
+PREVIOUS, KEYS_ONLY = 2, 4
 EQUAL, NOT_EQUAL, LESS, GREATER = range(4)
 CREATE_REVISION, MODIFY_REVISION, KEY_VERSION = range(3)
 LOCK_HELD, LOCK_UNSURE = 1, 2
@@ -93,12 +106,15 @@ FUNCTIONS: dict[str, list[Any]] = {
     "raftkv_transaction": [c_void_p],
     "raftkv_watch_keys": [c_void_p],
     "raftkv_grant_lease": [c_void_p, c_uint64],
+    "raftkv_renew_lease": [c_void_p, c_uint64],
     "raftkv_revoke_lease": [c_void_p, c_uint64],
+    "raftkv_show_leases": [c_void_p, c_uint64],
     "raftkv_request_set_flags": [None, c_void_p, c_uint],
     "raftkv_request_set_timeout": [None, c_void_p, c_uint32],
     "raftkv_request_set_revision": [None, c_void_p, c_uint64],
     "raftkv_request_set_from_revision": [None, c_void_p, c_uint64],
     "raftkv_request_set_lease": [None, c_void_p, c_uint64],
+    "raftkv_request_keep_lease": [None, c_void_p],
     "raftkv_request_set_limit": [None, c_void_p, c_uint32],
     "raftkv_request_set_continuation": [None, c_void_p, BytesArgument],
     "raftkv_request_set_session": [None, c_void_p, c_void_p],
@@ -158,18 +174,18 @@ FUNCTIONS: dict[str, list[Any]] = {
 
 
 def load() -> ctypes.PyDLL:
-    """The functions keep the GIL, which is faster than taking it again."""
+    """Prefers the library that a wheel carries. The functions keep the GIL, which is faster than taking it
+    again."""
+    carried = os.path.join(os.path.dirname(__file__), SONAME)
+    is_wheel = os.path.exists(carried)
     try:
-        library = ctypes.PyDLL("libraftkv.so.0")
+        library = ctypes.PyDLL(carried if is_wheel else SONAME)
         for name, (result, *arguments) in FUNCTIONS.items():
             function = getattr(library, name)
             function.restype, function.argtypes = result, arguments
     except (OSError, AttributeError) as error:
-        raise ImportError(
-            "raftkv needs the C library libraftkv 0.9.0 or later. Install the package libraftkv0, or add "
-            f"the directory of libraftkv.so.0 to LD_LIBRARY_PATH. ({error})",
-            name="raftkv",
-        ) from None
+        advice = WHEEL_ADVICE if is_wheel else LIBRARY_ADVICE
+        raise ImportError(f"{advice} ({error})", name="raftkv") from None
     return library
 
 

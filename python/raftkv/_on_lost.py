@@ -6,7 +6,7 @@ import os
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Final
+from typing import Final, TypeAlias
 
 # Not raftkvctl's status 4: if a worker exits with 3 or 4, gunicorn stops the whole server.
 EXIT_STATUS = os.EX_TEMPFAIL
@@ -24,7 +24,7 @@ class Reaction(enum.Enum):
 
 END_PROCESS: Final = Reaction.END_PROCESS
 FINISH_BLOCK: Final = Reaction.FINISH_BLOCK
-OnLost = Reaction | Callable[[], object] | None
+OnLost: TypeAlias = Reaction | Callable[[], object] | None
 
 
 def exit_after(seconds: float) -> None:

@@ -3,11 +3,13 @@
 from abc import ABC, abstractmethod
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Any, Generic, Literal, TypeVar
+from typing import Any, Generic, Literal, NamedTuple, TypeVar
 
 from . import _library
 from ._library import Range, argument, lib
 from ._values import Data, Item, Items, encode, item_of, unsigned
+
+KEY_SIZE_MAX = 4096
 
 T = TypeVar("T")
 Relation = Literal["==", "!=", "<", ">"]
@@ -15,10 +17,10 @@ RELATIONS = {"==": _library.EQUAL, "!=": _library.NOT_EQUAL, "<": _library.LESS,
 
 
 class Condition(ABC):
-    """For only_if= of a put, a delete, an update or a transaction."""
+    """For only_if= of a put, a delete, an update or a transaction. It can be pickled."""
 
     def __init__(self, key: Data) -> None:
-        self._key = argument(encode(key, "key"))
+        self._key = encode(key, "key")
 
     @abstractmethod
     def _add_to(self, request: int) -> None:
@@ -32,14 +34,14 @@ class Exists(Condition):
     """The key exists."""
 
     def _add_to(self, request: int) -> None:
-        lib.raftkv_request_if_exists(request, self._key, True)
+        lib.raftkv_request_if_exists(request, argument(self._key), True)
 
 
 class Missing(Condition):
     """The key does not exist."""
 
     def _add_to(self, request: int) -> None:
-        lib.raftkv_request_if_exists(request, self._key, False)
+        lib.raftkv_request_if_exists(request, argument(self._key), False)
 
 
 def relation_of(relation: Relation) -> int:
@@ -53,10 +55,10 @@ class Value(Condition):
 
     def __init__(self, key: Data, relation: Relation, value: Data) -> None:
         super().__init__(key)
-        self._relation, self._value = relation_of(relation), argument(encode(value, "value"))
+        self._relation, self._value = relation_of(relation), encode(value, "value")
 
     def _add_to(self, request: int) -> None:
-        lib.raftkv_request_if_value(request, self._key, self._relation, self._value)
+        lib.raftkv_request_if_value(request, argument(self._key), self._relation, argument(self._value))
 
 
 class Number(Condition):
@@ -67,7 +69,7 @@ class Number(Condition):
         self._relation, self._number = relation_of(relation), unsigned(number, "number")
 
     def _add_to(self, request: int) -> None:
-        lib.raftkv_request_if_number(request, self._key, self._field, self._relation, self._number)
+        lib.raftkv_request_if_number(request, argument(self._key), self._field, self._relation, self._number)
 
 
 class CreateRevision(Number):
@@ -104,14 +106,14 @@ class Operation(Request[T]):
     """A part of a transaction."""
 
     def __init__(self, key: Data) -> None:
-        self._key = argument(encode(key, "key"))
+        self._key = encode(key, "key")
 
 
 class Get(Operation[Item | None]):
     """Its result is the Item, or None."""
 
     def _build(self) -> Any:
-        return lib.raftkv_get(self._key)
+        return lib.raftkv_get(argument(self._key))
 
     def _read(self, answer: int) -> Item | None:
         return item_of(lib.raftkv_answer_item(answer, 0))
@@ -124,15 +126,38 @@ class Put(Operation[int]):
 
     def __init__(self, key: Data, value: Data, *, lease: int = 0) -> None:
         super().__init__(key)
-        self._value, self._lease = argument(encode(value, "value")), unsigned(lease, "lease")
+        self._value, self._lease = encode(value, "value"), unsigned(lease, "lease")
 
     def _build(self) -> Any:
-        request = lib.raftkv_put(self._key, self._value)
+        request = lib.raftkv_put(argument(self._key), argument(self._value))
         lib.raftkv_request_set_lease(request, self._lease)
         return request
 
     def _read(self, answer: int) -> int:
         return int(lib.raftkv_answer_revision(answer))
+
+
+class PutKeepingLease(Put):
+    """The key must exist. Its lease may belong to another user."""
+
+    def _build(self) -> Any:
+        request = super()._build()
+        lib.raftkv_request_keep_lease(request)
+        return request
+
+
+class GetLeaseOfKey(Operation[int]):
+    """Its result is 0 if the key has no lease or does not exist. A list, unlike a get, can omit the value."""
+
+    def _build(self) -> Any:
+        end = self._key + b"\0" if len(self._key) < KEY_SIZE_MAX else b""
+        request = lib.raftkv_list(Range(prefix=argument(self._key), to=argument(end)))
+        lib.raftkv_request_set_flags(request, _library.KEYS_ONLY)
+        return request
+
+    def _read(self, answer: int) -> int:
+        item = item_of(lib.raftkv_answer_item(answer, 0))
+        return item.lease if item else 0
 
 
 class Delete(Operation[bool]):
@@ -141,7 +166,7 @@ class Delete(Operation[bool]):
     _writes = True
 
     def _build(self) -> Any:
-        return lib.raftkv_delete(self._key)
+        return lib.raftkv_delete(argument(self._key))
 
     def _read(self, answer: int) -> bool:
         return bool(lib.raftkv_answer_existed(answer))
@@ -158,7 +183,7 @@ class DeletePrefix(Operation[int]):
             raise ValueError("prefix must not be empty, because that would delete all keys")
 
     def _build(self) -> Any:
-        return lib.raftkv_delete_range(Range(self._key))
+        return lib.raftkv_delete_range(Range(argument(self._key)))
 
     def _read(self, answer: int) -> int:
         return int(lib.raftkv_answer_count(answer))
@@ -191,13 +216,44 @@ class Page(Request[tuple[Items, bytes]]):
 @dataclass
 class GrantLease(Request[int]):
     ttl_ms: int
+    lease: int = 0  # 0: the node chooses the ID
     _writes = True
 
     def _build(self) -> Any:
-        return lib.raftkv_grant_lease(self.ttl_ms)
+        request = lib.raftkv_grant_lease(self.ttl_ms)
+        lib.raftkv_request_set_lease(request, self.lease)
+        return request
 
     def _read(self, answer: int) -> int:
         return int(lib.raftkv_answer_lease(answer, 0)[0].id)
+
+
+class Lease(NamedTuple):
+    ttl_ms: int
+    key_count: int
+
+
+@dataclass
+class ShowLease(Request[Lease]):
+    lease: int
+
+    def _build(self) -> Any:
+        return lib.raftkv_show_leases(self.lease)
+
+    def _read(self, answer: int) -> Lease:
+        lease = lib.raftkv_answer_lease(answer, 0)[0]
+        return Lease(lease.ttl_ms, lease.key_count)
+
+
+@dataclass
+class RenewLease(Request[None]):
+    lease: int
+
+    def _build(self) -> Any:
+        return lib.raftkv_renew_lease(self.lease)
+
+    def _read(self, answer: int) -> None:
+        return None
 
 
 @dataclass

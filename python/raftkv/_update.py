@@ -9,12 +9,14 @@ import random
 import time
 from collections import OrderedDict
 from collections.abc import Callable
+from contextlib import suppress
 from typing import AnyStr
 
 from ._calls import execute_if, get, transact
 from ._driver import Driver, Handle
-from ._requests import Condition, Conditions, Get, ModifyRevision, Put, Transaction, list_of
-from ._values import Data, encode
+from ._errors import Unsupported
+from ._requests import Condition, Conditions, Get, ModifyRevision, Put, PutKeepingLease, Transaction, list_of
+from ._values import Data, Item, encode
 
 STALL_SECONDS = 1.0
 BACKOFF_SECONDS_MAX = 0.5
@@ -70,6 +72,16 @@ class Turn(Handle):
         self.queue.progress += self.ready
 
 
+async def swap(driver: Driver, key: Data, old: Item | None, new: bytes, conditions: list[Condition]) -> bool:
+    """Writes the value unless the key has changed, or a condition is false. The key keeps its lease."""
+    conditions = [ModifyRevision(key, "==", old.modify_revision if old else 0), *conditions]
+    lease = old.lease if old else 0
+    if lease:
+        with suppress(Unsupported):  # with nodes of 0.1.0, the put has to name the lease
+            return bool(await transact(driver, Transaction(conditions, [PutKeepingLease(key, new)])))
+    return bool(await transact(driver, Transaction(conditions, [Put(key, new, lease=lease)])))
+
+
 async def update(
     driver: Driver, key: Data, function: Callable[[AnyStr | None], AnyStr], decode: Callable[[bytes], AnyStr],
     only_if: Conditions | None
@@ -84,9 +96,7 @@ async def update(
             # A failed write does not say which condition was false. The next read raises CompareFailed.
             old = await (execute_if(driver, Get(key), conditions) if conditions else get(driver, key))
             new = function(decode(old.data) if old else None)
-            put = Put(key, encode(new, "the result of the function"), lease=old.lease if old else 0)
-            unchanged = ModifyRevision(key, "==", old.modify_revision if old else 0)
-            if await transact(driver, Transaction([unchanged, *conditions], [put])):
+            if await swap(driver, key, old, encode(new, "the result of the function"), conditions):
                 return new
             backoff = min(2 * max(backoff, time.monotonic() - started), BACKOFF_SECONDS_MAX)
             await driver.sleep(randomness.uniform(0, backoff))

@@ -270,8 +270,12 @@ void raftkv_request_set_min_revision(struct raftkv_request *request, uint64_t re
 void raftkv_request_set_revision(struct raftkv_request *request, uint64_t revision);
 /* watch: the first revision to report. */
 void raftkv_request_set_from_revision(struct raftkv_request *request, uint64_t revision);
-/* put: attaches the key to a lease, so that it is deleted when the lease ends. */
+/* put: attaches the key to a lease, so that it is deleted when the lease ends.
+ * grant_lease: chooses the lease's ID. Fails with RAFTKV_ERROR_ALREADY_EXISTS if it is in use. */
 void raftkv_request_set_lease(struct raftkv_request *request, uint64_t lease);
+/* put: keeps the key's lease, even if that belongs to another user. Fails with
+ * RAFTKV_ERROR_NOT_FOUND if the key does not exist. */
+void raftkv_request_keep_lease(struct raftkv_request *request);
 /* list, leases, history: the size of a page, at most 10000. The default is 1000. */
 void raftkv_request_set_limit(struct raftkv_request *request, uint32_t items);
 /* list, leases, history: requests the next page. Pass raftkv_answer_continuation() of the previous

@@ -301,8 +301,17 @@ void raftkv_request_set_from_revision(struct raftkv_request *request, uint64_t r
 void raftkv_request_set_lease(struct raftkv_request *request, uint64_t lease) {
     if (request->message.body_case == BODY(PUT))
         request->body.put.lease = lease;
+    else if (request->message.body_case == BODY(GRANT_LEASE))
+        request->body.grant_lease.lease = lease;
     else
-        request_refuse_setter(request, "set_lease", "a put");
+        request_refuse_setter(request, "set_lease", "a put or the grant of a lease");
+}
+
+void raftkv_request_keep_lease(struct raftkv_request *request) {
+    if (request->message.body_case == BODY(PUT))
+        request->body.put.ignore_lease = true;
+    else
+        request_refuse_setter(request, "keep_lease", "a put");
 }
 
 void raftkv_request_set_limit(struct raftkv_request *request, uint32_t items) {

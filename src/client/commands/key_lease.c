@@ -1,9 +1,18 @@
-/* The ID is derived from the key and the TTL. A repeated put thus leaves no unused leases behind,
- * and never renews the lease that another program has attached to the key. */
+/* A reusable lease has an ID that follows from the key and the TTL. Each put renews it, and none
+ * revokes it. A single-use lease serves one put, and the put that replaces it revokes it. Repeated
+ * puts thus leave no unused leases behind, and never touch the lease of another program. */
 #include "client/commands/key_lease.h"
 
 #include <inttypes.h>
+#include <openssl/rand.h>
 #include <openssl/sha.h>
+
+#include "base/limits.h"
+
+enum {
+    REUSABLE_IDS = 8, /* for one key and TTL; each user who writes the key needs one */
+    RANDOM_BITS = 24, /* in the ID of a single-use lease */
+};
 
 static uint64_t derive_lease_id(const char *key, uint64_t ttl_ms) {
     _cleanup_free_ char *text = xasprintf("%" PRIu64 " %s", ttl_ms, key);
@@ -16,7 +25,13 @@ static uint64_t derive_lease_id(const char *key, uint64_t ttl_ms) {
     return id >> 11; /* readers of JSON keep 53 bits */
 }
 
-/* `id` is 0 for any. *ret is 0 if that ID is in use. A grant that is sent twice does no harm. */
+/* The upper bits of the IDs of the key's single-use leases. These IDs are below the generated ones.
+ */
+static uint64_t single_use_mark(const char *key) {
+    return derive_lease_id(key, 0) >> (RANDOM_BITS + 1);
+}
+
+/* *ret is 0 if the ID is in use. A grant that is sent twice does no harm. */
 static int grant_lease(struct invocation *invocation, uint64_t id, uint64_t *ret) {
     Raftkv__V1__GrantLeaseRequest body = RAFTKV__V1__GRANT_LEASE_REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
@@ -29,7 +44,7 @@ static int grant_lease(struct invocation *invocation, uint64_t id, uint64_t *ret
                              transport_now() + invocation->arguments->timeout_ms,
                              REQUEST_OF(GRANT_LEASE, grant_lease, &body), &response, &failure);
     *ret = 0;
-    if (r == 0 && id > 0 && response_code(response) == ERROR_ALREADY_EXISTS)
+    if (r == 0 && response_code(response) == ERROR_ALREADY_EXISTS)
         return 0;
     status = fail_call(invocation, r, response, &failure);
     if (status == 0)
@@ -56,18 +71,123 @@ static int renew_lease(struct invocation *invocation, uint64_t id, uint64_t *ret
     return 0;
 }
 
-int key_lease_obtain(struct invocation *invocation, const char *key, bool reuse, uint64_t *ret) {
-    uint64_t id = derive_lease_id(key, invocation->arguments->key_ttl_ms);
+/* Asks for a lease. *ret has an error if the lease does not exist, or is hidden from the user. */
+static int show_lease(struct invocation *invocation, uint64_t id, Response **ret,
+                      struct failure *failure) {
+    Raftkv__V1__LeasesRequest body = RAFTKV__V1__LEASES_REQUEST__INIT;
+
+    body.lease = id;
+    return transport_call(invocation->transport, REQUEST_OF(LEASES, leases, &body), ret, failure);
+}
+
+static bool has_keys(const Raftkv__V1__LeasesResponse *shown) {
+    return shown->n_leases > 0 && shown->leases[0]->key_count > 0;
+}
+
+/* *ret is 0 if the key has no lease, does not exist, or may not be read. A list, unlike a get, can
+ * omit the value. */
+static int read_lease_of_key(struct invocation *invocation, const char *key, uint64_t *ret) {
+    Raftkv__V1__ListRequest body = RAFTKV__V1__LIST_REQUEST__INIT;
+    _cleanup_(response_free) Response *response = NULL;
+    struct failure failure = {0};
+    int r, status;
+
+    body.prefix = bytes_field_of(key);
+    if (body.prefix.len < KEY_SIZE_MAX)
+        body.to = bytes_field(key, body.prefix.len + 1); /* with the NUL: the next possible key */
+    body.keys_only = true;
+    r = transport_call(invocation->transport, REQUEST_OF(LIST, list, &body), &response, &failure);
+    *ret = 0;
+    if (r == 0 && response_code(response) == ERROR_PERMISSION_DENIED)
+        return 0;
+    status = fail_call(invocation, r, response, &failure);
+    if (status == 0 && response->list->n_items > 0)
+        *ret = response->list->items[0]->lease;
+    return status;
+}
+
+/* Like read_lease_of_key(), but does not read the key if the lease `likely` is in use. A node would
+ * log each refused read of a user who may only write. */
+static int find_lease_of_key(struct invocation *invocation, const char *key, uint64_t likely,
+                             uint64_t *ret) {
+    _cleanup_(response_free) Response *response = NULL;
+    struct failure failure = {0};
+    int r = show_lease(invocation, likely, &response, &failure);
+
+    if (r == 0 && response_code(response) == ERROR_NOT_FOUND)
+        return read_lease_of_key(invocation, key, ret);
+    r = fail_call(invocation, r, response, &failure);
+    if (r != 0)
+        return r;
+    if (!has_keys(response->leases))
+        return read_lease_of_key(invocation, key, ret);
+    *ret = likely;
+    return 0;
+}
+
+/* Leaves lease->id at 0 if the key has another lease. The key's TTL may then vary, and each TTL
+ * would leave a lease behind. */
+static int obtain_reusable(struct invocation *invocation, const char *key,
+                           struct key_lease *lease) {
+    const uint64_t first = derive_lease_id(key, invocation->arguments->key_ttl_ms);
+    int status = find_lease_of_key(invocation, key, first, &lease->replaced);
+
+    if (status != 0)
+        return status;
+    if (lease->replaced != 0 && lease->replaced - first >= REUSABLE_IDS)
+        return 0;
+    for (uint64_t id = first; id < first + REUSABLE_IDS; id++) {
+        status = renew_lease(invocation, id, &lease->id);
+        if (status == 0 && lease->id == 0)
+            status = grant_lease(invocation, id, &lease->id);
+        if (status != 0 || lease->id != 0)
+            return status;
+    }
+    return 0;
+}
+
+/* *ret is 0 if the ID that was drawn is in use. */
+static int grant_single_use(struct invocation *invocation, const char *key, uint64_t *ret) {
+    uint32_t bits;
+
+    if (RAND_bytes((uint8_t *)&bits, sizeof bits) != 1)
+        return fail_local(invocation, "OpenSSL has no random numbers for the ID of a lease.");
+    bits %= 1u << RANDOM_BITS;
+    return grant_lease(invocation, single_use_mark(key) << RANDOM_BITS | bits, ret);
+}
+
+int key_lease_obtain(struct invocation *invocation, const char *key, bool is_conditional,
+                     struct key_lease *ret) {
+    struct key_lease lease = {0};
     int status;
 
     invocation_restart_timeout(invocation);
-    if (!reuse)
-        return grant_lease(invocation, 0, ret);
-    status = renew_lease(invocation, id, ret);
-    if (status != 0 || *ret > 0)
-        return status;
-    status = grant_lease(invocation, id, ret);
-    if (status != 0 || *ret > 0)
-        return status;
-    return grant_lease(invocation, 0, ret);
+    /* A put whose condition is false must not prolong the key, so it renews nothing. */
+    status = is_conditional ? read_lease_of_key(invocation, key, &lease.replaced)
+                            : obtain_reusable(invocation, key, &lease);
+    while (status == 0 && lease.id == 0)
+        status = grant_single_use(invocation, key, &lease.id);
+    if (status == 0)
+        *ret = lease;
+    return status;
+}
+
+void key_lease_clean_up(struct invocation *invocation, const char *key,
+                        const struct key_lease *lease, const Response *response) {
+    Raftkv__V1__RevokeLeaseRequest body = RAFTKV__V1__REVOKE_LEASE_REQUEST__INIT;
+    _cleanup_(response_free) Response *shown = NULL, *revoked = NULL;
+    struct failure failure = {0};
+
+    if (!response || (response->error && response->error->outcome_unknown))
+        return; /* the put may still take effect */
+    body.lease = response->error ? lease->id : lease->replaced;
+    if (body.lease >> RANDOM_BITS != single_use_mark(key))
+        return;
+    invocation_restart_timeout(invocation);
+    if (show_lease(invocation, body.lease, &shown, &failure) != 0 || shown->error)
+        return;
+    if (has_keys(shown->leases))
+        return; /* a program has attached further keys */
+    (void)transport_call(invocation->transport, REQUEST_OF(REVOKE_LEASE, revoke_lease, &body),
+                         &revoked, &failure);
 }

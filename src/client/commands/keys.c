@@ -36,6 +36,7 @@ static int send_put(struct invocation *invocation, const char *key, ProtobufCBin
     Raftkv__V1__PutRequest body = RAFTKV__V1__PUT_REQUEST__INIT;
     _cleanup_(response_free) Response *response = NULL;
     Raftkv__V1__Compare compare;
+    struct key_lease lease = {0};
     int r;
 
     body.key = bytes_field_of(key);
@@ -44,14 +45,16 @@ static int send_put(struct invocation *invocation, const char *key, ProtobufCBin
     body.previous = invocation->arguments->previous;
     body.lease = invocation->arguments->lease;
     if (invocation->arguments->key_ttl_ms > 0) {
-        /* A put whose condition is false must not prolong the existing key. */
-        r = key_lease_obtain(invocation, key, !body.only_if, &body.lease);
+        r = key_lease_obtain(invocation, key, body.only_if != NULL, &lease);
         if (r != 0)
             return r;
+        body.lease = lease.id;
     }
     r = write_once(invocation, REQUEST_OF(PUT, put, &body), &response);
     if (r == 0)
         output_put(&invocation->output, response->put, body.previous);
+    if (lease.id != 0)
+        key_lease_clean_up(invocation, key, &lease, response);
     return r;
 }
 

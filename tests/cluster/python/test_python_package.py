@@ -6,7 +6,9 @@ import os
 import pickle
 import re
 import threading
+import typing
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 
 import pytest
 from documents import document
@@ -116,6 +118,16 @@ def test_conditions_choose_the_branch(raftkv, store):
         assert not result and result.results == [store.get_item("then"), None]
 
 
+def test_conditions_and_operations_can_be_pickled_for_another_process(raftkv, store):
+    with store.lock("pickled", ttl=LIMIT, on_lost=raftkv.FINISH_BLOCK) as lock:
+        conditions = [lock.condition, raftkv.Missing("pickled/a"), raftkv.Exists(store.list("locks/")[0].key)]
+        operations = [raftkv.Put("pickled/a", "1"), raftkv.Get("pickled/a"), raftkv.Delete("pickled/b")]
+        sent = pickle.dumps([conditions, operations, raftkv.Value("pickled/a", "==", "1")])
+        conditions, operations, value = pickle.loads(sent)
+        assert store.transaction(only_if=conditions, then=operations)
+    assert store.transaction(only_if=value) and not store.transaction(only_if=conditions[0])
+
+
 def test_a_transaction_may_return_more_than_a_session_can_store(raftkv, store):
     store.put("large", bytes(100_000))
     item, existed = store.transaction(then=[raftkv.Get("large"), raftkv.Delete("large")]).results
@@ -155,6 +167,27 @@ def test_every_operation_reports_a_cluster_that_was_never_reached(raftkv):
             getattr(store, name)("key", *arguments).__enter__()
         error = pickle.loads(pickle.dumps(caught.value))
         assert address in str(error) and error.temporary and not error.outcome_unknown
+
+
+def test_a_refusal_counts_as_an_answer_after_which_requests_wait_for_the_node(raftkv, make_cluster):
+    def refuse_a_condition(store):
+        assert not store.transaction(only_if=raftkv.Exists("missing"), then=[raftkv.Get("missing")])
+
+    [node] = make_cluster(1).nodes
+    with ExitStack() as stack, ThreadPoolExecutor() as pool:
+        stores = [stack.enter_context(raftkv.Client(node.client_address, timeout=LIMIT)) for _ in range(3)]
+        assert stores[0].get("missing") is None
+        refuse_a_condition(stores[1])
+        node.stop()
+        *waiting, never_answered = [pool.submit(store.get, "missing") for store in stores]
+        assert isinstance(never_answered.exception(LIMIT), raftkv.Unavailable)
+        node.start()
+        assert [get.result(LIMIT) for get in waiting] == [None, None]
+
+
+def test_the_type_of_on_lost_is_exported(raftkv):
+    assert "OnLost" in raftkv.__all__
+    assert typing.get_type_hints(raftkv.Client.lock)["on_lost"] == raftkv.OnLost
 
 
 def test_threads_get_their_own_values(store):

@@ -1,0 +1,150 @@
+"""put(ttl=): gives a key a lease of its own, so that repeated puts leave no unused leases behind.
+
+A reusable lease has an ID that follows from the key and the TTL. Each put renews it, and none revokes it.
+A single-use lease serves one put, and the put that replaces it revokes it. raftkvctl computes the same IDs;
+see "Keys with a TTL" in docs/internals/leases.md.
+"""
+
+import hashlib
+import os
+import time
+from contextlib import suppress
+
+from ._calls import REVOKE_SECONDS, Call, execute, execute_if, revoke
+from ._driver import Driver
+from ._errors import Error, NotFound, PermissionDenied, Unsupported
+from ._library import ERROR_ALREADY_EXISTS
+from ._requests import Condition, Conditions, GetLeaseOfKey, GrantLease, Lease, Put, RenewLease, ShowLease
+from ._requests import Transaction, list_of
+from ._values import TTL_MAX, Data, encode, milliseconds
+
+REUSABLE_IDS = 8  # for one key and TTL; each user who writes the key needs one
+RANDOM_BITS = 24  # in the ID of a single-use lease
+
+
+def derive_id(key: bytes, ttl_ms: int) -> int:
+    """Readers of JSON keep 53 bits."""
+    return int.from_bytes(hashlib.sha256(b"%d %s" % (ttl_ms, key)).digest()[:8]) >> 11
+
+
+def single_use_mark(key: bytes) -> int:
+    """The upper bits of the IDs of the key's single-use leases. These IDs are below the generated ones."""
+    return derive_id(key, 0) >> (RANDOM_BITS + 1)
+
+
+async def show(driver: Driver, lease: int) -> Lease | None:
+    with suppress(NotFound):
+        found: Lease = await execute(driver, ShowLease(lease))
+        return found
+    return None
+
+
+async def grant(driver: Driver, lease: int, ttl_ms: int) -> int:
+    """Returns 0 if the ID is in use."""
+    try:
+        return await execute(driver, GrantLease(ttl_ms, lease))
+    except Error as error:
+        if error.code == ERROR_ALREADY_EXISTS:
+            return 0
+        raise
+
+
+async def renew_or_grant(driver: Driver, lease: int, ttl_ms: int) -> int:
+    """Returns 0 if the lease belongs to another user, has another TTL, or has just expired."""
+    if not (found := await show(driver, lease)):
+        return await grant(driver, lease, ttl_ms)
+    if found.ttl_ms != ttl_ms:
+        return 0
+    with suppress(NotFound):
+        await execute(driver, RenewLease(lease))
+        return lease
+    return 0
+
+
+async def current_lease(driver: Driver, key: bytes, likely: int) -> int:
+    """Avoids reading the key, because a node logs a refused read of a user who may only write."""
+    if (found := await show(driver, likely)) and found.key_count:
+        return likely
+    with suppress(PermissionDenied):
+        return await execute(driver, GetLeaseOfKey(key))
+    return 0
+
+
+async def obtain_reusable(driver: Driver, key: bytes, ttl_ms: int) -> int:
+    """Returns 0 if the key has another lease. Its TTL may then vary, and each TTL would leave a lease."""
+    first = derive_id(key, ttl_ms)
+    ids = range(first, first + REUSABLE_IDS)
+    if await current_lease(driver, key, first) not in (0, *ids):
+        return 0
+    for candidate in ids:
+        if lease := await renew_or_grant(driver, candidate, ttl_ms):
+            return lease
+    return 0
+
+
+async def obtain(driver: Driver, key: bytes, ttl_ms: int, is_conditional: bool) -> int:
+    """A put whose condition is false must not prolong the key, so a conditional put renews nothing."""
+    try:
+        lease = 0 if is_conditional else await obtain_reusable(driver, key, ttl_ms)
+        while not lease:
+            randomness = int.from_bytes(os.urandom(RANDOM_BITS // 8))
+            lease = await grant(driver, single_use_mark(key) << RANDOM_BITS | randomness, ttl_ms)
+        return lease
+    except Unsupported:  # nodes of 0.1.0 choose all IDs themselves
+        return await execute(driver, GrantLease(ttl_ms))
+
+
+def is_single_use(lease: int, key: bytes) -> bool:
+    return lease >> RANDOM_BITS == single_use_mark(key)
+
+
+async def revoke_if_unused(driver: Driver, lease: int, key: bytes) -> None:
+    """A program may have attached further keys. Reports no error, because the lease expires anyway."""
+    if not is_single_use(lease, key):
+        return
+    call = Call(driver, ShowLease(lease))
+    with suppress(Error):
+        await call.start(REVOKE_SECONDS)
+    call.close()
+    if call.ready and call.result.key_count == 0:
+        await revoke(driver, lease)
+
+
+async def write(
+    driver: Driver, key: bytes, value: bytes, lease: int, conditions: list[Condition]
+) -> tuple[int, int]:
+    """Returns the revision, and the replaced lease or 0. Only a read in the put's own transaction gives each
+    of several concurrent puts the lease that it has really replaced."""
+    operation = Put(key, value, lease=lease)
+    if is_single_use(lease, key):
+        with suppress(PermissionDenied):  # the user may only write the key
+            outcome = await execute(driver, Transaction(conditions, [GetLeaseOfKey(key), operation]))
+            return outcome.results[1], outcome.results[0]
+    return await execute_if(driver, operation, conditions or None), 0
+
+
+async def put(driver: Driver, key: Data, value: Data, ttl: float | None, only_if: Conditions | None) -> int:
+    if ttl is None:
+        return await execute_if(driver, Put(key, value), only_if)
+    ttl_ms = milliseconds(ttl, "ttl", 1, TTL_MAX)
+    key, value = encode(key, "key"), encode(value, "value")
+    conditions: list[Condition] = [] if only_if is None else list_of(Condition, only_if, "only_if")
+    end = time.monotonic() + driver.timeout_ms / 1000
+    while True:
+        try:
+            lease = await obtain(driver, key, ttl_ms, bool(conditions))
+        except Error as error:
+            error.outcome_unknown = False  # the put was not sent
+            raise
+        try:
+            revision, replaced = await write(driver, key, value, lease, conditions)
+        except NotFound as error:  # a short lease can expire during a failover
+            if error.outcome_unknown or time.monotonic() >= end:
+                raise
+        except Error as error:
+            if not error.outcome_unknown:
+                await revoke_if_unused(driver, lease, key)
+            raise
+        else:
+            await revoke_if_unused(driver, replaced, key)
+            return revision
