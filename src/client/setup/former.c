@@ -30,33 +30,69 @@ struct transfer {
 
 typedef int name_filter(const struct dirent *entry);
 
-/* cp and mv also work between file systems, and share blocks where they can. */
-static int transfer_files(const struct transfer *transfer, const char *from, const char *to,
-                          name_filter *filter) {
-    enum { FIRST = 4 };
+/* Runs a command with the names of the entries as its last arguments. */
+static int run_on_entries(const struct transfer *transfer, const char *const *command,
+                          const char *from, name_filter *filter) {
     struct dirent **entries = NULL;
     int count = scandir(from, &entries, filter, alphasort), r;
     _cleanup_free_ char **words = NULL;
+    size_t first = 0;
 
     if (count < 0)
-        return errno == ENOENT ? 0 : task_fail_errno(transfer->task, from);
-    words = xcalloc(FIRST + (size_t)count + 1, sizeof *words);
-    words[0] = xstrdup(transfer->copies ? "cp" : "mv");
-    words[1] = xstrdup(transfer->copies ? "-af" : "-f");
-    words[2] = xstrdup("-t");
-    words[3] = xstrdup(to);
+        return task_fail_errno(transfer->task, from);
+    while (command[first])
+        first++;
+    words = xcalloc(first + (size_t)count + 1, sizeof *words);
+    for (size_t i = 0; i < first; i++)
+        words[i] = xstrdup(command[i]);
     for (int i = 0; i < count; i++) {
-        words[FIRST + i] = xasprintf("%s/%s", from, entries[i]->d_name);
+        words[first + (size_t)i] = xasprintf("%s/%s", from, entries[i]->d_name);
         free(entries[i]);
     }
     free(entries);
-    r = program_run(transfer->task, (const char *[]){"mkdir", "-p", "-m", "700", to, NULL},
-                    &transfer->owner);
-    if (r == 0 && count > 0)
-        r = program_run(transfer->task, (const char *const *)words, &transfer->owner);
+    r = count > 0 ? program_run(transfer->task, (const char *const *)words, &transfer->owner) : 0;
     for (char **word = words; *word; word++)
         free(*word);
-    return r ?: program_run(transfer->task, (const char *[]){"sync", "-f", to, from, NULL}, NULL);
+    return r;
+}
+
+/* Whether a file can be renamed from one directory to the other. */
+static bool share_mount(const char *a, const char *b) {
+    struct statx first, second;
+
+    if (statx(AT_FDCWD, a, 0, STATX_MNT_ID, &first) < 0 ||
+        statx(AT_FDCWD, b, 0, STATX_MNT_ID, &second) < 0)
+        return false;
+    if ((first.stx_mask & STATX_MNT_ID) && first.stx_mnt_id != second.stx_mnt_id)
+        return false;
+    return first.stx_dev_major == second.stx_dev_major &&
+           first.stx_dev_minor == second.stx_dev_minor;
+}
+
+/* cp shares blocks where it can. Between file systems, mv would remove a file before its copy is
+ * synced. */
+static int transfer_files(const struct transfer *transfer, const char *from, const char *to,
+                          name_filter *filter) {
+    const char *const create[] = {"mkdir", "-p", "-m", "700", to, NULL};
+    const char *const copy[] = {"cp", "-af", "-t", to, NULL};
+    const char *const move[] = {"mv", "-f", "-t", to, NULL};
+    const char *const flush[] = {"sync", "-f", to, from, NULL};
+    const char *const remove[] = {"rm", "-rf", NULL};
+    bool renames;
+    int r;
+
+    if (!path_exists(from))
+        return 0;
+    r = program_run(transfer->task, create, &transfer->owner);
+    if (r != 0)
+        return r;
+    renames = !transfer->copies && share_mount(from, to);
+    r = run_on_entries(transfer, renames ? move : copy, from, filter)
+            ?: program_run(transfer->task, flush, NULL);
+    if (r != 0 || renames || transfer->copies)
+        return r;
+    return run_on_entries(transfer, remove, from, filter)
+               ?: program_run(transfer->task, flush, NULL);
 }
 
 /* ---- data ---- */
@@ -184,7 +220,11 @@ static int copy_credentials(struct task *task, const char *from, const char *to)
     int r =
         transfer_files(&(struct transfer){task, .copies = true}, from, incomplete, is_credential);
 
-    return r == 0 && rename(incomplete, to) < 0 ? task_fail_errno(task, to) : r;
+    if (r != 0)
+        return r;
+    if (rename(incomplete, to) < 0)
+        return task_fail_errno(task, to);
+    return program_run(task, (const char *[]){"sync", "-f", to, NULL}, NULL);
 }
 
 static int set_credentials_aside(struct task *task, const char *directory, bool copies,

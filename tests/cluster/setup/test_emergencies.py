@@ -95,6 +95,19 @@ def test_a_survivor_recovers_and_both_sides_report_the_return_of_the_others(netw
     assert_old_data_is_sound(second)
 
 
+def test_old_data_on_another_mount_is_synced_in_its_new_place_before_it_is_removed(network, directory):
+    [first] = form_cluster(network, 1)
+    first.ok("backup", directory / "backup")
+    stop(first)
+    log = first.data / first.name / "log"
+    log.symlink_to(log.rename(directory / "log"))
+    trace = directory / "programs"
+    strace = ["strace", "--follow-forks", "--successful-only", "-s999", "--trace=execve", f"--output={trace}"]
+    first.ctl("init", "--force", f"--restore={directory / 'backup'}", wrapper=strace, ASAN_OPTIONS="detect_leaks=0")
+    assert re.findall(r'\["(cp|mv|sync|rm)",.*/log[/"]', trace.read_text()) == ["cp", "sync", "rm", "sync"]
+    assert_old_data_is_sound(first)
+
+
 def reports_its_cluster(machine):
     try:
         with machine.client(client_context(machine.etc / machine.name)) as client:
