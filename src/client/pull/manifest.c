@@ -30,10 +30,11 @@ int pull_manifest_save(int at, const char *name, uint64_t revision,
     header.paths_size = htole64(contents.size - sizeof header);
     memcpy(header.digest, files->digest, sizeof header.digest);
     memcpy(contents.data, &header, sizeof header);
-    r = fd_write(fd, buffer_bytes(&contents));
+    r = fd_write(fd, buffer_bytes(&contents)) ?: (fsync(fd) < 0 ? -errno : 0);
+    /* After a failed sync, the file could still be read, although it is not on the disk. */
     if (r < 0)
-        return r;
-    return fsync(fd) < 0 ? -errno : 0;
+        (void)unlinkat(at, name, 0);
+    return r;
 }
 
 int pull_manifest_load(struct pull_manifest *manifest, int at, const char *name) {

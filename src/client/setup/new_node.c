@@ -292,11 +292,13 @@ static int extend_file(struct new_node *node, const char *shared) {
 
     if (size < 0)
         return task_fail_errno(node->task, node->file);
-    r = fd_write(fd, (struct bytes){(const uint8_t *)shared, strlen(shared)});
-    if (r == 0 && fsync(fd) == 0)
+    r = fd_write(fd, (struct bytes){(const uint8_t *)shared, strlen(shared)})
+            ?: (fsync(fd) < 0 ? -errno : 0);
+    if (r == 0)
         return 0;
-    /* A part of a value could be valid too. */
-    if (r < 0 && ftruncate(fd, size) == 0)
+    /* A part of a value could be valid too, and text whose sync has failed may be only in memory.
+     */
+    if (ftruncate(fd, size) == 0)
         errno = -r;
     return task_fail_errno(node->task, node->file);
 }
