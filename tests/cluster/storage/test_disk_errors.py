@@ -56,3 +56,14 @@ def test_a_leader_whose_disk_fails_ends_and_nothing_acknowledged_is_lost(failing
     failed.start()
     assert_nothing_is_lost(cluster, writers)
     cluster.assert_serves()
+
+
+def test_a_start_reports_an_io_error_and_does_not_advise_a_restore(make_cluster):
+    """An aborted btrfs also fails the lookup of a file that does not exist."""
+    node = make_cluster(0).make_node(bootstrap=True)
+    node.data.mkdir(exist_ok=True)
+    fault = [f"--trace-path={node.data}/initial/cluster", "--inject=openat:error=EIO"]
+    status, said = node.fails_to_start(["strace", "-qq", "--output=/dev/null", *fault])
+    assert status == EXIT_FAILURE
+    assert f"{node.data} can't be read: {os.strerror(errno.EIO)}" in said
+    assert "Restore" not in said

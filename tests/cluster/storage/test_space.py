@@ -219,6 +219,44 @@ def test_a_node_whose_disk_others_have_filled_deletes_reads_and_starts_again(mak
         node.stop()
 
 
+def test_a_node_with_a_nearly_full_log_file_starts_on_a_full_disk_or_says_why_not(make_cluster):
+    node = make_cluster(0, ["ReserveBytes=32M"]).make_node(bootstrap=True)
+    with own_disk(node) as disk:
+        ballast, log = disk.path / "ballast", disk.path / "log"
+
+        def delete_and_crash(number):
+            """As after a failed sync, nothing shows that the last record has reached the disk."""
+            before = {file: file.read_bytes() for file in (log / "floor", log / "synced")}
+            with node.client() as client:
+                client.delete(b"large/%d" % number)
+            node.kill()
+            for file, content in before.items():
+                file.write_bytes(content)
+
+        node.start()
+        for number in range(7):
+            put(node, b"large/%d" % number, bytes(MIB))
+        wait_until("space is set aside", lambda: ballast.exists() and ballast.stat().st_size == 32 * MIB)
+        for number in range(5):  # five copies would use up the ballast
+            delete_and_crash(number)
+            disk.fill(leave=0)
+            node.start()
+        delete_and_crash(5)
+        disk.take_ballast()
+        disk.fill(leave=MIB)
+        status, said = node.fails_to_start()
+        assert status == 1 and "no space for a safe copy" in said and "Free 9 MiB" in said
+        disk.fill(leave=9 * MIB)
+        node.start()
+        node.stop()
+        disk.fill(leave=MIB)
+        node.start()  # a log that is known to be synced needs no copy
+        with node.client() as client:
+            assert len(client.list_all(b"large/")) == 1
+            client.delete(b"large/6")
+        node.stop()
+
+
 def test_a_full_table_is_merged_when_a_large_disk_is_full_all_at_once(make_cluster):
     cluster = make_cluster(0)
     node = cluster.make_node(bootstrap=True)
