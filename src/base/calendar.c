@@ -32,14 +32,16 @@ struct calendar {
 
 /* ---- reading; a function that returns false has consumed nothing ---- */
 
-/* A match must not end within a number or a word. */
 static bool take_format(struct calendar *calendar, const char *format, struct tm *parts) {
     struct tm changed = *parts;
     const char *end = strptime(calendar->text, format, &changed);
 
-    if (!end || (isdigit((unsigned char)end[-1]) && isdigit((unsigned char)*end)) ||
-        (isalpha((unsigned char)end[-1]) && isalpha((unsigned char)*end)))
+    if (!end)
         return false;
+    if (isdigit((unsigned char)end[-1]) && isdigit((unsigned char)*end))
+        return false; /* the match ends within a number */
+    if (isalpha((unsigned char)end[-1]) && isalpha((unsigned char)*end))
+        return false; /* the match ends within a word */
     calendar->text = end;
     *parts = changed;
     return true;
@@ -78,6 +80,11 @@ static bool take_weekday(struct calendar *calendar) {
     return true;
 }
 
+static bool take_days_ago(struct calendar *calendar) {
+    return (take_word(calendar, "days") || take_word(calendar, "day")) &&
+           take_word(calendar, "ago");
+}
+
 static bool take_relative_day(struct calendar *calendar) {
     const char *start = calendar->text;
     size_t digits = count_digits(start);
@@ -91,8 +98,7 @@ static bool take_relative_day(struct calendar *calendar) {
         return true;
     }
     calendar->text += digits;
-    if (digits > 0 && digits < 5 && (take_word(calendar, "days") || take_word(calendar, "day")) &&
-        take_word(calendar, "ago")) {
+    if (digits > 0 && digits < 5 && take_days_ago(calendar)) {
         calendar->days_back = (int)strtol(start, NULL, 10);
         return true;
     }

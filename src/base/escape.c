@@ -6,9 +6,11 @@
 #include "base/utf8.h"
 
 bool escape_is_control(uint32_t character) {
-    return character < 0x20 || (character >= 0x7f && character <= 0x9f) ||
-           (character >= 0x202a && character <= 0x202e) ||
-           (character >= 0x2066 && character <= 0x2069);
+    if (character < 0x20 || (character >= 0x7f && character <= 0x9f))
+        return true; /* the control characters of ASCII and Latin-1 */
+    if (character >= 0x202a && character <= 0x202e)
+        return true;                                   /* these override the direction of text */
+    return character >= 0x2066 && character <= 0x2069; /* these isolate its direction */
 }
 
 static bool is_line_separator(uint32_t character) {

@@ -84,9 +84,11 @@ static Raftkv__V1__Invitation *copy_shown(const Raftkv__V1__StoredInvitation *st
 }
 
 static bool is_superseded(const Raftkv__V1__Invitation *old, const Raftkv__V1__Invitation *newer) {
-    return newer->kind == INVITATION_KIND(NODE) && old->kind == newer->kind &&
-           member_names_conflict(old->name, newer->name) &&
-           (old->state == INVITATION_STATE(OPEN) || old->state == INVITATION_STATE(USED));
+    if (newer->kind != INVITATION_KIND(NODE) || old->kind != newer->kind)
+        return false; /* only invitations of nodes replace each other */
+    if (!member_names_conflict(old->name, newer->name))
+        return false; /* they invite different members */
+    return old->state == INVITATION_STATE(OPEN) || old->state == INVITATION_STATE(USED);
 }
 
 /* Revokes the invitations that the new one supersedes, and drops those that nobody needs. */

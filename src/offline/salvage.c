@@ -135,11 +135,13 @@ static uint64_t lost_name_bytes(const struct salvage *salvage) {
 static bool may_lack_access(const struct salvage *salvage, uint64_t lost_bytes) {
     const struct gaps *gaps = &salvage->source.gaps;
 
-    if (salvage->source.has_all_access ||
-        state_protocol(damaged_state_get(salvage->source.state)) < PROTOCOL_V3 ||
-        (!salvage->has_access &&
-         (lost_bytes < ACCESS_NAMES_MIN || !gaps_touch_shared(gaps, SHARED_ACCESS))))
+    if (salvage->source.has_all_access)
         return false;
+    if (state_protocol(damaged_state_get(salvage->source.state)) < PROTOCOL_V3)
+        return false; /* the state has never had a user */
+    if (!salvage->has_access &&
+        (lost_bytes < ACCESS_NAMES_MIN || !gaps_touch_shared(gaps, SHARED_ACCESS)))
+        return false; /* no record of access control was found, and none can have been lost */
     return gaps_touch_shared(gaps, SHARED_OPEN) || gaps_touch_shared(gaps, SHARED_ROLE) ||
            gaps_touch_shared(gaps, SHARED_USER);
 }

@@ -54,16 +54,24 @@ static uint64_t applied_index(const struct salvage_source *source, uint64_t *ret
 
 /* ---- the log ---- */
 
+/* Whether a log that starts at index 1 has all entries that the state has applied. */
+static bool covers_state(const struct log_salvage *log, const struct salvage_source *source) {
+    uint64_t term, index = applied_index(source, &term);
+
+    if (log->count == 0 || log->count < index)
+        return false;
+    if (index == 0 || source->keys == UINT64_MAX)
+        return true; /* the state has no reliable term to compare */
+    return log->entries[index - 1].term == term;
+}
+
 /* A log that was never compacted can stand in for a damaged state. */
 static bool starts_anew(struct salvage_source *source, const struct directory *directory,
                         struct log_salvage *ret_log) {
-    uint64_t term, index = applied_index(source, &term);
-
     if (source->state && damaged_state_is_whole(source->state) && !source->lacks_rows)
         return false;
     *ret_log = log_salvage_read(directory->log_path, directory->member_id, 0, 0);
-    if (ret_log->count == 0 || ret_log->count < index ||
-        (index > 0 && source->keys != UINT64_MAX && ret_log->entries[index - 1].term != term)) {
+    if (!covers_state(ret_log, source)) {
         log_salvage_deinit(ret_log);
         return false;
     }

@@ -47,8 +47,11 @@ static void ask_voters(struct member *member) {
     for (unsigned i = 0; i < newest->n; i++) {
         uint64_t id = newest->servers[i].id;
 
-        if (newest->servers[i].role == RAFT_VOTER && id != member->id && !contains(&answered, id) &&
-            (asks_all || contains(&confirmation->quickest, id)))
+        if (newest->servers[i].role != RAFT_VOTER || id == member->id)
+            continue;
+        if (contains(&answered, id))
+            continue; /* it has confirmed this round */
+        if (asks_all || contains(&confirmation->quickest, id))
             member_send(member, id, PEER_MESSAGE_OF(CONFIRM_TERM, confirm_term, &confirm));
     }
     confirmation->quickest.count = 0;

@@ -111,8 +111,11 @@ static bool is_in_domain(const char *host, const char *domain) {
     if (strlen(host) < strlen(domain))
         return false;
     end = host + strlen(host) - strlen(domain);
-    return strcasecmp(end, domain) == 0 &&
-           (!domain[0] || domain[0] == '.' || end == host || end[-1] == '.');
+    if (strcasecmp(end, domain) != 0)
+        return false;
+    if (!domain[0] || domain[0] == '.')
+        return true;
+    return end == host || end[-1] == '.'; /* the match must start where a label starts */
 }
 
 /* The part of a name that constraints apply to, malloc'd. Empty if it has none. */

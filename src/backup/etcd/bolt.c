@@ -80,11 +80,16 @@ static int read_meta(int fd, uint64_t offset, uint64_t file_size, struct meta *r
         return r;
     meta = page.data + HEADER_SIZE;
     page_size = (uint32_t)number_at(meta + 8, 4);
-    if (memcmp(meta, file_start + HEADER_SIZE, 4) == 0 && number_at(meta + 4, 4) == VERSION &&
-        number_at(meta + 56, 8) == fnv1a(meta, 56) && page_size >= PAGE_SIZE_MIN &&
-        page_size <= PAGE_SIZE_MAX && (offset == 0 || offset == page_size))
-        *ret = (struct meta){true, page_size, number_at(meta + 16, 8), number_at(meta + 40, 8),
-                             number_at(meta + 48, 8)};
+    if (memcmp(meta, file_start + HEADER_SIZE, 4) != 0 || number_at(meta + 4, 4) != VERSION)
+        return 0; /* it is not a meta page of this format */
+    if (number_at(meta + 56, 8) != fnv1a(meta, 56))
+        return 0; /* its checksum is wrong */
+    if (page_size < PAGE_SIZE_MIN || page_size > PAGE_SIZE_MAX)
+        return 0;
+    if (offset != 0 && offset != page_size)
+        return 0; /* only the first two pages are meta pages */
+    *ret = (struct meta){true, page_size, number_at(meta + 16, 8), number_at(meta + 40, 8),
+                         number_at(meta + 48, 8)};
     return 0;
 }
 

@@ -511,11 +511,14 @@ static bool next_beginning(const struct kv_user *user, enum kv_right right, stru
             const Raftkv__V1__Permission *permission = role->stored->permissions[j];
             struct bytes first = role->spans[j].first, end = role->spans[j].end;
 
-            if (!(right == KV_READ ? permission->read : permission->write) ||
-                bytes_compare(first, key) <= 0 ||
-                (end.size > 0 && bytes_compare(end, first) <= 0) ||
-                (found && bytes_compare(first, *ret) >= 0))
-                continue;
+            if (!(right == KV_READ ? permission->read : permission->write))
+                continue; /* the permission is for the other right */
+            if (bytes_compare(first, key) <= 0)
+                continue; /* it does not start after the key */
+            if (end.size > 0 && bytes_compare(end, first) <= 0)
+                continue; /* its range is empty */
+            if (found && bytes_compare(first, *ret) >= 0)
+                continue; /* another permission starts sooner */
             *ret = first;
             found = true;
         }

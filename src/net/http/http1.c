@@ -243,8 +243,13 @@ static void begin(struct http_stream *stream, unsigned status, const struct http
     char text[64];
 
     h->chunked = !has_length && !h->is_old;
+    if (stream->failed || h->client->refusal)
+        h->keep_alive = false;
     /* Without 100 Continue it is unknown whether the next bytes are the body or a request. */
-    if (stream->failed || h->client->refusal || h->awaits_continue || (h->is_old && !has_length))
+    if (h->awaits_continue)
+        h->keep_alive = false;
+    /* HTTP/1.0 has no chunks, so only the end of the connection can end this body. */
+    if (h->is_old && !has_length)
         h->keep_alive = false;
     snprintf(text, sizeof text, "HTTP/1.%d %u %s\r\n", !h->is_old, status,
              http_status_text(status));

@@ -53,13 +53,16 @@ static void recheck_done(struct job *job) {
     repair_resume_member(node);
 }
 
-/* A member whose files may still work resumes after REPAIR_STAND_IN_MS anyway. */
 bool repair_recheck_is_due(const struct node *node) {
     const struct repair *repair = node->repair;
 
-    return repair->stand_in_path &&
-           (repair->wanted.unusable || repair->wanted.has_failed || lacks_holdings(repair)) &&
-           repair->answer.code != ERROR_OK && node_now(node) >= repair->recheck.next_at;
+    if (!repair->stand_in_path)
+        return false; /* the member still runs on its own files */
+    if (!repair->wanted.unusable && !repair->wanted.has_failed && !lacks_holdings(repair))
+        return false; /* its files may still work, so it resumes after REPAIR_STAND_IN_MS anyway */
+    if (repair->answer.code == ERROR_OK)
+        return false; /* the leader is preparing the repair */
+    return node_now(node) >= repair->recheck.next_at;
 }
 
 void repair_start_recheck(struct node *node) {

@@ -24,10 +24,13 @@ static bool has_lost_directory(const struct node *node) {
 static bool is_abandoned_successor(const struct node *node) {
     const struct announcement *announcement = &node->peers->announcement;
 
-    return node->repair_policy != REPAIR_NO && node->identity.cluster_id == 0 &&
-           last_repair_is_unfinished(&node->repair->last) &&
-           (node->peers->rollback.is_refused || second_cluster_expected_by(node) != 0) &&
-           node_now(node) >= announcement->begun + announcement->patience;
+    if (node->repair_policy == REPAIR_NO)
+        return false;
+    if (node->identity.cluster_id != 0 || !last_repair_is_unfinished(&node->repair->last))
+        return false; /* this node is not an empty successor */
+    if (!node->peers->rollback.is_refused && second_cluster_expected_by(node) == 0)
+        return false; /* no member objects to it */
+    return node_now(node) >= announcement->begun + announcement->patience;
 }
 
 static enum damage find_damage(const struct node *node, const char **ret_cause) {

@@ -368,13 +368,14 @@ static int validate_edit_access(const Raftkv__V1__Request *request, struct failu
     bool has_permission =
         edit->edit == EDIT(GRANT_PERMISSION) || edit->edit == EDIT(REVOKE_PERMISSION);
     bool creates = edit->edit == EDIT(ADD_ROLE) || edit->edit == EDIT(GRANT_ROLE);
+    bool has_unused_name = (edit->role[0] && !has_role) || (edit->user[0] && !has_user);
+    bool has_unused_right = (edit->permission && !has_permission) || (edit->administer && !creates);
     int r;
 
     if (edit->edit < EDIT(ENABLE) || edit->edit > EDIT(REVOKE_ROLE))
         return failure_set(failure, ERROR_INVALID_ARGUMENT, "%d is not a known kind of edit.",
                            (int)edit->edit);
-    if ((edit->role[0] && !has_role) || (edit->user[0] && !has_user) ||
-        (edit->permission && !has_permission) || (edit->administer && !creates))
+    if (has_unused_name || has_unused_right)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "The request sets a field that this kind of edit does not use.");
     r = has_role ? validate_access_name("role", edit->role, failure) : 0;

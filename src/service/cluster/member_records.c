@@ -112,9 +112,13 @@ static bool has_new_name(const struct service *service) {
 static bool needs_publication(const struct service *service) {
     const struct member_records *records = &service->cluster->records;
 
-    return !records->load && !records->publishing && !service->draining &&
-           service->seen.leader != 0 && service->seen.role != MEMBER_NONE &&
-           (has_new_url(service) || has_new_name(service));
+    if (records->load || records->publishing)
+        return false; /* the records are being read or written */
+    if (service->draining)
+        return false;
+    if (service->seen.leader == 0 || service->seen.role == MEMBER_NONE)
+        return false; /* this node cannot write at present */
+    return has_new_url(service) || has_new_name(service);
 }
 
 static void check_after(struct service *service, uint64_t delay_ms) {
@@ -171,13 +175,14 @@ uint64_t member_records_deadline(const struct service *service) {
 
 void member_records_tick(struct service *service) {
     const struct member_records *records = &service->cluster->records;
-    bool with_name;
+    bool with_name, with_url;
 
     if (records->check_at > service->host->now(service->host))
         return;
     with_name = has_new_name(service) && service_members_speak(service, PROTOCOL_V7);
-    if (needs_publication(service) && service->seen.applied_index >= records->published &&
-        (with_name || (has_new_url(service) && service_members_speak(service, PROTOCOL_V5))))
+    with_url = has_new_url(service) && service_members_speak(service, PROTOCOL_V5);
+    if ((with_name || with_url) && needs_publication(service) &&
+        service->seen.applied_index >= records->published)
         publish(service, with_name);
     else
         check_after(service, PUBLISH_RETRY_MS);

@@ -5,12 +5,14 @@ enum { DISK_DEAD_MS = 30000 }; /* the unit's WatchdogSec= */
 
 #define WHEN(test, name) ((test) ? UINT64_C(1) << OBSTACLE_##name : 0)
 
-/* A member that only asks for a repair still has its data, and one that finishes it has it again.
- */
 static bool lacks_data(const struct member_view *view) {
-    return view->role == MEMBER_NONE || view->applied_index == 0 ||
-           (view->impairments & IMPAIRMENT_LOG_ONLY) ||
-           ((view->impairments & IMPAIRMENT_REPAIRING) && !view->readable);
+    if (view->role == MEMBER_NONE || view->applied_index == 0)
+        return true;
+    if (view->impairments & IMPAIRMENT_LOG_ONLY)
+        return true; /* it runs without its state */
+    /* A member that only asks for a repair still has its data. One that finishes a repair has its
+     * data again. */
+    return (view->impairments & IMPAIRMENT_REPAIRING) && !view->readable;
 }
 
 static uint64_t of_membership(const struct service *service, const struct member_view *view,

@@ -29,10 +29,11 @@ static bool is_admitted(const struct service *service, const struct client_machi
     int64_t revoked_at = signer ? signer->revoked_at(signer, false, machine->user) : 0;
 
     strcpy(asker.user, machine->user);
-    return rights_find_user(service->access, &asker) &&
-           (revoked_at == 0 || (int64_t)machine->id.first_issued > revoked_at) &&
-           (machine->connections > 0 ||
-            machine->certificate.expires > (int64_t)invite_now(service));
+    if (!rights_find_user(service->access, &asker))
+        return false;
+    if (revoked_at != 0 && (int64_t)machine->id.first_issued <= revoked_at)
+        return false; /* the certificate is revoked */
+    return machine->connections > 0 || machine->certificate.expires > (int64_t)invite_now(service);
 }
 
 /* `body` has room for all machines. */

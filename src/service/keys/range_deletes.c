@@ -154,9 +154,12 @@ static void advance(struct service *service) {
     struct range_deletes *deletes = service->range_deletes;
     struct range_delete_work *work;
 
-    if (deletes->term == 0 || deletes->work || service->draining ||
-        (deletes->known && deletes->next == 0))
-        return;
+    if (deletes->term == 0 || service->draining)
+        return; /* this node does not lead, or is stopping */
+    if (deletes->work)
+        return; /* a step is in flight */
+    if (deletes->known && deletes->next == 0)
+        return; /* no deleted range is left to remove */
     work = deletes->work = xcalloc(1, sizeof *work);
     work->service = service;
     if (deletes->known) {

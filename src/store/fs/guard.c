@@ -59,9 +59,11 @@ void guard_end(void) {
 static bool is_replaced(const struct watched *directory) {
     struct stat own, found;
 
-    return fstat(directory->fd, &own) == 0 && stat(directory->path, &found) == 0 &&
-           (own.st_dev != found.st_dev || own.st_ino != found.st_ino) &&
-           access(directory->head, F_OK) == 0;
+    if (fstat(directory->fd, &own) < 0 || stat(directory->path, &found) < 0)
+        return false;
+    if (own.st_dev == found.st_dev && own.st_ino == found.st_ino)
+        return false; /* the path still leads to the open directory */
+    return access(directory->head, F_OK) == 0;
 }
 
 void guard_check(void) {

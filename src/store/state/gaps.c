@@ -23,9 +23,13 @@ bool gaps_touch_shared(const struct gaps *gaps, uint8_t kind) {
     for (size_t i = 0; i < gaps->count; i++) {
         const struct gap *gap = &gaps->items[i];
 
-        if (gap->shared && (gap->low.key.size == 0 || gap->low.key.data[0] <= kind) &&
-            (gap->high.key.size == 0 || gap->high.key.data[0] >= kind))
-            return true;
+        if (!gap->shared)
+            continue;
+        if (gap->low.key.size > 0 && gap->low.key.data[0] > kind)
+            continue; /* the gap starts after the records of this kind */
+        if (gap->high.key.size > 0 && gap->high.key.data[0] < kind)
+            continue; /* the gap ends before them */
+        return true;
     }
     return false;
 }

@@ -68,9 +68,10 @@ int state_find(struct state *state, const struct row_key *key, uint64_t revision
         r = found->row.deleted ? ERROR_NOT_FOUND : 0;
     else
         r = state_find_below(state, key, hash, found);
-    if (r < 0 || revision == 0 || revision == STATE_CURRENT ||
-        (r == 0 && found->row.record.modify_revision <= revision))
+    if (r < 0 || revision == 0 || revision == STATE_CURRENT)
         return r;
+    if (r == 0 && found->row.record.modify_revision <= revision)
+        return 0; /* the current version already existed at that revision */
     return find_old(state, key->bytes, hash, revision, found);
 }
 

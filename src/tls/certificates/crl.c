@@ -121,11 +121,13 @@ static int compare_age(const X509_CRL *a, const X509_CRL *b) {
 }
 
 static bool crl_supersedes(X509_CRL *crl, X509_CRL *other) {
-    return X509_CRL_cmp(crl, other) == 0 &&
-           same_extension(crl, other, NID_authority_key_identifier) &&
-           same_extension(crl, other, NID_issuing_distribution_point) &&
-           (!extension_of(crl, NID_delta_crl) || extension_of(other, NID_delta_crl)) &&
-           compare_age(crl, other) >= 0;
+    if (X509_CRL_cmp(crl, other) != 0 || !same_extension(crl, other, NID_authority_key_identifier))
+        return false; /* they are from different CAs */
+    if (!same_extension(crl, other, NID_issuing_distribution_point))
+        return false; /* they cover different certificates */
+    if (extension_of(crl, NID_delta_crl) && !extension_of(other, NID_delta_crl))
+        return false; /* a delta CRL does not replace a complete one */
+    return compare_age(crl, other) >= 0;
 }
 
 bool crls_supersede(STACK_OF(X509_CRL) * list, X509_CRL *other) {

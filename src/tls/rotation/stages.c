@@ -29,8 +29,11 @@ bool rotation_is_obsolete(const char *node, const char *authority) {
     _cleanup_(rotation_deinit) struct rotation rotation = {0};
     struct failure ignored;
 
-    return rotation_load(&rotation, node, &ignored) == 0 && rotation.message &&
-           (!rotation_is_unfinished(&rotation) || (access(key, F_OK) < 0 && errno == ENOENT));
+    if (rotation_load(&rotation, node, &ignored) != 0 || !rotation.message)
+        return false; /* the node has no record of a rotation */
+    if (!rotation_is_unfinished(&rotation))
+        return true;
+    return access(key, F_OK) < 0 && errno == ENOENT;
 }
 
 int certificate_move(const char *directory, enum certificate_kind kind, const X509 *from,

@@ -114,9 +114,11 @@ static Etcd__AlarmResponse *select_alarms(struct etcd_call *call,
             uint64_t id = service_public_id(call->etcd->service, member->id);
             Etcd__AlarmMember *found;
 
-            if ((request->memberid != 0 && request->memberid != id) ||
-                (request->alarm != ETCD__ALARM_TYPE__NONE && request->alarm != alarm) ||
-                !is_raised(status, member, alarm))
+            if (request->memberid != 0 && request->memberid != id)
+                continue; /* the request selects another member */
+            if (request->alarm != ETCD__ALARM_TYPE__NONE && request->alarm != alarm)
+                continue; /* the request selects another alarm */
+            if (!is_raised(status, member, alarm))
                 continue;
             found = reply->alarms[reply->n_alarms++] = etcd_alloc(call, sizeof *found);
             etcd__alarm_member__init(found);

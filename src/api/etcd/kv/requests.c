@@ -258,8 +258,9 @@ static size_t count_writes(const Etcd__TxnRequest *txn, const Etcd__RangeRequest
 
 /* The history cannot show a range between two writes of one revision. */
 bool etcd_range_is_deferrable(const Etcd__TxnRequest *root, const Etcd__RangeRequest *range) {
-    return !etcd_range_is_get(range) && !range->keys_only && !range->count_only &&
-           (range->revision > 0 || count_writes(root, range) < 2);
+    if (etcd_range_is_get(range) || range->keys_only || range->count_only)
+        return false; /* its response has at most one value */
+    return range->revision > 0 || count_writes(root, range) < 2;
 }
 
 static bool defer_level(const Etcd__TxnRequest *root, const Etcd__TxnRequest *txn,

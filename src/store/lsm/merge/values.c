@@ -150,10 +150,14 @@ static bool extend(const struct merge_step *step, struct selection *selection, s
     uint64_t total = selection->total + entry->file->weight;
     bool small = entry->file->weight <= step->sizes.file / 8 && live <= 4 * selection->live;
 
-    if (live > step->sizes.file || live > step->scratch / 2 ||
-        total > READ_FILES_MAX * step->sizes.file || selection->count == INPUTS_MAX ||
-        entry->file->damaged || (!small && dead_share(entry) < 0.9 * selection->dead_share))
+    if (live > step->sizes.file || live > step->scratch / 2)
+        return false; /* the merged file would be too large */
+    if (total > READ_FILES_MAX * step->sizes.file || selection->count == INPUTS_MAX)
+        return false; /* the merge would read too much */
+    if (entry->file->damaged)
         return false;
+    if (!small && dead_share(entry) < 0.9 * selection->dead_share)
+        return false; /* rewriting this file would free too little space */
     selection->live = live;
     selection->total = total;
     selection->count++;
