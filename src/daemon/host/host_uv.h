@@ -1,5 +1,6 @@
 /*
- * host_uv: the host of a node (base/host.h) on a libuv loop.
+ * daemon/host: the host of a node (base/host.h) on a libuv loop. It never interprets the node's
+ * messages or jobs. May use metrics, net/peer and node.
  *
  * A node uses its host from node_open() on, before the port for peers is open: that port opens only
  * when the node can answer, so that nobody waits for a hello while the log is still being read.

@@ -2,6 +2,7 @@
 #include <search.h>
 #include <sys/param.h>
 
+#include "base/check.h"
 #include "base/memory.h"
 #include "base/without_const.h"
 #include "service/core/clients.h"
@@ -89,6 +90,29 @@ struct kv_interest watch_copy_interest(const struct watch *watch, size_t range,
 
 /* ---- phases ---- */
 
+#define TO(phase) (1u << WATCH_##phase)
+
+enum {
+    /* The phases that watch_settle() chooses from. */
+    SETTLED = TO(LIVE) | TO(BEHIND) | TO(HELD),
+    /* The node may lose the current roles or its state at any time, and any watch may end. */
+    INTERRUPTED = TO(SUSPENDED) | TO(DEFERRED) | TO(ENDED),
+};
+
+static const unsigned transitions[] = {
+    [WATCH_NEW] = TO(EARLY) | SETTLED | INTERRUPTED,
+    [WATCH_EARLY] = SETTLED | INTERRUPTED,
+    [WATCH_LIVE] = SETTLED | INTERRUPTED,
+    /* Only a read of the history finds that it has been compacted. */
+    [WATCH_BEHIND] = TO(IN_GAP) | SETTLED | INTERRUPTED,
+    [WATCH_HELD] = SETTLED | INTERRUPTED,
+    [WATCH_IN_GAP] = SETTLED | INTERRUPTED,
+    [WATCH_SUSPENDED] = TO(EARLY) | SETTLED | INTERRUPTED,
+    /* Its client must start a new watch. */
+    [WATCH_DEFERRED] = TO(ENDED),
+    [WATCH_ENDED] = 0,
+};
+
 void watch_move_to(struct watch *watch, enum watch_phase phase) {
     struct watches *watches = watch->watcher->service->watches;
     struct list *lists[] = {
@@ -98,6 +122,7 @@ void watch_move_to(struct watch *watch, enum watch_phase phase) {
         [WATCH_IN_GAP] = &watches->in_gap, [WATCH_DEFERRED] = &watches->deferred,
     };
 
+    check(transitions[watch->phase] & 1u << phase);
     if (phase == WATCH_EARLY) {
         watches->early_revision = MIN(watches->early_revision, watch->next.revision);
         watches->early_expiry = MIN(watches->early_expiry, watch->expires_at);

@@ -14,8 +14,9 @@
  * watch_grace.c    retains the history for watches that a large batch has left behind
  * watch_defer.c    keeps locks moving while the node avoids its own state
  *
- * Each watch is in the list of its phase:
+ * Each watch is in the list of its phase. watches.c has the table of transitions.
  *
+ * WATCH_NEW        is being created, and is in no list yet
  * WATCH_EARLY      starts at a revision that this node has not applied yet
  * WATCH_LIVE       has received all that is applied, and gets each new batch
  * WATCH_BEHIND     reads the history, starting at `next`
@@ -34,6 +35,7 @@
 #include "service/watch/watcher.h"
 
 enum watch_phase {
+    WATCH_NEW,
     WATCH_EARLY,
     WATCH_LIVE,
     WATCH_BEHIND,
