@@ -1,4 +1,4 @@
-"""What compare, growth and budget share: options, rounds, medians, tables and plots."""
+"""What compare and budget share: options, rounds, medians and tables."""
 
 import argparse
 import json
@@ -18,7 +18,6 @@ from contextlib import contextmanager
 from sides import Load, Result, Side
 
 MEMORY_FILE_SYSTEMS = {"tmpfs", "ramfs", "devtmpfs"}
-Panels = dict[tuple[str, str], dict[str, dict[int, float]]]  # (title, what x is) -> line -> x -> y
 
 failures: list[str] = []
 
@@ -143,23 +142,6 @@ def print_head(*cells: str) -> None:
     print()
     print_row(*cells)
     print("|---|" + "---:|" * (len(cells) - 1))
-
-
-def plot(panels: Panels, columns: int, path: pathlib.Path) -> None:
-    from matplotlib.figure import Figure
-
-    rows = -(-len(panels) // columns)
-    figure = Figure(figsize=(4 * columns, 3.2 * rows), dpi=80, layout="tight")
-    for number, ((title, label), lines) in enumerate(panels.items(), 1):
-        axis = figure.add_subplot(rows, columns, number, xscale="log", title=title, xlabel=label)
-        for name, points in lines.items():
-            axis.plot(list(points), list(points.values()), marker="o", label=name)
-            axis.set_xticks(list(points), [f"{x:,}" for x in points])
-        axis.minorticks_off()
-        axis.set_ylim(bottom=0)
-        axis.grid(alpha=0.3)
-        axis.legend()
-    figure.savefig(path)
 
 
 def preloading(library: pathlib.Path) -> list[str]:
