@@ -39,6 +39,9 @@ To run a node as a service, use *systemctl enable --now raftkv@NAME*. The unit r
 node after a failure, with no limit on the attempts. Its watchdog terminates the node if the event loop or the disk
 hangs for 30 seconds. *systemctl stop raftkv.target* stops all nodes on the machine, and *systemctl reload raftkv.target* reloads them, but reports no failure.
 
+A unit with *After=raftkv.target* starts when each enabled node is ready or has failed to start. A ready node may not have a leader yet.
+*systemctl clean --what=state raftkv@NAME* deletes that node's data directory. No *systemctl clean* deletes anything in _/etc/raftkv_.
+
 When started as root, *raftkvd* switches to the owner of the data directory before it writes anything. If the directory
 does not exist yet, it uses the owner of the parent directory. You can therefore alternate between running a node in a
 terminal and as a service.

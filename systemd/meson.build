@@ -69,6 +69,7 @@ subdir('user')
 raftkv_units = [raftkv_unit, files('raftkv.target'), backup_unit, files('raftkv-backup@.timer'), archive_unit, renew_unit]
 raftkv_catalog = files('raftkv.catalog')
 install_data('raftkv.target', 'raftkv-backup@.timer', install_dir: unit_directory)
+install_data('multi-user.conf', rename: 'raftkv.conf', install_dir: unit_directory / 'multi-user.target.d')
 install_data('raftkv.preset', rename: '90-raftkv.preset', install_dir: preset_directory)
 install_data('raftkv-client.preset', rename: '90-raftkv-client.preset', install_dir: preset_directory)
 install_data('raftkv.sysusers', rename: 'raftkv.conf', install_dir: sysusers_directory)

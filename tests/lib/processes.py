@@ -31,7 +31,6 @@ ExecStopPost=/bin/sh -c 'echo $EXIT_CODE $EXIT_STATUS > {scripts}/%i.end~ && mv 
 Restart=no
 User=
 StateDirectory=
-ConfigurationDirectory=
 ReadWritePaths={writable}
 """
 

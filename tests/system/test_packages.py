@@ -136,6 +136,51 @@ def test_an_upgrade_restarts_the_running_nodes_of_a_host_one_after_the_other(mak
     wait_until("it leads", stopped.leads)
 
 
+def test_an_upgrade_leaves_a_node_running_that_would_not_start_again(host):
+    valid, invalid = Node("valid", host, clients=5711, peers=5712), Node("invalid", host, clients=6711, peers=6712)
+    for node in valid, invalid:
+        node.configure()
+        node.systemctl("start")
+    drop_in = "/etc/raftkv/invalid.conf.d/history.conf"
+    host.write(drop_in, "[Raft]\nHistorySec=one week\n")
+    needrestart = "do '/etc/needrestart/conf.d/raftkv.conf'; print grep { $ARGV[0] =~ $_ } keys %{$nrconf{override_rc}}"
+    assert [bool(host.run("perl", "-e", needrestart, node.unit)) for node in (valid, invalid)] == [False, True]
+
+    for fault, reason in ("644", "history.conf:2: HistorySec=one week is invalid"), ("600", ""):
+        host.run("chmod", fault, drop_in)
+        before = [valid.show("MainPID"), invalid.show("MainPID")]
+        said = host.complete("dpkg-reconfigure", "raftkv").stderr
+        assert valid.show("MainPID") not in (before[0], "0") and invalid.show("MainPID") == before[1]
+        assert f"{invalid.unit} was not restarted" in said and reason in said
+        host.write(drop_in, "[Raft]\nHistorySec=7d\n")  # only root can read it next
+    wait_until("the journal has it", lambda: "was not restarted" in host.journal("--priority=err", "-t", "raftkv"))
+
+
+def test_a_unit_after_the_target_waits_for_the_nodes_at_boot(host):
+    """One node starts slowly, and another one fails at each attempt."""
+    units = "/etc/systemd/system"
+    slow, failing = Node("slow", host, settings=["Bootstrap=yes"]), Node("failing", host, clients=6711, peers=6712)
+    for node, command in (slow, "sleep 2"), (failing, "false"):
+        node.configure()
+        host.write(f"{units}/{node.unit}.d/start.conf", f"[Service]\nExecStartPre={command}\n")
+        node.systemctl("enable")
+    service = "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=busctl status org.raftkv1.slow\n"
+    dependents = {"ordered": "", "wanting": "Wants=raftkv.target\n"}
+    for name, wants in dependents.items():
+        text = f"[Unit]\n{wants}After=raftkv.target\n{service}[Install]\nWantedBy=multi-user.target\n"
+        host.write(f"{units}/{name}.service", text)
+
+    for name in dependents:
+        host.run("systemctl", "enable", name)
+        host.shut_down()
+        host.boot()
+        wait_until("the boot has ended", lambda: host.show("multi-user.target", "ActiveState") == "active")
+        assert host.show(name, "ActiveState") == "active", host.journal("--boot", f"--unit={name}")
+    slow.configure("MaxConnections=77")
+    host.run("systemctl", "reload", "raftkv.target")
+    wait_until("it has the setting", lambda: "MaxConnections=77 is now in effect" in slow.journal())
+
+
 def test_removing_stops_the_nodes_and_keeps_their_data_and_purging_does_not(host):
     node = Node("alone", host, settings=["Bootstrap=yes"])
     node.configure()
@@ -209,6 +254,12 @@ def test_raftkv_etcd_runs_as_a_service_with_its_environment_file(make_host, pack
     host.run("dpkg-reconfigure", "raftkv-etcd")
     assert host.show(unit, "MainPID") not in (process, "0")
     assert host.run(*client, "get", "key").strip() == "value"
+
+    process = host.show(unit, "MainPID")
+    host.write("/etc/default/raftkv-etcd", 'ETCD_NAME="etcd-1"\nETCD_HEARTBEAT_INTERVAL=soon\n')
+    said = host.complete("dpkg-reconfigure", "raftkv-etcd").stderr
+    assert "was not restarted" in said and "soon" in said and host.show(unit, "MainPID") == process
+    host.write("/etc/default/raftkv-etcd", 'ETCD_NAME="etcd-1"\n')
 
     host.run("apt-get", "-y", "remove", "raftkv-etcd", limit=120)
     assert host.show(unit, "ActiveState") == "inactive"

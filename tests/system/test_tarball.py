@@ -89,6 +89,11 @@ def upgrade(host):
     assert "sudo -i" in follow(host, "## Install or upgrade")
     assert host.show(UNIT, "MainPID") not in (before, "0")
     host.fails("test", "-e", obsolete)
+    before, drop_in = host.show(UNIT, "MainPID"), "/etc/raftkv/conf.d/typo.conf"
+    host.write(drop_in, "[Raft]\nHistorySec=one week\n")
+    assert "typo.conf:2: HistorySec=one week is invalid" in follow(host, "## Install or upgrade")
+    assert host.show(UNIT, "MainPID") == before
+    host.run("rm", drop_in)
     assert_has_the_key(host)
 
 

@@ -154,6 +154,24 @@ def test_the_target_starts_the_nodes_that_are_enabled(host, make_node):
     enabled.host.run("systemctl", "stop", "raftkv.target")
 
 
+def test_cleaning_an_instance_leaves_what_the_others_use(host, make_node):
+    trial = make_node("trial", host, settings=["Bootstrap=yes"], clients=5711, peers=5712)
+    trial.configure()
+    trial.systemctl("start")
+    trial.systemctl("stop")
+    shared = ["/etc/raftkv", "/var/lib/raftkv", "/var/backups/raftkv", "/run/raftkv-singleton"]
+    files = [f"{directory}/of-another-instance" for directory in shared]
+    for file in files:
+        host.write(file, "")
+    units = host.run("systemctl", "list-unit-files", "--no-legend", "raftkv*").splitlines()
+    units = [line.split()[0].replace("@", "@trial") for line in units]
+    assert {trial.unit, "raftkv-singleton@trial.service"} < set(units)
+    for unit in units:
+        host.run("systemctl", "clean", "--what=all", unit, ok=(0, 1))
+    host.run("rm", *files)
+    host.run("test", "!", "-e", "/var/lib/raftkv/trial")
+
+
 def test_one_file_and_one_command_change_all_running_nodes(host, make_node):
     file = "/etc/raftkv/conf.d/history.conf"
     change, _ = blocks(section("docs/guide/running.md", "## Change a setting"), "sh")

@@ -44,8 +44,11 @@ bool run_file_exists(const char *unit, const char *suffix) {
 
 int run_file_lock(const char *unit, const char *suffix) {
     _cleanup_free_ char *path = path_of(unit, suffix);
-    int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    int fd;
 
+    if (mkdir(RUN_DIRECTORY, 0755) < 0 && errno != EEXIST)
+        return -errno;
+    fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0)
         return -errno;
     /* The generator takes it for a moment. */
