@@ -56,6 +56,19 @@ def form(line):
     return " ".join(re.sub(r"\d+([.,]\d+)*", "N", line).split())
 
 
+def assert_demo_is_complete(output):
+    """The output of scripts/demo has each step that README promises, and its result."""
+    steps = [
+        r"busctl .* AddVoter .*\nt \d+",
+        r'busctl .* TransferLeadership s nodeB\ns "nodeB"',
+        r"demo.py put from-protobuf forwarded\n.* get from-protobuf\nforwarded",
+        r"\$ (systemctl )?kill .*\n.* put after-the-crash written\nrevision \d+",
+        r"echo equal\nequal",
+    ]
+    for step in steps:
+        assert re.search(step, output), f"{step} is missing in:\n{output}"
+
+
 def journal_fields():
     """Of each kind of message in the journal: its id, and the names of its fields, as raftkvd(8) says."""
     listed = re.findall(r"^_([0-9a-f]{32})_\n\t(.*)$", section("man/raftkvd.8.scd", "# JOURNAL"), re.MULTILINE)

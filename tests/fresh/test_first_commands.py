@@ -1,4 +1,4 @@
-"""README's two commands in new root file systems, from a download without .git, with a container's rights."""
+"""README's first commands in new root file systems, from a download, with a container's rights."""
 
 import os
 import re
@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 import ubuntu
-from documents import REPOSITORY, blocks, commands, section
+from documents import REPOSITORY, assert_demo_is_complete, blocks, commands, section
 from lib.cluster import free_port, make_directory
 from lib.other_systems import bootstrap
 from lib.rights import needs_namespaces
@@ -91,18 +91,21 @@ def first_command(number):
     return command
 
 
-def test_the_quick_start_leads_to_a_put_and_a_get(system):
+def test_the_quick_start_leads_to_a_put_and_a_get_and_the_demo_reuses_it(system):
     """The ports are others, because the network is the machine's."""
     start = f"{first_command(0)} --ports={free_port()},{free_port()},{free_port()}"
     follow = "sed -n '/^raftkv is running/,$s/^    //p' /tmp/printed | bash -e"
     for what in "the quick start", "its second run":
-        *_, put, get, python, stop = system.measure(what, f"{start} | tee /tmp/printed | tail; {follow}")
+        *_, put, get, python, busctl, stop = system.measure(what, f"{start} | tee /tmp/printed | tail; {follow}")
         assert put.startswith("revision ") and get == python == "hello"
-        assert stop.startswith("raftkv has stopped")
+        assert busctl.startswith('st "hello" ') and stop.startswith("raftkv has stopped")
+    demo = system.measure("the demo", first_command(1))
+    assert "ninja: no work to do." in demo
+    assert_demo_is_complete("\n".join(demo))
 
 
 def test_the_short_run_and_the_tests_of_the_python_package_pass(system):
-    *_, left_out, totals = system.measure("the short run", first_command(1))
+    *_, left_out, totals = system.measure("the short run", first_command(2))
     assert left_out.endswith("scripts/test all")
     assert re.fullmatch(r"\d{3,} passed, 0 failed, \d skipped", totals)
     [version] = system.run(f"{system.python} --version", system.user)

@@ -1,13 +1,13 @@
 """scripts/demo where systemd runs the machine: its nodes are units, and nothing of it is left."""
 
 import re
-from pathlib import Path
 
 import pytest
 
+from documents import REPOSITORY, assert_demo_is_complete
 from hosts import wait_until
 
-DEMO = Path(__file__).resolve().parents[2] / "scripts/demo"
+SOURCES = ["scripts/demo", "proto/raftkv.proto", "examples/python/demo.py", "examples/python/raftkv_client.py"]
 LIMIT = 180  # seconds
 
 
@@ -15,7 +15,8 @@ LIMIT = 180  # seconds
 def demo(hosts):
     """Runs the demo with the programs and the unit of the packages, and returns what it printed."""
     host = hosts[0]
-    host.write("/root/demo/scripts/demo", DEMO.read_text())
+    for name in SOURCES:
+        host.write(f"/root/demo/{name}", (REPOSITORY / name).read_text())
     host.run(
         "sh", "-ec",
         """
@@ -41,7 +42,7 @@ def test_the_demo_runs_its_nodes_as_units_and_leaves_nothing(hosts, demo):
     said = demo()
     assert "systemctl start raftkv-demo@nodeA" in said
     assert "systemctl kill" in said and "systemd brings it back" in said
-    assert "\nequal\n" in said
+    assert_demo_is_complete(said)
     assert_nothing_is_left(hosts[0])
 
 

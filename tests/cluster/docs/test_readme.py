@@ -1,13 +1,15 @@
 """What README.md and docs/ tell to do without packages, and beside the configuration, is done, and gives what it shows.
 Nodes from packages are a system test; what manual-recovery.md says is done by test_disaster.py."""
 
+import os
 import re
 import socket
+import subprocess
 from pathlib import Path
 
 import pytest
 
-from documents import REPOSITORY, STATUS_ON_TERMINAL, blocks, commands, form, section
+from documents import REPOSITORY, STATUS_ON_TERMINAL, assert_demo_is_complete, blocks, commands, form, section
 from lib.cluster import BUILD, RAFTKVD, assert_no_complaint, free_port, run
 from lib.rights import refusal_of
 from lib.shell import Shell
@@ -67,15 +69,15 @@ def path_without(directory, program):
 
 
 def test_the_first_command_starts_a_node_and_can_be_repeated(directory):
-    [(_, start, shown)], [(_, test, _)] = map(commands, blocks(section("README.md", "## Try it"), "console"))
-    assert test == "scripts/test"
+    [(_, start, shown)], *others = map(commands, blocks(section("README.md", "## Try it"), "console"))
+    assert [command for [(_, command, _)] in others] == ["scripts/demo", "scripts/test"]
     port = free_port()
     start += f" --built='{BUILD}' --ports={port},{free_port()},{free_port()}"
     with quickstart_shell(directory) as shell:
         fresh = shell.run(f"PATH={path_without(directory, 'etcdctl')} {start}")
         assert [form(line.replace(f" --endpoints=127.0.0.1:{port}", "")) for line in fresh] == list(map(form, shown))
         printed = shell.run(start)
-        put, get, python, etcdctl, stop = [line for line in printed if line.startswith(" ")]
+        put, get, python, etcdctl, busctl, stop = [line for line in printed if line.startswith(" ")]
         assert shell.run(put)[0].startswith("revision ")
         assert shell.run(start) == printed
         assert shell.run(stop)[0].startswith("raftkv has stopped.")
@@ -87,7 +89,34 @@ def test_the_first_command_starts_a_node_and_can_be_repeated(directory):
         assert shell.run(get) == ["hello"]
         assert SANITIZED or shell.run(python) == ["hello"]  # python3 lacks the sanitizer's runtime
         assert shell.run(etcdctl) == ["greeting", "hello"]
+        assert shell.run(busctl)[0].startswith('st "hello" ')
+        shell.run("kill -KILL $(< build-quickstart/pid)")
+        command_line = f"/proc/{(directory / 'build-quickstart/pid').read_text().strip()}/cmdline"
+        wait_until("the node has exited", lambda: not run("cat", command_line).stdout)
+        assert shell.run(start) == printed
+        shell.run(stop)
+        assert "Connection refused" in shell.run(f"{busctl} || true")[0], "the bus still runs"
     assert_no_complaint((directory / "build-quickstart/node.log").read_text())
+
+
+@pytest.mark.parametrize(("missing", "hint"), [("dbus-daemon", "bus.log"), ("busctl", "install busctl")])
+def test_the_first_command_starts_a_node_without_a_bus(directory, missing, hint):
+    start = f"scripts/quickstart --built='{BUILD}' --ports={free_port()},{free_port()}"
+    with quickstart_shell(directory) as shell:
+        printed = shell.run(f"PATH={path_without(directory, missing)} {start}")
+        assert hint in printed[-3] and not any(" call " in line for line in printed)
+        assert shell.run(printed[1])[0].startswith("revision ")
+
+
+@pytest.mark.skipif(
+    Path("/run/systemd/system").exists() and os.geteuid() == 0, reason="needs a machine where it starts no units"
+)
+def test_the_demo_shows_what_readme_promises(directory):
+    others = {"RAFTKV_ENDPOINTS": "127.0.0.1:1", "RAFTKV_TLS": "/nonexistent", "RAFTKV_USER": "me"}
+    variables = {**os.environ, **others, "TMPDIR": str(directory)}
+    said = subprocess.check_output([REPOSITORY / "scripts/demo", f"--built={BUILD}"], env=variables, text=True)
+    assert_demo_is_complete(said)
+    assert not list(directory.glob("raftkv-demo.*"))
 
 
 def test_the_first_command_keeps_nothing_from_a_mistake(directory):
@@ -126,10 +155,10 @@ def test_the_printed_python_command_logs_in_only_if_the_node_knows_the_user(dire
     client = f"RAFTKV_USER= build-quickstart/raftkvctl --endpoints=127.0.0.1:{port}"
     with quickstart_shell(directory) as shell:
         shell.run("echo secret > token; export RAFTKV_USER=me RAFTKV_PASSWORD_FILE=token")
-        assert shell.run(f"{start} | grep greeting | sh")[1:] == ["hello", "hello"]
+        assert shell.run(f"{start} | grep greeting | grep -v busctl | sh")[1:] == ["hello", "hello"]
         for command in "user set me all", "user token me > token", "role set all administer read-write:":
             shell.run(f"{client} {command}")
-        assert shell.run(f"{start} | grep greeting | sh")[1:] == ["hello", "hello"]
+        assert shell.run(f"{start} | grep greeting | grep -v busctl | sh")[1:] == ["hello", "hello"]
 
 
 def test_three_nodes_without_packages_do_what_is_shown(directory):
