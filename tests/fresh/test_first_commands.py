@@ -91,12 +91,13 @@ def first_command(number):
     return command
 
 
-def test_the_quick_start_leads_to_a_put_and_a_get_and_the_demo_reuses_it(system):
+def test_the_quick_start_serves_and_the_demo_reuses_its_build(system):
     """The ports are others, because the network is the machine's."""
     start = f"{first_command(0)} --ports={free_port()},{free_port()},{free_port()}"
     follow = "sed -n '/^raftkv is running/,$s/^    //p' /tmp/printed | bash -e"
     for what in "the quick start", "its second run":
-        *_, put, get, python, busctl, stop = system.measure(what, f"{start} | tee /tmp/printed | tail; {follow}")
+        lines = system.measure(what, f"{start} | tee /tmp/printed | tail; {follow}")
+        *_, put, get, python, busctl, stop = lines
         assert put.startswith("revision ") and get == python == "hello"
         assert busctl.startswith('st "hello" ') and stop.startswith("raftkv has stopped")
     demo = system.measure("the demo", first_command(1))

@@ -111,7 +111,7 @@ def test_an_upgrade_is_undone_and_repeated_under_writes_with_a_lock_and_a_single
         change_release(unit, released)
         assert_is_unchanged(members, web)
         first.run("raftkvctl", "check", "/root/new.backup")
-        assert "unknown key LogWrites=" in first.journal("--unit=raftkv@*")
+        assert ("unknown key LogWrites=" in first.journal("--unit=raftkv@*")) == (old == RELEASE_0_6)
         # A release before 0.5.0 lacks this unit, and leaves it active without a socket.
         socket = first.show("raftkv-rotate.socket", "FragmentPath")
         first.run("sh", "-c", f"rm {socket}; systemctl daemon-reload")
