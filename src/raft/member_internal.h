@@ -166,6 +166,12 @@ struct sync_times {
         uint64_t number, at, pause_ms;
         uint64_t tolerated_ms; /* during the pause, a leader waits out shorter stalls of its disk */
     } handover;
+    /* How this member's disk did when it began to lead in `term`. */
+    struct first_syncs {
+        uint64_t term, count;
+        uint32_t median_us; /* of the last few of them */
+        bool has_stalled;
+    } first;
     uint64_t stalled_term; /* the last in which this member began to hand over because of a stall */
 };
 
@@ -482,6 +488,7 @@ uint64_t sync_times_usual(const struct member *member);
 /* Leader: whether it waits out the stall of its disk, because earlier handovers have not helped. */
 bool sync_times_tolerate_stall(const struct member *member);
 /* Leader: it gives up leadership because its disk stalls. Retries in one term count once. */
+void sync_times_note_stall(struct member *member);
 void sync_times_note_stall_handover(struct member *member);
 void sync_times_asked(struct member *member, uint64_t from,
                       const Raftkv__V1__SyncTimeRequest *request);

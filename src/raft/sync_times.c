@@ -9,7 +9,8 @@
  * 3. A voter wins the comparison if it could clearly commit a write before the leader's disk has
  * it.
  * 4. A voter that keeps winning is the successor, to which withdrawal.c transfers leadership.
- * 5. A pause follows. Requests and responses carry it, so that it binds every later leader.
+ * 5. A pause follows. Requests and responses carry it, so that it binds every later leader. It
+ *    grows only if that leader's disk is slow from the start.
  *
  * No write counts in two comparisons, so neither one stall nor noise can win many in a row.
  */
@@ -35,6 +36,10 @@ enum {
     PAUSE_MAX_MS = 3600 * 1000,
     HELPED_MS = 600 * 1000, /* it has helped if no other follows for this long after its pause */
 };
+
+/* A handover has also helped if a leader's first syncs were HELPED_FACTOR times faster than its
+ * disk is now. They span this time, and include one after that of the barrier. */
+enum { FIRST_ELECTION_TIMEOUTS = 2, FIRST_SYNCS_MIN = 2, HELPED_FACTOR = 2 };
 
 /* A handover because of a stall starts the same pause. But a stall may be a hang, so the pause
  * covers only stalls that are not much longer than those which handovers have failed to end. */
@@ -182,18 +187,59 @@ static bool may_succeed(const struct member *member, const struct sender *voter)
            voter->syncs.score == SCORE_NEEDED && transferring_is_harmless(member, voter->id);
 }
 
+/* Returns NULL if a sync or stall that has lasted this long began too late to be among them. */
+static struct first_syncs *find_first_syncs(struct member *member, uint64_t age_ms) {
+    struct first_syncs *first = &member->sync_times.first;
+    uint64_t span = FIRST_ELECTION_TIMEOUTS * (uint64_t)member->election_timeout;
+
+    if (first->term != member->raft.current_term)
+        *first = (struct first_syncs){.term = member->raft.current_term};
+    if (first->count < FIRST_SYNCS_MIN)
+        return first;
+    return member_now(member) - member->office_since < span + age_ms ? first : NULL;
+}
+
+static void note_sync(struct member *member, uint64_t ran_us) {
+    struct first_syncs *first = find_first_syncs(member, ran_us / 1000);
+
+    if (!first)
+        return;
+    first->median_us = median(member, MIN(first->count, USUAL_SAMPLES));
+    first->count++;
+}
+
+void sync_times_note_stall(struct member *member) {
+    struct first_syncs *first = find_first_syncs(member, member->withdrawal.disk.stall_ms);
+
+    if (first)
+        first->has_stalled = true;
+}
+
+/* Whether this leader's disk did well at first, so that its present trouble is a new one. */
+static bool handover_has_helped(const struct member *member) {
+    const struct first_syncs *first = &member->sync_times.first;
+    uint64_t stall_ms = member->withdrawal.disk.stall_ms;
+    uint64_t trouble_us = stall_ms > 0 ? stall_ms * 1000 : member->sync_times.median_us;
+
+    if (first->term != member->raft.current_term || first->count < FIRST_SYNCS_MIN)
+        return false;
+    return !first->has_stalled && HELPED_FACTOR * (uint64_t)first->median_us < trouble_us;
+}
+
 static bool is_paused(const struct member *member) {
     const struct disk_handover *last = &member->sync_times.handover;
+    uint64_t age = member_now(member) - last->at;
 
-    return member_now(member) - last->at < last->pause_ms;
+    return age < last->pause_ms && (age < PAUSE_MIN_MS || !handover_has_helped(member));
 }
 
 static void begin_pause(struct member *member) {
     struct disk_handover *last = &member->sync_times.handover;
     struct disk_handover next = {last->number + 1, member_now(member), PAUSE_MIN_MS, 0};
     uint64_t tolerated = MAX(last->tolerated_ms, STALL_FACTOR * member->withdrawal.disk.stall_ms);
+    bool is_recent = last->pause_ms > 0 && next.at - last->at < last->pause_ms + HELPED_MS;
 
-    if (last->pause_ms > 0 && next.at - last->at < last->pause_ms + HELPED_MS) {
+    if (is_recent && !handover_has_helped(member)) {
         next.pause_ms = MIN(PAUSE_FACTOR * last->pause_ms, PAUSE_MAX_MS);
         next.tolerated_ms = MIN(tolerated, hang_ms(member));
     }
@@ -203,8 +249,9 @@ static void begin_pause(struct member *member) {
 bool sync_times_tolerate_stall(const struct member *member) {
     const struct sync_times *times = &member->sync_times;
 
-    return is_paused(member) && times->stalled_term != member->raft.current_term &&
-           member->withdrawal.disk.stall_ms < times->handover.tolerated_ms;
+    if (times->stalled_term == member->raft.current_term || handover_has_helped(member))
+        return false;
+    return is_paused(member) && member->withdrawal.disk.stall_ms < times->handover.tolerated_ms;
 }
 
 void sync_times_note_stall_handover(struct member *member) {
@@ -307,6 +354,8 @@ void member_time_write(struct member *member, uint64_t ran_us, uint64_t waited_u
     uint64_t sample = leads ? ran_us - MIN(waited_us, ran_us) : ran_us;
 
     times->samples[times->count++ % SYNC_SAMPLES] = MAX(MIN(sample, UINT32_MAX), 1);
+    if (leads)
+        note_sync(member, ran_us);
     /* After a write that took at least the usual time, a faster voter has its entries already. */
     if (leads && now_us(member) - times->compared_at_us >= INTERVAL_US &&
         median(member, 1) >= median_since_comparison(member))

@@ -437,5 +437,7 @@ void member_set_disk(struct member *member, const struct member_disk *disk) {
         disk->blocks_writes != withdrawal->disk.blocks_writes)
         member_changed(member);
     withdrawal->disk = *disk;
+    if (disk->stall_ms > 0 && member_is_leader(member))
+        sync_times_note_stall(member);
     update_reported_delay(withdrawal);
 }
