@@ -127,7 +127,8 @@ The copies stay when you remove a key from a drop-in. To return to the default, 
 
 *Join*=
 	The peer addresses of a cluster to join if the data directory is empty: 1 to 16 _HOST:PORT_ entries, separated by
-	spaces. The node tries them in turn until it finds the leader, and repeats its request every few seconds. The leader's
+	spaces. The node tries them in turn until it finds the leader, and repeats its request every few seconds. A _HOST_ may be a
+	name with the addresses of all machines, including this one. The leader's
 	_AllowJoin_= determines the result. A member without a leader looks for the other members at these addresses, so that
 	all of them can move at once. The setting cannot be combined with _Bootstrap=yes_. Default: none.
 

@@ -174,7 +174,11 @@ struct host {
     /* Contacts the node at an address and learns who it is; gives up after timeout_ms. */
     void (*identify)(struct host *host, const char *address, uint64_t timeout_ms,
                      identify_cb callback, void *data);
-    /* Tells the node at an address who this node is and where; gives up after timeout_ms. */
+    /* Like identify(), for a name that may stand for several nodes: asks a random one of them. */
+    void (*search)(struct host *host, const char *address, uint64_t timeout_ms,
+                   identify_cb callback, void *data);
+    /* Tells the node at an address who this node is and where; gives up after timeout_ms. If the
+     * name stands for several nodes, a node without a cluster looks for one that has a leader. */
     void (*announce)(struct host *host, const char *address, uint64_t timeout_ms,
                      announce_cb callback, void *data);
 

@@ -124,6 +124,8 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *buffer) {
     }
     c->received += (uint64_t)size;
     c->network->received += (uint64_t)size;
+    if (c->events->arrived)
+        c->events->arrived(c);
     receive(c, (const uint8_t *)buffer->base, (size_t)size);
     /* What is put off is not added to. */
     if (c->secure.waiting.size > 0)

@@ -16,6 +16,9 @@ struct connection;
 struct connection_events {
     /* A whole frame; valid during the call. */
     void (*frame)(struct connection *connection, const uint8_t *frame, size_t size);
+    /* Bytes have arrived, even if they complete no TLS record. It must not close the connection.
+     * May be NULL. */
+    void (*arrived)(struct connection *connection);
     /* Input remains in memory after a read. May be NULL. */
     void (*holds_input)(struct connection *connection);
     /* A frame that is longer than allowed was announced. Nothing more is delivered. */

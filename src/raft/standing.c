@@ -17,10 +17,12 @@ static uint32_t key_of(uint64_t id, const char *name) {
     return crc32c((uint32_t)(id >> 48), name, strlen(name));
 }
 
-static uint64_t digest_of(const struct server *server) {
-    uint32_t address = crc32c(0, server->peer_address, strlen(server->peer_address));
+static uint64_t digest_without_vote(uint64_t id, const char *name, const char *address) {
+    return (uint64_t)key_of(id, name) << 32 | (uint32_t)(crc32c(0, address, strlen(address)) << 1);
+}
 
-    return (uint64_t)key_of(server->id, server->name) << 32 | (uint32_t)(address << 1) |
+static uint64_t digest_of(const struct server *server) {
+    return digest_without_vote(server->id, server->name, server->peer_address) |
            (server_is_to_vote(server) ? VOTES : 0);
 }
 
@@ -74,6 +76,12 @@ bool standing_is_of_clone(const struct standing *other, const struct identity *o
 
 bool standing_lists_voter(const struct standing *standing, uint64_t id, const char *name) {
     return find_digest(standing, key_of(id, name)) & VOTES;
+}
+
+bool standing_lists_address(const struct standing *standing, const struct identity *node) {
+    uint64_t wanted = digest_without_vote(node->member_id, node->name, node->peer_address);
+
+    return (find_digest(standing, wanted >> 32) & ~(uint64_t)VOTES) == wanted;
 }
 
 size_t standing_voters(const struct standing *standing) {

@@ -43,4 +43,6 @@ bool standings_differ_by_demotion(const struct standing *earlier, const struct s
 bool standing_is_of_clone(const struct standing *other, const struct identity *own);
 /* For both, a member that is being promoted counts as a voter. */
 bool standing_lists_voter(const struct standing *standing, uint64_t id, const char *name);
+/* Whether it lists that node at the address which the node advertises. */
+bool standing_lists_address(const struct standing *standing, const struct identity *node);
 size_t standing_voters(const struct standing *standing);

@@ -824,7 +824,7 @@ void network_attach(struct host *host) {
     host->link_epoch = host_link_epoch;
     host->hears = host_hears;
     host->set_peers = host_set_peers;
-    host->identify = host_identify;
+    host->identify = host->search = host_identify;
     host->announce = host_announce;
 }
 

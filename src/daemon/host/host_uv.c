@@ -150,6 +150,16 @@ static void host_identify(struct host *base, const char *address, uint64_t timeo
     callback(data, NULL, &failure);
 }
 
+static void host_search(struct host *base, const char *address, uint64_t timeout_ms,
+                        identify_cb callback, void *data) {
+    struct host_uv *host = self(base);
+
+    if (host->links)
+        links_search(host->links, address, timeout_ms, callback, data);
+    else
+        host_identify(base, address, timeout_ms, callback, data);
+}
+
 static void host_announce(struct host *base, const char *address, uint64_t timeout_ms,
                           announce_cb callback, void *data) {
     struct host_uv *host = self(base);
@@ -187,6 +197,7 @@ void host_uv_init(struct host_uv *host, uv_loop_t *loop, void (*fatal)(const cha
                 .hears = host_hears,
                 .set_peers = host_set_peers,
                 .identify = host_identify,
+                .search = host_search,
                 .announce = host_announce,
                 .fatal = host_fatal,
             },

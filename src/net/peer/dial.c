@@ -64,6 +64,8 @@ struct dial {
     bool plain[HOST_ADDRESSES_MAX]; /* speaks no TLS, and need not */
     struct attempt *greeted;        /* the one that hello was said to */
     void (*finished)(void *data);   /* after dial_finish() */
+    bool gets_receipts;
+    bool was_rejected, was_left_waiting; /* at any of the addresses */
 };
 
 static void move(struct dial *dial, enum state state) {
@@ -106,12 +108,22 @@ struct dial *dial_close(struct dial *dial) {
     return NULL;
 }
 
+static bool was_rejected(const struct dial *dial) {
+    for (size_t i = 0; dial->connector && i < HOST_ADDRESSES_MAX; i++)
+        if (dial->connector->errors[i] == -ECONNREFUSED)
+            return true;
+    return dial->was_rejected;
+}
+
 /* Ends it and tells the owner. */
 static void fail(struct dial *dial, const struct failure *failure) {
     void (*failed)(void *data, const struct failure *failure) = dial->options.failed;
     void *data = dial->options.data;
     const struct failure reason = *failure;
 
+    if (dial->options.rejected && dial->state != STATE_UP && !dial->was_left_waiting &&
+        was_rejected(dial))
+        dial->options.rejected(data);
     dial_close(dial);
     failed(data, &reason);
 }
@@ -141,6 +153,7 @@ static void fail_attempt(struct attempt *attempt, const struct failure *failure)
         return;
     }
     keep_failure(dial, failure);
+    dial->was_rejected = true;
     give_up(dial);
     move(dial, STATE_CONNECTING);
     try_addresses(dial);
@@ -178,6 +191,7 @@ static void on_deadline(struct deadline *deadline) {
                                                : "no answer to the hello",
              (unsigned long long)dial->allowed_ms);
     set_unreachable(dial, reason, &failure);
+    dial->was_left_waiting |= dial->state == STATE_GREETING;
     if (dial->failure.code && dial->failure.code != ERROR_UNAVAILABLE)
         failure = dial->failure;
     fail(dial, &failure);
@@ -195,6 +209,7 @@ static void say_hello(struct attempt *attempt) {
     hello_put_identity(&identity, dial->options.self);
     hello.identity = &identity;
     hello.purpose = dial->options.purpose;
+    hello.wants_receipts = hello.purpose == RAFTKV__V1__LINK_PURPOSE__LINK_PURPOSE_MEMBER;
     hello.to_member_id = dial->options.expected;
     hello.to_name = without_const(dial->options.expected_name ?: "");
     hello.to_address = without_const(dial->options.expected_address ?: "");
@@ -230,10 +245,16 @@ static void take_welcome(struct attempt *attempt, const Raftkv__V1__Welcome *wel
         fail_attempt(attempt, &named);
         return;
     }
-    stop_connecting(dial);
-    move(dial, STATE_UP);
     if (announcing)
         hello_get_announced(welcome->announced, &announced);
+    if (dial->options.accepts &&
+        !dial->options.accepts(dial->options.data, &identity, announcing ? &announced : NULL)) {
+        fail_unreachable(attempt, "the node there cannot help");
+        return;
+    }
+    stop_connecting(dial);
+    move(dial, STATE_UP);
+    dial->gets_receipts = welcome->sends_receipts && dial->options.receipt;
     dial->options.up(dial->options.data, &identity, announcing ? &announced : NULL);
 }
 
@@ -255,17 +276,18 @@ static void take_refusal(struct attempt *attempt, const Raftkv__V1__Refusal *ref
 
 static void on_frame(struct connection *connection, const uint8_t *data, size_t size) {
     struct attempt *attempt = container_of(connection, struct attempt, connection);
+    const struct dial *dial = attempt->dial;
     ARENA_ON_STACK(arena, 1024);
-    Raftkv__V1__LinkFrame *frame = NULL;
     const char *reason;
+    Raftkv__V1__LinkFrame *frame = hello_unpack_frame(&arena, data, size, &reason);
+    unsigned body = frame ? frame->body_case : RAFTKV__V1__LINK_FRAME__BODY__NOT_SET;
 
-    /* The receiver of a link sends nothing after its welcome. */
-    if (attempt->dial->state == STATE_GREETING)
-        frame = hello_unpack_frame(&arena, data, size, &reason);
-    if (frame && frame->body_case == RAFTKV__V1__LINK_FRAME__BODY_WELCOME)
+    if (dial->state == STATE_GREETING && body == RAFTKV__V1__LINK_FRAME__BODY_WELCOME)
         take_welcome(attempt, frame->welcome);
-    else if (frame && frame->body_case == RAFTKV__V1__LINK_FRAME__BODY_REFUSAL)
+    else if (dial->state == STATE_GREETING && body == RAFTKV__V1__LINK_FRAME__BODY_REFUSAL)
         take_refusal(attempt, frame->refusal);
+    else if (dial->gets_receipts && body == RAFTKV__V1__LINK_FRAME__BODY_RECEIPT)
+        dial->options.receipt(dial->options.data);
     else
         fail_foreign(attempt);
 }
@@ -430,6 +452,7 @@ static void on_connector_ready(uv_poll_t *handle, int status, int ready) {
 static void on_next(struct deadline *deadline) {
     struct dial *dial = container_of(deadline, struct dial, next);
 
+    dial->was_left_waiting |= dial->greeted != NULL;
     if (dial->greeted)
         fail_unreachable(dial->greeted, "no answer to the hello");
     else if (dial->poll)
@@ -440,8 +463,12 @@ static void on_next(struct deadline *deadline) {
 
 static int start_connector(struct dial *dial, const struct host_addresses *found) {
     _cleanup_free_ struct connector_poll *poll = xcalloc(1, sizeof *poll);
-    int r = connector_new(found, dial->port, &dial->connector);
+    struct host_addresses rotated = *found;
+    int r;
 
+    for (size_t i = 0; i < found->count; i++)
+        rotated.addresses[i] = found->addresses[(dial->options.first + i) % found->count];
+    r = connector_new(&rotated, dial->port, &dial->connector);
     poll->network = dial->options.network;
     if (r == 0)
         r = uv_poll_init(poll->network->loop, &poll->handle, dial->connector->fd);
@@ -509,6 +536,10 @@ struct dial *dial_start(const struct dial_options *options) {
 
 struct connection *dial_connection(struct dial *dial) {
     return &dial->greeted->connection;
+}
+
+bool dial_gets_receipts(const struct dial *dial) {
+    return dial->gets_receipts;
 }
 
 void dial_finish(struct dial *dial, void (*finished)(void *data)) {

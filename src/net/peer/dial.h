@@ -20,7 +20,12 @@ struct dial_options {
     /* Its name and address in the configuration, or NULL. They must outlive the dial. */
     const char *expected_name, *expected_address;
     uint64_t timeout_ms; /* for its name, and again from there to the welcome */
+    uint64_t first;      /* the place of the address to begin with, modulo their number */
 
+    /* Whether this welcome ends the dial; otherwise the other addresses have their turn. May be
+     * NULL. */
+    bool (*accepts)(void *data, const struct identity *identity,
+                    const struct announce_reply *announced);
     /* The welcome came; with the answer, for purpose ANNOUNCE, and otherwise NULL. Until the dial
      * is closed, the connection may be used to send. */
     void (*up)(void *data, const struct identity *identity, const struct announce_reply *announced);
@@ -34,6 +39,11 @@ struct dial_options {
     /* Precedes failed() if the node has refused with its identity. It must not close the dial. May
      * be NULL. */
     void (*refused)(void *data, const struct identity *by);
+    /* Precedes failed() if a connection or hello was refused or closed, and no hello was left
+     * waiting, as a paused node would leave it. It must not close the dial. May be NULL. */
+    void (*rejected)(void *data);
+    /* Bytes have reached the node. Needed for purpose MEMBER. */
+    void (*receipt)(void *data);
     /* As events->distrusted() of a connection. Needed if the dial stays open after up(). */
     void (*distrusted)(void *data);
     void *data;
@@ -44,6 +54,8 @@ struct dial *dial_start(const struct dial_options *options);
 struct dial *dial_close(struct dial *dial);
 /* Of a dial that is up. */
 struct connection *dial_connection(struct dial *dial);
+/* Whether the node has promised receipts in its welcome. */
+bool dial_gets_receipts(const struct dial *dial);
 /* Closes a dial that is up, as connection_finish() does. When finished() is called, the dial is
  * gone, and a receiver that is alive has read everything. */
 void dial_finish(struct dial *dial, void (*finished)(void *data));

@@ -125,6 +125,7 @@ static void welcome(struct link_in *link, uint32_t protocol,
     }
     message.identity = &identity;
     message.protocol = protocol;
+    message.sends_receipts = link->sends_receipts;
     frame.body_case = RAFTKV__V1__LINK_FRAME__BODY_WELCOME;
     frame.welcome = &message;
     connection_send(&link->connection, &frame.base);
@@ -206,9 +207,34 @@ static void take_hello(struct link_in *link, const Raftkv__V1__Hello *hello) {
     deadline_stop(&link->deadline);
     move(link, LINK_IN_UP);
     link->member_id = from.member_id;
+    link->incarnation = from.incarnation;
+    link->sends_receipts = hello->wants_receipts;
+    link->arrived_at = link->receipt_at = uv_now(link->links->network.loop);
     strcpy(link->peer_address, from.peer_address);
     welcome(link, protocol, NULL);
     links_incoming_up(link->links, link);
+}
+
+/* ---- receipts ---- */
+
+static void on_arrived(struct connection *connection) {
+    struct link_in *link = container_of(connection, struct link_in, connection);
+    Raftkv__V1__LinkFrame frame = RAFTKV__V1__LINK_FRAME__INIT;
+
+    if (link->state != LINK_IN_UP || !link->sends_receipts)
+        return;
+    link->arrived_at = uv_now(link->links->network.loop);
+    if (link->arrived_at - link->receipt_at < RECEIPT_MS)
+        return;
+    link->receipt_at = link->arrived_at;
+    frame.body_case = RAFTKV__V1__LINK_FRAME__BODY_RECEIPT;
+    frame.receipt = true;
+    connection_send(connection, &frame.base);
+}
+
+bool link_in_is_silent(const struct link_in *link) {
+    return link->sends_receipts &&
+           uv_now(link->links->network.loop) - link->arrived_at >= PING_OVERDUE_MS;
 }
 
 /* ---- messages ---- */
@@ -271,6 +297,8 @@ static void take_frame(struct link_in *link, const uint8_t *data, size_t size) {
         reject(link, reason);
         return;
     }
+    if (link->sends_receipts && frame->body_case == RAFTKV__V1__LINK_FRAME__BODY_PING)
+        return; /* on_arrived() has answered it */
     if (link->state == LINK_IN_GREETING && frame->body_case == RAFTKV__V1__LINK_FRAME__BODY_HELLO)
         take_hello(link, frame->hello);
     else if (link->state == LINK_IN_UP && frame->body_case == RAFTKV__V1__LINK_FRAME__BODY_FRAGMENT)
@@ -374,6 +402,7 @@ static void on_closed(struct connection *connection) {
 
 static const struct connection_events events = {
     .frame = on_frame,
+    .arrived = on_arrived,
     .holds_input = on_part,
     .too_large = on_too_large,
     .damaged = on_damaged,

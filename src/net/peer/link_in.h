@@ -22,8 +22,13 @@ struct link_in {
     struct origin_check *origin;        /* while the first frame waits for it ... */
     struct buffer first_frame;          /* ... in here */
     char address[64];                   /* of the other side */
+    uint64_t incarnation;               /* of the member */
+    bool sends_receipts;                /* see liveness.h */
+    uint64_t arrived_at, receipt_at;    /* of the last bytes, and of the last receipt */
 };
 
 /* Accepts what waits at the listener. */
 void link_in_accept(struct links *links);
+/* Whether the member has promised pings, and has not even sent those. */
+bool link_in_is_silent(const struct link_in *link);
 void link_in_close(struct link_in *link);

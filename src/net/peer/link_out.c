@@ -60,7 +60,23 @@ static void start_epoch(struct link_out *link) {
     link->room = 0;
 }
 
+/* All links are watched at the same moments, so that an idle node wakes up less often. */
+static void plan_watch(struct link_out *link) {
+    struct network *network = &link->links->network;
+
+    deadline_start(network, &link->watch, WATCH_MS - uv_now(network->loop) % WATCH_MS);
+}
+
+/* After a welcome or a receipt. */
+static void restart_liveness(struct link_out *link) {
+    link->liveness_probe = dial_close(link->liveness_probe);
+    link->liveness.state = LIVENESS_UNCHECKED;
+    if (dial_gets_receipts(link->dial))
+        liveness_confirm(&link->liveness, uv_now(link->links->network.loop));
+}
+
 static void stop_watching(struct link_out *link) {
+    link->liveness_probe = dial_close(link->liveness_probe);
     deadline_stop(&link->watch);
     deadline_stop(&link->refill);
     link->spare = dial_close(link->spare);
@@ -143,6 +159,16 @@ static void on_refused(void *data, const struct identity *by) {
         handler->refused(handler->data, by);
 }
 
+static void on_rejected(void *data) {
+    const struct link_out *link = ((struct link_line *)data)->link;
+
+    links_close_silent_incoming(link->links, link->peer.member_id);
+}
+
+static void on_receipt(void *data) {
+    restart_liveness(((struct link_line *)data)->link);
+}
+
 static void on_failed(void *data, const struct failure *failure) {
     struct link_line *line = data;
     struct link_out *link = line->link;
@@ -173,6 +199,7 @@ static void take_spare(struct link_out *link, const struct identity *identity) {
     link->up_since = uv_now(link->links->network.loop);
     link->incarnation = identity->incarnation;
     start_epoch(link);
+    restart_liveness(link);
     link_queue_clear(&link->queue);
 }
 
@@ -213,7 +240,8 @@ static void on_up(void *data, const struct identity *identity,
     link->incarnation = identity->incarnation;
     start_epoch(link);
     link->up_since = uv_now(link->links->network.loop);
-    deadline_start(&link->links->network, &link->watch, WATCH_MS);
+    restart_liveness(link);
+    plan_watch(link);
     if (link->last_failure[0]) {
         add_fields(link, &event);
         journal_with(LOG_INFO, event.fields, "Linked to '%s' at %s again.", identity->name,
@@ -290,6 +318,8 @@ static struct dial *start_dial(struct link_out *link, struct link_line *line) {
         .turn = on_turn,
         .failed = on_failed,
         .refused = on_refused,
+        .rejected = on_rejected,
+        .receipt = on_receipt,
         .distrusted = on_distrusted,
         .data = line,
     };
@@ -337,21 +367,28 @@ static void on_probe_failed(void *data, const struct failure *failure) {
              link->peer.member_id, failure->message);
 }
 
-static void start_probe(struct link_out *link) {
+/* For a dial that only asks who is at the link's address. The caller adds the callbacks. */
+static struct dial_options probe_options(struct link_out *link) {
     struct links *links = link->links;
 
-    dial_close(link->probe);
-    link->probe_since = uv_now(links->network.loop);
-    link->probe = dial_start(&(struct dial_options){
+    return (struct dial_options){
         .network = &links->network,
         .address = link->peer.address,
         .self = links->handler.identity(links->handler.data),
         .purpose = RAFTKV__V1__LINK_PURPOSE__LINK_PURPOSE_IDENTIFY,
         .timeout_ms = HELLO_TIMEOUT_MS,
-        .up = on_probe_accepted,
-        .failed = on_probe_failed,
         .data = link,
-    });
+    };
+}
+
+static void start_probe(struct link_out *link) {
+    struct dial_options options = probe_options(link);
+
+    options.up = on_probe_accepted;
+    options.failed = on_probe_failed;
+    dial_close(link->probe);
+    link->probe_since = uv_now(link->links->network.loop);
+    link->probe = dial_start(&options);
 }
 
 void link_out_certificate_changed(struct link_out *link) {
@@ -370,6 +407,68 @@ static void measure_round_trip(struct link_out *link) {
     histogram_add(link->round_trips, microseconds);
 }
 
+static void on_liveness_reaction(void *data) {
+    struct link_out *link = data;
+
+    liveness_note_reaction(&link->liveness, uv_now(link->links->network.loop));
+}
+
+static void on_liveness_answered(void *data, const struct identity *identity,
+                                 const struct announce_reply *announced) {
+    struct link_out *link = data;
+
+    (void)identity, (void)announced;
+    link->liveness_probe = dial_close(link->liveness_probe);
+    on_liveness_reaction(link);
+}
+
+static void on_liveness_failed(void *data, const struct failure *failure) {
+    struct link_out *link = data;
+
+    (void)failure;
+    link->liveness_probe = NULL;
+    liveness_end_probe(&link->liveness, uv_now(link->links->network.loop));
+}
+
+static void start_liveness_probe(struct link_out *link) {
+    struct dial_options options = probe_options(link);
+
+    options.up = on_liveness_answered;
+    options.rejected = on_liveness_reaction;
+    options.failed = on_liveness_failed;
+    link->liveness_probe = dial_start(&options);
+}
+
+static void send_ping(struct link_out *link) {
+    Raftkv__V1__LinkFrame frame = RAFTKV__V1__LINK_FRAME__INIT;
+
+    frame.body_case = RAFTKV__V1__LINK_FRAME__BODY_PING;
+    frame.ping = true;
+    connection_send(dial_connection(link->dial), &frame.base);
+}
+
+static void give_up_dead(struct link_out *link) {
+    struct failure failure;
+
+    failure_set(&failure, ERROR_UNAVAILABLE,
+                "The connection to %s is open, but nothing gets through. A proxy or a firewall "
+                "may have lost it.",
+                link->peer.address);
+    link->dial = dial_close(link->dial);
+    fail(link, &failure);
+}
+
+static void check_liveness(struct link_out *link, uint64_t now) {
+    enum liveness_step step = liveness_next(&link->liveness, now);
+
+    if (step == LIVENESS_SEND_PING)
+        send_ping(link);
+    else if (step == LIVENESS_START_PROBE)
+        start_liveness_probe(link);
+    else if (step == LIVENESS_GIVE_UP)
+        give_up_dead(link);
+}
+
 /*
  * After a cut TCP repeats what was lost at intervals that double: a link can stay silent for as
  * long again as the cut was. So new connections are tried beside one that is silent, and the first
@@ -379,12 +478,13 @@ static void on_watch(struct deadline *deadline) {
     struct link_out *link = container_of(deadline, struct link_out, watch);
     uint64_t now = uv_now(link->links->network.loop);
 
-    deadline_start(&link->links->network, deadline, WATCH_MS);
+    plan_watch(link);
     measure_round_trip(link);
     if (link->outdated && !link->probe && now - link->probe_since >= BACKOFF_MAX_MS)
         start_probe(link);
     if (!connection_unanswered(dial_connection(link->dial))) {
         link->spare = dial_close(link->spare);
+        check_liveness(link, now);
         return;
     }
     if (link->spare && now - link->spare_since < SPARE_MS)

@@ -12,13 +12,17 @@
 /* A question that ends with the welcome: one of the two callbacks is set. */
 struct inquiry {
     LIST_ENTRY(inquiry) entry;
+    struct links *links;
     struct dial *dial;
     identify_cb identify;
     announce_cb announce;
     void *data;
+    /* The reply of a node that cannot help, in case no other address has a better one. */
+    bool has_fallback;
+    struct announce_reply fallback;
 };
 
-/* xorshift64*: for jitter only. */
+/* xorshift64*: for jitter and for the choice of an address only. */
 uint64_t links_random(struct links *links) {
     links->chance ^= links->chance >> 12;
     links->chance ^= links->chance << 25;
@@ -159,6 +163,8 @@ void links_incoming_up(struct links *links, struct link_in *link) {
         link_in_close(older);
     if (!outgoing)
         dial_back(links, link);
+    else if (outgoing->state == LINK_OUT_UP && outgoing->incarnation != link->incarnation)
+        link_out_move(outgoing, link->peer_address); /* a proxy may keep the old connection open */
     else if ((outgoing->learned || !link_out_is_linked(outgoing)) &&
              strcmp(outgoing->peer.address, link->peer_address) != 0)
         link_out_move(outgoing, link->peer_address); /* it is there now, as far as it knows */
@@ -171,6 +177,13 @@ void links_incoming_gone(struct links *links, uint64_t member_id) {
 
     if (outgoing && outgoing->learned && !find_incoming(links, member_id, NULL))
         link_out_close(outgoing);
+}
+
+void links_close_silent_incoming(struct links *links, uint64_t member_id) {
+    struct link_in *link = find_incoming(links, member_id, NULL);
+
+    if (link && link_in_is_silent(link))
+        link_in_close(link);
 }
 
 void links_incoming_distrusted(struct links *links, uint64_t member_id) {
@@ -201,10 +214,34 @@ static void on_answered(void *data, const struct identity *identity,
 }
 
 static void on_unanswered(void *data, const struct failure *failure) {
-    end_inquiry(data, NULL, NULL, failure);
+    struct inquiry *inquiry = data;
+
+    if (inquiry->has_fallback)
+        end_inquiry(inquiry, NULL, &inquiry->fallback, NULL);
+    else
+        end_inquiry(inquiry, NULL, NULL, failure);
 }
 
-static struct inquiry *inquire(struct links *links, const char *address,
+/* A name in Join= may stand for all machines, among them this one and others that wait to join. */
+static bool accepts(void *data, const struct identity *there,
+                    const struct announce_reply *announced) {
+    struct inquiry *inquiry = data;
+    const struct links_handler *handler = &inquiry->links->handler;
+    const struct identity *self = handler->identity(handler->data);
+    bool is_self = there->member_id == self->member_id;
+
+    if (!announced || self->cluster_id != 0)
+        return true;
+    if (!is_self && announced->said.code != ERROR_NO_LEADER)
+        return true;
+    if (!is_self || !inquiry->has_fallback)
+        inquiry->fallback = *announced;
+    inquiry->has_fallback = true;
+    return false;
+}
+
+/* `first` is as in struct dial_options. */
+static struct inquiry *inquire(struct links *links, const char *address, uint64_t first,
                                Raftkv__V1__LinkPurpose purpose, uint64_t timeout_ms, void *data) {
     struct inquiry *inquiry = xcalloc(1, sizeof *inquiry);
     struct dial_options options = {
@@ -213,11 +250,14 @@ static struct inquiry *inquire(struct links *links, const char *address,
         .self = links->handler.identity(links->handler.data),
         .purpose = purpose,
         .timeout_ms = timeout_ms,
+        .first = first,
+        .accepts = accepts,
         .up = on_answered,
         .failed = on_unanswered,
         .data = inquiry,
     };
 
+    inquiry->links = links;
     inquiry->data = data;
     inquiry->dial = dial_start(&options);
     LIST_INSERT_HEAD(&links->inquiries, inquiry, entry);
@@ -226,13 +266,21 @@ static struct inquiry *inquire(struct links *links, const char *address,
 
 void links_identify(struct links *links, const char *address, uint64_t timeout_ms,
                     identify_cb callback, void *data) {
-    inquire(links, address, RAFTKV__V1__LINK_PURPOSE__LINK_PURPOSE_IDENTIFY, timeout_ms, data)
+    inquire(links, address, 0, RAFTKV__V1__LINK_PURPOSE__LINK_PURPOSE_IDENTIFY, timeout_ms, data)
+        ->identify = callback;
+}
+
+void links_search(struct links *links, const char *address, uint64_t timeout_ms,
+                  identify_cb callback, void *data) {
+    inquire(links, address, links_random(links), RAFTKV__V1__LINK_PURPOSE__LINK_PURPOSE_IDENTIFY,
+            timeout_ms, data)
         ->identify = callback;
 }
 
 void links_announce(struct links *links, const char *address, uint64_t timeout_ms,
                     announce_cb callback, void *data) {
-    inquire(links, address, RAFTKV__V1__LINK_PURPOSE__LINK_PURPOSE_ANNOUNCE, timeout_ms, data)
+    inquire(links, address, links_random(links), RAFTKV__V1__LINK_PURPOSE__LINK_PURPOSE_ANNOUNCE,
+            timeout_ms, data)
         ->announce = callback;
 }
 

@@ -63,8 +63,8 @@ bool links_expose_http(const struct links *links);
 unsigned links_port(const struct links *links);
 
 /*
- * As struct host says of send, backlog, linked, link_epoch, hears, set_peers, identify and
- * announce. A member that dials this node and says another address than set_peers() does is
+ * As struct host says of send, backlog, linked, link_epoch, hears, set_peers, identify, search
+ * and announce. A member that dials this node and says another address than set_peers() does is
  * looked for under both. One that dials this node and is not named by set_peers() is answered by
  * dialling back the address of its hello: a node that was never in a configuration, or does not
  * have the newest, must be able to answer. Such a link lasts while the member's own does and
@@ -79,6 +79,8 @@ bool links_hears(const struct links *links, uint64_t member_id);
 void links_set_peers(struct links *links, const struct peer *peers, size_t count);
 void links_identify(struct links *links, const char *address, uint64_t timeout_ms,
                     identify_cb callback, void *data);
+void links_search(struct links *links, const char *address, uint64_t timeout_ms,
+                  identify_cb callback, void *data);
 void links_announce(struct links *links, const char *address, uint64_t timeout_ms,
                     announce_cb callback, void *data);
 

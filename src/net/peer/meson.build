@@ -7,6 +7,7 @@ lib_peer = static_library(
     'link_out.c',
     'link_queue.c',
     'links.c',
+    'liveness.c',
   ],
   link_with: [lib_net, lib_statistics],
   dependencies: [dep_proto, libuv],

@@ -167,10 +167,12 @@ struct relocation {
     uint64_t patience;        /* ms without a leader before the search */
     uint64_t ask_at;          /* UINT64_MAX: a question is in flight */
     struct redirection found; /* what that question is about */
+    uint64_t found_nonce;     /* of the incarnation that was found */
 
     struct redirection redirections[MEMBERS_MAX];
     size_t count;
-    bool changed; /* since the file was written */
+    uint64_t review_at; /* when to ask at their configured addresses again */
+    bool changed;       /* since the file was written */
 };
 
 struct second_cluster {

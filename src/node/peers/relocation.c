@@ -1,13 +1,17 @@
 /*
  * relocation: members that move together cannot find each other by the configuration. A member
  * without a leader therefore asks the addresses of Join= or InitialCluster= who is there. If it
- * finds a member that does not answer at its configured address, it redirects its link. The
- * ordinary moves then update the configuration (announce.c).
+ * finds a member that advertises a new address and does not answer at the configured one, it
+ * redirects its link. The ordinary moves then update the configuration (announce.c).
  *
  * Such a group may also be a clone of a cluster that it cannot reach at the moment. Once its
- * configuration is updated, it no longer probes for its originals (copies.c). So a member that
- * redirects a link abandons the addresses of all others that are neither listed nor connected, and
- * does not dial them again. The file `addresses` keeps this across restarts.
+ * configuration is updated, it no longer probes for its originals (copies.c). So a member that has
+ * moved itself and redirects a link abandons the addresses of all others that are neither listed
+ * nor connected, and opens no link to them. The file `addresses` keeps this across restarts.
+ *
+ * Either decision can turn out wrong, so the member keeps asking who is at the configured address.
+ * That has no effect on the node there. If it is the member, and lists this node at its present
+ * address, it is not the original of a clone, and the link returns to it.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -22,6 +26,7 @@
 enum {
     ANSWER_MS = 1500,
     PAUSE_MS = 250,
+    REVIEW_MS = 3000,
     PATIENCE_ELECTIONS = 3, /* timeouts without a leader; all links that can be up are by then */
 };
 
@@ -159,6 +164,38 @@ void relocation_update(struct node *node, const struct configuration *peers) {
     }
 }
 
+/* ---- the review ---- */
+
+static void reviewed(void *data, const struct identity *there, const struct failure *failure) {
+    struct node *node = data;
+    struct configuration members;
+    const struct server *server;
+
+    (void)failure;
+    if (!there || node->stopping || there->cluster_id != node->identity.cluster_id ||
+        !standing_lists_address(&there->standing, &node->identity))
+        return;
+    member_peers(node->member, &members);
+    server = configuration_find(&members, there->member_id);
+    if (server)
+        redirect(node, server, server->peer_address);
+}
+
+static uint64_t review_deadline(const struct node *node) {
+    const struct relocation *relocation = &node->peers->relocation;
+
+    return relocation->count == 0 || node->stopping ? UINT64_MAX : relocation->review_at;
+}
+
+static void review(struct node *node) {
+    struct relocation *relocation = &node->peers->relocation;
+
+    relocation->review_at = node_now(node) + REVIEW_MS;
+    for (size_t i = 0; i < relocation->count; i++)
+        node->host->identify(node->host, relocation->redirections[i].configured, ANSWER_MS,
+                             reviewed, node);
+}
+
 /* ---- the search ---- */
 
 void relocation_add_hint(struct node *node, const char *address) {
@@ -173,6 +210,12 @@ static bool is_listed(const struct relocation *relocation, const char *address) 
         if (strcmp(relocation->hints[i], address) == 0)
             return true;
     return false;
+}
+
+static bool has_moved(const struct configuration *members, const struct identity *member) {
+    const struct server *server = configuration_find(members, member->member_id);
+
+    return server && strcmp(server->peer_address, member->peer_address) != 0;
 }
 
 static void abandon_unlisted(struct node *node, const struct configuration *members) {
@@ -198,6 +241,17 @@ static bool is_member(const struct node *node, const struct identity *there, uin
     return there && there->member_id == id && there->cluster_id == node->identity.cluster_id;
 }
 
+/* The node that was found may be a copy of a paused member, or have two of the listed names. */
+static bool keeps_link(struct node *node, const struct server *server) {
+    const struct known_member *known = known_find(node, server->id);
+    struct relocation *relocation = &node->peers->relocation;
+    bool is_linked = node->host->linked(node->host, server->id);
+
+    if (known && known->nonce != relocation->found_nonce)
+        return is_linked || node->host->hears(node->host, server->id);
+    return is_linked && find(relocation, server->id);
+}
+
 /* If the member answers here too, the listed address is another name for it, or has a copy. */
 static void answered_at_configured(void *data, const struct identity *there,
                                    const struct failure *failure) {
@@ -212,8 +266,11 @@ static void answered_at_configured(void *data, const struct identity *there,
     server = configuration_find(&members, found->id);
     if (node->stopping || !applies_to(found, server) || is_member(node, there, found->id))
         return;
+    if (keeps_link(node, server))
+        return;
     redirect(node, server, found->address);
-    abandon_unlisted(node, &members);
+    if (has_moved(&members, &node->identity))
+        abandon_unlisted(node, &members);
 }
 
 static void answered_at_hint(void *data, const struct identity *there,
@@ -232,20 +289,23 @@ static void answered_at_hint(void *data, const struct identity *there,
         !server && there && there->cluster_id == node->identity.cluster_id &&
         there->member_id != node->identity.member_id;
     if (node->stopping || !server || server->id == node->identity.member_id ||
-        !is_member(node, there, server->id) ||
-        strcmp(relocation_address(node, server), found->address) == 0)
+        !is_member(node, there, server->id))
         return;
-    if (strcmp(server->peer_address, found->address) == 0) {
-        redirect(node, server, found->address);
+    /* The listed address may be another name for the configured one, even if that fails now. */
+    if (!has_moved(&members, there) || strcmp(server->peer_address, found->address) == 0) {
+        redirect(node, server, server->peer_address);
         return;
     }
+    if (strcmp(relocation_address(node, server), found->address) == 0)
+        return;
     found->id = server->id;
+    relocation->found_nonce = there->runs[0];
     strcpy(found->configured, server->peer_address);
     relocation->ask_at = UINT64_MAX;
     node->host->identify(node->host, found->configured, ANSWER_MS, answered_at_configured, node);
 }
 
-uint64_t relocation_deadline(const struct node *node) {
+static uint64_t search_deadline(const struct node *node) {
     const struct relocation *relocation = &node->peers->relocation;
     struct member_statistics statistics;
     uint64_t heard;
@@ -258,15 +318,26 @@ uint64_t relocation_deadline(const struct node *node) {
     return MAX(relocation->ask_at, heard + relocation->patience);
 }
 
-void relocation_tick(struct node *node) {
+static void search(struct node *node) {
     struct relocation *relocation = &node->peers->relocation;
 
-    if (node->host->now(node->host) < relocation_deadline(node))
-        return;
     relocation->ask_at = UINT64_MAX;
     strcpy(relocation->found.address,
            relocation->hints[relocation->turn++ % relocation->hint_count]);
-    node->host->identify(node->host, relocation->found.address, ANSWER_MS, answered_at_hint, node);
+    node->host->search(node->host, relocation->found.address, ANSWER_MS, answered_at_hint, node);
+}
+
+uint64_t relocation_deadline(const struct node *node) {
+    uint64_t search_at = search_deadline(node), review_at = review_deadline(node);
+
+    return MIN(search_at, review_at);
+}
+
+void relocation_tick(struct node *node) {
+    if (node_now(node) >= search_deadline(node))
+        search(node);
+    if (node_now(node) >= review_deadline(node))
+        review(node);
 }
 
 void relocation_init(struct node *node, const char *hints, uint64_t election_timeout) {

@@ -3,6 +3,7 @@
 import os
 import subprocess
 import sys
+import time
 
 import pytest
 
@@ -12,6 +13,8 @@ from lib.waiting import wait_until
 
 pytestmark = pytest.mark.skipif(os.getuid() != 0, reason="needs root for a network namespace")
 
+QUICK = ["[Raft]", "ElectionTimeoutSec=200ms", "HeartbeatSec=40ms"]
+
 # As Debian's installer writes it.
 HOSTS = """127.0.0.1 localhost
 127.0.1.1 here.example here
@@ -20,9 +23,9 @@ HOSTS = """127.0.0.1 localhost
 
 # The only address besides loopback is IPv6, and the name server never responds.
 MACHINE = r"""
-import fcntl, socket, struct, subprocess, sys
+import fcntl, os, socket, struct, subprocess, sys
 directory = sys.argv[1]
-for name in ("hosts", "resolv.conf"):
+for name in filter(lambda name: os.path.exists(f"/etc/{name}"), ("hosts", "host.conf", "resolv.conf")):
     subprocess.run(["mount", "--bind", f"{directory}/{name}", f"/etc/{name}"], check=True)
 SIOCSIFFLAGS, SIOCSIFADDR, IFF_UP = 0x8914, 0x8916, 1
 with socket.socket() as any_socket, socket.socket(socket.AF_INET6) as ipv6:
@@ -38,7 +41,9 @@ sys.stdin.read()
 
 class Machine:
     def __init__(self, directory):
-        (directory / "hosts").write_text(HOSTS)
+        self.hosts = directory / "hosts"
+        self.hosts.write_text(HOSTS)
+        (directory / "host.conf").write_text("multi on\n")
         # The resolver's timeout is longer than any test waits.
         servers = "nameserver 127.0.0.9\n" * 3
         (directory / "resolv.conf").write_text(f"{servers}options timeout:30 attempts:5\n")
@@ -58,9 +63,15 @@ class Machine:
         wait_until("the node is ready", lambda: " is ready: " in node.said() or not node.is_running())
         assert node.is_running(), node.said()
 
-    def asks(self, endpoint):
-        command = [RAFTKVCTL, f"--endpoints={endpoint}", "--timeout=60", "status"]
+    def asks(self, endpoint, *words):
+        command = [RAFTKVCTL, f"--endpoints={endpoint}", "--timeout=60", *(words or ["status"])]
         return run(*self.enter, *command).returncode == 0
+
+    def count_voters(self, endpoint):
+        return run(*self.enter, RAFTKVCTL, f"--endpoints={endpoint}", "member", "list").stdout.split().count("voter")
+
+    def add_names(self, *lines):
+        self.hosts.write_text(HOSTS + "".join(f"{line}\n" for line in lines))
 
 
 @pytest.fixture
@@ -96,6 +107,47 @@ def test_a_node_stops_while_no_name_server_answers(machine, make_node):
     node = make_node()
     machine.start(node, "Join=db1.example:4712 db2.example:4712")
     node.stop()
+
+
+def listening_at(host):
+    return f"ListenClients={host}:4711", f"ListenPeers={host}:4712", "AllowJoin=voter"
+
+
+def test_nodes_join_through_one_name_for_all_machines(machine, make_node):
+    """Each finds itself or the other empty node first."""
+    hosts = "127.0.0.1", "127.0.0.2", "127.0.0.13"
+    machine.add_names(*(f"{host} all.example" for host in hosts))
+    joiners = [make_node(name) for name in ("nodeB", "nodeC")]
+    for node, host in zip(joiners, hosts):
+        machine.start(node, *listening_at(host), "Join=all.example:4712")
+    machine.start(make_node(bootstrap=True), *listening_at(hosts[-1]))
+    for node in joiners:
+        wait_until(f"{node.name} joins", lambda node=node: "is joining cluster" in node.said())
+
+
+def test_members_that_start_without_their_names_give_nobody_up(machine, make_node):
+    nodes = {f"127.0.0.1{n}": make_node(f"db{n}", bootstrap=n == 1) for n in (1, 2, 3)}
+    first, second, third = nodes
+    names = [f"{host} {node.name}.example" for host, node in nodes.items()]
+
+    def start_all():
+        for host, node in nodes.items():
+            join = [] if node.bootstrap else [f"Join={first}:4712"]
+            machine.start(node, *listening_at(host), f"AdvertisePeers={node.name}.example:4712", *join, *QUICK)
+
+    machine.add_names(*names)
+    start_all()
+    wait_until("all are voters", lambda: machine.count_voters(f"{first}:4711") == 3)
+    wait_until("all know that", lambda: all(machine.asks(f"{host}:4711", "put", "k", "v") for host in nodes))
+    for node in nodes.values():
+        node.kill()
+    machine.add_names()
+    start_all()
+    time.sleep(4)  # the search for moved members begins after 0.6 s, and waits 1.5 s for a name
+    machine.add_names(*names)
+    assert not any("no longer looks for" in node.said() for node in nodes.values())
+    nodes[first].kill()
+    wait_until("the others take writes", lambda: machine.asks(f"{second}:4711,{third}:4711", "put", "k", "v"))
 
 
 def test_the_timeout_of_backup_etcd_ends_a_lookup_that_hangs(machine, directory):

@@ -2,6 +2,7 @@
 
 import shutil
 
+from lib.backup_file import crc32c
 from lib.cluster import Node, free_port
 from lib.waiting import wait_until
 
@@ -48,7 +49,23 @@ def test_the_cluster_returns_at_new_addresses(make_cluster):
     cluster.put(cluster.nodes[1], b"key", b"moved")
 
 
-def test_clones_stop_beside_their_originals_or_else_never_call_them(make_cluster):
+def test_members_that_have_abandoned_each_other_in_error_are_linked_again(make_cluster):
+    """Releases up to 0.9.0 wrote such files if the members started while their names did not resolve."""
+    cluster = make_cluster(3, QUICK)
+    ids = {node: node.status().id for node in cluster.nodes}
+    cluster.kill_all_at_once()
+    first, *others = cluster.nodes
+    for node, other in others, others[::-1]:
+        line = f"{ids[other]:016x}={other.peer_address} -\n".encode()
+        (node.data / "addresses").write_bytes(line + b"checksum=%08x\n" % crc32c(line))
+        node.settings = [f"Join={first.peer_address}", *QUICK]
+        node.write_configuration()
+        node.start()
+    cluster.assert_serves()
+    assert all("Found member" in node.said() for node in others)
+
+
+def test_clones_stop_beside_their_originals_or_else_never_link_to_them(make_cluster):
     cluster = stopped_cluster(make_cluster)
     beside = [clone(node, cluster.directory / "beside") for node in cluster.nodes]
     apart = [clone(node, cluster.directory / "apart") for node in cluster.nodes[:2]]

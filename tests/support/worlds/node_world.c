@@ -626,7 +626,7 @@ static void init_node(struct world_node *node, unsigned number) {
     node->host.base.link_epoch = host_link_epoch;
     node->host.base.hears = host_hears;
     node->host.base.set_peers = host_set_peers;
-    node->host.base.identify = host_identify;
+    node->host.base.identify = node->host.base.search = host_identify;
     node->host.base.announce = host_announce;
     node->host.base.fatal = host_fatal;
     snprintf(node->name, sizeof node->name, "n%u", number);

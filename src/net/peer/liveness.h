@@ -1,0 +1,46 @@
+/*
+ * liveness: whether the member's process still gets what is sent on an outgoing link. TCP cannot
+ * tell, because a proxy or a tunnel acknowledges data even if its other connection is gone.
+ *
+ * 1. The receiver of a link sends a receipt when bytes arrive, at most every RECEIPT_MS. If none
+ *    has come for longer, the link may just be idle, so the sender sends a ping.
+ * 2. If that brings no receipt, the link is dead, or the member is paused or busy. A probe, on a
+ *    new connection, tells these apart: only a paused or busy member leaves it waiting.
+ * 3. If the probe is answered or rejected, and the receipt is still missing, the link is dead.
+ *
+ * This file only decides; link_out.c and the simulator do the sending. Times are in milliseconds.
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum {
+    RECEIPT_MS = 2000,
+    /* An incoming link that has brought nothing for so long has missed a ping. */
+    PING_OVERDUE_MS = RECEIPT_MS + 1000,
+};
+
+enum liveness_state {
+    LIVENESS_UNCHECKED, /* releases before 0.10.0 send no receipts */
+    LIVENESS_CONFIRMED,
+    LIVENESS_PINGED,
+    LIVENESS_PROBING,
+    LIVENESS_OVERTAKEN, /* by the probe */
+};
+
+struct liveness {
+    enum liveness_state state;
+    uint64_t since;
+};
+
+enum liveness_step { LIVENESS_WAIT, LIVENESS_SEND_PING, LIVENESS_START_PROBE, LIVENESS_GIVE_UP };
+
+/* A receipt has come, or a welcome that promises them. The caller cancels the probe. */
+void liveness_confirm(struct liveness *liveness, uint64_t now);
+/* The probe was answered, or its connection was refused or closed. */
+void liveness_note_reaction(struct liveness *liveness, uint64_t now);
+/* The probe has ended, with a reaction or without. */
+void liveness_end_probe(struct liveness *liveness, uint64_t now);
+/* What the caller must do now. Call it several times a second. */
+enum liveness_step liveness_next(struct liveness *liveness, uint64_t now);

@@ -1,0 +1,54 @@
+"""Links that a proxy keeps open although nothing gets through."""
+
+import shutil
+import time
+
+import pytest
+
+from lib.cluster import free_port
+from lib.proxied import Proxied
+from lib.waiting import wait_until
+
+EXIT_STATUS_COPY = 4
+DEAD = "is open, but nothing gets through"
+
+
+@pytest.fixture
+def proxied(make_cluster):
+    cluster = make_cluster(0)
+    for _ in range(3):
+        cluster.make_node()
+    with Proxied(cluster) as proxied:
+        yield proxied
+
+
+def test_all_links_are_replaced_when_the_proxies_have_lost_them(proxied):
+    proxied.lose_connections()
+    for node in proxied.cluster.nodes:
+        wait_until("it has given up both links, used or not", lambda node=node: node.said().count(DEAD) >= 2)
+    proxied.wait_until_it_works()
+
+
+@pytest.mark.parametrize("moves", [False, True], ids=["at its address", "elsewhere"])
+def test_a_member_returns_after_a_power_failure(proxied, moves):
+    node = proxied.cluster.followers()[0]
+    proxied.cut_power(node)
+    if moves:
+        node.peer_port = free_port()
+        proxied.put_behind_proxy(node)
+    node.start()
+    proxied.wait_until_it_works()
+
+
+def test_a_paused_member_is_not_replaced_by_its_copy(proxied, make_node, directory):
+    leader, original = proxied.cluster.leader(), proxied.cluster.followers()[0]
+    copy = make_node(original.name, directory / "image")
+    original.pause()
+    shutil.copytree(original.data, copy.data, ignore=shutil.ignore_patterns("ballast"))
+    copy.launch()
+    wait_until("the copy is refused", lambda: "is already connected" in leader.said())
+    time.sleep(9)  # until a probe of the silent links has timed out
+    assert DEAD not in leader.said()
+    original.resume()
+    assert copy.wait_for_exit() == EXIT_STATUS_COPY
+    proxied.wait_until_it_works()

@@ -1,0 +1,72 @@
+"""A cluster whose members reach each other only through TCP proxies."""
+
+import socket
+from contextlib import ExitStack, suppress
+
+from lib.proxy import Proxy
+from lib.waiting import wait_until
+
+
+class LosingProxy(Proxy):
+    """Can lose connections, as a proxy does whose other side has vanished: they stay open, and carry nothing."""
+
+    def __init__(self, target):
+        self.hellos, self.lost = {}, set()  # by the dialler's socket
+        super().__init__(target)
+
+    def lose(self, name=""):
+        """The present connections whose hello has this name, as its sender or its receiver."""
+        self.lost |= {near for near, hello in dict(self.hellos).items() if name.encode() in hello}
+
+    def _pump(self, source, sink, events):
+        with suppress(OSError):
+            while data := source.recv(1 << 16):
+                if sink not in self.hellos:
+                    self.hellos.setdefault(source, data)
+                if not self.lost & {source, sink}:
+                    sink.sendall(data)
+        if not self.lost & {source, sink}:
+            with suppress(OSError):
+                sink.shutdown(socket.SHUT_RDWR)
+
+
+class Proxied(ExitStack):
+    """Forms a cluster of the nodes that `cluster` has made."""
+
+    def __init__(self, cluster):
+        super().__init__()
+        self.cluster, self.proxies = cluster, []
+        cluster.nodes, cluster.outsiders = cluster.outsiders, []
+        members = " ".join(f"{node.name}={self.put_behind_proxy(node)}" for node in cluster.nodes)
+        for node in cluster.nodes:
+            node.settings += (f"InitialCluster={members}",)
+            node.write_configuration()
+        cluster.start_all()
+        wait_until("all are voters", lambda: set(cluster.member_roles().values()) == {"voter"})
+        cluster.wait_until_all_have_met()
+        cluster.wait_until_all_are_equal()
+
+    def put_behind_proxy(self, node):
+        """Gives the node a new proxy, and returns its address."""
+        proxy = self.enter_context(LosingProxy(node.peer_port))
+        self.proxies.append(proxy)
+        node.settings = (f"AdvertisePeers={proxy.address}",)
+        node.write_configuration()
+        return proxy.address
+
+    def lose_connections(self, name=""):
+        for proxy in self.proxies:
+            proxy.lose(name)
+
+    def cut_power(self, node):
+        node.pause()
+        self.lose_connections(node.name)
+        node.kill()
+        node.paused = False
+
+    def wait_until_it_works(self):
+        """Each member must get an answer from each other one."""
+        self.cluster.wait_until_all_have_met()
+        for node in self.cluster.nodes:
+            with node.client() as client:
+                wait_until(f"{node.name} takes a write", lambda client=client: client.put(b"key", b"value"))
