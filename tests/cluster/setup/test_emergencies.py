@@ -103,7 +103,8 @@ def test_old_data_on_another_mount_is_synced_in_its_new_place_before_it_is_remov
     log.symlink_to(log.rename(directory / "log"))
     trace = directory / "programs"
     strace = ["strace", "--follow-forks", "--successful-only", "-s999", "--trace=execve", f"--output={trace}"]
-    first.ctl("init", "--force", f"--restore={directory / 'backup'}", wrapper=strace, ASAN_OPTIONS="detect_leaks=0")
+    restore = ["init", "--force", f"--restore={directory / 'backup'}"]
+    first.ctl(*restore, wrapper=strace, ASAN_OPTIONS="detect_leaks=0")
     assert re.findall(r'\["(cp|mv|sync|rm)",.*/log[/"]', trace.read_text()) == ["cp", "sync", "rm", "sync"]
     assert_old_data_is_sound(first)
 

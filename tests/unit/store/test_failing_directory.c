@@ -135,7 +135,6 @@ static void check_first(const char *path, const struct acknowledged *before) {
     struct directory directory;
     struct failure failure = {0};
 
-    finish_recovery(path, before);
     if (directory_open(&directory, path, "nodeA", ANOTHER_MEMBER, &failure) != 0)
         fail_msg("%s", failure.message);
     assert_true(directory.incarnation > before->incarnation);
@@ -169,6 +168,7 @@ static void check(const struct failing_scenario *scenario, const char *directory
     _cleanup_free_ char *second = second_path(directory);
 
     (void)scenario;
+    finish_recovery(first, acknowledged);
     check_first(first, acknowledged);
     check_second(second, acknowledged);
     lost_writes_cut_power();
