@@ -122,6 +122,7 @@ void file_remove_incomplete(const char *path) {
  * remove the file just before it is locked, and then another file is created. */
 static int open_locked(struct new_file *file, const char *directory) {
     _cleanup_free_ char *prefix = xasprintf("%s/" SAVING_PREFIX, directory);
+    struct stat status;
 
     for (;;) {
         int r = new_file_open(file, prefix);
@@ -129,7 +130,9 @@ static int open_locked(struct new_file *file, const char *directory) {
         if (r < 0)
             return r;
         (void)flock(file->fd, LOCK_EX); /* a file system without locks has nothing removed */
-        if (path_exists(file->temporary))
+        if (fstat(file->fd, &status) < 0)
+            return -errno;
+        if (status.st_nlink > 0)
             return 0;
         new_file_close(file);
     }
