@@ -1,6 +1,8 @@
 """Executes requests, for both kinds of client."""
 
+import logging
 import sys
+import time
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Generic
@@ -11,7 +13,7 @@ from ._library import NO_CALLBACK, Callback, lib
 from ._requests import Conditions, Get, Operation, Page, Request, RevokeLease, Transaction, TransactionResult
 from ._values import Data, Item, Items, encode, unsigned
 
-REVOKE_SECONDS = 3
+REVOKE_SECONDS = 5
 PAGE_ITEMS = 1000
 
 
@@ -106,19 +108,32 @@ async def list_prefix(driver: Driver, prefix: Data, limit: int | None) -> Items:
     return items
 
 
-async def revoke(driver: Driver, lease: int) -> None:
-    """Reports no error, because the lease expires anyway."""
-    with suppress(Error):
-        await Call(driver, RevokeLease(lease)).start(REVOKE_SECONDS)
+async def revoke(driver: Driver, lease: int) -> bool:
+    """Returns False if the cluster has not answered in time. A refusal is no error: the lease expires."""
+    end = time.monotonic() + REVOKE_SECONDS
+    while (left := end - time.monotonic()) > 0:
+        call = Call(driver, RevokeLease(lease))
+        try:
+            await call.start(left)
+        except Error as error:
+            if error.outcome_unknown and error.temporary:
+                continue
+            return not error.temporary
+        call.close()
+        return call.ready
+    return False
 
 
 async def release(handle: Handle, get_lease: Callable[[], int], wait: bool = True) -> None:
     """Closes a lock or registration. The library revokes its lease in the background; a second request
-    shows when the key is gone. If that fails, the lease expires."""
+    shows when the key is gone, so that the program can exit."""
     with suppress(Error):
         try:
             lease = handle.driver.query(lambda: get_lease() if handle.pointer else 0) if wait else 0
         finally:
             handle.close()
-        if lease:
-            await revoke(handle.driver, lease)
+        if lease and not await revoke(handle.driver, lease):
+            logging.getLogger("raftkv").warning(
+                "The cluster has not confirmed the release of a lock or registration. The client keeps "
+                "trying until it is closed; after that, the key stays until its ttl is over."
+            )

@@ -180,8 +180,9 @@ static void end_sessions(struct raftkv_client *client) {
     if (!client->current)
         return;
     keep_only_parting(&client->waiting);
+    keep_only_parting(&client->delayed);
     keep_only_parting(&client->current->output);
-    while ((call = TAILQ_FIRST(&client->waiting)))
+    while ((call = TAILQ_FIRST(&client->waiting) ?: TAILQ_FIRST(&client->delayed)))
         connection_send_call(client->current, call);
     connection_prepare_close(client->current);
 }

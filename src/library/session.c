@@ -322,6 +322,8 @@ static struct raftkv_pending *renew(struct raftkv_session *session, struct raftk
     return call;
 }
 
+/* The request is repeated until the cluster answers it, or the client is freed. It has no timeout,
+ * because a lease does not run out while the cluster is down. */
 static void revoke_lease(struct raftkv_session *session) {
     Raftkv__V1__RevokeLeaseRequest body = RAFTKV__V1__REVOKE_LEASE_REQUEST__INIT;
     struct raftkv_pending *call;
@@ -332,7 +334,8 @@ static void revoke_lease(struct raftkv_session *session) {
     body.lease = session->lease;
     body.deferrable = session_began_early(session);
     call = client_call_new(session->client, REQUEST_OF(REVOKE_LEASE, revoke_lease, &body),
-                           session->client->timeout_ms, (struct receiver){.take = call_ignore});
+                           CALL_WITHOUT_TIMEOUT, (struct receiver){.take = call_ignore});
+    call_set_policy(call, RETRY_ALWAYS, GIVE_UP_AT_DEADLINE);
     call->send_on_close = true;
 }
 

@@ -5,6 +5,7 @@ import pytest
 from lib.console import Console
 from lib.ctl import over_tcp
 from lib.proxy import Proxy
+from lib.relay import LOSE_REQUEST, PASS, Relay
 from lib.waiting import wait_until
 
 
@@ -48,6 +49,17 @@ def test_a_registration_outlasts_an_outage_that_its_lease_does_not(node):
         proxy.cut()
         proxy.passes.set()
         wait_until("the key is back", lambda: leases_of_keys(node))
+
+
+def test_the_revoke_of_a_freed_registration_is_repeated_beyond_the_timeout(node):
+    fates = [*[LOSE_REQUEST] * 8, PASS]
+    with Relay(node.client_port, *fates, disturbs=lambda request: request.HasField("revoke_lease")) as relay:
+        with Console(relay.address) as program:
+            program.send("register service")
+            lease_when_active(program)
+            program.send("timeout 100", "unregister")
+            wait_until("the key is gone", lambda: not leases_of_keys(node))
+        assert len(relay.requests) == len(fates)
 
 
 @pytest.mark.parametrize("freed", ["registration", "client"])

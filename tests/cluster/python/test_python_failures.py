@@ -14,6 +14,7 @@ import pytest
 from lib.ctl import over_tcp
 from lib.proxy import Proxy
 from lib.python_package import ALLOW_INTERRUPTION, endpoints, output_of, program
+from lib.relay import IGNORE, LOSE_REQUEST, PASS, Relay
 from lib.waiting import LIMIT, wait_until
 
 pytestmark = pytest.mark.filterwarnings(ALLOW_INTERRUPTION)
@@ -296,6 +297,23 @@ def test_a_swap_whose_response_is_lost_succeeds_once(raftkv, cluster, store):
         with raftkv.Client(proxy.address, timeout=LIMIT) as client:
             assert client.update("swap", lambda old: (old or "") + "LOSE") == "LOSE"
         assert proxy.state == "lost" and store.get_item("swap").version == 1
+
+
+def is_revoke(request):
+    return request.HasField("revoke_lease")
+
+
+@pytest.mark.parametrize("block", ["lock('job', on_lost=raftkv.FINISH_BLOCK)", "register('key', '')"])
+def test_a_program_that_exits_after_its_block_waits_for_a_release_that_is_lost(raftkv, make_cluster, block):
+    [node] = make_cluster(1).nodes
+    text = f"raftkv._calls.REVOKE_SECONDS = %s\nwith raftkv.Client().{block}: pass"
+
+    def output_with(seconds, *fates):
+        with Relay(node.client_port, *fates, disturbs=is_revoke) as relay:
+            return output_of(text % seconds, relay.address)
+
+    assert output_with(LIMIT, *[LOSE_REQUEST] * 4, PASS) == [] and not node.contents()
+    assert "has not confirmed the release" in output_with(0.1, IGNORE)[0]
 
 
 def test_an_unanswered_write_has_an_unknown_outcome(raftkv, make_cluster):
