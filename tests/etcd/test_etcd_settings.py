@@ -66,6 +66,21 @@ def test_the_limit_on_streams_is_announced(follower):
     assert changed[SettingCodes.MAX_CONCURRENT_STREAMS].new_value == 7
 
 
+def test_a_connection_that_reaches_the_limit_on_streams_is_logged(follower):
+    with socket.create_connection(("127.0.0.1", follower.client_port), LIMIT) as connection:
+        client = Http2(connection)
+        message = "A connection from 127.0.0.1 to the etcd port has reached its limit of 7 streams."
+        for _ in range(5):
+            client.start("/etcdserverpb.Watch/Watch", end=False)
+        for _ in range(3):
+            assert client.call("/etcdserverpb.Watch/Watch")["grpc-status"] == "0"
+        assert message not in follower.said()
+        for _ in range(2):
+            client.start("/etcdserverpb.Watch/Watch", end=False)
+        client.flush()
+        wait_until("the node logs it", lambda: message in follower.said())
+
+
 def test_only_the_leader_accepts_move_leader(follower, connect):
     client = connect(follower)
     assert error_of(client.call, "MoveLeader", targetID=follower.status().id) == (9, "etcdserver: not leader")

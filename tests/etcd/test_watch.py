@@ -218,3 +218,20 @@ def test_a_watch_with_one_endpoint_outlasts_a_slow_repair(make_cluster):
         with Terminal(ETCDCTL, *words, "key") as command:
             wait_until("the watch has the event", has_the_event, interval=0.1)
         assert "behind the leader" in node.said()
+
+
+def test_a_half_closed_stream_ends_once_it_has_no_watch(cluster, connect):
+    client = connect(cluster.nodes[0])
+    cancelled, kept = (watch(client, dict(key=b"half-closed")) for _ in range(2))
+    cancelled.send(cancel_request=dict(watch_id=0))
+    asking = client.stream("Watch", dict(progress_request={}))
+    refused = client.stream("Watch", dict(create_request=dict(key=b"b", range_end=b"a")))
+    unused = client.stream("Watch")
+    for stream in kept, cancelled, asking, refused, unused:
+        stream.half_close()
+    assert [response.canceled for response in iter(cancelled.receive, None)] == [True]
+    assert [response.watch_id for response in iter(asking.receive, None)] == [-1]
+    assert [response.canceled for response in iter(refused.receive, None)] == [True]
+    assert unused.receive() is None
+    client.call("Put", key=b"half-closed")
+    assert kept.receive().events

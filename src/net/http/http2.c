@@ -8,6 +8,7 @@
 #include <sys/param.h>
 
 #include "base/check.h"
+#include "base/message_ids.h"
 #include "base/without_const.h"
 #include "net/http/private.h"
 
@@ -234,6 +235,24 @@ static bool holds_too_much(const struct connection *connection) {
     return connection->memory > (is_overrun ? limit / 1024 : limit / 2);
 }
 
+static unsigned streams_max(const struct http_server *server) {
+    return server->max_streams ?: HTTP_STREAMS_MAX;
+}
+
+/* At the limit, the client holds back its further requests, and usually reports no error. */
+static void log_stream_limit(struct http_client *client) {
+    struct journal_event event = JOURNAL_EVENT(MESSAGE_STREAM_LIMIT);
+    struct http_server *server = client->server;
+    char address[64];
+
+    connection_describe(&client->connection, address, sizeof address);
+    journal_field(&event, "RAFTKV_PEER=%s", address);
+    complain(&server->complaints, http_now(server), &event,
+             "A connection from %s to the %s port has reached its limit of %u streams. Its further "
+             "requests wait until a stream ends.",
+             address, server->name, streams_max(server));
+}
+
 static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame, void *data) {
     struct http_client *client = ((struct http2 *)data)->client;
     struct http_stream *stream;
@@ -245,6 +264,8 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
         return nghttp2_submit_rst_stream(session, 0, frame->hd.stream_id, NGHTTP2_REFUSED_STREAM);
     stream = http_stream_new(client);
     stream->id = frame->hd.stream_id;
+    if (client->streams_open == streams_max(client->server))
+        log_stream_limit(client);
     return nghttp2_session_set_stream_user_data(session, stream->id, stream);
 }
 
@@ -387,7 +408,7 @@ static void new_session(struct http2 *h) {
 
 static void start(struct http_client *client) {
     const nghttp2_settings_entry settings[] = {
-        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, client->server->max_streams ?: HTTP_STREAMS_MAX},
+        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, streams_max(client->server)},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, HTTP_HEADER_BYTES_MAX},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, HTTP_STREAM_WINDOW},
     };

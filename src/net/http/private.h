@@ -51,7 +51,7 @@ struct http_client {
     struct list streams;
     struct list waiting;    /* streams that are owed a ready() event */
     size_t complete_unsent; /* bytes queued in streams that have ended */
-    size_t pages_open;
+    size_t streams_open, pages_open;
     bool established; /* a request or an HTTP/2 frame has arrived */
     bool input_ended;
     uint64_t idle_since;

@@ -23,6 +23,7 @@ struct http_stream *http_stream_new(struct http_client *client) {
         .client = client, .method = "", .path = "", .query = "", .last_header = &stream->headers};
     arena_init(&stream->arena, stream->arena_memory, STREAM_SIZE - sizeof *stream);
     list_append(&client->streams, &stream->link);
+    client->streams_open++;
     client->established = true;
     list_init(&stream->waiting_link);
     list_init(&stream->timed_link);
@@ -36,6 +37,7 @@ struct http_stream *http_stream_new(struct http_client *client) {
 void http_stream_free(struct http_stream *stream) {
     http_stream_cancel(stream);
     stream->client->idle_since = http_now(stream->client->server);
+    stream->client->streams_open--;
     stream->client->pages_open -= stream->is_page;
     list_remove(&stream->link);
     list_remove(&stream->timed_link);

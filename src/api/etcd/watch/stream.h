@@ -39,6 +39,7 @@ struct etcd_stream {
     void *by_id; /* for tsearch() */
     size_t count;
     int64_t next_id;
+    bool half_closed;      /* the client sends no more requests */
     struct list held;      /* watches that were refused events, and must be resumed */
     struct list ended;     /* watches whose error the client has not been sent yet */
     struct etcd_task task; /* attends to both lists, and to progress requests */

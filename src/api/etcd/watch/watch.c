@@ -265,6 +265,8 @@ static void task_work(struct etcd_task *task) {
             return;
     resume_held(stream->call);
     etcd_progress_answer(stream);
+    if (stream->half_closed && stream->count == 0)
+        etcd_finish(stream->call);
 }
 
 static void on_message(struct rpc_call *rpc, const ProtobufCMessage *message) {
@@ -277,6 +279,17 @@ static void on_message(struct rpc_call *rpc, const ProtobufCMessage *message) {
         cancel_watch(call->data, request->cancel_request->watch_id);
     else if (request->request_case == ETCD__WATCH_REQUEST__REQUEST_PROGRESS_REQUEST)
         etcd_progress_request(call->data);
+}
+
+/* The stream ends once it has no watch. Some clients never reset a stream that they have closed, so
+ * it would count against their limit forever. Others, such as all JSON clients, close their side
+ * right after they have created a watch. */
+static void on_half_closed(struct rpc_call *rpc) {
+    const struct etcd_call *call = rpc_data(rpc);
+    struct etcd_stream *stream = call->data;
+
+    stream->half_closed = true;
+    etcd_schedule(call->etcd, &stream->task);
 }
 
 static void release(struct etcd_call *call) {
@@ -314,6 +327,7 @@ const struct rpc_method etcd_watch_methods[] = {
         .request = &etcd__watch_request__descriptor,
         .open = on_open,
         .message = on_message,
+        .half_closed = on_half_closed,
         .writable = etcd_call_writable,
         .cancelled = etcd_call_cancelled,
     },
