@@ -1315,6 +1315,7 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	*--follow*
 		With *renew*: keep running, and renew the user certificate whenever half of its lifetime is over. Failures are logged and
 		retried. The system and user unit _raftkv-renew@DIR.service_ runs this; escape _DIR_ with *systemd-escape --path*.
+		If the directory gets a new owner or is replaced, the command exits with status 1, and the unit starts it again.
 
 	*--force*
 		Replace existing files. For *rotate*: after the waiting, go on without the missing users, and remove the members that are down.

@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <string.h>
 #include <sys/param.h>
 #include <sys/stat.h>
@@ -207,54 +208,102 @@ static void track_members(struct tracker *tracker) {
 
 /* ---- --follow ---- */
 
-/* Returns the seconds until the next step. */
-static unsigned follow_step(const struct invocation *invocation, const char *directory,
-                            unsigned *failures) {
-    _cleanup_(certificate_free) X509 *certificate = NULL;
-    int64_t now = time(NULL), left = 0;
-    struct failure failure;
-    unsigned seconds;
-    int r = load_renewable(directory, &certificate, &failure);
+/* The renewals that have failed in a row. */
+struct setbacks {
+    unsigned logged;
+    uint64_t log_at; /* for the next one */
+};
 
-    if (r == 0)
-        left = certificate_renewal_due(certificate, now) - now;
-    if (left > 0) {
-        *failures = 0;
-        return left < SLEEP_MAX_S ? (unsigned)left : SLEEP_MAX_S;
-    }
-    if (r == 0)
-        r = renew(invocation->route, directory, invocation->arguments->timeout_ms, &certificate,
-                  &failure);
-    if (r == 0) {
-        service_log(LOG_INFO, MESSAGE_CERTIFICATE_RENEWED, "Renewed the certificate until %s.",
-                    certificate_time(certificate_seconds(X509_get0_notAfter(certificate))).text);
-        *failures = 0;
-        /* With a clock that is far off, the new certificate is due at once. */
-        return certificate_renewal_due(certificate, time(NULL)) > now ? 1 : SLEEP_MAX_S;
-    }
-    seconds = renewal_retry_seconds((*failures)++);
+/* Whether a node has judged the certificate or its user, so that asking again soon is useless. */
+static bool is_refusal(int r) {
+    return r == ERROR_UNAUTHENTICATED || r == ERROR_PERMISSION_DENIED || r == ERROR_NOT_FOUND ||
+           r == ERROR_INVALID_ARGUMENT;
+}
+
+/* Returns the seconds until the next try. Only refusals and messages become rarer, so that the
+ * renewal follows the end of an outage at once, however long that was. */
+static unsigned note_setback(struct setbacks *setbacks, bool was_refused,
+                             const struct failure *failure) {
+    unsigned pause = renewal_retry_seconds(setbacks->logged);
+    unsigned seconds = was_refused ? pause : MIN(pause, MEMBERS_INTERVAL_S);
+
+    if (transport_left(setbacks->log_at) > 0)
+        return seconds;
+    setbacks->logged++;
+    setbacks->log_at = transport_now() + (uint64_t)pause * 1000;
     service_log(LOG_ERR, MESSAGE_CERTIFICATE_NOT_RENEWED,
-                "Cannot renew the certificate, trying again in %u s: %s", seconds, failure.message);
+                "Cannot renew the certificate, trying again in %u s: %s", seconds,
+                failure->message);
     return seconds;
 }
 
-static _Noreturn void follow(const struct invocation *invocation, struct tracker *tracker,
-                             const char *directory) {
+/* Returns the seconds until the next step. */
+static unsigned follow_step(const struct invocation *invocation, const char *directory,
+                            struct setbacks *setbacks) {
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    int64_t now = time(NULL), left;
+    struct failure failure;
+    int r;
+
+    if (load_renewable(directory, &certificate, &failure) != 0)
+        return note_setback(setbacks, false, &failure);
+    left = certificate_renewal_due(certificate, now) - now;
+    if (left > 0) {
+        *setbacks = (struct setbacks){0};
+        return left < SLEEP_MAX_S ? (unsigned)left : SLEEP_MAX_S;
+    }
+    r = renew(invocation->route, directory, invocation->arguments->timeout_ms, &certificate,
+              &failure);
+    if (r != 0)
+        return note_setback(setbacks, is_refusal(r), &failure);
+    service_log(LOG_INFO, MESSAGE_CERTIFICATE_RENEWED, "Renewed the certificate until %s.",
+                certificate_time(certificate_seconds(X509_get0_notAfter(certificate))).text);
+    *setbacks = (struct setbacks){0};
+    /* With a clock that is far off, the new certificate is due at once. */
+    return certificate_renewal_due(certificate, time(NULL)) > now ? 1 : SLEEP_MAX_S;
+}
+
+/* The directory with the certificate, which is also the working directory. */
+struct place {
+    const char *path;   /* absolute */
+    struct stat status; /* at the start */
+};
+
+/* Returns how the directory has changed since the start, or NULL. */
+static const char *find_change(const struct place *place) {
+    struct stat status;
+
+    /* Unlike stat("."), this needs no permission to enter the directory. */
+    if (fstatat(AT_FDCWD, "", &status, AT_EMPTY_PATH) == 0 && status.st_uid != place->status.st_uid)
+        return "has a new owner";
+    if (stat(place->path, &status) == 0 &&
+        (status.st_dev != place->status.st_dev || status.st_ino != place->status.st_ino))
+        return "has been replaced";
+    return NULL;
+}
+
+/* Returns how the directory has changed. The process has taken on the account of the earlier owner
+ * for good, so only a new one can continue. */
+static const char *follow(const struct invocation *invocation, struct tracker *tracker,
+                          const struct place *place) {
+    const char *directory = tracker->route.login.tls.directory, *change;
+    struct setbacks setbacks = {0};
     uint64_t step_at = 0;
 
-    for (unsigned failures = 0;;) {
+    while (!(change = find_change(place))) {
         unsigned seconds;
 
         new_authority_take_local(directory);
         track_members(tracker);
         if (transport_left(step_at) == 0) {
-            seconds = follow_step(invocation, directory, &failures);
+            seconds = follow_step(invocation, directory, &setbacks);
             step_at = transport_now() + (uint64_t)seconds * 1000;
         }
         renewal_follow_rotation(invocation, tracker->transport);
         seconds = (unsigned)howmany(transport_left(step_at), 1000);
         sleep(MIN(seconds, MEMBERS_INTERVAL_S));
     }
+    return change;
 }
 
 /* ---- the command ---- */
@@ -275,12 +324,11 @@ static int become(const struct stat *owned) {
     return unsetenv("HOME");
 }
 
-/* `place` is the absolute path of the route's directory. */
 static int renew_and_show(struct invocation *invocation, struct tracker *tracker,
-                          const char *place) {
+                          const struct place *place) {
     const struct invocation routed = {.arguments = invocation->arguments, .route = &tracker->route};
     const char *directory = tracker->route.login.tls.directory;
-    _cleanup_free_ char *path = certificate_path(place, FILE_CERTIFICATE);
+    _cleanup_free_ char *path = certificate_path(place->path, FILE_CERTIFICATE);
     _cleanup_(certificate_free) X509 *certificate = NULL;
     struct failure failure;
     int r;
@@ -290,7 +338,10 @@ static int renew_and_show(struct invocation *invocation, struct tracker *tracker
     renewal_follow_rotation(&routed, tracker->transport);
     r = load_renewable(directory, &certificate, &failure);
     if (r == 0 && routed.arguments->follow)
-        follow(&routed, tracker, directory);
+        return fail_local(invocation,
+                          "%s %s. Start this command again; raftkv-renew@.service does that by "
+                          "itself.",
+                          place->path, follow(&routed, tracker, place));
     if (r == 0)
         r = renew(routed.route, directory, routed.arguments->timeout_ms, &certificate, &failure);
     invocation->failure.unreachable = r < 0;
@@ -324,7 +375,7 @@ int renewal_run(struct invocation *invocation, const char *directory) {
         arguments.set_by.config = SETTING_BY_OPTION;
     arguments.flags = COMMAND_TLS_FILES | (arguments.follow ? COMMAND_KEEPS_RUNNING : 0);
     return route_resolve(invocation, &arguments, &tracker.route)
-               ?: renew_and_show(invocation, &tracker, place);
+               ?: renew_and_show(invocation, &tracker, &(struct place){place, status});
 }
 
 /* As "systemd-escape --path". */

@@ -3,7 +3,8 @@
 import os
 import shutil
 import time
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
+from functools import partial
 
 import pytest
 
@@ -13,7 +14,7 @@ from lib.cluster import BUILD, RAFTKVCTL, RAFTKVD, assert_no_complaint, environm
 from lib.faults import needs_preload
 from lib.processes import start_process
 from lib.secured import ask, reload, says, serial_number
-from lib.waiting import SANITIZED, wait_until
+from lib.waiting import LIMIT, SANITIZED, wait_until
 
 DAY = 24 * 3600
 NODE, USER = "serverAuth,clientAuth", "clientAuth"
@@ -65,8 +66,8 @@ def refusal(node, caller, files):
 
 
 @contextmanager
-def following(files, nodes):
-    """Runs the command of raftkv-renew@.service, and yields its log."""
+def following(files, nodes, status=None):
+    """Runs the command of raftkv-renew@.service, and yields its log. It must end with `status`, if any."""
     endpoints = ",".join(node.client_address for node in nodes)
     (files / "client.conf").write_text(f"[Client]\nEndpoints={endpoints}\n")
     variables = environment()
@@ -77,7 +78,7 @@ def following(files, nodes):
     process = start_process(command, log, variables)
     try:
         yield log
-        assert process.poll() is None, log.read_text()
+        assert (process.wait(LIMIT) if status else process.poll()) == status, log.read_text()
     finally:
         process.kill()
         process.wait()
@@ -261,3 +262,36 @@ def test_root_renews_as_the_owner_of_the_directory_and_retries(secured):
         node.start()
         wait_until("it succeeds", lambda: "Renewed the certificate" in log.read_text())
     assert (shop / "tls.crt").stat().st_uid == NOBODY
+
+
+def give_to(account, files):
+    for path in (*files.iterdir(), files):
+        os.chown(path, account, account)
+
+
+def replace_with_a_copy(files):
+    shutil.copytree(files.rename(files.with_suffix(".old")), files)
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+def test_a_renewal_ends_when_its_directory_changes_hands_and_the_next_one_works(secured):
+    (node,) = start(secured, 1, "CertificateLifetimeSec=20d")
+    changes = {
+        "of-root": (0, partial(give_to, NOBODY), "has a new owner"),
+        "of-account": (NOBODY - 1, partial(give_to, NOBODY), "has a new owner"),
+        "replaced": (0, replace_with_a_copy, "has been replaced"),
+    }
+    with ExitStack() as stack:
+        for name, (account, change, _) in changes.items():
+            files = add_user(secured, name, start=-2 * DAY)
+            files.chmod(0o700)
+            give_to(account, files)
+            log = stack.enter_context(following(files, [node], status=1))
+            wait_until("it works", lambda: "Renewed" in log.read_text())
+            change(files)
+    for name, (_, _, message) in changes.items():
+        files = secured.cluster.directory / name
+        assert message in files.with_suffix(".log").read_text()
+        before = certificate_of(files)
+        assert renew(node, files, f"--directory={files}").returncode == 0 and certificate_of(files) != before
+        assert (files / "tls.crt").stat().st_uid == files.stat().st_uid
