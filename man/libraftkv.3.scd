@@ -111,7 +111,8 @@ raftkv_client_set_tls(client, "/etc/shop/ca.crt", "/etc/shop/tls.crt", "/etc/sho
 ```
 
 The files are read for each new connection, so a renewed certificate needs no restart. With an expired or revoked one, watches,
-mirrors and locks wait for its replacement, unless *raftkv_client_set_fail_if_refused*() was called.
+mirrors and locks wait for its replacement, unless *raftkv_client_set_fail_if_refused*() was called. They always wait if files that
+have worked become unreadable or disappear, or if the process has no free descriptor. Requests then fail with Unavailable.
 
 If the cluster has roles, the certificate identifies the user. With *raftkv_client_set_user*(), the client instead logs in on each
 connection with a password or token. Without TLS, the library first checks that the node accepts passwords on that connection.

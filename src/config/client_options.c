@@ -176,7 +176,7 @@ int client_options_load(struct client_options *ret, char *const *environment, co
     else
         read_default_files(&loading, environment);
     if (loading.parser.failed)
-        return ERROR_INVALID_ARGUMENT;
+        return loading.parser.had_shortage ? ERROR_UNAVAILABLE : ERROR_INVALID_ARGUMENT;
     place = &loading.parser.places[ENDPOINTS];
     if (place->file)
         loading.options.endpoints_file = xstrdup(place->file);

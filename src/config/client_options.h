@@ -18,7 +18,8 @@ struct client_options {
 
 /*
  * Reads `file`, or with NULL those of the machine, the user and the unit that exist, each with its
- * drop-ins. Returns 0, or ERROR_INVALID_ARGUMENT after reporting all errors.
+ * drop-ins. Returns 0, or ERROR_INVALID_ARGUMENT after reporting all errors; ERROR_UNAVAILABLE if
+ * one of them was a lack of descriptors or memory.
  */
 int client_options_load(struct client_options *ret, char *const *environment, const char *file,
                         option_report report, void *data);

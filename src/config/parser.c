@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/error.h"
 #include "base/memory.h"
+#include "base/shortage.h"
 #include "base/spelling.h"
 #include "config/option_text.h"
 
@@ -342,6 +343,12 @@ static bool take_line(struct reader *reader, size_t length) {
     return true;
 }
 
+static void report_errno(struct config_parser *parser, const char *file, const char *action,
+                         int error) {
+    parser->had_shortage |= is_shortage(-error);
+    config_report(parser, LOG_ERR, file, 0, "cannot %s: %s", action, strerror(error));
+}
+
 void config_parse_file(struct config_parser *parser, const char *file) {
     _cleanup_fclose_ FILE *stream = fopen(file, "re");
     _cleanup_free_ struct reader *reader = xcalloc(1, sizeof *reader);
@@ -354,7 +361,7 @@ void config_parse_file(struct config_parser *parser, const char *file) {
         return;
     }
     if (!stream) {
-        config_report(parser, LOG_ERR, file, 0, "cannot open the file: %s", strerror(errno));
+        report_errno(parser, file, "open the file", errno);
         return;
     }
     errno = 0;
@@ -364,8 +371,7 @@ void config_parse_file(struct config_parser *parser, const char *file) {
             return;
     }
     if (ferror(stream))
-        config_report(parser, LOG_ERR, file, 0, "cannot read the file: %s",
-                      strerror(errno ? errno : EIO));
+        report_errno(parser, file, "read the file", errno ? errno : EIO);
 }
 
 /* ---- drop-ins ---- */
@@ -394,8 +400,7 @@ bool config_parse_drop_ins(struct config_parser *parser, const char *file) {
     int count = config_list_files(directory, &entries);
 
     if (count < 0 && count != -ENOENT)
-        config_report(parser, LOG_ERR, directory, 0, "cannot list the drop-ins: %s",
-                      strerror(-count));
+        report_errno(parser, directory, "list the drop-ins", -count);
     for (int i = 0; i < count; i++) {
         _cleanup_free_ char *path = xasprintf("%s/%s", directory, entries[i]->d_name);
 

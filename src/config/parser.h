@@ -66,7 +66,8 @@ struct config_parser {
     struct config_place *places; /* one for each key */
     option_report report;
     void *report_data;
-    bool failed; /* an error was reported */
+    bool failed;       /* an error was reported */
+    bool had_shortage; /* one of the errors was a lack of descriptors or memory */
 };
 
 void config_parser_init(struct config_parser *parser, const struct config_schema *schema,

@@ -135,7 +135,14 @@ enum endpoint_origin {
 
 /* How far a failed connection attempt got. If several addresses fail, the client reports the error
  * from the highest stage, because that is the most informative. */
-enum stage { STAGE_DIAL, STAGE_ANSWER, STAGE_CLUSTER, STAGE_REPLACED, STAGE_TLS };
+enum stage {
+    STAGE_DIAL,
+    STAGE_ANSWER,
+    STAGE_CLUSTER,
+    STAGE_REPLACED,
+    STAGE_TLS,
+    STAGE_LOCAL, /* this machine's TLS files, resources or clock may be at fault */
+};
 
 struct endpoint {
     TAILQ_ENTRY(endpoint) entry;

@@ -313,7 +313,7 @@ bool connection_receive(struct connection *connection) {
         connection->received += (uint64_t)n;
         take_frames(connection);
     } else if (n == -EPROTO && connection->tls) {
-        connection->stage = STAGE_TLS;
+        connection->stage = tls_is_out_of_date(connection->tls) ? STAGE_LOCAL : STAGE_TLS;
         fail_tls(connection, tls_reason(connection->tls));
     } else if (n != -EAGAIN && n != -EINTR && connection_in_handshake(connection)) {
         fail_tls(connection, "the connection was closed during the handshake");
@@ -368,6 +368,9 @@ struct connection *connection_new(struct raftkv_client *client, int fd, const ch
 
     connection->source = (struct source){.fd = fd, .ready = on_ready};
     r = secure_begin(&connection->tls, &client->files, address, can_wait, failure);
+    /* Files that have worked are probably being replaced, or getting a new owner. */
+    if (r != 0 && client->answered_at > 0)
+        failure->code = ERROR_UNAVAILABLE;
     if (r == 0 && loop_add(&client->loop, &connection->source, EPOLLIN) < 0)
         r = failure_set(failure, ERROR_UNAVAILABLE,
                         "%s: The connection cannot be added to the epoll set.", address);

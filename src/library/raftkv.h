@@ -158,7 +158,8 @@ void raftkv_client_set_wait_for_nodes(struct raftkv_client *client, int wait);
 /* Sets whether the client gives up if the nodes refuse its certificate, as when it has expired or
  * is revoked. By default (0), it waits for a new certificate. With 1, all calls and objects that
  * wait for a node fail with RAFTKV_ERROR_UNAUTHENTICATED. The client assumes a refusal once all
- * endpoints have been failing for 5 s, at least half of them with a TLS error. */
+ * endpoints have been failing for 5 s, at least half of them with a TLS error. Unusable TLS files
+ * do not count, nor does a node's certificate that is out of date by this machine's clock. */
 void raftkv_client_set_fail_if_refused(struct raftkv_client *client, int fail);
 /* Whether to find the leader and send requests to it. Every node accepts all requests, but writes
  * are faster on the leader. The default is 0. */
@@ -460,7 +461,8 @@ typedef void (*raftkv_session_callback)(void *data, struct raftkv_session *sessi
 struct raftkv_session *raftkv_session_new(struct raftkv_client *client, uint64_t ttl_ms,
                                           raftkv_session_callback callback, void *data);
 /* Frees the session. It ends, and its keys are deleted, when the client's events are next processed
- * or the client is freed. Takes NULL; returns NULL. */
+ * or the client is freed. During an outage, the client keeps trying until it is freed; the lease is
+ * then left to expire. Takes NULL; returns NULL. */
 struct raftkv_session *raftkv_session_free(struct raftkv_session *session);
 /* Waits until the session has started. Returns as raftkv_call() does. */
 int raftkv_session_wait(struct raftkv_session *session);
@@ -492,8 +494,8 @@ struct raftkv_registration *raftkv_registration_new(struct raftkv_client *client
                                                     struct raftkv_bytes value, uint64_t ttl_ms,
                                                     raftkv_registration_callback callback,
                                                     void *data);
-/* Frees the registration. Its key is deleted when the client's events are next processed or the
- * client is freed. Takes NULL; returns NULL. */
+/* Frees the registration. Its key is deleted as with raftkv_session_free(). Takes NULL; returns
+ * NULL. */
 struct raftkv_registration *raftkv_registration_free(struct raftkv_registration *registration);
 /* Whether the key has been put, and its lease is known to exist. */
 int raftkv_registration_is_active(const struct raftkv_registration *registration);

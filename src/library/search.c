@@ -81,7 +81,7 @@ static void on_dialled(struct dial *dial, int result) {
                                     find_demand(endpoint->client) == DEMAND_WATCHES, &failure);
     if (!connection) {
         candidate_stop_dials(candidate); /* their timeouts would count against later calls */
-        client_dial_failed(candidate, result < 0 ? STAGE_DIAL : STAGE_TLS, &failure);
+        client_dial_failed(candidate, result < 0 ? STAGE_DIAL : STAGE_LOCAL, &failure);
         return;
     }
     make_room(candidate);

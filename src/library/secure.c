@@ -107,12 +107,23 @@ static int load_if_changed(struct secure_files *files, struct failure *failure) 
     return load(&files->parsed, files, failure);
 }
 
+/* Without its certificate the client would be anonymous, and the nodes would refuse its calls. */
+static int check_certificate_remains(struct secure_files *files, struct failure *failure) {
+    if (files->parsed && tls_credentials_have_certificate(files->parsed))
+        files->had_certificate = true;
+    else if (files->had_certificate)
+        return failure_set(
+            failure, ERROR_UNAVAILABLE,
+            "The client's certificate, tls.crt, has disappeared from its directory.");
+    return 0;
+}
+
 int secure_begin(struct tls **ret, struct secure_files *files, const char *address, bool can_wait,
                  struct failure *failure) {
     char host[ADDRESS_MAX + 1];
     const struct tls_options options = {.role = TLS_DIALS_HOST, .host = host, .can_wait = can_wait};
     unsigned port;
-    int r = load_if_changed(files, failure);
+    int r = load_if_changed(files, failure) ?: check_certificate_remains(files, failure);
 
     *ret = NULL;
     if (r != 0 || !files->parsed)

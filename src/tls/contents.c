@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/environment.h"
+#include "base/shortage.h"
 #include "tls/private.h"
 
 enum { SELF_SIGNED_DAYS = 3650 };
@@ -26,8 +27,8 @@ int tls_read_file(const char *path, bool secret, struct buffer *text, struct fai
         return failure_set(failure, ERROR_INVALID_ARGUMENT, "%.300s is larger than %d MiB.", path,
                            CERTIFICATE_FILE_MAX >> 20);
     if (r < 0)
-        return failure_set(failure, ERROR_INVALID_ARGUMENT, "Cannot read %.300s: %s.", path,
-                           strerror(-r));
+        return failure_set(failure, is_shortage(r) ? ERROR_UNAVAILABLE : ERROR_INVALID_ARGUMENT,
+                           "Cannot read %.300s: %s.", path, strerror(-r));
     if (exposed)
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "%.200s holds a key that every user can read. Run: chmod o= %.200s",

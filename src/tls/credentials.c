@@ -202,6 +202,10 @@ struct tls_credentials *tls_credentials_free(struct tls_credentials *credentials
     return NULL;
 }
 
+bool tls_credentials_have_certificate(const struct tls_credentials *credentials) {
+    return credentials->chain != NULL;
+}
+
 bool tls_credentials_same_chain(const struct tls_credentials *a, const struct tls_credentials *b) {
     if (sk_X509_num(a->chain) != sk_X509_num(b->chain))
         return false;

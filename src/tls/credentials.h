@@ -47,8 +47,9 @@ struct tls_files {
 
 /*
  * Reads and parses the files. Returns 0, or ERROR_INVALID_ARGUMENT with a failure that names the
- * file and the cause. A key that every user can read is refused. The more expensive checks are in
- * validate.h, because a client loads its files for each connection.
+ * file and the cause; ERROR_UNAVAILABLE if the cause is a lack of descriptors or memory. A key that
+ * every user can read is refused. The more expensive checks are in validate.h, because a client
+ * loads its files for each connection.
  */
 int tls_credentials_load(struct tls_credentials **ret, const struct tls_files *files,
                          struct failure *failure);
@@ -65,6 +66,8 @@ struct tls_credentials *tls_credentials_free(struct tls_credentials *credentials
 static inline void tls_credentials_freep(struct tls_credentials **credentials) {
     tls_credentials_free(*credentials);
 }
+
+bool tls_credentials_have_certificate(const struct tls_credentials *credentials);
 
 /* Whether both present the same certificate with the same intermediate CAs. */
 bool tls_credentials_same_chain(const struct tls_credentials *a, const struct tls_credentials *b);

@@ -404,6 +404,13 @@ bool tls_is_untrusted(const struct tls *tls) {
     return SSL_get_verify_result(tls->ssl) != X509_V_OK;
 }
 
+bool tls_is_out_of_date(const struct tls *tls) {
+    long error = SSL_get_verify_result(tls->ssl);
+
+    return error == X509_V_ERR_CERT_HAS_EXPIRED || error == X509_V_ERR_CERT_NOT_YET_VALID ||
+           error == PATH_ISSUER_OUT_OF_DATE;
+}
+
 const char *tls_peer_name(const struct tls *tls) {
     return tls->peer_name;
 }

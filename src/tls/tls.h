@@ -74,6 +74,8 @@ const char *tls_reason(const struct tls *tls);
 bool tls_is_refused(const struct tls *tls);
 /* Whether it failed because the certificate of the other side was not accepted. */
 bool tls_is_untrusted(const struct tls *tls);
+/* Whether it failed because that certificate has expired, or is not valid yet. */
+bool tls_is_out_of_date(const struct tls *tls);
 /* The common name in the certificate of the other side; empty: it has shown none, it has no single
  * name, or the handshake is not done. */
 const char *tls_peer_name(const struct tls *tls);

@@ -10,6 +10,7 @@
 
 #include "base/environment.h"
 #include "base/memory.h"
+#include "base/shortage.h"
 #include "client/commands/commands.h"
 #include "client/core/hints.h"
 #include "client/dbus/bus.h"
@@ -163,9 +164,15 @@ struct watch {
     uint64_t retry_ms;       /* 0: the last run succeeded */
 };
 
+/* Waits out a lack of descriptors, processes or memory, unless a signal ends the watch. */
 static int run_command(struct watch *watch, const struct occasion *occasion) {
+    struct pollfd signals = {.fd = watch->command.signals, .events = POLLIN};
     int r = watch_command_run(&watch->command, occasion);
 
+    if (is_shortage(r))
+        job_warn_of_shortage(watch->command.words, r);
+    while (is_shortage(r) && poll(&signals, 1, JOB_SHORTAGE_PAUSE_MS) <= 0)
+        r = watch_command_run(&watch->command, occasion);
     if (r < 0)
         watch->status =
             fail_local(watch->invocation, "%s: %s", watch->command.words[0], strerror(-r));

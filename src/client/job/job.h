@@ -98,9 +98,14 @@ int job_run(struct job *job, int (*supervise)(struct job *job, void *data), void
 
 /* Sets up the newly forked process as the supervisor. Only job_run() calls this. */
 void job_become_supervisor(struct job *job);
-/* Starts the job's command; call this only once. `input` is the command's standard input, or -1 for
- * that of the caller. Returns 0 or a negative errno. */
+/* Starts the job's command; only one call may succeed. `input` is the command's standard input, or
+ * -1 for that of the caller. Returns 0 or a negative errno. */
 int job_start(struct job *job, char **words, int input);
+
+/* If a command cannot be started because of is_shortage(r), its caller warns once, and tries again
+ * after each such pause. */
+enum { JOB_SHORTAGE_PAUSE_MS = 500 };
+void job_warn_of_shortage(char *const *words, int r);
 /* Waits for the job's next event: `fd` is readable, the time `until` has come, a signal arrives, or
  * a child or the parent of the supervisor exits. Then forwards relayed signals to the command, and
  * reaps the children that have exited. `fd` may be -1, and `until` may be LOOP_NEVER. */

@@ -124,6 +124,10 @@ int job_start(struct job *job, char **words, int input) {
     return 0;
 }
 
+void job_warn_of_shortage(char *const *words, int r) {
+    warning("cannot start %s yet: %s.", words[0], strerror(-r));
+}
+
 /* ---- signals ---- */
 
 /* The command itself is signalled even where /proc does not show it. */

@@ -7,6 +7,7 @@
 
 #include "base/escape.h"
 #include "base/limits.h"
+#include "base/shortage.h"
 #include "client/job/descendants.h"
 #include "client/job/job.h"
 #include "library/internal.h"
@@ -288,7 +289,25 @@ static int hold(struct holder *holder) {
     }
 }
 
-static int start_command(const struct holder *holder) {
+/* Waits out a lack of descriptors, processes or memory, for as long as the lock is held. */
+static int start_job(struct holder *holder) {
+    for (bool has_warned = false;; has_warned = true) {
+        int r;
+
+        job_set_deadline(holder->job, contender_time(&holder->contender, LEASE_KILL));
+        r = job_start(holder->job, holder->contender.claim.words, -1);
+        if (!is_shortage(r))
+            return r;
+        if (!has_warned)
+            job_warn_of_shortage(holder->contender.claim.words, r);
+        step(holder, loop_now() + JOB_SHORTAGE_PAUSE_MS);
+        if (holder->job->received || job_front_is_gone(holder->job) ||
+            contender_find_loss(&holder->contender))
+            return r;
+    }
+}
+
+static int start_command(struct holder *holder) {
     _cleanup_free_ char *token = xasprintf("%" PRIu64, raftkv_lock_token(holder->contender.lock));
     int r;
 
@@ -297,8 +316,7 @@ static int start_command(const struct holder *holder) {
     setenv("RAFTKV_LOCK_KEY", raftkv_lock_key(holder->contender.lock), true);
     route_export(holder->invocation->route);
     route_export_members(holder->contender.client);
-    job_set_deadline(holder->job, contender_time(&holder->contender, LEASE_KILL));
-    r = job_start(holder->job, holder->contender.claim.words, -1);
+    r = start_job(holder);
     if (r == 0)
         return 0;
     return fail_status(holder->invocation, r == -ENOENT ? STATUS_NOT_FOUND : STATUS_CANNOT_RUN,

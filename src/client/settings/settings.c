@@ -38,27 +38,32 @@ static void choose_tls(struct route *route, bool writes_tls) {
         route->login.tls.directory = settings->tls;
 }
 
-/* Returns false if a file has errors. The route is then as without any files. */
-static bool apply_files(struct arguments *arguments, struct route *route, option_report reporter) {
-    bool is_valid;
+/* Returns as client_options_load(). After an error, the route is as without any files. */
+static int apply_files(struct arguments *arguments, struct route *route, option_report reporter) {
+    int r = 0;
 
     parent_route_choose_files(arguments, route);
     route->config = arguments->config;
-    is_valid = (route->config && strcmp(route->config, CONFIG_NONE) == 0) ||
-               client_options_load(&route->settings, arguments->environment, route->config,
-                                   reporter, NULL) == 0;
+    if (!route->config || strcmp(route->config, CONFIG_NONE) != 0)
+        r = client_options_load(&route->settings, arguments->environment, route->config, reporter,
+                                NULL);
     parent_route_drop_overridden(arguments, route);
     route->selects_no_user = arguments->selects_no_user;
     route->login.tls = arguments->tls;
     choose_tls(route, arguments->flags & COMMAND_TLS_FILES);
-    return is_valid;
+    return r;
 }
 
 static int read_files(struct invocation *invocation, struct arguments *arguments,
                       struct route *route) {
+    int r;
+
     if ((arguments->cert || arguments->key) && !arguments->tls.certificate != !arguments->tls.key)
         return fail_usage(invocation, "--cert and --key must be given together.");
-    return apply_files(arguments, route, report) ? 0 : EXIT_STATUS_USAGE;
+    r = apply_files(arguments, route, report);
+    if (r == ERROR_UNAVAILABLE)
+        return EXIT_STATUS_LOCAL; /* the units do not restart after wrong usage */
+    return r == 0 ? 0 : EXIT_STATUS_USAGE;
 }
 
 static int require_user(struct invocation *invocation, const struct arguments *arguments) {

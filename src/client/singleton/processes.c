@@ -6,6 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/shortage.h"
 #include "base/starts_with.h"
 #include "client/singleton/run_files.h"
 
@@ -166,10 +167,15 @@ static bool has_known_session(const struct manager *manager) {
     return pids.count > 0;
 }
 
+/* Returns a descriptor or a negative errno. */
 static int open_in_cgroup(const struct unit *unit, const char *name, int flags) {
     _cleanup_free_ char *path = xasprintf(CGROUPS "%s/%s", unit->state.cgroup, name);
+    int fd;
 
-    return *unit->state.cgroup ? open(path, flags | O_CLOEXEC) : -1;
+    if (!*unit->state.cgroup)
+        return -ENOENT;
+    fd = open(path, flags | O_CLOEXEC);
+    return fd < 0 ? -errno : fd;
 }
 
 bool processes_are_visible(void) {
@@ -181,6 +187,8 @@ bool processes_exist(const struct manager *manager) {
         _cleanup_close_ int fd = open_in_cgroup(&manager->units[i], "cgroup.events", O_RDONLY);
         char events[256] = "";
 
+        if (is_shortage(fd))
+            return true; /* the lock must not be released on a guess */
         if (fd >= 0 && read(fd, events, sizeof events - 1) > 0 && strstr(events, "populated 1"))
             return true;
     }
