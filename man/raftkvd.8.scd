@@ -466,6 +466,9 @@ _94ce07c8222b45e7aeab2027a39177ac_
 _7e16066d011d482c88d516efa4e821b7_
 	Node _NODE_ refused a client at _PEER_. RAFTKV_PEER.
 
+_3f9a64c0d27b4e51a8c6b90e57d1f342_
+	A client of node _NODE_ at _PEER_ has reached its limit of streams. Repeats from the same address are suppressed until they pause for a minute. RAFTKV_PEER.
+
 _b1dcdf03ea9841d588363e9f0e0fa04a_
 	Node _NODE_ could not accept a connection on port _PORT_. RAFTKV_PORT.
 
