@@ -122,6 +122,25 @@ def test_the_units_of_the_guide_leave_a_machine_that_is_cut_off(machines, all_ma
     assert re.search(story, first.journal(f"--unit={cleanup.supervisor}"), re.S)
 
 
+def test_the_floating_address_leaves_a_link_without_a_carrier(machines):
+    """The link is not that of the cluster, so the machine could keep its lock."""
+    first, second = pair = machines[:2]
+    singleton = "raftkv-singleton@front"
+    for host in pair:
+        host.run("ip", "link", "add", "eth0", "up", "type", "veth", "peer", "name", "cable")
+        host.run("ip", "link", "set", "cable", "up")
+        host.write(f"{UNITS}/front.service", blocks(guide_section("## A floating address"), "ini")[0])
+        host.run("systemctl", "start", singleton)
+        wait_until("the first has the address", lambda: "192.0.2.100" in addresses(first))
+    wait_until("the second waits", lambda: second.show(singleton, "StatusText").startswith("standby"))
+    first.run("ip", "link", "set", "cable", "down")
+    wait_until("the address has moved", lambda: "192.0.2.100" in addresses(second))
+    assert "192.0.2.100" not in addresses(first) and first.show(singleton, "StatusText") != "active here"
+    for host in pair:
+        host.run("systemctl", "stop", singleton)
+        host.run("ip", "link", "delete", "eth0")
+
+
 def test_the_unit_is_dead_in_time_whatever_happens_to_its_supervisor(machines):
     host, *others = machines
     killed, frozen, both, stopping = units = [
