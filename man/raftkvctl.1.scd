@@ -676,6 +676,7 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 	support RENAME\_EXCHANGE, which NFS does not. Its parent must be writable: there, the private directory _.NAME.raftkv_ holds the state and the previous
 	version. Delete that when you no longer pull. On overlayfs, a _DIRECTORY_ that comes from a container's image must be empty.
 
+	The files count as changed if they, or their permissions, differ from what _DIRECTORY_ holds or from what *pull* has installed last.
 	_COMMAND_ runs after the files have changed, without a time limit. If it fails, the exit status is 1. Until it has succeeded,
 	each later *pull* with a command runs that. Both commands find the revision in *$RAFTKV\_REVISION*.
 
@@ -701,11 +702,10 @@ A file is a key, and its bytes are the value. Both commands add a missing "/" to
 		With *--follow*: take turns with the other such pulls of _PREFIX_. If a turn fails or is interrupted, the previous files are put
 		back, and _COMMAND_ runs again. A turn also fails if no new connection reaches the cluster after _COMMAND_.
 
-		If *--prepare*=, _COMMAND_ or that connection fails with a new version, other than the last one that the running machines have
-		completed, no further machine takes that version. If the rollback fails too, the machine takes each new version first, until
-		_COMMAND_ succeeds. Stopping that pull lets the others take a later version that has failed there; a crash, and a restart
-		or shutdown by systemd, do not.
-		Any other failure stops no other machine, and is retried as described for *--follow*.
+		Any failure or interruption while a machine tries a new version, other than the last one that the running machines have
+		completed, stops the rollout: no further machine takes that version. Only another version or *rollout --retry* ends the stop.
+		If the rollback fails too, the machine takes each new version first, until _COMMAND_ succeeds.
+		Any other failure stops no other machine, and is retried as described for *--follow*. No turn starts while systemd shuts the machine down.
 
 		A failed first copy leaves _DIRECTORY_ empty. All output of
 		_COMMAND_ goes to standard error.

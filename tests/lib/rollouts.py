@@ -32,6 +32,12 @@ esac
 for backend in $1/backends/*; do [ ! -e "${backend##*/}.starting" ] || exit 1; done
 [ ! -e $1.broken ] && [ ! -e $1/backends/bad ]
 """
+# It rejects a "typo" version. For an "unchecked" one, it creates checking-VERSION and waits to be released.
+PREPARE = """--prepare=if grep -q unchecked version; then
+    : > {0}/checking-$(cat version)
+    until [ -e {0}/released-$(cat version) ]; do sleep 0.05; done
+fi
+! grep typo version"""
 
 
 class Machine:
@@ -55,6 +61,11 @@ class Machine:
         self.process.terminate()
         assert self.process.wait(LIMIT) == 0
         wait_until("its lease is revoked", lambda: not self.lease())
+
+    def restart(self):
+        self.stop()
+        self.start()
+        wait_until("it reports again", self.lease)
 
     def kill(self):
         """Also waits for the end of its command, until which the work directory stays locked."""
@@ -111,7 +122,7 @@ class Fleet(Site):
 
     def start(self, names, *words, **options):
         self.deploy("first")
-        machines = [self.add(name, "--prepare=! grep typo version", *words, **options) for name in names]
+        machines = [self.add(name, PREPARE.format(self.directory), *words, **options) for name in names]
         self.wait_for_states(**dict.fromkeys(names, "current"))
         return machines
 
@@ -135,6 +146,11 @@ class Fleet(Site):
 
     def release(self, version):
         (self.directory / f"released-{version}").touch()
+
+    def completed(self):
+        """The version that is recorded as completed."""
+        (record,) = self.records("completed")
+        return json.loads(record.value)["held"]
 
     def starts(self):
         return [tuple(line.split()) for line in self.log.read_text().splitlines()]

@@ -4,16 +4,19 @@ import re
 import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from pathlib import Path
 
 import pytest
 from documents import blocks, document
 
-from hosts import BRIDGE, NETWORK, Host, wait_until
+from hosts import BRIDGE, LIMIT, NETWORK, Host, wait_until
 from packages import Packages
 from servers import fetch, root_with_servers
 from singletons import UNITS, each, follow, form_cluster, on_disk
 
-UNIT = "raftkv-pull@nginx"
+UNIT, PULL_REPORT, SINGLETON = "raftkv-pull@nginx", "raftkv-pull@report", "raftkv-singleton@report"
+INCOMPLETE = 6
 # Records when its start began and ended, and with which settings. It is slow, so that two could overlap.
 REPORT = r"""[Service]
 Type=oneshot
@@ -21,6 +24,10 @@ RemainAfterExit=yes
 DynamicUser=yes
 ExecStart=sh -c 'echo run $$(date +%%s%%N; sleep 0.5; date +%%s%%N) $$LEVEL $$(cat %d/password)'
 StandardOutput=truncate:/run/report
+"""
+DYING_REPORT = """[Service]
+ExecStart=sh -c 'echo $$LEVEL > /run/level; [ $$LEVEL != bad ] && exec sleep infinity'
+Restart=always
 """
 
 
@@ -55,7 +62,7 @@ def push_site(member, answer, directive="return"):
     }
     for name, text in files.items():
         on_disk(member, f"/root/sites/{name}").write_text(text)
-    return member.run("raftkvctl", "push", "/root/sites", "nginx", "--exclude=backends", "--yes")
+    return member.run("raftkvctl", "push", "/root/sites", "nginx", "--yes")
 
 
 def test_a_push_is_served_and_can_be_undone(machines):
@@ -114,30 +121,81 @@ def test_backends_come_and_go(machines):
     first, *_, web = machines
     follow("## Backends that come and go", machines, lambda text: text.replace("--ttl=30s", "--ttl=1h"))
     wait_until("the backend is used", lambda: fetch(web, 8081) == fetch(web))
-    first.run("raftkvctl", "put", "nginx/backends/127.0.0.1:8080", "up", "--ttl=5")
+    first.run("raftkvctl", "put", "nginx/typo.conf", "typo;")
+    wait_until("the sites are rejected", lambda: "rejected" in web.show(UNIT, "StatusText"))
+    first.run("raftkvctl", "put", "backends/shop/:80", "up", "--ttl=1h")
+    first.run("raftkvctl", "put", "backends/shop/127.0.0.1:8080", "up", "--ttl=5")
     wait_until("the backend is gone", lambda: fetch(web, 8081) == 502)
+    first.run("raftkvctl", "delete", "nginx/typo.conf")
 
 
-def test_a_service_restarts_with_new_settings_on_one_machine_at_a_time(machines):
+@pytest.fixture(scope="module")
+def reporting(machines):
+    def faster(text):
+        return text.replace("seq 10", "seq 1")
+
+    each(lambda host: host.write(f"{UNITS}/report.service", REPORT), machines[:3])
+    follow("## Variables and secrets for an unchanged service", machines, faster)
+
+
+def wait_until_current(hosts):
+    command = ["raftkvctl", "rollout", "report/"]
+    wait_until("all are current", lambda: hosts[0].run(*command).count(" current") == len(hosts))
+
+
+@contextmanager
+def shutting_down(host):
+    """The shutdown waits for report.service, and so pull keeps running, until the block ends."""
+    stop = "[Service]\nExecStop=sh -c 'until [ -e /run/may-stop ]; do sleep 0.1; done'\n"
+    host.write("/run/systemd/system/report.service.d/stop.conf", stop)
+    host.run("systemctl", "daemon-reload")
+    host.run("systemctl", "poweroff", "--no-block")
+    wait_until("the service is stopping", lambda: host.show("report", "ActiveState") == "deactivating")
+    yield
+    Path(f"/proc/{host.pid}/root/run/may-stop").touch()
+    host.process.wait(LIMIT)
+
+
+def test_a_service_restarts_with_new_settings_on_one_machine_at_a_time(machines, reporting):
     members = machines[:3]
 
     def runs_with(level):
         runs = sorted(host.run("cat", "/run/report", ok=(0, 1)).split() for host in members)
         return all(run[3:] == [level, "hunter2"] for run in runs) and runs
 
-    def faster(text):
-        return text.replace("seq 10", "seq 1")
-
-    each(lambda host: host.write(f"{UNITS}/report.service", REPORT), members)
-    follow("## Variables and secrets for an unchanged service", machines, faster)
     wait_until("all have started", lambda: runs_with("info"))
     members[0].run("raftkvctl", "push", "/root/report", "report/", "--yes", "--wait")
-    members[2].shut_down()
+    with shutting_down(members[2]):
+        members[0].run("raftkvctl", "put", "report/environment", "LEVEL=warning")
+        wait_until("it takes no turn", lambda: "shutting down" in members[2].show(PULL_REPORT, "StatusText"))
     members[2].boot()  # pull starts before the machine's node
+    wait_until_current(members)
     members[0].run("raftkvctl", "put", "report/environment", "LEVEL=debug")
     runs = wait_until("all have restarted", lambda: runs_with("debug"))
     times = [time for run in runs for time in run[1:3]]
     assert times == sorted(times)
+
+
+def test_a_singleton_restarts_with_new_settings_only_where_it_is_active(machines, reporting):
+    active, *standbys = members = machines[:3]
+
+    def push(level, status):
+        active.write("/root/report/environment", f"LEVEL={level}\n")
+        active.run("raftkvctl", "push", "/root/report", "report/", "--yes", "--wait", ok=(status,))
+
+    follow("## Roll out a singleton's files", machines)
+    for host in members:
+        host.run("systemctl", "stop", "report", PULL_REPORT)
+        host.write(f"{UNITS}/report.service", DYING_REPORT)
+        host.run("systemctl", "daemon-reload")
+        host.run("systemctl", "start", SINGLETON, PULL_REPORT)
+        wait_until("it is active", lambda: active.show(SINGLETON, "StatusText") == "active here")
+    wait_until_current(members)
+    for level, status in [("good", 0), ("bad", INCOMPLETE)]:
+        push(level, status)
+        assert active.run("cat", "/run/level") == "good\n"
+    assert [host.show("report", "ActiveState") for host in standbys] == ["inactive"] * 2
+    each(lambda host: host.run("systemctl", "stop", SINGLETON), [*standbys, active])
 
 
 def test_nginx_waits_only_for_the_first_copy(machines):

@@ -107,7 +107,7 @@ def test_the_watch_waits_for_a_slow_start_and_gives_up_on_other_services(host, r
 
 
 @pytest.mark.parametrize("real_time", [False])
-def test_a_failed_fix_stays_stopped_when_the_broken_machine_restarts(host):
+def test_a_failed_fix_stays_stopped_when_the_broken_machine_restarts_or_stops(host):
     def push(version, *words, status=0):
         host.write("/root/shop/version", version)
         host.run("raftkvctl", "push", "/root/shop", "shop/", "--yes", *words, ok=(status,))
@@ -141,7 +141,7 @@ def test_a_failed_fix_stays_stopped_when_the_broken_machine_restarts(host):
     wait_for_pull()
     assert trial() == stop
     host.run("systemctl", "stop", unit)
-    assert not trial()
+    assert trial() == stop
 
 
 # Its first run dies, its second one hangs, and the later ones are slow.

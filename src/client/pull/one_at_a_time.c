@@ -1,7 +1,7 @@
 /*
  * With --one-at-a-time, a machine installs new files only during its turn, that is, while it holds
  * the rollout's lock. A bad version must stop at the first machine, even if it takes that machine
- * off the network. No other failure may stop other machines. A turn therefore has these steps:
+ * off the network. A turn therefore has these steps:
  *
  * 1. The machine gets the lock, and reads the rollout's records and the newest keys.
  * 2. If the version is not yet known to work (rollout_needs_trial()), the machine writes a trial
@@ -12,9 +12,9 @@
  * 4. It opens a new connection to the cluster, which shows that the files have not cut it off.
  * 5. It deletes its trial key, on condition that it still holds the lock.
  *
- * After a failure, the machine puts its previous files back. If the version on trial may be the
- * cause, the machine leaves the trial key in place, and adds the reason to it. Otherwise it reports
- * the reason and tries again later.
+ * After a failure, the machine puts its previous files back. If it has written a trial key, it adds
+ * the reason to that key, which stops the rollout whatever the cause. Otherwise it reports the
+ * reason and tries again later.
  */
 #include "client/pull/one_at_a_time.h"
 
@@ -35,7 +35,7 @@ struct attempt {
     struct pull_update update;
     bool is_trial; /* the version is not yet known to work, so it needs a trial key */
     struct rollout_report trial;
-    bool is_announced;          /* the write of the trial key was attempted, so the key may exist */
+    bool is_announced;          /* the trial key has been written */
     struct job_outcome outcome; /* the command's exit status and output */
     char *other_members; /* the result of find_other_members() before the files were exchanged */
     struct failure failure;
@@ -55,17 +55,13 @@ static void try_again_later(struct pull *pull, const char *problem) {
 
 /* ---- stops ---- */
 
-/* Whether the trial key `trial` wrongly says that this machine is still trying a version. Such a
- * stale key must not stop the rollout. It has two possible causes:
- * - The machine tried to delete the key, but could not reach the cluster.
- * - The machine has installed a later revision since, and a restore of the cluster has brought the
- *   old key back. */
+/* Whether the trial key `trial` wrongly says that this machine is still trying a version. That
+ * happens if the machine has succeeded, and a restore of the cluster has brought the key back. */
 static bool is_void(const struct pull *pull, const struct rollout_report *trial) {
     const struct rollout_report *own = &pull->reporter.report;
 
     return version_equal(trial->id, own->id) && trial->state == MACHINE_UPDATING &&
-           (trial->token == pull->withdrawn_token || trial->token <= own->revision) &&
-           !pull->keeps_failed_files;
+           trial->token <= own->revision && !pull->keeps_failed_files;
 }
 
 /* If a machine has tried the current version and failed, which stops the rollout, returns the
@@ -115,11 +111,6 @@ static bool wait_for_others(struct pull *pull) {
     turn_leave(&pull->turn);
     turn_watch_records(&pull->turn);
     return true;
-}
-
-void pull_release_failed_fix(struct pull *pull) {
-    if (pull->reporter.report.place == PLACE_FIRST && !is_restart_or_shutdown())
-        turn_delete_failed_fix(&pull->turn);
 }
 
 /* ---- new connections ---- */
@@ -190,8 +181,9 @@ static int before_prepare(void *data, struct failure *failure) {
         pull_set_state(pull, MACHINE_UPDATING);
     if (!attempt->is_trial)
         return 0;
-    attempt->is_announced = true;
-    return turn_set_trial(&pull->turn, TRIAL_VERSION, &attempt->trial, failure);
+    r = turn_set_trial(&pull->turn, TRIAL_VERSION, &attempt->trial, failure);
+    attempt->is_announced = r == 0;
+    return r;
 }
 
 static int before_switch(void *data, const struct tree_listing *old_files,
@@ -310,24 +302,13 @@ static char *roll_back(struct attempt *attempt) {
     return xasprintf("%s %s%s", attempt->failure.message, result, command);
 }
 
-/* Whether the version on trial may have caused the failure, which then stops the rollout. Any
- * failure after the files were installed counts. A failure of --prepare= counts too, unless pull is
- * being stopped, which kills --prepare=. */
-static bool blames_version(const struct attempt *attempt, enum machine_state state) {
-    const struct job_outcome *prepared = &attempt->update.prepared;
-
-    return attempt->is_announced &&
-           (state == MACHINE_FAILED ||
-            ((prepared->wait_status != 0 || prepared->timed_out) && !is_ending(attempt->pull)));
-}
-
 static void handle_failure(struct attempt *attempt, enum machine_state state) {
     struct pull *pull = attempt->pull;
     const struct job_outcome *outcome =
         state == MACHINE_REJECTED ? &attempt->update.prepared : &attempt->outcome;
     _cleanup_free_ char *reason = roll_back(attempt);
     struct rollout_report *report = &pull->reporter.report, failed = attempt->trial;
-    bool stops = blames_version(attempt, state);
+    bool stops = attempt->is_announced;
 
     if (state == MACHINE_REJECTED)
         pull_report_update(&pull->report, &attempt->update, &attempt->failure);
@@ -342,14 +323,12 @@ static void handle_failure(struct attempt *attempt, enum machine_state state) {
         pull_describe(pull, report, state, reason, outcome);
         if (report->place != PLACE_FIRST)
             report->place = PLACE_LAST;
-        if (attempt->is_announced)
-            pull->withdrawn_token = attempt->trial.token;
     }
     /* Publish this machine's report before releasing the rollout's lock. The next holder of the
      * lock needs the report's `place` to decide which machine tries a version first. */
     reporter_flush(&pull->reporter);
-    if (attempt->is_announced)
-        turn_amend_trial(&pull->turn, &attempt->trial, stops ? &failed : NULL);
+    if (stops)
+        turn_amend_trial(&pull->turn, &attempt->trial, &failed);
     try_again_later(pull, stops || state == MACHINE_FAILED ? reason : NULL);
 }
 
@@ -414,6 +393,12 @@ static void use_turn(struct pull *pull) {
     struct rollout *records = &pull->turn.records;
     const struct raftkv_failure *unreadable;
 
+    /* During a shutdown, the user's command would fail or be interrupted. That would stop the
+     * rollout of a good version. */
+    if (system_is_shutting_down()) {
+        try_again_later(pull, "The machine is shutting down, and takes no turn.");
+        return;
+    }
     /* Read the rollout's records first, and the keys to install last. Any request to the cluster
      * also processes watch events, which could change pull's copy of the keys while it is in
      * use. */

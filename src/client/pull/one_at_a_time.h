@@ -6,13 +6,6 @@
 /* Call it when pull starts. If the previous pull process ended in the middle of installing a
  * version, puts the files from before that version back. */
 void pull_undo_interrupted_turn(struct pull *pull);
-/* Call it when a signal ends pull. If this machine was already broken, and a new version has failed
- * on it too, that failure blocks the rollout. By stopping pull, the administrator gives this
- * machine up, so this function deletes the record of the failure. The other machines may then try
- * the version.
- *
- * It does nothing during a restart of pull or a shutdown, because the version may really be bad. */
-void pull_release_failed_fix(struct pull *pull);
 /* Runs the step PULL_UPDATE for --one-at-a-time. It installs nothing yet: it checks that the keys
  * are valid as files, and then schedules PULL_TURN, which queues for the rollout's lock. */
 void pull_request_turn(struct pull *pull);

@@ -181,10 +181,8 @@ static int pull_until_signal(struct pull *pull) {
 
         pull_report_status(&pull->report, pull_turn_activity(pull));
         poll(entries, 2, loop_timeout(MIN(report_at, due_time(pull, next_step(pull)))));
-        if (entries[0].revents) {
-            pull_release_failed_fix(pull);
+        if (entries[0].revents)
             return 0;
-        }
         login_refresh(&pull->invocation->route->login, pull->client);
         r = raftkv_client_process(pull->client);
         if (r < 0)

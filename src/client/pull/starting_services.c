@@ -155,21 +155,13 @@ void starting_services_wait(struct starting_services *services, uint64_t limit_m
     }
 }
 
-/* ---- pull's own unit ---- */
+/* ---- the system ---- */
 
-bool is_restart_or_shutdown(void) {
+bool system_is_shutting_down(void) {
     _cleanup_(sd_bus_close_unrefp) sd_bus *bus = connect_to_manager();
-    _cleanup_(sd_bus_message_unrefp) sd_bus_message *reply = NULL;
-    _cleanup_free_ char *own = NULL;
-    const char *unit, *type;
+    _cleanup_free_ char *state = NULL;
 
-    if (!bus || sd_bus_call_method(bus, MANAGER, "ListJobs", NULL, &reply, "") < 0 ||
-        sd_bus_message_enter_container(reply, 'a', "(usssoo)") < 0)
-        return sd_booted() > 0;
-    (void)sd_pid_get_unit(0, &own);
-    while (sd_bus_message_read(reply, "(usssoo)", NULL, &unit, &type, NULL, NULL, NULL) > 0)
-        if (strcmp(unit, "shutdown.target") == 0 ||
-            (strcmp(unit, own ?: "") == 0 && strcmp(type, "stop") != 0))
-            return true;
-    return false;
+    if (!bus || sd_bus_get_property_string(bus, MANAGER, "SystemState", NULL, &state) < 0)
+        return false;
+    return strcmp(state, "stopping") == 0;
 }

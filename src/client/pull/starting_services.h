@@ -32,6 +32,5 @@ void starting_services_wait(struct starting_services *services, uint64_t limit_m
  * starting_services_find(). */
 enum start_state starting_service_state(const struct starting_service *service);
 
-/* Whether systemd is restarting pull's own unit, or shutting the machine down. Also returns true if
- * systemd runs but does not answer. */
-bool is_restart_or_shutdown(void);
+/* Whether systemd is shutting the machine down. Returns false if systemd cannot be asked. */
+bool system_is_shutting_down(void);

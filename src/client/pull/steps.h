@@ -38,10 +38,6 @@ struct pull {
     struct rollout_version version; /* the version of the running or most recent update */
     struct reporter reporter;
     struct rollout_turn turn;
-    /* When an update fails for a local reason, the machine deletes its trial key, which would
-     * otherwise stop the rollout. An outage can make that delete fail. This is the fencing token
-     * stored in that key, by which the machine recognizes the key later. */
-    uint64_t withdrawn_token;
     bool keeps_failed_files; /* a rollback could not put the previous files back */
 };
 

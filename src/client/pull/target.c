@@ -191,6 +191,7 @@ static int read_state(struct pull_target *target, struct tree_listing *files,
                            target->path);
     if (r < 0 && r != -ENOENT)
         return fail_in_work(target, r, NULL, failure);
+    memcpy(target->installed_digest, manifest->digest, sizeof manifest->digest);
     if (files->count == 0 && manifest->paths.size > 0) { /* the directory has been emptied */
         target->revision = 0;
         target->command_due = false;

@@ -4,8 +4,8 @@
  *
  * 1. The keys are written to a new candidate.
  * 2. --prepare= checks the candidate, and may change it.
- * 3. The candidate gets its final permissions, and is compared with the directory.
- * 4. If the two differ, the candidate is synced, and they are exchanged.
+ * 3. The candidate gets its final permissions.
+ * 4. Unless it is already installed, the candidate is synced, and exchanged with the directory.
  */
 #include "client/pull/update.h"
 
@@ -100,6 +100,19 @@ static int prepare_candidate(struct pull_candidate *candidate, struct pull_updat
                                      failure);
 }
 
+/* Whether pull has installed the candidate's files last, and the directory still holds them. It is
+ * not enough that someone has edited the directory to match the candidate, because the user's
+ * command has not run for such files. */
+static bool is_installed(const struct pull_candidate *candidate) {
+    const struct pull_target *target = candidate->target;
+    const uint8_t *digest = candidate->files.digest;
+
+    if (target->revision == 0 || !tree_listing_digests_equal(digest, target->installed_digest))
+        return false;
+    return tree_listing_digests_equal(digest, candidate->old_files.digest) &&
+           file_permissions_equal(&candidate->permissions.top, &candidate->permissions.directory);
+}
+
 static int run_steps(struct pull_candidate *candidate, struct pull_update *update,
                      struct failure *failure) {
     const struct update_guard *guard = &update->guard;
@@ -125,9 +138,7 @@ static int run_steps(struct pull_candidate *candidate, struct pull_update *updat
     if (r != 0)
         return r;
     update->files = candidate->files.count;
-    if (target->revision > 0 &&
-        file_permissions_equal(&candidate->permissions.top, &candidate->permissions.directory) &&
-        tree_listing_digests_equal(candidate->files.digest, candidate->old_files.digest)) {
+    if (is_installed(candidate)) {
         target->revision = update->revision;
         return 0;
     }

@@ -31,6 +31,6 @@ struct pull_update {
     struct job_outcome prepared; /* the exit status and output of --prepare= */
 };
 
-/* Builds the new version in a separate directory, and checks it. If it differs from the pulled
- * directory, swaps the two. Returns 0, or nonzero with `failure` set. */
+/* Builds the new version in a separate directory, and checks it. Unless it is already installed,
+ * swaps it with the pulled directory. Returns 0, or nonzero with `failure` set. */
 int pull_update_run(struct pull_update *update, struct failure *failure);

@@ -10,7 +10,6 @@ static bool decode_entry(const struct raftkv_item *item, struct rollout_entry *e
     if (entry->key || !report_decode(item->value, &entry->report))
         return false;
     entry->key = record_key_text(item);
-    entry->create_revision = item->create_revision;
     entry->modify_revision = item->modify_revision;
     return true;
 }
@@ -59,13 +58,11 @@ static bool takes_turns(const struct rollout_entry *machine) {
  * too before the version's rollout counts as completed.
  *
  * The answer is always yes while `holder` is not in the state MACHINE_CURRENT, or while a bad
- * version has left `other` broken. Otherwise the rollout skips two kinds of machine: those that
- * fail for a local reason, and those whose pull started after `holder` had finished. */
+ * version has left `other` broken. Otherwise a machine that fails for a local reason is skipped. */
 static bool is_awaited(const struct rollout_entry *other, const struct rollout_entry *holder) {
     if (holder->report.state != MACHINE_CURRENT || other->report.place == PLACE_FIRST)
         return true;
-    return other->report.place != PLACE_LAST && other->report.state != MACHINE_DENIED &&
-           other->create_revision < holder->modify_revision;
+    return other->report.place != PLACE_LAST && other->report.state != MACHINE_DENIED;
 }
 
 static bool holds_completed(const struct rollout *rollout, const struct rollout_entry *holder) {

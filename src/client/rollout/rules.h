@@ -11,7 +11,7 @@
 struct rollout_entry {
     struct rollout_report report;
     char *key;
-    uint64_t create_revision, modify_revision;
+    uint64_t modify_revision;
     /* The machine's state as it is shown to the user. It starts as MACHINE_WAITING for a running
      * machine, and as MACHINE_ABSENT otherwise. fleet_read() then sets the real state of each
      * running machine. */

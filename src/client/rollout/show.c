@@ -156,7 +156,7 @@ static void print_problems(FILE *file, const struct rollout *rollout) {
         if (machine->state != MACHINE_ABSENT && machine->report.place == PLACE_FIRST)
             fprintf(file,
                     "%s takes each new version first, because its rollback has failed. Repair "
-                    "its service, or stop its pull.\n",
+                    "its service, or revert and then stop its pull.\n",
                     machine->report.host);
     }
     if (!stop)

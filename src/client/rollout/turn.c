@@ -101,27 +101,6 @@ int turn_set_trial(struct rollout_turn *turn, enum trial_kind kind,
     return write_in_turn(turn, trial_key_name(kind), trial, failure);
 }
 
-void turn_delete_failed_fix(struct rollout_turn *turn) {
-    const struct reporter *reporter = turn->reporter;
-    _cleanup_free_ char *key = rollout_key(reporter->prefix, trial_key_name(TRIAL_VERSION));
-    const struct raftkv_item *item;
-    struct raftkv_answer *answer;
-    struct rollout_report trial;
-
-    if (raftkv_call(reporter->client, raftkv_get(raftkv_text(key)), &answer) != 0)
-        return;
-    item = raftkv_answer_item(answer, 0);
-    if (item && report_decode(item->value, &trial) &&
-        version_equal(trial.id, reporter->report.id) && trial.place == PLACE_FIRST &&
-        trial.state != MACHINE_UPDATING) {
-        struct raftkv_request *request = raftkv_delete(raftkv_text(key));
-
-        raftkv_request_if_value(request, raftkv_text(key), RAFTKV_EQUAL, item->value);
-        (void)raftkv_call(reporter->client, request, NULL);
-    }
-    raftkv_answer_free(answer);
-}
-
 void turn_amend_trial(struct rollout_turn *turn, const struct rollout_report *before,
                       const struct rollout_report *after) {
     _cleanup_free_ char *key = rollout_key(turn->reporter->prefix, trial_key_name(TRIAL_VERSION));

@@ -49,14 +49,9 @@ int turn_verify(struct rollout_turn *turn, struct failure *failure);
  * NULL, deletes the key. Fails if this machine no longer holds the rollout's lock. */
 int turn_set_trial(struct rollout_turn *turn, enum trial_kind kind,
                    const struct rollout_report *trial, struct failure *failure);
-/* Lets the other machines try a version that has failed on this machine, by deleting the trial key
- * that records the failure. It does so only if this machine was already broken before it tried that
- * version. The caller need not hold the rollout's lock. Does nothing if the cluster cannot be
+/* Changes this machine's trial key from the report `before` to `after`. The caller need not hold
+ * the rollout's lock. Does nothing if the key no longer holds `before`, or if the cluster cannot be
  * reached. */
-void turn_delete_failed_fix(struct rollout_turn *turn);
-/* Changes this machine's trial key from the report `before` to `after`, or deletes the key if
- * `after` is NULL. The caller need not hold the rollout's lock. Does nothing if the key no longer
- * holds `before`, or if the cluster cannot be reached. */
 void turn_amend_trial(struct rollout_turn *turn, const struct rollout_report *before,
                       const struct rollout_report *after);
 /* Tests whether this machine can open a new connection to the cluster, by sending a request through

@@ -46,6 +46,18 @@ def test_the_command_runs_only_if_the_resulting_files_differ(site):
     assert site.files()["all"] == files["list/a"] and len(site.runs()) == 3
 
 
+@pytest.mark.parametrize("files", [{"a": "edited", "b": "1"}, {"a": "1"}], ids=["edited", "deleted"])
+def test_the_command_runs_for_a_change_that_was_made_by_hand_before_its_push(site, files):
+    site.push({"a": "1", "b": "1"})
+    site.pull(*site.command)
+    (site.target / "a").write_text(files["a"])
+    if "b" not in files:
+        (site.target / "b").unlink()
+    site.push(files)
+    assert "unchanged" not in site.pull(*site.command).stdout and len(site.runs()) == 2
+    assert "unchanged" in site.pull(*site.command).stdout and len(site.runs()) == 2
+
+
 @pytest.mark.parametrize(
     ("prepare", "report"),
     [

@@ -1,5 +1,5 @@
-"""Whatever happens during rollouts, no two machines take a version that has failed.
-After all other faults, the fleet recovers without a command."""
+"""Whatever happens during rollouts, no two machines take a version that has failed or was interrupted.
+Only --retry or another version ends a stop. After all other faults, the fleet recovers without a command."""
 
 import itertools
 import random
@@ -11,11 +11,12 @@ import pytest
 from defects import table
 from lib.cluster import BUILD, RAFTKVCTL
 from lib.protocol import raftkv
-from lib.rollouts import Fleet
+from lib.rollouts import INCOMPLETE, Fleet
 from lib.waiting import wait_until
 
 WITH_DEFECTS = BUILD / "tests/lib/programs/raftkvctl-defects"
 STEPS = ["good", "bad", "typo", "backend", "retry", "vanish", "lose_turn", "turmoil", "turmoil"]
+STEPS += ["interrupted_check", "reboots", "edited"]
 RECOVERY_STEPS = ["slow_backend", "slow_start", "single_failure", "visitor", "stray_file", "restore"]
 RECOVERY_SECONDS = 90  # the longest pause between two attempts is 60 s
 SEEDS = [1, *(pytest.param(n, marks=pytest.mark.long) for n in range(2, 21))]
@@ -165,6 +166,48 @@ class Model:
         self.expect_good_files("a machine lacks its previous files")
         self.wait_for_stop()
 
+    def interrupted_check(self):
+        """The machine in its turn is stopped last, so that no other can write a trial key after it."""
+        version = self.push("unchecked")
+        self.wait("one checks it", (self.fleet.directory / f"checking-{version}").exists)
+        (trial,) = self.fleet.records("trial/")
+        for machine in sorted(self.machines, key=lambda each: f'"{each.directory}"' in trial.value.decode()):
+            machine.stop()
+        assert self.fleet.records("trial/"), "an interruption has not stopped the rollout"
+        self.fleet.release(version)
+        for machine in self.machines:
+            machine.start()
+        self.wait_for_stop()
+        assert not self.fleet.takers(version)
+
+    def reboots(self):
+        """A version works on one machine only, and the others reboot while it is stopped."""
+        completed = self.fleet.completed()
+        version, lucky = self.hold_turn()
+        others = [machine for machine in self.machines if machine is not lucky]
+        for machine in others:
+            machine.broken.with_suffix(".stumbles").touch()
+        self.fleet.release(version)
+        self.wait("a second machine has failed", lambda: "failed" in self.fleet.states().values())
+        for machine in self.random.sample(others, len(others)):
+            machine.restart()
+        self.fleet.takers(version)[-1].broken.with_suffix(".stumbles").touch()
+        self.fleet.ctl("rollout", self.fleet.prefix, "--retry")
+        self.wait("it is tried again", lambda: len(self.fleet.takers(version)) >= 3)
+        assert self.fleet.completed() == completed, "a version that has worked on one machine is completed"
+        self.fleet.deploy(version, "--wait", status=INCOMPLETE)
+        assert len(self.fleet.takers(version)) == 3
+        for machine in others:
+            machine.broken.with_suffix(".stumbles").unlink(missing_ok=True)
+
+    def edited(self):
+        """The next version is drafted in a pulled directory."""
+        version, machine = f"good-{next(self.numbers)}", self.random.choice(self.machines)
+        (machine.directory / "version").write_text(f"{version}\n")
+        self.fleet.deploy(version, "--wait")
+        assert version in machine.starts(), "an edited file is not loaded"
+        self.settle(version)
+
     def turmoil(self):
         """Events that do not wait for each other. They may also stop a good version."""
         cluster = self.fleet.cluster
@@ -199,7 +242,11 @@ class Model:
             self.bad("fatal")
             broken = [machine for machine in self.machines if machine.broken.exists()]
             assert len(broken) == 1, "a wrong fix has broken another machine"
+        stop = self.fleet.records("trial/")
+        broken[0].stop()
+        assert self.fleet.records("trial/") == stop, "stopping a pull has ended the stop"
         broken[0].broken.unlink()
+        broken[0].start()
 
     # ---- faults from which the fleet must recover by itself ----
 

@@ -478,7 +478,7 @@ def test_a_failure_of_the_last_machine_is_still_a_stop(fleet):
     assert "The rollout is stopped" in fleet.deploy("slow", "--wait", status=INCOMPLETE).stderr
 
 
-def test_a_version_is_completed_if_the_last_machine_leaves_before_its_turn(fleet):
+def test_a_machine_whose_pull_has_started_later_still_has_to_try_the_version(fleet):
     machines = fleet.start("ab", IN_TURN)
     fleet.deploy("slow")
     taker = first_taker(fleet, "slow")
@@ -489,8 +489,10 @@ def test_a_version_is_completed_if_the_last_machine_leaves_before_its_turn(fleet
     last.kill()
     last.broken.with_suffix(".stumbles").touch()
     last.start()
+    wait_until("the version stops", lambda: "has stopped at" in last.said())
+    assert last.starts() == ["first", "slow", "first"]
+    fleet.ctl("rollout", fleet.prefix, "--retry")
     fleet.wait_for_states(a="current", b="current")
-    assert last.starts() == ["first", "slow", "first", "slow"]
 
 
 def test_a_pull_without_turns_completes_no_version(fleet):
@@ -523,7 +525,7 @@ def test_a_broken_machine_stays_failed_and_holds_the_others_until_its_pull_is_st
 
 
 @pytest.mark.parametrize("crashes", [False, True])
-def test_a_fix_that_has_failed_on_a_broken_machine_goes_on_only_if_that_pull_is_stopped(fleet, crashes):
+def test_a_fix_that_has_failed_on_a_broken_machine_goes_on_only_after_a_retry(fleet, crashes):
     machines = fleet.start("ab", IN_TURN)
     fleet.deploy("fatal", "--wait", status=INCOMPLETE)
     broken = first_taker(fleet, "fatal")
@@ -542,7 +544,8 @@ def test_a_fix_that_has_failed_on_a_broken_machine_goes_on_only_if_that_pull_is_
         wait_until("it reports", broken.lease)
         assert fleet.takers("fix") == [broken]
     broken.stop()
-    assert fleet.states()[other.name] != "stopped"
+    assert fleet.states()[other.name] == "stopped" and fleet.takers("fix") == [broken]
+    fleet.ctl("rollout", fleet.prefix, "--retry")
     fleet.deploy("fix", "--wait")
     assert other.starts() == ["first", "fix"]
 
