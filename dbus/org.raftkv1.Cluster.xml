@@ -40,6 +40,8 @@
     <method name="CreateCluster">
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In0" value="QVariantMap"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QVariantMap"/>
     </method>
 
     <!--
@@ -97,6 +99,7 @@
     -->
     <method name="GetPending">
       <arg name="nodes" type="a(stsst)" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QList&lt;RaftkvPendingNode&gt;"/>
     </method>
 
     <!--
@@ -244,6 +247,7 @@
       <arg name="members" type="a(stsssbb)" direction="out"/>
       <arg name="configuration_index" type="t" direction="out"/>
       <arg name="cluster_id" type="t" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QList&lt;RaftkvMember&gt;"/>
     </method>
 
     <!--
@@ -259,6 +263,7 @@
       <arg name="members" type="a(stsssbb)" direction="out"/>
       <arg name="configuration_index" type="t" direction="out"/>
       <arg name="cluster_id" type="t" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QList&lt;RaftkvMember&gt;"/>
     </method>
 
     <!--
@@ -277,6 +282,8 @@
     <method name="Verify">
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In0" value="QVariantMap"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QVariantMap"/>
     </method>
 
     <!--
@@ -299,6 +306,8 @@
       <arg name="name" type="s" direction="in"/>
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In2" value="QVariantMap"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QVariantMap"/>
     </method>
 
     <!--
@@ -313,6 +322,8 @@
     <method name="ListInvitations">
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In0" value="QVariantMap"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QVariantMap"/>
     </method>
 
     <!--
@@ -329,6 +340,8 @@
       <arg name="id" type="t" direction="in"/>
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In1" value="QVariantMap"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QVariantMap"/>
     </method>
   </interface>
 </node>

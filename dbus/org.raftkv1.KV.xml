@@ -254,6 +254,7 @@
       <arg name="items" type="a(ss)" direction="out"/>
       <arg name="continuation" type="s" direction="out"/>
       <arg name="revision" type="t" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QList&lt;QPair&lt;QString,QString&gt;&gt;"/>
     </method>
 
     <!--
@@ -287,6 +288,7 @@
         <annotation name="org.gtk.GDBus.C.ForceGVariant" value="true"/>
       </arg>
       <arg name="revision" type="t" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QList&lt;RaftkvItem&gt;"/>
     </method>
 
     <!--
@@ -309,6 +311,7 @@
       <arg name="items" type="a(ss)" direction="out"/>
       <arg name="continuation" type="s" direction="out"/>
       <arg name="revision" type="t" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QList&lt;QPair&lt;QString,QString&gt;&gt;"/>
     </method>
 
     <!--
@@ -344,6 +347,7 @@
         <annotation name="org.gtk.GDBus.C.ForceGVariant" value="true"/>
       </arg>
       <arg name="revision" type="t" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QList&lt;RaftkvItem&gt;"/>
     </method>
 
     <!--
@@ -367,6 +371,8 @@
       <arg name="value" type="v" direction="in"/>
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In2" value="QVariantMap"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QVariantMap"/>
     </method>
 
     <!--
@@ -387,6 +393,8 @@
       <arg name="key" type="v" direction="in"/>
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In1" value="QVariantMap"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QVariantMap"/>
     </method>
 
     <!--
@@ -404,6 +412,8 @@
       <arg name="key" type="v" direction="in"/>
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In1" value="QVariantMap"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QVariantMap"/>
     </method>
 
     <!--
@@ -422,6 +432,9 @@
       <arg name="range" type="a{sv}" direction="in"/>
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In0" value="QVariantMap"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In1" value="QVariantMap"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QVariantMap"/>
     </method>
 
     <!--
@@ -447,6 +460,8 @@
     <method name="ListWithOptions">
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In0" value="QVariantMap"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QVariantMap"/>
     </method>
 
     <!--
@@ -477,6 +492,10 @@
       <arg name="operations" type="a(sa{sv})" direction="in"/>
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In0" value="QList&lt;QVariantMap&gt;"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In1" value="QList&lt;QPair&lt;QString,QVariantMap&gt;&gt;"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In2" value="QVariantMap"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QVariantMap"/>
     </method>
 
     <!--
@@ -495,6 +514,7 @@
     <method name="Watch">
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="watch" type="o" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In0" value="QVariantMap"/>
     </method>
 
     <!--
@@ -508,6 +528,7 @@
     <method name="WatchText">
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="watch" type="o" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In0" value="QVariantMap"/>
     </method>
 
     <!--
@@ -528,6 +549,8 @@
       <arg name="key" type="v" direction="in"/>
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In1" value="QVariantMap"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QVariantMap"/>
     </method>
 
     <!--
@@ -546,6 +569,8 @@
     <method name="GetRevisionTime">
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In0" value="QVariantMap"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QVariantMap"/>
     </method>
 
     <!--
@@ -563,6 +588,8 @@
       <arg name="revision" type="t" direction="in"/>
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In1" value="QVariantMap"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QVariantMap"/>
     </method>
 
     <!--
@@ -582,6 +609,8 @@
       <arg name="ttl_ms" type="t" direction="in"/>
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In1" value="QVariantMap"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QVariantMap"/>
     </method>
 
     <!--
@@ -599,6 +628,9 @@
       <arg name="leases" type="at" direction="in"/>
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In0" value="QList&lt;qulonglong&gt;"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In1" value="QVariantMap"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QVariantMap"/>
     </method>
 
     <!--
@@ -615,6 +647,8 @@
       <arg name="lease" type="t" direction="in"/>
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In1" value="QVariantMap"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QVariantMap"/>
     </method>
 
     <!--
@@ -634,6 +668,8 @@
     <method name="ListLeases">
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In0" value="QVariantMap"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QVariantMap"/>
     </method>
 
     <!--
@@ -652,6 +688,8 @@
     <method name="GetUsage">
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In0" value="QVariantMap"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QVariantMap"/>
     </method>
   </interface>
 </node>

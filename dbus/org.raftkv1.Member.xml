@@ -64,7 +64,9 @@
         needs entries that are no longer in the log. For the node itself, this describes the snapshot being received.
         Both are 0 if there is no transfer.
     -->
-    <property name="SnapshotProgress" type="(tt)" access="read"/>
+    <property name="SnapshotProgress" type="(tt)" access="read">
+      <annotation name="org.qtproject.QtDBus.QtTypeName" value="QPair&lt;qulonglong,qulonglong&gt;"/>
+    </property>
 
     <!--
         MatchIndex: the index up to which the member has stored the leader's log. 0 if this node is not the leader or

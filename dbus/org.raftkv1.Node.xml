@@ -31,6 +31,7 @@
     -->
     <method name="GetStatus">
       <arg name="members" type="a(stsststtttbssssttstttta(stttut)a(stttut))" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QList&lt;RaftkvMemberStatus&gt;"/>
     </method>
 
     <!--
@@ -47,6 +48,8 @@
     <method name="GetStatusWithOptions">
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In0" value="QVariantMap"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QVariantMap"/>
     </method>
 
     <!--
@@ -79,7 +82,8 @@
 
         Callers other than root and the daemon's user need the polkit action org.raftkv1.manage-cluster.
 
-        Errors: org.raftkv1.Error.Busy, NoSpace, Timeout, Unavailable, PermissionDenied, Internal.
+        Errors: org.raftkv1.Error.Busy, NoSpace, Timeout (not finished within an hour), Unavailable, PermissionDenied,
+        Internal.
     -->
     <method name="Snapshot">
       <arg name="index" type="t" direction="out"/>
@@ -259,6 +263,7 @@
     -->
     <method name="Stats">
       <arg name="statistics" type="a{sv}" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QVariantMap"/>
     </method>
 
     <!--
@@ -274,6 +279,8 @@
     <method name="GetMetrics">
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In0" value="QVariantMap"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QVariantMap"/>
     </method>
 
     <!--
@@ -295,6 +302,8 @@
     <method name="ListClients">
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In0" value="QVariantMap"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QVariantMap"/>
     </method>
 
     <!--
@@ -315,6 +324,8 @@
     <method name="ReadChanges">
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In0" value="QVariantMap"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QVariantMap"/>
     </method>
 
     <!--
@@ -337,6 +348,8 @@
       <arg name="size" type="t" direction="in"/>
       <arg name="options" type="a{sv}" direction="in"/>
       <arg name="results" type="a{sv}" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.In3" value="QVariantMap"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QVariantMap"/>
     </method>
 
     <!--
@@ -360,11 +373,9 @@
         @term: the leader's term
 
         Makes the leader confirm its leadership with a majority of the voters, after the call has arrived. Any node
-        accepts this call.
+        accepts this call, and anyone may make it.
 
-        Callers other than root and the daemon's user need the polkit action org.raftkv1.manage-cluster.
-
-        Errors: org.raftkv1.Error.Busy, NoLeader, Timeout, Unavailable, PermissionDenied, Internal.
+        Errors: org.raftkv1.Error.Busy, NoLeader, Timeout, Unavailable, Internal.
     -->
     <method name="VerifyLeader">
       <arg name="leader" type="s" direction="out"/>
@@ -489,6 +500,7 @@
         second (t). Changes are not signalled.
     -->
     <property name="Receiving" type="a(stttut)" access="read">
+      <annotation name="org.qtproject.QtDBus.QtTypeName" value="QList&lt;RaftkvTransfer&gt;"/>
       <annotation name="org.freedesktop.DBus.Property.EmitsChangedSignal" value="false"/>
     </property>
 
@@ -497,6 +509,7 @@
         receiving member. Changes are not signalled.
     -->
     <property name="Sending" type="a(stttut)" access="read">
+      <annotation name="org.qtproject.QtDBus.QtTypeName" value="QList&lt;RaftkvTransfer&gt;"/>
       <annotation name="org.freedesktop.DBus.Property.EmitsChangedSignal" value="false"/>
     </property>
 
@@ -546,6 +559,8 @@
     <!--
         Alarms: all active alarms, the most severe first. Each has a name and a short description.
     -->
-    <property name="Alarms" type="a(ss)" access="read"/>
+    <property name="Alarms" type="a(ss)" access="read">
+      <annotation name="org.qtproject.QtDBus.QtTypeName" value="QList&lt;QPair&lt;QString,QString&gt;&gt;"/>
+    </property>
   </interface>
 </node>

@@ -30,6 +30,7 @@
     -->
     <method name="Await">
       <arg name="results" type="a{sv}" direction="out"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QVariantMap"/>
     </method>
 
     <!--
@@ -81,7 +82,9 @@
     <!--
         Progress: the completed and total amounts of work; both 0 if unknown.
     -->
-    <property name="Progress" type="(tt)" access="read"/>
+    <property name="Progress" type="(tt)" access="read">
+      <annotation name="org.qtproject.QtDBus.QtTypeName" value="QPair&lt;qulonglong,qulonglong&gt;"/>
+    </property>
 
     <!--
         Unit: the unit of Progress: "entries" of the log, or "bytes" of a snapshot or of a flush; empty if the progress

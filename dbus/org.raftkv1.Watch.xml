@@ -12,8 +12,13 @@
       Install the signal handlers before calling Start. No signal is sent before the reply to Start.
 
       A user may have 1024 watches with 4 MiB of keys, and all users together 4096 watches with 16 MiB. Signals are
-      paused while a connection has 8 MiB of unread data. The watch then resumes without missing a change, or ends if
-      the node no longer retains the changes.
+      paused while a connection has 8 MiB of unread data, or all connections of its user have 32 MiB. The watch then
+      resumes without missing a change, or ends if the node no longer retains the changes. If the bus's policy does not
+      let the node query the unread data, the connection's watches end with Unavailable after about 8 MiB of signals.
+
+      Any local account can send a signal to your connection. So check that the sender of a signal is the node's unique
+      name, as GLib's proxies do, and that the sender of NameOwnerChanged is org.freedesktop.DBus. A match rule of sd-bus
+      with a well-known sender does not check this.
 
       When the node disconnects from the bus, its watches end, possibly without an Ended signal. Use the
       NameOwnerChanged signal of org.freedesktop.DBus to detect this.
@@ -81,6 +86,7 @@
       <arg name="events" type="aa{sv}"/>
       <arg name="revision" type="t"/>
       <arg name="more" type="b"/>
+      <annotation name="org.qtproject.QtDBus.QtTypeName.Out0" value="QList&lt;QVariantMap&gt;"/>
     </signal>
 
     <!--
@@ -98,8 +104,9 @@
         Ended:
         @error: the error name, such as org.raftkv1.Error.Compacted, or Unavailable if the node is stopping
         @message: a description of the error
-        @resume_revision: the from_revision with which a new watch continues without gaps or duplicates; 0 if the keys
-            must be listed again
+        @resume_revision: the from_revision with which a new watch continues without gaps or duplicates; 0 if there is
+            none. Never pass 0 on, because it means "start now". After Compacted, list the keys again. After another
+            error, continue from the last revision of Start or Changed plus 1.
 
         The node has ended the watch and removed the object.
     -->

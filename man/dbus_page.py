@@ -39,9 +39,9 @@ The object _/org/freedesktop/LogControl1_ implements *org.freedesktop.LogControl
 
 # PERMISSIONS
 
-Anyone may read a node's properties, status, statistics, local member list and pending join requests, and may list
-and wait for its operations. Root and the daemon's user may do everything. On the system bus, other callers need
-these *polkit*(8) actions:
+Anyone may read a node's properties, status, statistics, local member list and pending join requests, may have the
+leader confirm its leadership, and may list and wait for the node's operations. Root and the daemon's user may do
+everything. On the system bus, other callers need these *polkit*(8) actions:
 
 *org.raftkv1.read-keys*
 	Read and watch keys, list leases, take backups, and read the member list as confirmed by the leader.
@@ -52,7 +52,7 @@ these *polkit*(8) actions:
 	*org.raftkv1.read-keys*.
 
 *org.raftkv1.manage-cluster*
-	Manage members, users and roles, transfer or verify leadership, write a barrier, compact the log, cancel
+	Manage members, users and roles, transfer leadership, write a barrier, compact the log, cancel
 	operations, and set the log level.
 
 Once a role exists, the caller's roles must also allow the request; see the interface *org.raftkv1.Access*.
@@ -140,6 +140,14 @@ a{sv} 3 "revision" t 14 "disabled" b false "revoked" b false
 $ busctl --address=$BUS call org.raftkv1.$NODE /org/raftkv1 org.raftkv1.Access RemoveUser 'sa{sv}' alice 0
 a{sv} 3 "revision" t 15 "disabled" b false "revoked" b false
 ```
+
+# GENERATED CODE
+
+The interfaces are installed in _/usr/share/dbus-1/interfaces_, with annotations for *gdbus-codegen*(1) and
+*qdbusxml2cpp*. Qt has no type for a structure with more than two members, so the annotations name five types that your
+program must define, with the members that the method or property describes: _RaftkvItem_, _RaftkvMember_,
+_RaftkvMemberStatus_, _RaftkvPendingNode_ and _RaftkvTransfer_. Pass their header to *qdbusxml2cpp* with *-i*. Register
+each list and pair type that you use with *qDBusRegisterMetaType*().
 
 # SEE ALSO
 

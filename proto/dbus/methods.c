@@ -140,7 +140,7 @@ const struct mapped_method mapped_methods[] = {
     {NODE, "GetStatusWithOptions", BODY(STATUS), ANYONE, OPTIONS("cluster")},
     {NODE, "GetHealth", BODY(STATUS), ANYONE,
      RESULTS("health.state", "health.tolerated_failures", "health.problems"), .flag = "cluster"},
-    {NODE, "Snapshot", BODY(SNAPSHOT), MANAGE, RESULTS("index", "milliseconds")},
+    {NODE, "Snapshot", BODY(SNAPSHOT), MANAGE, RESULTS("index", "milliseconds"), SLOW},
     {NODE, "ReadBackup", BODY(BACKUP), READ, ARGUMENTS("token", "sequence"),
      RESULTS("token", "header", "chunk", "last")},
     {NODE, "EndBackup", BODY(BACKUP), READ, ARGUMENTS("token"), .flag = "end"},
@@ -148,7 +148,7 @@ const struct mapped_method mapped_methods[] = {
     {NODE, "Stats", BODY(STATS), ANYONE, RETURNS("a{sv}", "statistics"),
      .append = append_statistics, .read = read_statistics},
     {NODE, "Barrier", BODY(BARRIER), MANAGE, RESULTS("index")},
-    {NODE, "VerifyLeader", BODY(VERIFY_LEADER), MANAGE, RESULTS("leader", "term")},
+    {NODE, "VerifyLeader", BODY(VERIFY_LEADER), ANYONE, RESULTS("leader", "term")},
     {.name = NULL},
 };
 

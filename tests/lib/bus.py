@@ -1,26 +1,39 @@
-"""A private dbus-daemon, and calls over it with the usual tools."""
+"""A private dbus-daemon or dbus-broker, and calls over it with the usual tools."""
 
 import json
 import re
 import shutil
 import subprocess
+from pathlib import Path
+
+import pytest
 
 from lib.cluster import environment, make_directory, run
 from lib.processes import start_child
 from lib.waiting import LIMIT, wait_until
 
 OBJECT = "/org/raftkv1"
+BROKER = Path(__file__).resolve().parents[1] / "support/net/dbus_broker.py"
 CONFIGURATION = """<!DOCTYPE busconfig PUBLIC "-//freedesktop//DTD D-Bus Bus Configuration 1.0//EN"
  "http://www.freedesktop.org/standards/dbus/1.0/busconfig.dtd">
 <busconfig>
   <listen>unix:path={directory}/bus</listen>
+{rules}
+</busconfig>
+"""
+ALLOW_ALL = """
   <policy context="default">
     <allow send_destination="*" eavesdrop="true"/>
     <allow eavesdrop="true"/>
     <allow own="*"/>
   </policy>
-</busconfig>
 """
+
+
+@pytest.fixture(scope="module", params=["dbus-daemon", "dbus-broker"], name="bus_program")
+def on_both_buses(request):
+    """A test file that imports this fixture runs its clusters on each of the two buses."""
+    return request.param
 
 
 class BusError(Exception):
@@ -31,20 +44,38 @@ class BusError(Exception):
 
 
 class Bus:
-    def __init__(self):
+    def __init__(self, program="dbus-daemon", rules=ALLOW_ALL):
+        self.program = program
         self.directory = make_directory()
         self.socket = self.directory / "bus"
         self.address = f"unix:path={self.socket}"
         configuration = self.directory / "bus.conf"
-        configuration.write_text(CONFIGURATION.format(directory=self.directory))
+        configuration.write_text(CONFIGURATION.format(directory=self.directory, rules=rules))
         self.launch()
 
     def launch(self):
         configuration = self.directory / "bus.conf"
-        self.process = start_child(
-            ["dbus-daemon", f"--config-file={configuration}", "--nofork", "--nopidfile"],
-        )
+        if self.program == "dbus-broker":
+            self._launch_broker(configuration)
+        else:
+            self.process = start_child(
+                ["dbus-daemon", f"--config-file={configuration}", "--nofork", "--nopidfile"],
+            )
         wait_until("the bus answers", lambda: self.has_name("org.freedesktop.DBus"))
+
+    def _launch_broker(self, configuration):
+        self.process = start_child([BROKER, configuration, self.socket], stdout=subprocess.PIPE)
+        with self.process.stdout as output:
+            if output.readline():
+                return
+        shutil.rmtree(self.directory)
+        assert self.process.wait(LIMIT) == 77
+        pytest.skip("needs dbus-broker and a mount namespace")
+
+    def pid(self):
+        """Of the process that passes the messages on."""
+        pid = self.process.pid
+        return int(run("pgrep", "-P", str(pid)).stdout) if self.program == "dbus-broker" else pid
 
     def has_name(self, name):
         """dbus-send takes a fraction of the CPU time of "busctl list"."""
@@ -107,6 +138,18 @@ class Bus:
         )
         assert result.returncode == 0, result.stderr
         return json.loads(result.stdout)["data"]
+
+    def unique_name(self, process):
+        """Of the connection of a process."""
+        listed = json.loads(self.busctl("--json=short", "list", "--unique").stdout)
+        [name] = [each["name"] for each in listed if each["pid"] == process.pid]
+        return name
+
+    def send_signal(self, destination, at, signal, *arguments):
+        """Sends a signal to one connection. The arguments are as for busctl."""
+        result = self.busctl("emit", f"--destination={destination}", at, *signal.rsplit(".", 1), *arguments)
+        assert result.returncode == 0, result.stderr
+        assert self.has_name(destination)  # gives the bus its turn
 
     def start(self, *arguments):
         """Starts busctl without waiting for its end."""

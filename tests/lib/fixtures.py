@@ -11,7 +11,7 @@ from contextlib import ExitStack
 import pytest
 
 from lib import figures
-from lib.bus import Bus
+from lib.bus import ALLOW_ALL, Bus
 from lib.certificates import Authority
 from lib.cluster import RAFTKV_BENCH, RAFTKVCTL, RAFTKVD, Cluster, Node, make_directory
 from lib.machines import Network
@@ -71,8 +71,8 @@ def pytest_runtest_makereport(item, call):
                 report.sections.append((f"what {node.name} said", "\n".join(lines)))
 
 
-def _make(size, settings=()):
-    cluster = Cluster(Bus(), settings)
+def _make(size, settings=(), bus=None):
+    cluster = Cluster(bus or Bus(), settings)
     _open_clusters.append(cluster)
     return cluster.start(size) if size else cluster
 
@@ -92,19 +92,29 @@ def _close_from(before):
             stack.callback(_close, cluster)
 
 
+@pytest.fixture(scope="module")
+def bus_program():
+    """on_both_buses in lib.bus replaces this."""
+    return "dbus-daemon"
+
+
 @pytest.fixture
-def make_cluster():
+def make_cluster(bus_program):
     """Makes clusters that are the test's own, for tests that hurt them."""
     before = len(_open_clusters)
-    yield lambda size=3, settings=(): _make(size, settings)
+
+    def make(size=3, settings=(), bus_rules=ALLOW_ALL):
+        return _make(size, settings, Bus(bus_program, bus_rules))
+
+    yield make
     _close_from(before)
 
 
 @pytest.fixture(scope="module")
-def _shared_cluster():
+def _shared_cluster(bus_program):
     before = len(_open_clusters)
     try:
-        yield _make(3, PATIENT)
+        yield _make(3, PATIENT, Bus(bus_program))
     finally:
         _close_from(before)
 

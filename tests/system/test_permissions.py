@@ -103,6 +103,8 @@ def test_an_unprivileged_user_sees_the_status_and_nothing_else(cluster):
     assert name.strip() == f's "{node.name}"'
     for status in ("Node.GetStatus", "Node.Stats", "Cluster.GetConfigurationStale", "Cluster.GetPending"):
         node.call(status, user="nobody")
+    health = node.host.run("raftkvctl", "--bus=system", f"--node={node.name}", "health", user="nobody")
+    assert health.startswith("healthy")
     for action in ACTIONS:
         assert f"org.raftkv1.{action}" in refusal(node, action)
     assert node.call("KV.Get", "s", "secret").startswith('st "value" ')

@@ -28,7 +28,8 @@ unit_tests = [
       'bus-shares', 'bus-unread', 'bus-watches',
     ],
     'link': bus_libraries,
-    'c_args': ['-DBUS_POLICY="@0@/dbus/org.raftkv1.conf"'.format(root), '-DBUS_PERMISSIONS="@0@/dbus/permissions"'.format(root)],
+    'c_args': ['-DBUS_FILES="@0@/dbus"'.format(root)],
+    'on_broker': true,
   },
   {'folder': 'api', 'names': ['bus-flush'], 'link': [lib_bus, lib_base]},
   {'folder': 'api', 'names': ['client-door'], 'link': net_libraries},
@@ -50,6 +51,13 @@ unit_tests = [
   {'folder': 'base', 'names': ['address', 'allocator', 'crc32c', 'invitation-token', 'moment', 'persistent-tree', 'released-phrases', 'sorter'], 'link': lib_base},
   {'folder': 'base', 'names': ['file'], 'link': [support['directories'], lib_base]},
 
+  {
+    'folder': 'client',
+    'names': ['subscription'],
+    'link': [bus_libraries, client_libraries],
+    'dependencies': client_dependencies,
+    'on_broker': true,
+  },
   {'folder': 'client', 'names': ['client', 'client_bus', 'client_tcp'], 'link': client_libraries, 'dependencies': client_dependencies},
   {'folder': 'client', 'names': ['plan'], 'link': client_libraries, 'dependencies': client_dependencies},
   {'folder': 'client', 'names': ['bench'], 'link': [lib_bench, client_libraries], 'dependencies': client_dependencies},
@@ -202,9 +210,19 @@ foreach row : unit_tests
       'link_whole': row.get('whole', []),
       'link_with': row['link'],
     }
+    built = executable(program, sources, objects: row.get('objects', []), c_args: [unoptimized, row.get('c_args', [])], kwargs: options)
+    if row.get('on_broker', false)
+      test(
+        name + '-on-broker',
+        built,
+        suite: name == 'bus-watches' ? 'unit' : ['unit', 'without-sanitizers'], # that one reaches all code for the broker
+        timeout: 120,
+        env: {'RAFTKV_DBUS_BROKER': root / 'tests/support/net/dbus_broker.py'},
+      )
+    endif
     test(
       name,
-      executable(program, sources, objects: row.get('objects', []), c_args: [unoptimized, row.get('c_args', [])], kwargs: options),
+      built,
       suite: row.get('suite', 'unit'),
       timeout: row.get('timeout', 120),
       env: {'XDG_STATE_HOME': meson.current_build_dir() / 'state'}, # not the user's replaced clusters

@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/memory.h"
 #include "metrics/statistics.h"
+#include "proto/dbus/origin.h"
 
 enum {
     PROCESS_MAX = 64,        /* messages in one bus_process(), so that the loop gets its turn */
@@ -71,7 +72,8 @@ static int on_name_lost(sd_bus_message *message, void *userdata, sd_bus_error *e
     const char *name;
 
     (void)error;
-    if (sd_bus_message_read_basic(message, SD_BUS_TYPE_STRING, &name) > 0)
+    if (message_is_from(message, BUS_DRIVER) &&
+        sd_bus_message_read_basic(message, SD_BUS_TYPE_STRING, &name) > 0)
         sender_gone(userdata, name);
     return 0;
 }
@@ -87,10 +89,13 @@ static int on_message(sd_bus_message *message, void *userdata, sd_bus_error *err
     if (sd_bus_message_get_type(message, &type) < 0 || type != SD_BUS_MESSAGE_METHOD_CALL ||
         (interface && strncmp(interface, INTERFACE_PREFIX, strlen(INTERFACE_PREFIX)) == 0))
         return 0;
-    if (strcmp(member, "GetManagedObjects") == 0)
+    if (strcmp(member, "GetManagedObjects") == 0) {
+        /* The removal of an object is announced only if its arrival was. */
+        objects_announce(userdata);
         size = 128 * 1024;
-    else if (strcmp(member, "GetAll") == 0 || strcmp(member, "Introspect") == 0)
+    } else if (strcmp(member, "GetAll") == 0 || strcmp(member, "Introspect") == 0) {
         size = 32 * 1024;
+    }
     return !method_call_is_welcome(userdata, message, size);
 }
 
@@ -131,6 +136,8 @@ static int export_objects(struct bus *bus) {
         r = log_control_export(bus);
     if (r >= 0)
         r = watch_objects_export(bus);
+    if (r >= 0 && bus->has_polkit)
+        r = polkit_track_owner(&bus->polkit);
     if (r < 0)
         return r;
     /* Whoever leaves the bus. Asked for before the name is, so that the bus has the rule before
@@ -145,7 +152,7 @@ static int export_objects(struct bus *bus) {
 /* Negative errno, or what RequestName answers: 1 is success, 3 that another one has the name. */
 static int read_name_answer(sd_bus_message *reply) {
     uint32_t answer;
-    int r = -sd_bus_message_get_errno(reply);
+    int r = message_is_from(reply, BUS_DRIVER) ? -sd_bus_message_get_errno(reply) : -EBADMSG;
 
     if (r == 0)
         r = sd_bus_message_read_basic(reply, SD_BUS_TYPE_UINT32, &answer);
@@ -254,6 +261,7 @@ struct bus *bus_close(struct bus *bus) {
         return NULL;
     senders_deinit(&bus->senders);
     polkit_deinit(&bus->polkit);
+    survey_deinit(&bus->survey);
     backlog_deinit(&bus->backlog);
     if (bus->connection) {
         bus_flush(bus->connection, CLOSE_TIMEOUT_MS);
@@ -317,7 +325,7 @@ int bus_process(struct bus *bus, struct failure *failure) {
     }
     if (bus->backlog.is_full)
         return failure_set(failure, ERROR_UNAVAILABLE,
-                           "Another client of the bus '%s', such as a stopped monitor, is not "
+                           "The bus '%s' or one of its clients, such as a stopped monitor, is not "
                            "reading this node's messages. Reconnecting.",
                            bus->option);
     if (r >= 0 && sd_bus_is_open(bus->connection) <= 0)

@@ -4,6 +4,7 @@ lib_bus = static_library(
     'bus.c',
     'core/actions.c',
     'core/authorize.c',
+    'core/bus_stats.c',
     'core/call.c',
     'core/errors.c',
     'core/objects.c',

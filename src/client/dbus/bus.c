@@ -14,6 +14,7 @@
 #include "library/internal.h"
 #include "proto/access_list.h"
 #include "proto/dbus/fields.h"
+#include "proto/dbus/origin.h"
 #include "proto/requests.h"
 
 enum { CALL_AGAIN_MIN_MS = 100 }; /* less time is not worth another call */
@@ -71,6 +72,8 @@ int bus_connect(const char *address, uint64_t deadline, sd_bus **ret, struct fai
         r = sd_bus_open_user(&bus);
     else
         r = open_address(address, &bus);
+    if (r >= 0)
+        r = sd_bus_add_filter(bus, NULL, drop_unicast_signal, NULL);
     if (r >= 0)
         r = wait_until_ready(bus, deadline);
     if (r < 0) {

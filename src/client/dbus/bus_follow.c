@@ -9,6 +9,7 @@
 #include "client/dbus/bus_messages.h"
 #include "client/transport/follow.h"
 #include "library/internal.h"
+#include "proto/dbus/origin.h"
 #include "proto/requests.h"
 
 #define _cleanup_message_ _cleanup_(sd_bus_message_unrefp)
@@ -107,14 +108,15 @@ static void on_leader(struct bus_follow *f, sd_bus_message *signal) {
         follow_report_leader(&f->follow->no_leader, !available);
 }
 
+/* The signals of a watch are unicast, so this filter runs before that of bus_connect(). */
 static int on_message(sd_bus_message *message, void *userdata, sd_bus_error *error) {
-    const char *sender = sd_bus_message_get_sender(message);
     const char *path = sd_bus_message_get_path(message);
     struct bus_follow *f = userdata;
 
     (void)error;
-    if (f->result != 0 || !sender || !path || strcmp(sender, f->owner) != 0 ||
-        strcmp(path, f->path) != 0)
+    if (f->result != 0 || !message_is_from(message, f->owner))
+        return 0;
+    if (!path || strcmp(path, f->path) != 0)
         return 0;
     if (sd_bus_message_is_signal(message, WATCH_INTERFACE, "Changed") > 0)
         f->result = on_changes(f, message);

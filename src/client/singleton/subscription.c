@@ -2,6 +2,7 @@
 
 #include "client/dbus/systemd.h"
 #include "library/internal.h"
+#include "proto/dbus/origin.h"
 
 #define OWNER_CHANGES \
     "type='signal',sender='org.freedesktop.DBus',member='NameOwnerChanged',arg0='" SYSTEMD "'"
@@ -56,6 +57,8 @@ static int open_bus(struct subscription *subscription) {
 
     if (r >= 0)
         r = sd_bus_add_filter(subscription->bus, NULL, subscription->filter, subscription->data);
+    if (r >= 0)
+        r = sd_bus_add_filter(subscription->bus, NULL, drop_unicast_signal, NULL);
     for (size_t i = 0; i < 2 && subscription->paths[i] && r >= 0; i++) {
         _cleanup_free_ char *rule =
             xasprintf("type='signal',path='%s',arg0='" SYSTEMD ".Unit',sender='" SYSTEMD "'",

@@ -11,7 +11,7 @@
 
 struct subscription {
     /* The caller sets the next three fields. `filter` is called with `data` for every D-Bus message
-     * that arrives. */
+     * that arrives, except for unicast signals, which any account could send. */
     const char *paths[2]; /* the units' object paths; the second may be NULL */
     sd_bus_message_handler_t filter;
     void *data;

@@ -5,6 +5,7 @@ import re
 
 import pytest
 
+from lib.bus import on_both_buses  # noqa: F401
 from lib.cluster import RAFTKVCTL, run
 
 LOCAL = {"backup-etcd", "certificate", "check", "help"}  # they ask no raftkv node

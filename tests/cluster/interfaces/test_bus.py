@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from lib.bus import OBJECT, BusError
+from lib.bus import OBJECT, BusError, on_both_buses  # noqa: F401
 from lib.cluster import RAFTKVCTL, free_port, run
 from lib.dbus_wire import RawBus, method_call
 from lib.waiting import LIMIT, wait_until
@@ -219,8 +219,9 @@ def test_what_is_served_for_introspection_is_what_the_files_say(cluster, bus):
 
     def meaning(element):
         """Name, attributes and children, in an order that does not matter except for arguments."""
-        # sd-bus cannot annotate arguments.
-        children = [meaning(child) for child in element if element.tag != "arg"]
+        # sd-bus cannot annotate arguments, and the annotations for Qt are only in the files.
+        own = [child for child in element if not child.get("name", "").startswith("org.qtproject.")]
+        children = [meaning(child) for child in own if element.tag != "arg"]
         if element.tag == "interface":
             children.sort()
         return (element.tag, tuple(sorted(element.attrib.items())), tuple(children))

@@ -2,7 +2,7 @@
 
 import pytest
 
-from lib.bus import BusError
+from lib.bus import BusError, on_both_buses  # noqa: F401
 
 
 def results(bus, node, method, *arguments):

@@ -8,6 +8,7 @@ from signal import SIGCONT, SIGSTOP
 
 import pytest
 
+from lib.bus import on_both_buses  # noqa: F401
 from lib.cluster import RAFTKVCTL, run
 from lib.locks import Program
 from lib.waiting import LIMIT, wait_until
@@ -22,12 +23,12 @@ def over_bus(node):
 
 
 @contextmanager
-def frozen(process):
-    os.kill(process.pid, SIGSTOP)
+def frozen(pid):
+    os.kill(pid, SIGSTOP)
     try:
         yield
     finally:
-        os.kill(process.pid, SIGCONT)
+        os.kill(pid, SIGCONT)
 
 
 @pytest.mark.parametrize("what", ["node", "bus"])
@@ -47,7 +48,7 @@ def test_commands_end_in_time_when_nothing_answers(make_cluster, tmp_path, what)
     words = [*over_bus(node), "--timeout=2", "watch", "k", f"--from-revision={revision}"]
     with Program(tmp_path, "watch", *words) as watch:
         watch.lines(1)
-        with frozen(node.process if what == "node" else cluster.bus.process), ThreadPoolExecutor(4) as pool:
+        with frozen(node.process.pid if what == "node" else cluster.bus.pid()), ThreadPoolExecutor(4) as pool:
             statuses = pool.map(status_of, commands)
             assert watch.process.wait(PROMPT) != 0 and f"--from-revision={revision + 1}" in watch.said()
             assert dict(zip(commands, statuses)) == dict.fromkeys(commands, 17 if what == "node" else 1)
@@ -56,7 +57,7 @@ def test_commands_end_in_time_when_nothing_answers(make_cluster, tmp_path, what)
 def test_a_node_starts_and_stops_while_the_bus_hangs_and_joins_it_later(make_cluster):
     cluster = make_cluster(1)
     bus, [node] = cluster.bus, cluster.nodes
-    with frozen(bus.process):
+    with frozen(bus.pid()):
         node.stop()
         node.start()
         cluster.put(node, b"k", b"v")

@@ -1,8 +1,16 @@
-"""raftkvctl watch over D-Bus, with real nodes."""
+"""Watches over D-Bus, with real nodes."""
 
 import json
+import os
+import pwd
+from signal import SIGCONT, SIGSTOP
 
-from lib.cluster import RAFTKVCTL, environment
+import pytest
+from documents import REPOSITORY
+
+from lib.bus import on_both_buses  # noqa: F401
+from lib.cluster import RAFTKVCTL, environment, run
+from lib.locks import Program
 from lib.processes import start_child
 from lib.waiting import LIMIT, wait_until
 
@@ -11,6 +19,7 @@ class Watching:
     """A context manager for a running watch on this node, with its output in a file."""
 
     def __init__(self, directory, cluster, node, *words):
+        directory.mkdir(exist_ok=True)
         self.output = directory / "output"
         where = [f"--bus={cluster.bus.address}", f"--node={node.name}"]
         self.command = [str(RAFTKVCTL), *where, "watch", *words]
@@ -65,3 +74,75 @@ def test_a_watch_over_the_bus_goes_on_when_its_node_is_back(make_cluster, direct
             node.start()
             revisions += [client.put(b"back", b"").revision]
             assert [int(line.split("\t")[0]) for line in watching.lines(len(revisions))] == revisions
+
+
+def system_rules(bus_program, with_queries):
+    """The system bus's rules and the shipped policy, in which the tests' user stands for raftkv."""
+    user = pwd.getpwuid(os.getuid()).pw_name
+    shipped = (REPOSITORY / "dbus/org.raftkv1.conf").read_text().replace('user="raftkv"', f'user="{user}"')
+    if not with_queries:
+        shipped = shipped.replace("Debug.Stats", "Other")
+    rules = """
+        <policy context="default">
+          <allow user="*"/> <allow receive_sender="*"/> <allow send_type="signal"/>
+          <allow send_type="method_return"/> <allow send_type="error"/>
+          <allow send_destination="org.freedesktop.DBus" send_interface="org.freedesktop.DBus"/>
+        </policy>"""
+    if bus_program == "dbus-broker":  # queues 32 MiB for a user, instead of 512
+        rules += '<limit name="max_connections_per_user">4</limit>'
+    return rules + shipped.partition("<busconfig>")[2].partition("</busconfig>")[0]
+
+
+@pytest.mark.parametrize("with_queries", [True, False], ids=["shipped policy", "policy without queries"])
+def test_a_paused_reader_costs_no_watch_a_change(make_cluster, bus_program, directory, with_queries):
+    """Without the queries, the node ends each watch after some MiB, and raftkvctl resumes it."""
+    cluster = make_cluster(1, bus_rules=system_rules(bus_program, with_queries))
+    [node] = cluster.nodes
+    revisions = [cluster.put(node, b"k", b"").revision]
+    words = [cluster, node, "k", "--previous", f"--from-revision={revisions[0]}", f"--timeout={LIMIT}"]
+
+    def seen_by(watching):
+        wait_until("all is shown", lambda: "\tlast\t" in run("tail", "-c20", watching.output).stdout)
+        return [int(line.partition("\t")[0]) for line in watching.lines(1)]
+
+    with Watching(directory / "paused", *words) as paused, Watching(directory / "other", *words) as other:
+        paused.lines(1)
+        other.lines(1)
+        connection = cluster.bus.unique_name(paused.process)
+        paused.process.send_signal(SIGSTOP)
+        try:
+            revisions += [cluster.put(node, b"k", b"x" * (1 << 20)).revision for _ in range(20)]
+            revisions += [cluster.put(node, b"k", value).revision for value in (b"small", b"last")]
+            assert seen_by(other) == revisions
+        finally:
+            paused.process.send_signal(SIGCONT)
+        assert seen_by(paused) == revisions
+        assert cluster.bus.has_name(connection) == with_queries
+
+
+WATCHERS = {
+    "raftkvctl": lambda bus: [RAFTKVCTL, f"--bus={bus.address}", "--node=nodeA", "watch", "--prefix=forged/"],
+    "example": lambda _: [REPOSITORY / "examples/python/dbus_watch.py", "org.raftkv1.nodeA", "forged/"],
+}
+
+
+@pytest.mark.parametrize("program", WATCHERS)
+def test_signals_from_another_connection_do_not_affect_a_watch(cluster, bus, directory, program):
+    node = cluster.nodes[0]
+
+    def wait_for(key):
+        wait_until(f"{key} is shown", lambda: cluster.put(node, key.encode(), b"") and key in watcher.said())
+
+    with Program(directory, program, *WATCHERS[program](bus), DBUS_SYSTEM_BUS_ADDRESS=bus.address) as watcher:
+        wait_for("forged/before")
+        own, of_node = bus.unique_name(watcher.process), bus.unique_name(node.process)
+        for destination, name, owner in [
+            (of_node, own, own), (own, of_node, of_node), (own, "org.raftkv1.nodeA", of_node),
+        ]:  # fmt: skip
+            signal = "org.freedesktop.DBus.NameOwnerChanged"
+            bus.send_signal(destination, "/org/freedesktop/DBus", signal, "sss", name, owner, "")
+        for number in range(1, 9):  # more than the watches that this node has had
+            at = f"/org/raftkv1/watch/{number}"
+            bus.send_signal(own, at, "org.raftkv1.Watch.Ended", "sst", "org.raftkv1.Error.Compacted", "", "0")
+        wait_for("forged/after")
+        assert bus.unique_name(watcher.process) == own

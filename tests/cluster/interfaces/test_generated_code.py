@@ -7,31 +7,75 @@ import xml.etree.ElementTree as ElementTree
 import pytest
 from documents import REPOSITORY
 
-from lib.bus import BusError
+from lib.bus import BusError, on_both_buses  # noqa: F401
+from lib.locks import Program
 from lib.waiting import LIMIT
 
 GLIB_CLIENT = r"""
-#include "kv.h"
+#include "store.h"
 
 #define BYTES(text) g_variant_new_fixed_array(G_VARIANT_TYPE_BYTE, text, sizeof text - 1, 1)
 
+static void show(GDBusObjectManager *manager, GDBusObject *object, const char *event) {
+    StoreMember *member = store_object_peek_member(STORE_OBJECT(object));
+
+    if (member)
+        g_print("%s %s\n", event, store_member_get_name(member));
+}
+
+/* Writes a key, and then prints the members that come and go. */
 int main(int argc, char **argv) {
     StoreKV *kv = store_kv_proxy_new_for_bus_sync(G_BUS_TYPE_SESSION, 0, argv[1], "/org/raftkv1", NULL, NULL);
+    GDBusObjectManager *manager = store_object_manager_client_new_for_bus_sync(
+        G_BUS_TYPE_SESSION, 0, argv[1], "/org/raftkv1", NULL, NULL);
 
-    return !store_kv_call_put_bytes_sync(kv, BYTES("glib"), BYTES("a\0b"), NULL, NULL, NULL, NULL);
+    g_signal_connect(manager, "object-added", G_CALLBACK(show), "added");
+    g_signal_connect(manager, "object-removed", G_CALLBACK(show), "removed");
+    if (!store_kv_call_put_bytes_sync(kv, BYTES("glib"), BYTES("a\0b"), NULL, NULL, NULL, NULL))
+        return 1;
+    g_print("ready\n");
+    g_main_loop_run(g_main_loop_new(NULL, FALSE));
 }
 """
 
 
-def test_code_from_gdbus_codegen_writes_the_bytes_that_it_is_given(cluster, bus, directory):
+@pytest.fixture(scope="session")
+def glib_client(tmp_path_factory):
+    directory = tmp_path_factory.mktemp("glib")
     (directory / "main.c").write_text(GLIB_CLIENT)
     script = f"""
-        gdbus-codegen --interface-prefix=org.raftkv1. --c-namespace=Store --generate-c-code=kv \
-            '{REPOSITORY}/dbus/org.raftkv1.KV.xml'
-        cc main.c kv.c $(pkg-config --cflags --libs gio-unix-2.0)
-        DBUS_SESSION_BUS_ADDRESS='{bus.address}' ./a.out org.raftkv1.{cluster.nodes[0].name}"""
+        gdbus-codegen --interface-prefix=org.raftkv1. --c-namespace=Store --generate-c-code=store \
+            --c-generate-object-manager '{REPOSITORY}'/dbus/org.raftkv1.KV.xml '{REPOSITORY}'/dbus/*Member.xml
+        cc main.c store.c $(pkg-config --cflags --libs gio-unix-2.0)"""
     subprocess.run(["sh", "-ec", script], cwd=directory, check=True, timeout=LIMIT)
-    assert bytes(bus.call(cluster.nodes[0].name, "KV.GetBytes", "ay", 4, *b"glib")[0]) == b"a\0b"
+    return directory / "a.out"
+
+
+def test_code_from_gdbus_codegen_writes_bytes_and_follows_the_members(make_cluster, glib_client, directory):
+    """nodeB is a member when the program starts, and nodeC becomes one later."""
+    cluster = make_cluster(2)
+    bus, newcomer = cluster.bus, cluster.make_node("nodeC")
+    newcomer.start()
+    words = [glib_client, "org.raftkv1.nodeA"]
+    with Program(directory, "glib", *words, DBUS_SESSION_BUS_ADDRESS=bus.address) as program:
+        assert program.lines(1) == ["ready"]
+        assert bytes(bus.call("nodeA", "KV.GetBytes", "ay", 4, *b"glib")[0]) == b"a\0b"
+        bus.call("nodeA", "Cluster.AddNonvoter", "sst", "nodeC", newcomer.peer_address, 0)
+        program.lines(2)
+        bus.call("nodeA", "Cluster.RemoveServer", "st", "nodeC", 0)
+        program.lines(3)
+        bus.call("nodeA", "Cluster.RemoveServer", "st", "nodeB", 0)
+        assert program.lines(4)[1:] == ["added nodeC", "removed nodeC", "removed nodeB"]
+
+
+def test_qdbusxml2cpp_accepts_each_interface():
+    files = sorted((REPOSITORY / "dbus").glob("*.xml"))
+    assert files
+    for file in files:
+        command = ["/usr/lib/qt5/bin/qdbusxml2cpp", "-p", "-", file]
+        result = subprocess.run(command, capture_output=True, text=True)
+        assert (result.returncode, result.stderr) == (0, "")
+        assert "QDBusAbstractInterface" in result.stdout
 
 
 def test_glib_takes_no_byte_array_for_a_c_string():

@@ -217,9 +217,39 @@ static void write_configuration(const char *path, const char *directory, const c
     assert_int_equal(fclose(file), 0);
 }
 
+bool fixture_is_broker(void) {
+    return getenv("RAFTKV_DBUS_BROKER") != NULL;
+}
+
+static void execute_bus(const char *directory, const char *configuration) {
+    const char *broker = getenv("RAFTKV_DBUS_BROKER");
+
+    if (broker)
+        execl(broker, broker, configuration, xasprintf("%s/bus", directory), (char *)NULL);
+    else
+        execlp("dbus-daemon", "dbus-daemon", xasprintf("--config-file=%s", configuration),
+               "--print-address", "--nofork", "--nosyslog", "--nopidfile", (char *)NULL);
+    _exit(127);
+}
+
+/* Ends the whole program as skipped if the bus has exited because this machine cannot run it. */
+static void skip_if_unavailable(const struct fixture *f, const char *configuration) {
+    enum { SKIPPED = 77 };
+    int status;
+
+    assert_int_equal(waitpid(f->daemon, &status, 0), f->daemon);
+    if (!WIFEXITED(status) || WEXITSTATUS(status) != SKIPPED)
+        return;
+    unlink(configuration);
+    rmdir(f->directory);
+    puts("skipped: needs dbus-broker and a mount namespace");
+    fflush(stdout);
+    _exit(SKIPPED);
+}
+
 struct fixture *fixture_start_daemon(const char *policy) {
     struct fixture *f = xcalloc(1, sizeof *f);
-    char path[128], option[160];
+    char path[128];
     struct pollfd pollfd;
     int pipes[2];
     ssize_t n;
@@ -230,7 +260,6 @@ struct fixture *fixture_start_daemon(const char *policy) {
     /* A client of another user connects here, too. */
     assert_int_equal(chmod(f->directory, 0755), 0);
     snprintf(path, sizeof path, "%s/bus.conf", f->directory);
-    snprintf(option, sizeof option, "--config-file=%s", path);
     write_configuration(path, f->directory, policy);
     assert_int_equal(pipe(pipes), 0);
     f->daemon = fork();
@@ -240,14 +269,14 @@ struct fixture *fixture_start_daemon(const char *policy) {
         dup2(pipes[1], STDOUT_FILENO);
         close(pipes[0]);
         close(pipes[1]);
-        execlp("dbus-daemon", "dbus-daemon", option, "--print-address", "--nofork", "--nosyslog",
-               "--nopidfile", (char *)NULL);
-        _exit(127);
+        execute_bus(f->directory, path);
     }
     close(pipes[1]);
     pollfd = (struct pollfd){.fd = pipes[0], .events = POLLIN};
     assert_int_equal(poll(&pollfd, 1, 120 * 1000), 1);
     n = read(pipes[0], f->address, sizeof f->address - 1);
+    if (n == 0)
+        skip_if_unavailable(f, path);
     assert_true(n > 0);
     f->address[strcspn(f->address, "\n")] = 0;
     close(pipes[0]);
@@ -284,6 +313,13 @@ void fixture_open_on(struct fixture *f, const char *bus) {
     if (r != 0)
         fail_msg("%s", failure.message);
     f->client = connect_client(f);
+}
+
+void fixture_close_node(struct fixture *f) {
+    f->bus = bus_close(f->bus);
+    while (sd_bus_call_method(f->client, "org.freedesktop.DBus", "/", "org.freedesktop.DBus",
+                              "GetNameOwner", NULL, NULL, "s", DESTINATION) >= 0)
+        usleep(1000);
 }
 
 int fixture_setup(void **state) {

@@ -1,4 +1,5 @@
-/* A private dbus-daemon, a client on it, and a service that answers what the test says. */
+/* A private bus, a client on it, and a service that answers what the test says. The bus is
+ * dbus-daemon, or dbus-broker if RAFTKV_DBUS_BROKER has the path of dbus_broker.py. */
 #pragma once
 
 #include <stdarg.h>
@@ -37,6 +38,8 @@ struct fixture {
  */
 extern bool fixture_usual_limits;
 
+bool fixture_is_broker(void);
+
 /* For cmocka: *state becomes a struct fixture with everything open. */
 int fixture_setup(void **state);
 int fixture_teardown(void **state);
@@ -46,6 +49,8 @@ void fixture_open(struct fixture *f);
 /* The same, with another way to name the bus. */
 void fixture_open_on(struct fixture *f, const char *bus);
 
+/* Closes the node's connection, and waits until its name is free. */
+void fixture_close_node(struct fixture *f);
 void kill_daemon(struct fixture *f);
 /* A further connection to the private bus. */
 sd_bus *connect_client(struct fixture *f);

@@ -32,17 +32,20 @@ static void read_names(sd_bus_message *message, char *names, size_t size) {
     }
 }
 
-/* The interface that an InterfacesAdded (a{sa{sv}}) or InterfacesRemoved (as) begins with. */
-static const char *read_first_interface(sd_bus_message *message, bool added) {
+/* The one interface of raftkv in an InterfacesAdded (a{sa{sv}}) or InterfacesRemoved (as). */
+static const char *read_own_interface(sd_bus_message *message, bool added) {
     const char *interface;
 
-    if (added) {
-        assert_true(sd_bus_message_enter_container(message, 'a', "{sa{sv}}") > 0);
-        assert_true(sd_bus_message_enter_container(message, 'e', "sa{sv}") > 0);
-    } else {
-        assert_true(sd_bus_message_enter_container(message, 'a', "s") > 0);
-    }
-    assert_true(sd_bus_message_read(message, "s", &interface) > 0);
+    assert_true(sd_bus_message_enter_container(message, 'a', added ? "{sa{sv}}" : "s") > 0);
+    do {
+        if (added)
+            assert_true(sd_bus_message_enter_container(message, 'e', "sa{sv}") > 0);
+        assert_true(sd_bus_message_read(message, "s", &interface) > 0);
+        if (added) {
+            assert_true(sd_bus_message_skip(message, "a{sv}") > 0);
+            assert_true(sd_bus_message_exit_container(message) > 0);
+        }
+    } while (!strstr(interface, "raftkv"));
     return interface;
 }
 
@@ -54,7 +57,7 @@ static int on_signal(sd_bus_message *message, void *userdata, sd_bus_error *erro
     (void)error;
     if (sd_bus_message_is_signal(message, MANAGER, NULL) > 0) {
         assert_true(sd_bus_message_read(message, "o", &path) > 0);
-        interface = read_first_interface(
+        interface = read_own_interface(
             message, sd_bus_message_is_signal(message, NULL, "InterfacesAdded") > 0);
     } else if (sd_bus_message_is_signal(message, PROPERTIES, "PropertiesChanged") > 0) {
         assert_true(sd_bus_message_read(message, "s", &interface) > 0);

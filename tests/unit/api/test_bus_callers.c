@@ -448,7 +448,8 @@ static void the_installed_policy_lets_root_own_the_names_and_anyone_call(void **
     struct fixture *f =
         fixture_start_daemon("<deny own=\"*\"/><deny send_type=\"method_call\"/>"
                              "<allow send_destination=\"org.freedesktop.DBus\"/></policy>"
-                             "<include>" BUS_POLICY "</include><policy context=\"default\">");
+                             "<include>" BUS_FILES "/org.raftkv1.conf</include>"
+                             "<policy context=\"default\">");
     Raftkv__V1__StatusResponse body = RAFTKV__V1__STATUS_RESPONSE__INIT;
     Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
     int status;

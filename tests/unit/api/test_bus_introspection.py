@@ -21,7 +21,9 @@ def is_element(node):
 
 
 def annotations(node):
-    return sorted((a.get("name"), a.get("value")) for a in node.findall("annotation"))
+    """Those for Qt's generator are only in the files."""
+    found = [(a.get("name"), a.get("value")) for a in node.findall("annotation")]
+    return sorted(each for each in found if not each[0].startswith("org.qtproject."))
 
 
 def describe(interface):

@@ -79,6 +79,18 @@ static void members_that_come_and_go_are_announced(void **state) {
     assert_heard(1, "InterfacesRemoved", NODE_C, "");
 }
 
+static void a_member_that_was_only_listed_is_announced_when_it_goes(void **state) {
+    struct fixture *f = *state;
+
+    listen_to_signals(f, MEMBER);
+    fake_add_member(3, "nodeC");
+    sd_bus_message_unref(call_at(f, OBJECT, MANAGER, "GetManagedObjects", NULL, NULL));
+    fake.members_count = 2;
+    bus_status_changed(f->bus);
+    sd_bus_message_unref(call(f, "org.freedesktop.DBus.Peer", "Ping", ""));
+    assert_heard(1, "InterfacesRemoved", NODE_C, "");
+}
+
 static void a_member_that_comes_back_with_another_id_is_another_object(void **state) {
     struct fixture *f = *state;
 
@@ -138,6 +150,7 @@ int main(void) {
         with_bus(who_is_no_member_has_no_object),
         with_bus(the_manager_lists_members_and_operations),
         with_bus(members_that_come_and_go_are_announced),
+        with_bus(a_member_that_was_only_listed_is_announced_when_it_goes),
         with_bus(a_member_that_comes_back_with_another_id_is_another_object),
         with_bus(changes_are_announced_also_when_nobody_tells_of_them),
         with_bus(the_changes_of_a_member_are_announced_ten_times_a_second_at_most),

@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "base/memory.h"
+#include "proto/dbus/mapping.h"
 
 #define BYTES(text) ((ProtobufCBinaryData){.data = (uint8_t *)(text), .len = sizeof(text) - 1})
 
@@ -608,6 +610,38 @@ static void a_response_of_another_kind_is_an_internal_error(void **state) {
     assert_error(reply, "org.raftkv1.Error.Internal", "could not be created");
 }
 
+/* The comment of a method in dbus/. The caller frees it. */
+static char *manual_of(const struct mapped_method *method) {
+    _cleanup_free_ char *path = xasprintf(BUS_FILES "/%s.xml", method->interface), *text = NULL;
+    _cleanup_free_ char *title = xasprintf("<!--\n        %s:", method->name);
+    FILE *file = fopen(path, "re");
+    const char *start;
+    size_t size = 0;
+
+    assert_non_null(file);
+    assert_true(getdelim(&text, &size, 0, file) > 0);
+    fclose(file);
+    start = strstr(text, title);
+    assert_non_null(start);
+    return strndup(start, (size_t)(strstr(start, "-->") - start));
+}
+
+static void methods_for_which_the_manual_advises_a_long_timeout_get_one(void **state) {
+    size_t advised = 0;
+
+    (void)state;
+    for (const struct mapped_method *method = mapped_methods; method->name; method++) {
+        _cleanup_free_ char *manual = manual_of(method);
+
+        if (!strstr(manual, "a longer one") && !strstr(manual, "a long timeout"))
+            continue;
+        advised++;
+        if (method->timeout_ms != REQUEST_TIMEOUT_MAX_MS)
+            fail_msg("%s gives up after the usual time", method->name);
+    }
+    assert_true(advised >= 4);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, fixture_setup, fixture_teardown)
 
 int main(void) {
@@ -629,6 +663,7 @@ int main(void) {
         TEST(list_bytes_answers_everything_about_each_key),
         TEST(membership_changes_answer_the_configuration_index),
         TEST(changes_by_force_are_methods_of_their_own),
+        cmocka_unit_test(methods_for_which_the_manual_advises_a_long_timeout_get_one),
         TEST(a_transfer_answers_the_new_leader),
         TEST(get_configuration_answers_every_member),
         TEST(every_error_has_its_name_and_message),

@@ -77,7 +77,9 @@ static void polkit_start(struct fixture *f) {
 }
 
 static int setup(void **state) {
-    struct fixture *f = fixture_start_daemon("");
+    /* With this rule, dbus-daemon passes on replies from any connection. */
+    struct fixture *f = fixture_start_daemon("<allow send_destination=\"*\" eavesdrop=\"true\"/>"
+                                             "<allow eavesdrop=\"true\"/>");
 
     memset(&polkit, 0, sizeof polkit);
     setenv("DBUS_SYSTEM_BUS_ADDRESS", f->address, true);
@@ -384,7 +386,7 @@ static bool was_found(const char *row) {
 
 /* Each row of dbus/permissions is so, and there are no more. */
 static void assert_found_what_is_documented(void) {
-    FILE *file = fopen(BUS_PERMISSIONS, "re");
+    FILE *file = fopen(BUS_FILES "/permissions", "re");
     char line[256], member[128], who[64], row[224];
     size_t count = 0;
 
@@ -608,6 +610,56 @@ static void the_level_of_the_log_is_set_by_those_who_may(void **state) {
     disconnect(nobody);
 }
 
+static int store_reply(sd_bus_message *reply, void *userdata, sd_bus_error *error) {
+    (void)error;
+    *(sd_bus_message **)userdata = sd_bus_message_ref(reply);
+    return 0;
+}
+
+static bool is_stored(void *data) {
+    return *(sd_bus_message **)data != NULL;
+}
+
+static void only_polkit_can_give_its_permission(void **state) {
+    struct fixture *f = *state;
+    sd_bus *nobody = connect_nobody(f);
+    _cleanup_message_ sd_bus_message *forged = NULL, *reply = NULL;
+
+    polkit_start(f);
+    polkit.silent = true;
+    fake.response = any_response(RAFTKV__V1__RESPONSE__BODY_PUT);
+    assert_true(sd_bus_call_method_async(nobody, NULL, DESTINATION, OBJECT, KV, "Put", store_reply,
+                                         &reply, "ss", "k", "v") >= 0);
+    run_until(f, nobody, polkit_was_asked, &(size_t){1});
+    assert_true(sd_bus_message_new_method_return(polkit.questions[0].message, &forged) >= 0);
+    assert_true(sd_bus_message_append(forged, "(bba{ss})", true, false, 0) >= 0);
+    assert_true(sd_bus_message_seal(forged, 1000000, 0) >= 0);
+    assert_true(sd_bus_send(nobody, forged, NULL) >= 0);
+    sd_bus_message_unref(call_from(f, nobody, "org.freedesktop.DBus.Peer", "Ping", ""));
+    polkit_answer(0);
+    run_until(f, nobody, is_stored, &reply);
+    assert_error(reply, DENIED, "");
+    assert_int_equal(fake.handled, 0);
+    disconnect(nobody);
+}
+
+static void polkit_may_start_before_the_node(void **state) {
+    struct fixture *f = *state;
+    sd_bus *nobody = connect_nobody(f);
+    const struct bus_options options = {.address = "system", .name = "nodeA"};
+    _cleanup_message_ sd_bus_message *reply = NULL;
+    struct failure failure;
+
+    fixture_close_node(f);
+    polkit_start(f);
+    assert_int_equal(bus_open(&f->bus, &options, FIXTURE_OPEN_MS, &failure), 0);
+    polkit.authorized = true;
+    fake.response = any_response(RAFTKV__V1__RESPONSE__BODY_PUT);
+    reply = call_from(f, nobody, KV, "Put", "ss", "k", "v");
+    assert_success(reply);
+    disconnect(nobody);
+}
+
 static int teardown(void **state) {
     for (size_t i = 0; i < polkit.count; i++)
         polkit.questions[i].message = sd_bus_message_unref(polkit.questions[i].message);
@@ -622,6 +674,8 @@ int main(void) {
         with_polkit(a_write_that_tells_what_was_there_takes_the_permission_to_read_too),
         with_polkit(what_polkit_does_not_permit_is_denied),
         with_polkit(a_person_is_asked_only_when_the_caller_allows_it),
+        with_polkit(only_polkit_can_give_its_permission),
+        with_polkit(polkit_may_start_before_the_node),
         with_polkit(without_polkit_only_root_may),
         with_polkit(anyone_may_look_and_await_but_not_cancel),
         with_polkit(each_method_takes_the_permission_that_is_documented),

@@ -91,6 +91,25 @@ static void who_does_not_read_large_values_keeps_nobody_out_and_gets_them_later(
     sd_bus_unref(mute);
 }
 
+static void a_small_reply_does_not_hold_back_one_that_fills_the_limit(void **state) {
+    enum { ITEMS = BUS_SENDER_UNREAD_MAX / VALUE_SIZE_MAX };
+    struct fixture *f = *state;
+    Raftkv__V1__KeyValue *items[ITEMS];
+    Raftkv__V1__ListResponse list = RAFTKV__V1__LIST_RESPONSE__INIT;
+    Raftkv__V1__Response response = RAFTKV__V1__RESPONSE__INIT;
+    _cleanup_message_ sd_bus_message *small = NULL, *large = NULL;
+
+    response.body_case = RAFTKV__V1__RESPONSE__BODY_LIST;
+    response.list = &list;
+    fake.response = &response;
+    small = call(f, KV, "ListWithOptions", "a{sv}", 0);
+    assert_success(small);
+    for (list.items = items; list.n_items < ITEMS; list.n_items++)
+        items[list.n_items] = large_value()->get->item;
+    large = call(f, KV, "ListWithOptions", "a{sv}", 0);
+    assert_success(large);
+}
+
 static void send_put_with_previous(sd_bus *client, struct answers *answers) {
     _cleanup_message_ sd_bus_message *message = new_call(client, KV, "PutWithOptions");
 
@@ -174,7 +193,7 @@ static void a_node_takes_a_new_connection_when_a_monitor_does_not_read(void **st
         poll(pollfds, 2, 20);
     }
     assert_non_null(strstr(failure.message, "is not reading"));
-    f->bus = bus_close(f->bus);
+    fixture_close_node(f);
     sd_bus_close(f->client);
     sd_bus_unref(f->client);
     fixture_open(f);
@@ -188,10 +207,15 @@ static void a_node_takes_a_new_connection_when_a_monitor_does_not_read(void **st
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(who_does_not_read_large_values_keeps_nobody_out_and_gets_them_later),
+        TEST(a_small_reply_does_not_hold_back_one_that_fills_the_limit),
         TEST(a_write_whose_answer_is_not_read_is_not_executed_again),
-        TEST(a_node_takes_a_new_connection_when_a_monitor_does_not_read),
         TEST(who_does_not_read_what_sd_bus_answers_keeps_nobody_out),
     };
+    /* dbus-broker disconnects such a monitor. */
+    const struct CMUnitTest of_daemon[] = {
+        TEST(a_node_takes_a_new_connection_when_a_monitor_does_not_read),
+    };
 
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, NULL, NULL) +
+           (fixture_is_broker() ? 0 : cmocka_run_group_tests(of_daemon, NULL, NULL));
 }

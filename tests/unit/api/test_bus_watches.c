@@ -301,27 +301,77 @@ static bool was_resumed(void *data) {
     return fake.resumed > 0;
 }
 
-static void who_does_not_read_gets_no_more_changes_until_it_has(void **state) {
-    struct fixture *f = *state;
+/* Sends changes of 1 MiB for as long as they are accepted, up to `count`. Returns their number. */
+static size_t tell_large_changes(uint64_t id, size_t count, uint64_t *revision) {
     static uint8_t value[1024 * 1024];
-    _cleanup_message_ sd_bus_message *made = NULL, *started = NULL;
     Raftkv__V1__KeyValue item = RAFTKV__V1__KEY_VALUE__INIT;
     Raftkv__V1__Event event = RAFTKV__V1__EVENT__INIT, *events[] = {&event};
     Raftkv__V1__WatchResponse changes = RAFTKV__V1__WATCH_RESPONSE__INIT;
     size_t sent = 0;
 
-    started = start_watch(f, make_watch(f, &made), 41, NULL);
     item.value = (ProtobufCBinaryData){.data = value, .len = sizeof value};
     event.item = &item;
     changes.events = events;
     changes.n_events = 1;
-    while (fake.watcher.takes(fake.watcher.data)) {
-        tell(fake.last->id, &changes, NULL);
-        sent += sizeof value;
-        assert_in_range(sent, 1, BUS_SENDER_UNREAD_MAX);
+    for (; sent < count && fake.watcher.takes(fake.watcher.data); sent++) {
+        changes.revision = ++*revision;
+        tell(id, &changes, NULL);
     }
+    return sent;
+}
+
+enum { UNREAD_CHANGES_MAX = BUS_SENDER_UNREAD_MAX / (1024 * 1024) };
+
+static void who_does_not_read_gets_no_more_changes_until_it_has(void **state) {
+    struct fixture *f = *state;
+    sd_bus *paused = f->client;
+    _cleanup_message_ sd_bus_message *made = NULL, *started = NULL;
+    uint64_t revision = 41;
+    size_t sent = 0;
+
+    started = start_watch(f, make_watch(f, &made), revision, NULL);
+    f->client = connect_client(f);
+    /* A Ping follows the node's query through the bus, so the second one follows its reply. */
+    for (int round = 0; round < 3; round++) {
+        sent += tell_large_changes(fake.last->id, 2 * UNREAD_CHANGES_MAX, &revision);
+        assert_in_range(sent, 1, UNREAD_CHANGES_MAX);
+        for (int i = 0; i < 4; i++)
+            sd_bus_message_unref(call(f, "org.freedesktop.DBus.Peer", "Ping", ""));
+    }
+    sd_bus_close_unref(f->client);
+    f->client = paused;
+    fake.resumed = 0;
     run_until(f, NULL, was_resumed, NULL);
     assert_true(fake.watcher.takes(fake.watcher.data));
+}
+
+static bool takes_or_is_gone(void *data) {
+    return watcher_is_gone(data) || fake.watcher.takes(fake.watcher.data);
+}
+
+static void a_watch_ends_before_it_can_lose_changes_if_the_bus_answers_no_query(void **state) {
+    struct fixture *f = *state =
+        fixture_start_daemon("<deny send_destination=\"org.freedesktop.DBus\" "
+                             "send_interface=\"org.freedesktop.DBus.Debug.Stats\"/>");
+    _cleanup_message_ sd_bus_message *made = NULL, *started = NULL;
+    uint64_t revision = 41, resume;
+    const char *name, *message;
+    struct heard heard;
+
+    fixture_open(f);
+    listen(f->client, &heard);
+    started = start_watch(f, make_watch(f, &made), revision, NULL);
+    while (!watcher_is_gone(NULL)) {
+        heard.wanted += tell_large_changes(fake.last->id, UNREAD_CHANGES_MAX, &revision);
+        assert_in_range(heard.wanted, 1, 4 * UNREAD_CHANGES_MAX);
+        run_until(f, NULL, takes_or_is_gone, NULL);
+    }
+    assert_true(
+        sd_bus_message_read(next_signal(f, &heard, "Ended"), "sst", &name, &message, &resume) > 0);
+    assert_string_equal(name, "org.raftkv1.Error.Unavailable");
+    assert_non_null(strstr(message, "org.raftkv1.conf"));
+    assert_int_equal(resume, revision + 1);
+    sd_bus_message_unref(heard.last);
 }
 
 static void a_user_has_a_share_of_the_watches(void **state) {
@@ -353,6 +403,8 @@ int main(void) {
         TEST(watches_end_when_the_node_leaves_the_bus),
         TEST(watches_end_with_the_connection),
         TEST(who_does_not_read_gets_no_more_changes_until_it_has),
+        cmocka_unit_test_teardown(
+            a_watch_ends_before_it_can_lose_changes_if_the_bus_answers_no_query, fixture_teardown),
         TEST(a_user_has_a_share_of_the_watches),
     };
 

@@ -9,6 +9,7 @@
 #include "api/dbus/core/actions.h"
 #include "api/dbus/core/connection.h"
 #include "api/dbus/core/polkit.h"
+#include "proto/dbus/origin.h"
 
 static void deny(struct method_call *call, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
@@ -140,20 +141,13 @@ static void deny_all(struct sender *sender) {
         deny(call, "The bus did not report the caller's user ID.");
 }
 
-/* The bus stamps every message with its sender, so nobody else can pass for it. */
-static bool is_from_bus(sd_bus_message *message) {
-    const char *sender = sd_bus_message_get_sender(message);
-
-    return sender && strcmp(sender, "org.freedesktop.DBus") == 0;
-}
-
 static int on_user(sd_bus_message *reply, void *userdata, sd_bus_error *error) {
     struct sender *sender = userdata;
     uint32_t user;
 
     (void)error;
     sender->query = sd_bus_slot_unref(sender->query);
-    if (is_from_bus(reply) && !sd_bus_message_is_method_error(reply, NULL) &&
+    if (message_is_from(reply, BUS_DRIVER) && !sd_bus_message_is_method_error(reply, NULL) &&
         sd_bus_message_read_basic(reply, SD_BUS_TYPE_UINT32, &user) > 0)
         begin_identified(sender, user);
     else

@@ -23,6 +23,7 @@ struct bus {
     struct senders senders;
     struct shares shares;
     struct polkit polkit;
+    struct survey survey;
     struct backlog backlog;
     size_t waiting; /* calls whose callers have to read other answers first */
     uint64_t calls_ever, watches_ever;

@@ -63,7 +63,7 @@ static int exists(sd_bus *connection, const char *path, const char *interface, v
     (void)connection;
     (void)interface;
     (void)error;
-    if (!object_find(told->bus, told->kind, path, object))
+    if (!told->is_removing && !object_find(told->bus, told->kind, path, object))
         return 0;
     *ret_found = told->bus;
     return 1;
@@ -136,17 +136,21 @@ static ssize_t find_id(const struct object_kind *kind, const uint8_t *objects, s
     return NONE;
 }
 
-static void announce_gone(struct bus *bus, const struct object_kind *kind, const void *object) {
-    _cleanup_free_ char *path = kind->path(object);
+/* GLib drops an object only if the signal names exactly the interfaces that it was announced with,
+ * including the standard ones. sd-bus lists them, but only for an object that exists. */
+static void announce_gone(struct objects_told *told, const void *object) {
+    _cleanup_free_ char *path = told->kind->path(object);
 
-    (void)sd_bus_emit_interfaces_removed(bus->connection, path, kind->interface, NULL);
-    backlog_add(&bus->backlog, SIGNAL_SIZE);
+    told->is_removing = true;
+    (void)sd_bus_emit_object_removed(told->bus->connection, path);
+    told->is_removing = false;
+    backlog_add(&told->bus->backlog, SIGNAL_SIZE);
 }
 
 static void announce_new(struct bus *bus, const struct object_kind *kind, const void *object) {
     _cleanup_free_ char *path = kind->path(object);
 
-    (void)sd_bus_emit_interfaces_added(bus->connection, path, kind->interface, NULL);
+    (void)sd_bus_emit_object_added(bus->connection, path);
     backlog_add(&bus->backlog, SIGNAL_SIZE);
 }
 
@@ -183,7 +187,7 @@ static void announce_kind(struct objects_told *told, uint64_t now) {
     told->at = xcalloc(kind->max, sizeof *told->at);
     for (size_t i = 0; i < old_count; i++)
         if (find_id(kind, told->objects, told->count, kind->id(old + i * kind->size)) == NONE)
-            announce_gone(bus, kind, old + i * kind->size);
+            announce_gone(told, old + i * kind->size);
     for (size_t i = 0; i < told->count; i++) {
         uint8_t *object = told->objects + i * kind->size;
         ssize_t known = find_id(kind, old, old_count, kind->id(object));

@@ -40,6 +40,7 @@ struct objects_told {
     uint8_t *objects;
     uint64_t *at;
     size_t count;
+    bool is_removing; /* the object whose removal is being announced still counts as existing */
 };
 
 struct objects {

@@ -4,6 +4,9 @@
 #include <stdio.h>
 
 #include "base/memory.h"
+#include "proto/dbus/origin.h"
+
+#define POLKIT "org.freedesktop.PolicyKit1"
 
 enum { ALLOW_USER_INTERACTION = 1 };
 
@@ -34,7 +37,7 @@ static void question_free(struct polkit_question *question) {
 }
 
 static int new_call(struct polkit *polkit, const char *member, sd_bus_message **ret) {
-    return sd_bus_message_new_method_call(polkit->connection, ret, "org.freedesktop.PolicyKit1",
+    return sd_bus_message_new_method_call(polkit->connection, ret, POLKIT,
                                           "/org/freedesktop/PolicyKit1/Authority",
                                           "org.freedesktop.PolicyKit1.Authority", member);
 }
@@ -51,9 +54,11 @@ static void send_cancel(struct polkit_question *question) {
     (void)sd_bus_send(question->polkit->connection, message, NULL);
 }
 
-static enum polkit_answer read_answer(sd_bus_message *reply) {
+static enum polkit_answer read_answer(const struct polkit *polkit, sd_bus_message *reply) {
     int authorized, challenge;
 
+    if (!message_is_from(reply, polkit->owner))
+        return POLKIT_ABSENT;
     if (sd_bus_message_is_method_error(reply, NULL) ||
         sd_bus_message_enter_container(reply, SD_BUS_TYPE_STRUCT, "bba{ss}") <= 0 ||
         sd_bus_message_read(reply, "bb", &authorized, &challenge) <= 0)
@@ -65,7 +70,7 @@ static int on_answer(sd_bus_message *reply, void *userdata, sd_bus_error *error)
     struct polkit_question *question = userdata;
     polkit_answered answered = question->answered;
     void *data = question->data;
-    enum polkit_answer answer = read_answer(reply);
+    enum polkit_answer answer = read_answer(question->polkit, reply);
 
     (void)error;
     if (question->dialog && sd_bus_message_is_method_error(reply, SD_BUS_ERROR_NO_REPLY)) {
@@ -131,7 +136,37 @@ void polkit_cancel(struct polkit_question *question) {
         send_cancel(question);
 }
 
+/* Takes the reply to GetNameOwner, or the signal NameOwnerChanged. */
+static int on_owner(sd_bus_message *message, void *userdata, sd_bus_error *error) {
+    struct polkit *polkit = userdata;
+    const char *owner;
+
+    (void)error;
+    if (!message_is_from(message, BUS_DRIVER) || sd_bus_message_is_method_error(message, NULL))
+        return 0;
+    if (sd_bus_message_is_signal(message, NULL, NULL) > 0)
+        (void)sd_bus_message_skip(message, "ss");
+    if (sd_bus_message_read(message, "s", &owner) <= 0)
+        return 0;
+    free(polkit->owner);
+    polkit->owner = xstrdup(owner);
+    return 0;
+}
+
+int polkit_track_owner(struct polkit *polkit) {
+    int r = sd_bus_add_match_async(polkit->connection, NULL,
+                                   "type='signal',sender='" BUS_DRIVER "',"
+                                   "member='NameOwnerChanged',arg0='" POLKIT "'",
+                                   on_owner, NULL, polkit);
+
+    if (r < 0)
+        return r;
+    return sd_bus_call_method_async(polkit->connection, NULL, BUS_DRIVER, "/org/freedesktop/DBus",
+                                    BUS_DRIVER, "GetNameOwner", on_owner, polkit, "s", POLKIT);
+}
+
 void polkit_deinit(struct polkit *polkit) {
+    free(TAKE(polkit->owner));
     while (!LIST_EMPTY(&polkit->questions))
         question_free(LIST_FIRST(&polkit->questions));
 }

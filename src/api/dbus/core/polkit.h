@@ -25,6 +25,7 @@ struct polkit_question;
 
 struct polkit {
     sd_bus *connection;
+    char *owner; /* polkit's unique name; NULL or empty while it does not run */
     struct shares *shares;
     LIST_HEAD(, polkit_question) questions;
     uint64_t dialogs; /* ever */
@@ -41,5 +42,8 @@ int polkit_ask(struct polkit *polkit, struct share *share, const char *subject, 
                bool dialog, polkit_answered answered, void *data, struct polkit_question **ret);
 /* The answer is not wanted any more. Takes NULL. */
 void polkit_cancel(struct polkit_question *question);
+/* Must be called before the first question: only replies from the owner of polkit's name count.
+ * Returns a negative errno on failure. */
+int polkit_track_owner(struct polkit *polkit);
 /* Forgets all questions. */
 void polkit_deinit(struct polkit *polkit);

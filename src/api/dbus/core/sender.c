@@ -207,7 +207,8 @@ static struct sender *sender_new(struct bus *bus, const char *name) {
     sender->bus = bus;
     sender->share = share_hold(&bus->shares.unknown);
     sender->name = xstrdup(name);
-    unread_init(&sender->unread, bus->connection, &bus->shares, sender->share, sender->name);
+    unread_init(&sender->unread, bus->connection, &bus->survey, &bus->shares, sender->share,
+                sender->name);
     bus_watches_init(&sender->watches, bus->service, &sender->unread, &bus->backlog);
     service_client_open(bus->service, &sender->client, describe, &sender->latest);
     sender->watches.client = &sender->client;

@@ -1,12 +1,15 @@
 #include "api/dbus/core/unread.h"
 
 #include <string.h>
+#include <sys/param.h>
 
+#include "api/dbus/core/bus_stats.h"
 #include "base/clock.h"
 #include "base/limits.h"
 
 enum {
     ASK_SIZE = 64 * 1024,        /* unread bytes that trigger a query */
+    SURVEY_SIZE = 1024 * 1024,   /* the same for a survey, or a refusal that is logged */
     REFUSALS_SIZE = 1024 * 1024, /* allowed for refusals, above a user's limit */
     SMALL_SIZE = 32 * 1024,      /* allowed for each connection, regardless of its user's total */
     BACKLOG_ASK_SIZE = 1024 * 1024,  /* sent bytes that trigger a query of the backlog */
@@ -15,14 +18,16 @@ enum {
     PAUSE_MAX_US = 1000 * 1000,
 };
 
-void unread_init(struct unread *unread, sd_bus *connection, struct shares *shares,
-                 struct share *share, const char *name) {
+void unread_init(struct unread *unread, sd_bus *connection, struct survey *survey,
+                 struct shares *shares, struct share *share, const char *name) {
     *unread = (struct unread){.connection = connection,
+                              .survey = survey,
                               .shares = shares,
                               .share = share,
                               .name = name,
                               .ask_at = UINT64_MAX,
                               .pause = PAUSE_FIRST_US};
+    LIST_INSERT_HEAD(&survey->callers, unread, entry);
 }
 
 bool unread_has_capacity(const struct unread *unread, size_t size) {
@@ -31,7 +36,8 @@ bool unread_has_capacity(const struct unread *unread, size_t size) {
 
     if (unread->bytes <= SMALL_SIZE && size <= SMALL_SIZE)
         return true;
-    if (unread->bytes > 0 && unread->bytes + size > BUS_SENDER_UNREAD_MAX)
+    /* No query would ever lower a small count, so that must not hold back a large reply. */
+    if (!unread_is_little(unread) && unread->bytes + size > BUS_SENDER_UNREAD_MAX)
         return false;
     return of_user == 0 ||
            (of_user + size <= BUS_USER_UNREAD_MAX && of_all + size <= BUS_UNREAD_MAX);
@@ -43,12 +49,14 @@ bool unread_can_refuse(const struct unread *unread) {
 }
 
 bool unread_is_little(const struct unread *unread) {
-    return unread->bytes < ASK_SIZE;
+    const struct survey *survey = unread->survey;
+
+    return unread->bytes < (survey->is_used || survey->is_refused ? SURVEY_SIZE : ASK_SIZE);
 }
 
 /* Small amounts on many connections add up, and would fill a share permanently without a query. */
 static bool is_worth_asking(const struct unread *unread) {
-    return unread->bytes >= ASK_SIZE ||
+    return !unread_is_little(unread) ||
            (unread->bytes > 0 && (unread->share->taken.of[TAKEN_UNREAD] > BUS_USER_UNREAD_MAX / 2 ||
                                   unread->shares->all.taken.of[TAKEN_UNREAD] > BUS_UNREAD_MAX / 2));
 }
@@ -60,55 +68,107 @@ static void set_bytes(struct unread *unread, size_t bytes) {
     unread->bytes = bytes;
 }
 
-/* Reads a counter from the reply to GetConnectionStats. Returns 0 if it is missing. */
-static size_t read_bytes(sd_bus_message *reply, const char *wanted) {
-    const char *name;
-    uint32_t bytes;
+/* Takes the result of a query: this many bytes are queued, possibly from other senders too. */
+static void update(struct unread *unread, size_t queued) {
+    size_t asked_about = unread->bytes - unread->later;
 
-    if (sd_bus_message_is_method_error(reply, NULL) ||
-        sd_bus_message_enter_container(reply, SD_BUS_TYPE_ARRAY, "{sv}") <= 0)
-        return 0;
-    while (sd_bus_message_enter_container(reply, SD_BUS_TYPE_DICT_ENTRY, "sv") > 0 &&
-           sd_bus_message_read(reply, "s", &name) > 0) {
-        if (strcmp(name, wanted) == 0)
-            return sd_bus_message_read(reply, "v", "u", &bytes) > 0 ? bytes : 0;
-        if (sd_bus_message_skip(reply, "v") < 0 || sd_bus_message_exit_container(reply) < 0)
-            return 0;
-    }
-    return 0;
-}
-
-static int on_answer(sd_bus_message *reply, void *userdata, sd_bus_error *error) {
-    struct unread *unread = userdata;
-    size_t waiting = read_bytes(reply, "OutgoingBytes"),
-           asked_about = unread->bytes - unread->later;
-
-    (void)error;
-    unread->question = sd_bus_slot_unref(unread->question);
-    if (waiting < asked_about)
+    if (queued < asked_about)
         unread->pause = PAUSE_FIRST_US;
-    /* The queue may also hold messages from other senders. */
-    set_bytes(unread, unread->later + (waiting < asked_about ? waiting : asked_about));
+    set_bytes(unread, unread->later + MIN(queued, asked_about));
     unread->later = 0;
+    unread->ask_at = UINT64_MAX;
     if (is_worth_asking(unread)) {
         unread->ask_at = clock_us(CLOCK_MONOTONIC) + unread->pause;
-        unread->pause = unread->pause * 2 < PAUSE_MAX_US ? unread->pause * 2 : PAUSE_MAX_US;
+        unread->pause = MIN(unread->pause * 2, PAUSE_MAX_US);
+    }
+}
+
+static bool has_timed_out(sd_bus_message *reply) {
+    return sd_bus_message_is_method_error(reply, SD_BUS_ERROR_NO_REPLY) > 0;
+}
+
+/* ---- the query about all callers ---- */
+
+static void note_queued(void *data, const char *name, size_t queued) {
+    struct survey *survey = data;
+    struct unread *unread;
+
+    if (queued == 0)
+        return;
+    LIST_FOREACH(unread, &survey->callers, entry)
+    if (strcmp(unread->name, name) == 0)
+        unread->surveyed = queued;
+}
+
+static int on_survey(sd_bus_message *reply, void *userdata, sd_bus_error *error) {
+    struct survey *survey = userdata;
+    bool is_silent = has_timed_out(reply);
+    struct unread *unread;
+
+    (void)error;
+    survey->question = sd_bus_slot_unref(survey->question);
+    survey->not_before = clock_us(CLOCK_MONOTONIC) + PAUSE_FIRST_US;
+    if (!is_silent) {
+        survey->is_used = bus_stats_read_all(reply, note_queued, survey);
+        survey->is_refused = !survey->is_used;
+    }
+    LIST_FOREACH(unread, &survey->callers, entry) {
+        update(unread, is_silent ? SIZE_MAX : unread->surveyed);
+        unread->surveyed = 0;
     }
     return 1;
 }
 
-/* This fails only if the connection is lost, which bus_process() reports. */
-static void ask_about(sd_bus *connection, const char *name, sd_bus_slot **ret,
-                      sd_bus_message_handler_t answered, void *data) {
-    (void)sd_bus_call_method_async(connection, ret, "org.freedesktop.DBus", "/org/freedesktop/DBus",
-                                   "org.freedesktop.DBus.Debug.Stats", "GetConnectionStats",
-                                   answered, data, "s", name);
+static void ask_about_all(struct survey *survey, sd_bus *connection) {
+    struct unread *unread;
+
+    LIST_FOREACH(unread, &survey->callers, entry)
+    unread->later = 0;
+    bus_stats_ask_about_all(connection, &survey->question, on_survey, survey);
+}
+
+void survey_deinit(struct survey *survey) {
+    survey->question = sd_bus_slot_unref(survey->question);
+}
+
+/* ---- the query about one caller ---- */
+
+static int on_answer(sd_bus_message *reply, void *userdata, sd_bus_error *error) {
+    struct unread *unread = userdata;
+    size_t queued;
+
+    (void)error;
+    unread->question = sd_bus_slot_unref(unread->question);
+    if (unread->survey->question)
+        return 1; /* its result is newer */
+    if (bus_stats_read(reply, "OutgoingBytes", &queued)) {
+        unread->survey->is_refused = false;
+        update(unread, queued);
+    } else if (sd_bus_message_is_method_error(reply, SD_BUS_ERROR_NAME_HAS_NO_OWNER) > 0) {
+        update(unread, 0);
+    } else if (has_timed_out(reply)) {
+        update(unread, SIZE_MAX);
+    } else {
+        unread->survey->is_used = true;
+        ask_about_all(unread->survey, unread->connection);
+    }
+    return 1;
 }
 
 static void ask(struct unread *unread) {
+    struct survey *survey = unread->survey;
+
     unread->ask_at = UINT64_MAX;
-    unread->later = 0;
-    ask_about(unread->connection, unread->name, &unread->question, on_answer, unread);
+    if (survey->question)
+        return; /* its reply schedules the next query */
+    if (!survey->is_used) {
+        unread->later = 0;
+        bus_stats_ask_about(unread->connection, unread->name, &unread->question, on_answer, unread);
+    } else if (clock_us(CLOCK_MONOTONIC) < survey->not_before) {
+        unread->ask_at = survey->not_before;
+    } else {
+        ask_about_all(survey, unread->connection);
+    }
 }
 
 void unread_add(struct unread *unread, size_t size) {
@@ -133,6 +193,7 @@ void unread_move(struct unread *unread, struct share *share) {
 
 void unread_deinit(struct unread *unread) {
     set_bytes(unread, 0);
+    LIST_REMOVE(unread, entry);
     unread->question = sd_bus_slot_unref(unread->question);
 }
 
@@ -140,12 +201,13 @@ void unread_deinit(struct unread *unread) {
 
 static int on_backlog(sd_bus_message *reply, void *userdata, sd_bus_error *error) {
     struct backlog *backlog = userdata;
+    size_t undelivered = 0;
 
     (void)error;
     backlog->question = sd_bus_slot_unref(backlog->question);
+    (void)bus_stats_read(reply, "IncomingBytes", &undelivered);
     /* A timeout means that the bus has stopped reading. */
-    backlog->is_full = read_bytes(reply, "IncomingBytes") >= BACKLOG_SIZE ||
-                       sd_bus_message_is_method_error(reply, SD_BUS_ERROR_NO_REPLY) > 0;
+    backlog->is_full = undelivered >= BACKLOG_SIZE || has_timed_out(reply);
     return 1;
 }
 
@@ -154,7 +216,8 @@ void backlog_add(struct backlog *backlog, size_t size) {
     if (backlog->question || backlog->sent < BACKLOG_ASK_SIZE)
         return;
     backlog->sent = 0;
-    ask_about(backlog->connection, backlog->name, &backlog->question, on_backlog, backlog);
+    bus_stats_ask_about(backlog->connection, backlog->name, &backlog->question, on_backlog,
+                        backlog);
 }
 
 void backlog_deinit(struct backlog *backlog) {

@@ -1,41 +1,57 @@
 /*
  * Counts the bytes that were sent to a caller and may still be unread.
  *
- * dbus-daemon queues the messages that a connection does not read, and stops reading from their
- * sender at 127 MiB, which would cut the node off from all callers. So replies are counted, and
- * held back when the caller's user has too many unread ones:
+ * The bus queues the messages that a connection does not read, up to a limit. dbus-daemon then
+ * stops reading from their sender, which would cut the node off from all callers. dbus-broker
+ * silently drops the sender's signals to all connections of the slow reader's user. So replies and
+ * the signals of watches are counted, and held back while too many are unread:
  *
- * 1. Each reply adds an upper bound of its size to the caller's count.
- * 2. Above a threshold, the node queries how much is still queued for the caller
- *    (org.freedesktop.DBus.Debug.Stats.GetConnectionStats). The query is sent after the replies, so
- *    its result covers all of them.
+ * 1. Each message adds an upper bound of its size to the caller's count.
+ * 2. Above a threshold, the node queries how much is still queued for the caller (bus_stats.h). The
+ *    query is sent after the messages, so its result covers all of them.
  * 3. While data remains queued, the query is repeated at growing intervals of up to a second.
  *
- * dbus-broker neither has nor needs this query: it disconnects the slow reader instead.
+ * If the bus refuses the query about one caller, the node surveys all callers with one query. If it
+ * refuses that too, the counts are reset, and the node starts again with the first kind.
  */
 #pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/queue.h>
 #include <systemd/sd-bus.h>
 
 #include "api/dbus/core/shares.h"
 
+/* The query about all callers. All zero at first. */
+struct survey {
+    LIST_HEAD(, unread) callers;
+    bool is_used;    /* instead of the queries about single callers */
+    bool is_refused; /* the bus answers neither kind, so the counts mean nothing */
+    sd_bus_slot *question;
+    uint64_t not_before; /* for the next one; CLOCK_MONOTONIC, us */
+};
+
+void survey_deinit(struct survey *survey);
+
 struct unread {
     sd_bus *connection;
+    struct survey *survey;
     struct shares *shares;
     struct share *share; /* of the caller's user */
     const char *name;    /* of the caller */
     size_t bytes;        /* possibly unread */
     size_t later;        /* the part that was sent after the pending query */
+    size_t surveyed;     /* the queued bytes, while the reply to a survey is read */
     sd_bus_slot *question;
     uint64_t ask_at; /* CLOCK_MONOTONIC, us; UINT64_MAX if none is scheduled */
     uint64_t pause;  /* between queries, us */
+    LIST_ENTRY(unread) entry;
 };
 
-void unread_init(struct unread *unread, sd_bus *connection, struct shares *shares,
-                 struct share *share, const char *name);
+void unread_init(struct unread *unread, sd_bus *connection, struct survey *survey,
+                 struct shares *shares, struct share *share, const char *name);
 /* Whether a reply of this size can be sent now. */
 bool unread_has_capacity(const struct unread *unread, size_t size);
 /* Whether a refusal can be sent. A caller that leaves too many unread gets no more. */
@@ -53,7 +69,8 @@ void unread_deinit(struct unread *unread);
 /*
  * Tracks the node's messages that any client of the bus has not read: callers, subscribers to
  * signals, and monitors. Not all of these can be held back, so the node must reconnect before the
- * bus stops reading from it. The queued messages stay charged to the old connection.
+ * bus stops reading from it. The queued messages stay charged to the old connection. dbus-broker
+ * disconnects such subscribers and monitors instead.
  */
 struct backlog {
     sd_bus *connection;

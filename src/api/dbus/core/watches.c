@@ -50,6 +50,7 @@ static void send(struct bus_watches *watches, sd_bus_message *message, size_t si
     (void)sd_bus_send(watches->unread->connection, message, NULL);
     unread_add(watches->unread, size);
     backlog_add(watches->backlog, size);
+    watches->unchecked = watches->unread->survey->is_refused ? watches->unchecked + size : 0;
 }
 
 /* Creates a signal addressed only to this connection. Returns NULL if the bus is gone. */
@@ -254,7 +255,36 @@ uint64_t bus_watch_stop(struct bus_watches *watches, struct bus_watch *watch) {
     return revision;
 }
 
+/* Ends and frees the started watches, so that their client can resume them. */
+static void end_started(struct bus_watches *watches, char *reason) {
+    Raftkv__V1__Error error;
+    struct bus_watch *watch, *next;
+
+    raftkv__v1__error__init(&error);
+    error.code = RAFTKV__V1__ERROR_CODE__ERROR_CODE_UNAVAILABLE;
+    error.message = reason;
+    watches->watcher = watcher_free(watches->watcher);
+    for (watch = LIST_FIRST(&watches->list); watch; watch = next) {
+        next = LIST_NEXT(watch, entry);
+        if (watch->request)
+            continue;
+        error.resume_revision = watch->revision > 0 ? watch->revision + 1 : 0;
+        send_end(watches, watch, &error);
+        watch_free(watches, watch);
+    }
+    watches->waits = false;
+    watches->unchecked = 0;
+}
+
 void bus_watches_go_on(struct bus_watches *watches) {
+    static char unchecked[] =
+        "The bus does not tell the node whether this connection reads its signals, and might drop "
+        "further ones. Allow the node's user the methods of org.freedesktop.DBus.Debug.Stats, as "
+        "org.raftkv1.conf in dbus-1/system.d does.";
+
+    /* To start another watch, the client has to read a reply, and so all signals before it. */
+    if (watches->unchecked > BUS_SENDER_UNREAD_MAX)
+        end_started(watches, unchecked);
     if (!watches->waits || !unread_has_capacity(watches->unread, WATCH_ANSWER_BYTES))
         return;
     watches->waits = false;
@@ -263,17 +293,8 @@ void bus_watches_go_on(struct bus_watches *watches) {
 
 void bus_watches_end(struct bus_watches *watches) {
     static char reason[] = "The node is disconnecting from the bus.";
-    Raftkv__V1__Error error;
-    struct bus_watch *watch;
 
-    raftkv__v1__error__init(&error);
-    error.code = RAFTKV__V1__ERROR_CODE__ERROR_CODE_UNAVAILABLE;
-    error.message = reason;
-    LIST_FOREACH(watch, &watches->list, entry) {
-        error.resume_revision = watch->revision > 0 ? watch->revision + 1 : 0;
-        if (!watch->request)
-            send_end(watches, watch, &error);
-    }
+    end_started(watches, reason);
 }
 
 void bus_watches_deinit(struct bus_watches *watches) {

@@ -29,6 +29,7 @@ struct bus_watches {
     struct service *service;
     struct service_client *client;
     uint64_t sent;         /* bytes of changes */
+    size_t unchecked;      /* bytes sent since the bus has refused to report what is unread */
     struct asker asker;    /* known before the first watch is started */
     struct unread *unread; /* also has the connection's bus, name and share */
     struct backlog *backlog;
@@ -54,7 +55,7 @@ int bus_watch_request_progress(struct bus_watches *watches, struct bus_watch *wa
                                struct failure *failure);
 /* Ends and frees the watch. Returns the revision up to which all changes were sent, or 0. */
 uint64_t bus_watch_stop(struct bus_watches *watches, struct bus_watch *watch);
-/* Resumes the watches if the connection has read enough. */
+/* Resumes the watches if the connection has read enough. Ends them if that cannot be checked. */
 void bus_watches_go_on(struct bus_watches *watches);
 /* Reports the end of all started watches, before the node leaves the bus. */
 void bus_watches_end(struct bus_watches *watches);
