@@ -79,12 +79,15 @@ def test_every_row_of_the_search_for_growing_costs_runs(programs):
     assert {"etcd: pages", "remove the roles"} < column(result, 4).keys()
 
 
-def test_calls_over_the_bus_are_timed(programs):
+def test_calls_and_watches_over_both_buses_are_timed(programs):
     """With so few calls the ratios are noise, so the exit status says nothing."""
-    command = [REPOSITORY / "bench/bus", f"--build={BUILD}", "--calls=20"]
+    command = [REPOSITORY / "bench/bus", f"--build={BUILD}", f"--baseline={BUILD}"]
+    command += ["--calls=20", "--keys=50", "--rounds=1"]
     variables = {**programs.environment, "PYTHONDONTWRITEBYTECODE": "1"}
     result = subprocess.run(command, capture_output=True, text=True, timeout=LIMIT, env=variables)
-    assert [*column(result, 4)] == ["Get", "Put"], result.stderr
+    buses = ["dbus-daemon", "dbus-broker"]
+    calls = [f"{call}, {bus}" for bus in buses for call in ("Get", "Put")]
+    assert [*column(result, 3)] == [*calls, *(f"Watch, {bus}" for bus in buses)], result.stderr
 
 
 def test_faults_interrupt_writes(programs):
