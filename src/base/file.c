@@ -9,6 +9,7 @@
 #include <sys/param.h>
 #include <sys/stat.h>
 
+#include "base/check.h"
 #include "base/cleanup.h"
 
 /* How the temporary names of file_save() begin. */
@@ -69,6 +70,7 @@ int new_file_open(struct new_file *file, const char *prefix) {
 }
 
 static int give_name(const struct new_file *file, int at, const char *path, bool exclusive) {
+    check(file->temporary);
     if (!exclusive)
         return renameat(AT_FDCWD, file->temporary, at, path) < 0 ? -errno : 0;
     if (renameat2(AT_FDCWD, file->temporary, at, path, RENAME_NOREPLACE) == 0)
