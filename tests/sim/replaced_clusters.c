@@ -6,10 +6,13 @@
 
 enum { REPLACED_ID = 0xc1, LIMIT_S = 150 };
 
+/* Not any peer: the leader soon stops calling a server that it has removed. */
 static struct machine *find_follower(const struct machine *leader) {
+    const struct configuration *members = member_configuration(leader->node->member);
+
     for (unsigned i = 1; i <= machine_count; i++)
         if (&machines[i] != leader && machine_up(&machines[i]) &&
-            member_is_peer(leader->node->member, machines[i].node->identity.member_id))
+            configuration_find(members, machines[i].node->identity.member_id))
             return &machines[i];
     return NULL;
 }
