@@ -182,6 +182,12 @@ bool host_is_loopback(const char *host) {
             (IN6_IS_ADDR_V4MAPPED(&numeric) && numeric.s6_addr[12] == 127));
 }
 
+const char *host_unmapped(const char *host) {
+    static const char mapped[] = "::ffff:";
+
+    return strncmp(host, mapped, strlen(mapped)) == 0 ? host + strlen(mapped) : host;
+}
+
 bool address_is_loopback(const char *address) {
     char host[ADDRESS_MAX + 1];
     unsigned port;

@@ -68,11 +68,10 @@ struct client_certificate caller_certificate(const struct connection *connection
 
 void caller_address(const struct connection *connection, char *text, size_t size) {
     struct sockaddr_storage address = {0};
-    int length = sizeof address;
     char host[64], port[8];
 
-    if (uv_tcp_getpeername(&connection->tcp, (struct sockaddr *)&address, &length) < 0 ||
-        getnameinfo((struct sockaddr *)&address, (socklen_t)length, host, sizeof host, port,
+    if (connection_peer_address(connection, &address) < 0 ||
+        getnameinfo((struct sockaddr *)&address, sizeof address, host, sizeof host, port,
                     sizeof port, NI_NUMERICHOST | NI_NUMERICSERV) != 0)
         text[0] = '\0';
     else

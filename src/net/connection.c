@@ -551,12 +551,29 @@ void connection_close_all(struct network *network) {
         connection_close(connection);
 }
 
+int connection_peer_address(const struct connection *c, struct sockaddr_storage *ret) {
+    struct sockaddr_storage address = {0};
+    struct sockaddr_in ipv4 = {.sin_family = AF_INET};
+    struct sockaddr_in6 ipv6;
+    int r = uv_tcp_getpeername(&c->tcp, (struct sockaddr *)&address, &(int){sizeof address});
+
+    if (r < 0)
+        return r;
+    *ret = address;
+    memcpy(&ipv6, &address, sizeof ipv6);
+    if (address.ss_family != AF_INET6 || !IN6_IS_ADDR_V4MAPPED(&ipv6.sin6_addr))
+        return 0;
+    ipv4.sin_port = ipv6.sin6_port;
+    memcpy(&ipv4.sin_addr, &ipv6.sin6_addr.s6_addr[12], sizeof ipv4.sin_addr);
+    memcpy(ret, &ipv4, sizeof ipv4);
+    return 0;
+}
+
 void connection_describe(const struct connection *c, char *text, size_t size) {
     struct sockaddr_storage address;
-    int length = sizeof address;
 
-    if (uv_tcp_getpeername(&c->tcp, (struct sockaddr *)&address, &length) < 0 ||
-        getnameinfo((struct sockaddr *)&address, (socklen_t)length, text, (socklen_t)size, NULL, 0,
+    if (connection_peer_address(c, &address) < 0 ||
+        getnameinfo((struct sockaddr *)&address, sizeof address, text, (socklen_t)size, NULL, 0,
                     NI_NUMERICHOST) != 0)
         snprintf(text, size, "an unknown address");
 }

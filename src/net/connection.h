@@ -150,7 +150,10 @@ void connection_close(struct connection *connection);
 /* Closes all that are still open, those that are being finished included. */
 void connection_close_all(struct network *network);
 
-/* The address of the other side, without the port. */
+/* The address of the other side. An IPv4 client of an IPv6 socket has its IPv4 address, not the
+ * mapped one (::ffff:192.0.2.1). Returns 0 or a negative errno. */
+int connection_peer_address(const struct connection *connection, struct sockaddr_storage *ret);
+/* That address as text, without the port. */
 void connection_describe(const struct connection *connection, char *text, size_t size);
 
 /* ---- for secure.c ---- */

@@ -25,7 +25,7 @@ struct origin_check {
     void *data;
 };
 
-/* Without a zone, and as IPv4 if it is that on an IPv6 socket. */
+/* Without a zone. */
 static void format_address(const struct sockaddr_storage *address,
                            char ret[static INET6_ADDRSTRLEN]) {
     const struct in6_addr *ipv6 = &((const struct sockaddr_in6 *)address)->sin6_addr;
@@ -33,8 +33,6 @@ static void format_address(const struct sockaddr_storage *address,
     if (address->ss_family == AF_INET)
         uv_inet_ntop(AF_INET, &((const struct sockaddr_in *)address)->sin_addr, ret,
                      INET6_ADDRSTRLEN);
-    else if (address->ss_family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(ipv6))
-        uv_inet_ntop(AF_INET, &ipv6->s6_addr[12], ret, INET6_ADDRSTRLEN);
     else if (address->ss_family == AF_INET6)
         uv_inet_ntop(AF_INET6, ipv6, ret, INET6_ADDRSTRLEN);
 }
@@ -99,9 +97,8 @@ struct origin_check *origin_check_start(const struct connection *connection,
                                         void (*done)(void *data, bool passed), void *data) {
     _cleanup_free_ struct origin_check *origin = xcalloc(1, sizeof *origin);
     struct sockaddr_storage address = {0};
-    int size = sizeof address;
 
-    if (uv_tcp_getpeername(&connection->tcp, (struct sockaddr *)&address, &size) == 0)
+    if (connection_peer_address(connection, &address) == 0)
         format_address(&address, origin->address);
     if (!connection->secure.tls ||
         tls_peer_has_address(connection->secure.tls, origin->address, &origin->names))

@@ -1,6 +1,7 @@
 /* raftkvctl certificate list: the certificates of users that the cluster knows. */
 #include <inttypes.h>
 
+#include "base/address.h"
 #include "client/certificates/certificate.h"
 #include "client/output/json.h"
 #include "client/output/text.h"
@@ -22,7 +23,8 @@ static void add(struct listing *listing, const Raftkv__V1__User *user,
         struct json_object *object = json_object_new_object();
 
         json_add_string(object, "user", user->name);
-        json_add_fields(object, certificate, "invitation", "host", "address");
+        json_add_fields(object, certificate, "invitation", "host");
+        json_add_string(object, "address", host_unmapped(certificate->address));
         json_add_string(object, "issued", issued.text);
         json_add_boolean(object, "revoked", is_revoked);
         json_object_array_add(listing->array, object);
@@ -33,7 +35,7 @@ static void add(struct listing *listing, const Raftkv__V1__User *user,
                                   ? xasprintf("%" PRIu64, certificate->invitation)
                                   : xstrdup("-"));
     table_add(listing->table, text_cell(certificate->host));
-    table_add(listing->table, text_cell(certificate->address));
+    table_add(listing->table, text_cell(host_unmapped(certificate->address)));
     table_add_format(listing->table, "%s", issued.text);
     table_add_format(listing->table, "%s", is_revoked ? "yes" : "no");
 }

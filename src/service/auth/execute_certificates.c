@@ -4,7 +4,6 @@
 
 #include "base/address.h"
 #include "base/check.h"
-#include "base/starts_with.h"
 #include "proto/user_certificates.h"
 #include "service/auth/audit.h"
 #include "service/auth/auth.h"
@@ -142,21 +141,16 @@ static bool require_permission(struct call *call) {
     return false;
 }
 
-/* A node that listens on all addresses sees IPv4 clients at mapped IPv6 addresses. */
-static const char *unmapped(const char *address) {
-    return starts_with(address, "::ffff:") ? address + strlen("::ffff:") : address;
-}
-
 /* Behind NAT, only the connection has the address from which the machine has joined. A loopback
  * address identifies no machine. */
 static bool has_other_address(const struct call *call, const Certificate *recorded) {
     const char *reported = call->request->update_certificates->certificate->address;
-    const char *joined = unmapped(recorded->address);
+    const char *joined = host_unmapped(recorded->address);
 
     if (!*reported || !*joined || host_is_loopback(joined))
         return false;
     return strcmp(joined, reported) != 0 &&
-           strcmp(joined, unmapped(call->caller.asker.address)) != 0;
+           strcmp(joined, host_unmapped(call->caller.asker.address)) != 0;
 }
 
 /* A cloned machine has the certificate of the original, which must keep its access. A request that
@@ -176,7 +170,7 @@ static bool require_same_host(struct call *call, const Raftkv__V1__User *user) {
     else if (has_other_address(call, recorded))
         call_fail_with(call, ERROR_COMPARE_FAILED,
                        "It was issued to a host at %s, so this machine may be a clone.",
-                       unmapped(recorded->address));
+                       host_unmapped(recorded->address));
     else
         return true;
     return false;
