@@ -173,6 +173,28 @@ def test_a_client_certificate_names_the_user(secured):
     as_user("stranger", f"--user=root:{PASSWORD} put k v")
 
 
+def test_a_root_with_only_a_certificate_enables_access_control(secured):
+    secured.start(2)
+    [node] = secured.cluster.followers()
+    names = "root", "shop"
+    places = {name: secured.authority.sign(node.data.parent / name, name, "clientAuth") for name in names}
+
+    def as_user(name, command, **options):
+        files = places[name]
+        tls = [f"--cacert={files}/ca.crt", f"--cert={files}/tls.crt", f"--key={files}/tls.key"]
+        return etcdctl(node, *tls, *command.split(), scheme="https", **options)
+
+    for name in names:
+        as_user("root", f"user add {name} --no-password")
+    as_user("root", "auth enable")  # etcdctl grants the role root when the node says that it is missing
+    assert "permission denied" in as_user("shop", "get k", succeeds=False)
+    assert "authentication failed" in as_user("shop", "--user=root:x get k", succeeds=False)
+    as_user("root", "user passwd root --interactive=false", stdin=f"{PASSWORD}\n")
+    for command in "auth disable", "auth enable", "user delete shop":
+        as_user("root", command)
+    as_user("shop", f"--user=root:{PASSWORD} put k v")
+
+
 def test_logins_and_the_member_list_work_during_an_upgrade(make_cluster, connect):
     cluster = make_cluster(0, PATIENT)
     cluster.program = build_release(LAST_0_1) / "src/daemon/raftkvd"

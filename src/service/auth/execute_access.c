@@ -58,6 +58,16 @@ static bool is_about_role(const Raftkv__V1__Request *request) {
            request->body_case == RAFTKV__V1__REQUEST__BODY_REMOVE_ROLE;
 }
 
+/* See SetUserRequest. A password that the user already has is never replaced. */
+static bool asks_for_locked_password(const struct call *call) {
+    const Raftkv__V1__SetUserRequest *body = call->request->set_user;
+    const struct kv_user *old = kv_find_user(call->service->access, body->user->name);
+
+    if (!body->user->has_password || call->forwarding.new_password || body->remove_password)
+        return false;
+    return body->only_new || (body->only_password && old && !old->stored->password);
+}
+
 static void propose_user(struct call *call) {
     Raftkv__V1__SetUserCommand set = RAFTKV__V1__SET_USER_COMMAND__INIT;
     Raftkv__V1__User user = *call->request->set_user->user;
@@ -71,8 +81,7 @@ static void propose_user(struct call *call) {
     set.only_new = call->request->set_user->only_new;
     set.only_password = call->request->set_user->only_password;
     set.remove_password = call->request->set_user->remove_password;
-    if (user.has_password && set.only_new && !set.password && !set.remove_password &&
-        service_members_speak(call->service, PROTOCOL_V6)) {
+    if (asks_for_locked_password(call) && service_members_speak(call->service, PROTOCOL_V6)) {
         bcrypt_store_locked(&locked);
         set.password = &locked.message;
     }

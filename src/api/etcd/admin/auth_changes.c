@@ -1,6 +1,7 @@
 /* Changing users and roles. Each method is one atomic native write. */
 #include "api/etcd/admin/admin.h"
 #include "api/etcd/admin/permission.h"
+#include "base/without_const.h"
 #include "proto/access_list.h"
 #include "proto/requests.h"
 
@@ -75,21 +76,53 @@ static Raftkv__V1__EditAccessRequest edit_of(Raftkv__V1__AccessEdit kind, char *
 
 /* ---- enabling and disabling ---- */
 
+#define NO_ADMINISTRATOR                                                          \
+    "raftkv: an administrator needs a password and a role that administers; see " \
+    "\"raftkvctl user list\" and \"raftkvctl role list\""
+
 /* etcdctl reacts to the second text by granting the role itself. */
 static const char *why_no_administrator(const Raftkv__V1__User *root) {
     if (!root)
         return "etcdserver: root user does not exist";
     if (etcd_has_role(root, ROOT))
-        return "raftkv: an administrator needs a password and a role that administers; see "
-               "\"raftkvctl user list\" and \"raftkvctl role list\"";
+        return NO_ADMINISTRATOR;
     return "etcdserver: root user does not have root role";
+}
+
+static void submit_enable(struct etcd_call *call, const char *refusal) {
+    Raftkv__V1__EditAccessRequest edit = edit_of(EDIT(ENABLE), NULL);
+
+    submit_edit(call, &edit, (struct texts){.compare_failed = refusal});
+}
+
+/* A leader before 0.10.0 has left the user without a password, and refuses. */
+static void enable_after_locking(struct etcd_call *call, const Raftkv__V1__Response *response) {
+    (void)response;
+    submit_enable(call, NO_ADMINISTRATOR);
+}
+
+/* In etcd, a certificate is enough for root. raftkv requires an administrator with a password, so
+ * root gets one that no login matches. */
+static void lock_password_of_root(struct etcd_call *call) {
+    Raftkv__V1__SetUserRequest set;
+    Raftkv__V1__User user;
+
+    raftkv__v1__set_user_request__init(&set);
+    raftkv__v1__user__init(&user);
+    user.name = without_const(ROOT);
+    user.has_password = true;
+    set.user = &user;
+    set.only_password = true;
+    etcd_submit(call, REQUEST_OF(SET_USER, set_user, &set), enable_after_locking);
 }
 
 static void enable(struct etcd_call *call, const Raftkv__V1__Response *response) {
     const Raftkv__V1__User *root = user_find(response->access, ROOT);
-    Raftkv__V1__EditAccessRequest edit = edit_of(EDIT(ENABLE), NULL);
 
-    submit_edit(call, &edit, (struct texts){.compare_failed = why_no_administrator(root)});
+    if (root && !root->has_password && etcd_has_role(root, ROOT))
+        lock_password_of_root(call);
+    else
+        submit_enable(call, why_no_administrator(root));
 }
 
 static void handle_enable(struct etcd_call *call) {
