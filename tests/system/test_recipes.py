@@ -178,6 +178,10 @@ def test_a_cluster_is_rebuilt_from_nothing_but_its_encrypted_copy(site):
     fail_in_each_way(member, vault)
     # The unit is waiting for its next attempt, which the guide's command must not wait for.
     member.run("timeout", "120", *re.findall("^db-1# (.*)", daily, re.M)[-1].split())
+    # Successes do not use up the start limit, which is lowered to save time.
+    member.write(f"{UNITS}/send-backup.service.d/limit.conf", "[Unit]\nStartLimitBurst=2\n")
+    for words in "daemon-reload", *3 * ["start send-backup"]:
+        member.run("systemctl", *words.split())
     member.run("raftkvctl", "certificate", "rotate", "--yes")  # the next copy must have the new CA
     vault.run("raftkvctl", "join", "-", input=member.run("raftkvctl", "invite", "--user=shop", "--role=app"))
     vault.run("raftkvctl", "put", "app/colour", "secret-blue")

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
+#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -83,6 +84,7 @@ struct transfer {
     struct backup_writer writer;
     struct buffer buffer;
     uint64_t size;   /* written */
+    uint64_t room;   /* for the file, if it shares the node's file system; 0: it does not */
     bool unanswered; /* the last request got no response */
 };
 
@@ -122,6 +124,43 @@ static int catch_up(struct transfer *transfer, bool require_leader) {
     return 0;
 }
 
+/*
+ * Scheduled backups must not take the space that their node needs for its reserve, its log and its
+ * merges. The unit cannot see the data directory, so a file system counts as the node's if both
+ * have about the same free space.
+ */
+static void measure_room(struct transfer *transfer) {
+    enum { NODE_NEEDS = 128 << 20, TOLERANCE = 32 << 20 };
+    _cleanup_(response_free) Response *response = NULL;
+    struct failure ignored = {0}; /* the backup itself reports a node that does not answer */
+    const Raftkv__V1__MemberStatus *node;
+    uint64_t available, needed, difference;
+    struct statvfs disk;
+
+    invocation_restart_timeout(transfer->invocation);
+    if (transport_get_status(transfer->invocation->transport, false, &response, &ignored) != 0 ||
+        fstatvfs(transfer->target.file.fd, &disk) < 0)
+        return;
+    node = response->status->self;
+    available = (uint64_t)disk.f_bavail * disk.f_frsize;
+    if (!node || node->free_bytes == 0)
+        return;
+    /* The node's figure is a little old, and excludes what it has yet to write. */
+    difference = MAX(available, node->free_bytes) - MIN(available, node->free_bytes);
+    if (difference > TOLERANCE + available / 64)
+        return;
+    needed = NODE_NEEDS + node->state_bytes / 2;
+    transfer->room = available > needed ? available - needed : 1;
+}
+
+static int say_no_room(struct transfer *transfer) {
+    return fail_local(transfer->invocation,
+                      "%s seems to be on the node's file system, and another backup would take "
+                      "space that the node needs. Delete old backups and keep fewer, or use "
+                      "another file system. A backup without --keep= is not checked.",
+                      transfer->target.path);
+}
+
 /* Starts the file. Returns an exit status. */
 static int take_header(struct transfer *transfer, const BackupResponse *answer) {
     struct backup_header *header = &transfer->header;
@@ -156,6 +195,8 @@ static int take(struct transfer *transfer, const BackupResponse *answer) {
     if (r < 0)
         return say_bad_answer(transfer, &failure);
     transfer->size += transfer->buffer.size;
+    if (transfer->room > 0 && transfer->size > transfer->room)
+        return say_no_room(transfer);
     r = target_write(&transfer->target, &transfer->buffer);
     if (r < 0)
         return say_local(transfer->invocation, transfer->target.path, r);
@@ -341,6 +382,8 @@ static int save(struct transfer *transfer, const char *path) {
     if (!invocation->route->bus)
         skip_differing_nodes(transfer, invocation->route->endpoints);
     status = arguments->stale ? 0 : catch_up(transfer, require_leader);
+    if (status == 0 && transfer->rotation)
+        measure_room(transfer);
     if (status == 0)
         status = receive_all(transfer);
     if (status == error_exit_status(ERROR_NO_LEADER) && invocation->route->login.user &&

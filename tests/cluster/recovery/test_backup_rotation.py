@@ -10,6 +10,8 @@ from documents import REPOSITORY
 from lib.cluster import RAFTKVCTL, run
 from lib.scraping import metrics_of
 from lib.secured import ask
+from lib.small_disks import MIB, needs_mounts, own_disk
+from lib.waiting import wait_until
 
 UNIT = (REPOSITORY / "systemd/raftkv-backup@.service.in").read_text()
 
@@ -85,3 +87,29 @@ def test_a_failed_or_stale_backup_fails_and_changes_nothing(make_cluster, direct
     assert metrics_of(node)["last_backup_revision"] == recorded
     node.kill()
     assert_fails("no node could be reached", 1, "--timeout=1")
+
+
+@needs_mounts
+def test_a_scheduled_backup_leaves_its_node_the_space_that_it_needs(make_cluster, directory):
+    cluster = make_cluster(0)
+    node = cluster.make_node(bootstrap=True)
+    with own_disk(node) as disk:
+        node.start()
+        with node.client() as client:
+            for number in range(4):
+                client.put(b"large/%d" % number, os.urandom(MIB))
+
+        def is_measured(free):
+            disk.fill(leave=free)  # again, because the node may be building its ballast
+            return free - 8 * MIB < node.status().free_bytes <= free
+
+        def back_up(place, leave):
+            wait_until("the node has measured", lambda: is_measured(leave * MIB))
+            return run_unit(node, place, 7, wrapper=disk.inside)
+
+        assert back_up(node.data / "backups", 150).returncode == 0
+        before = contents(disk.path / "backups")
+        refused = back_up(node.data / "backups", 130)
+        assert refused.returncode == 1 and "space that the node needs" in refused.stderr
+        assert contents(disk.path / "backups") == before
+        assert back_up(directory / "elsewhere", 130).returncode == 0
