@@ -44,6 +44,8 @@ The error names the files to delete if you want to go back. *libraftkv*(3) says 
 
 If no endpoint is set, *raftkvctl* connects to 127.0.0.1:4711. If nothing listens there and _/etc/raftkv_ configures exactly one
 node, it connects to that node's address instead. It never chooses among several nodes, except for the one at 127.0.0.1:4711.
+It skips invalid lines in a node's files, and names the first one if it cannot connect. Beside a node that is in use, a file counts as
+another node only if that node has data, a certificate or a client port of its own.
 
 Commands for keys, leases and locks, and *archive*, continue with other members if the local node fails. With a certificate from *init* or *join*, they
 also start while it is down: _raftkv-renew@.service_ and each successful command save the members' addresses in the file _members_
@@ -169,7 +171,8 @@ refusals, and what *--force* overrides.
 	subdirectory _former_. On a machine without D-Bus, root also gets a certificate of _admin_.
 
 	For a user, it saves the key, the certificate and a _client.conf_, and starts a unit that renews the certificate and keeps the
-	endpoints current.
+	endpoints current. Root on a member needs *--directory*= for the token of a user who is not an administrator, or *--force* to
+	become that user.
 
 	*--file*=_PATH_
 		Read the token from this file.
@@ -1172,6 +1175,7 @@ These commands work only over TCP, except *elect --show*. _NAME_ must not contai
 	*--keep*=_NUMBER_
 		Treat _FILE_ as a directory, and create it if necessary. The backup is read back, verified, and named
 		_TIME_-_CLUSTER_.backup. Only then are the oldest backups of the same cluster removed, so that _NUMBER_ remain.
+		On the node's own file system, the backup fails if it would take the space that the node needs.
 		Implies *--require-leader*.
 
 	*--require-leader*
@@ -1463,7 +1467,8 @@ A file with only other endpoints drops the credentials from the parent's options
 
 *leave*, *recover* and *certificate rotate* act on this machine. They refuse to run if a variable selects another cluster. *leave* also
 refuses if one selects another node or another user's files. To proceed, name the target with *--name*= or, for *leave*, *--directory*=. *init* and *join* use only
-_$RAFTKV\_TLS_.
+_$RAFTKV\_TLS_. If root has the _$HOME_ of another user, as under *sudo -E*, the certificate of _admin_ goes to root's own home, unless
+_$HOME/.config/raftkv_ exists.
 
 _RAFTKV_ENDPOINTS_
 	The default for *--endpoints*=. Ignored with *--bus*=.

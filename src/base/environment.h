@@ -1,6 +1,8 @@
 /* environment: what a process inherits: its variables and its working directory. */
 #pragma once
 
+#include <stdbool.h>
+
 /* The value of a variable, or NULL if it is unset or empty. */
 const char *environment_value(const char *name);
 
@@ -12,6 +14,11 @@ const char *environment_value_in(char *const *environment, const char *name);
 
 /* $HOME, or else the account's home directory (malloc'd). NULL if there is neither. */
 char *home_directory(char *const *environment);
+/* Whether root has the $HOME of another user, as under "sudo -E". */
+bool home_is_borrowed(void);
+/* A path below the caller's home directory (malloc'd), or NULL if there is none. With a borrowed
+ * $HOME, it is below root's own home, unless it already exists in $HOME. */
+char *path_in_own_home(const char *relative);
 /* The user's directory for what clients remember, which may not exist yet (malloc'd), or NULL. */
 char *user_state_directory(void);
 

@@ -192,7 +192,7 @@ int main(int argc, char **argv) {
     struct invocation invocation = {.arguments = &arguments, .route = &route};
     struct failure failure;
     int status = EXIT_STATUS_USAGE;
-    bool was_refused;
+    bool was_refused, has_route_failed;
 
     progress_init();
     secrets_init(argv);
@@ -208,11 +208,15 @@ int main(int argc, char **argv) {
     if (status == 0 && (fflush(stdout) != 0 || ferror(stdout)))
         status = fail_local(&invocation, "standard output: %s", strerror(errno));
     was_refused = invocation.failure.code == ERROR_UNAUTHENTICATED;
+    has_route_failed = was_refused || invocation.failure.unreachable;
+    invocation.failure.tls = &route.login.tls;
     if (invocation.failure.unreachable && route.unused_file && !invocation.failure.advice)
         invocation.failure.advice = xasprintf(
             "raftkvctl: hint: For the endpoints that are saved in $RAFTKV_TLS, use --config=%s.\n",
             route.unused_file);
     command_failure_print(&invocation.failure, stderr);
+    if (has_route_failed && route.doubt)
+        notice("hint: %s", route.doubt);
     if (was_refused)
         rescue_root(&route);
     arguments_deinit(&arguments);

@@ -53,15 +53,66 @@ static void read_node(const char *name, struct local_node *ret) {
 
     snprintf(ret->name, sizeof ret->name, "%s", name);
     ret->is_rehearsal = access(rehearsal, F_OK) == 0;
-    if (options_load(options, name, file, config_ignore_report, NULL) != 0)
-        return;
-    ret->is_readable = true;
+    options_load_despite_errors(options, name, file, config_keep_first_error, &ret->error);
     memcpy(ret->listen_clients, options->listen_clients, sizeof ret->listen_clients);
     memcpy(ret->advertise_clients, options->advertise_clients, sizeof ret->advertise_clients);
     memcpy(ret->data_directory, options->data_directory, sizeof ret->data_directory);
     ret->has_tls = has_tls(options);
     ret->allows_plain = options->allow_plain;
     ret->requires_certificate = options->client_certificates == TLS_REQUIRES_CERTIFICATE;
+}
+
+static int load_identity(const struct local_node *node, struct buffer *text) {
+    _cleanup_free_ char *path = xasprintf("%s/" DIRECTORY_IDENTITY, node->data_directory);
+
+    return file_load(path, O_NONBLOCK, IDENTITY_SIZE_MAX, text);
+}
+
+/* Whether the node has a certificate or data. The copy of a file may name the original's data. */
+static bool is_in_use(const struct local_node *node) {
+    _cleanup_free_ char *certificate = xasprintf(CONFIG_DIRECTORY "/%s/tls.crt", node->name);
+    _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
+    char owner[MEMBER_NAME_MAX + 1];
+
+    if (access(certificate, F_OK) == 0)
+        return true;
+    if (load_identity(node, &text) != 0)
+        return access(node->data_directory, F_OK) == 0;
+    return store_text_get((const char *)text.data, "name", owner, sizeof owner) != 0 ||
+           strcmp(owner, node->name) == 0;
+}
+
+bool local_node_has_port_of(const struct local_node *node, const char *addresses) {
+    char own[ADDRESS_MAX + 1], other[ADDRESS_MAX + 1];
+
+    while (address_list_next(&addresses, other))
+        for (const char *rest = node->listen_clients; address_list_next(&rest, own);)
+            if (strcmp(strrchr(own, ':'), strrchr(other, ':')) == 0)
+                return true;
+    return false;
+}
+
+static bool is_stray(const struct local_node *node, const struct local_node *nodes, size_t count) {
+    bool sets_no_address =
+        strcmp(node->listen_clients, option_keys[KEY_LISTEN_CLIENTS].preset) == 0;
+
+    if (is_in_use(node))
+        return false;
+    for (size_t i = 0; i < count; i++) {
+        if (nodes[i].is_rehearsal || !is_in_use(&nodes[i]))
+            continue;
+        if (sets_no_address || local_node_has_port_of(&nodes[i], node->listen_clients))
+            return true;
+    }
+    return false;
+}
+
+/* Returns the new count. */
+static size_t drop_strays(struct local_node *nodes, size_t count) {
+    for (size_t i = count; count > 1 && i-- > 0;)
+        if (is_stray(&nodes[i], nodes, count))
+            memmove(&nodes[i], &nodes[i + 1], (--count - i) * sizeof *nodes);
+    return count;
 }
 
 size_t local_nodes_list(struct local_node **ret) {
@@ -81,20 +132,14 @@ size_t local_nodes_list(struct local_node **ret) {
     }
     free(entries);
     *ret = nodes;
-    return count;
-}
-
-static bool load_identity(const struct local_node *node, struct buffer *text) {
-    _cleanup_free_ char *path = xasprintf("%s/" DIRECTORY_IDENTITY, node->data_directory);
-
-    return file_load(path, O_NONBLOCK, IDENTITY_SIZE_MAX, text) == 0;
+    return drop_strays(nodes, count);
 }
 
 bool local_node_is_removed(const struct local_node *node) {
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
     char word[32];
 
-    return load_identity(node, &text) &&
+    return load_identity(node, &text) == 0 &&
            store_text_get((const char *)text.data, "removed", word, sizeof word) == 0;
 }
 
@@ -102,7 +147,7 @@ uint64_t local_node_cluster_id(const struct local_node *node) {
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
     uint64_t cluster_id = 0;
 
-    if (load_identity(node, &text))
+    if (load_identity(node, &text) == 0)
         (void)store_text_get_cluster_id((const char *)text.data, &cluster_id);
     return cluster_id;
 }
@@ -141,7 +186,7 @@ char *local_node_endpoint(const struct local_node *node) {
     char first[ADDRESS_MAX + 1], host[ADDRESS_MAX + 1];
     unsigned port;
 
-    if (node->has_tls)
+    if (node->has_tls && node->advertise_clients[0])
         return xstrdup(node->advertise_clients);
     check(address_list_next(&list, first));
     check(address_split(first, host, &port) == 0);
@@ -155,5 +200,5 @@ char *local_nodes_sole_endpoint(void) {
 
     if (other || (note && access(note, F_OK) == 0) || local_nodes_list(&nodes) != 1)
         return NULL;
-    return nodes->is_readable && !nodes->is_rehearsal ? local_node_endpoint(nodes) : NULL;
+    return nodes->is_rehearsal ? NULL : local_node_endpoint(nodes);
 }

@@ -6,6 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/error.h"
 #include "base/limits.h"
 
 /* In the directory of a node that was restored only as a test. */
@@ -16,7 +17,9 @@
 struct local_node {
     char name[MEMBER_NAME_MAX + 1];
     bool is_rehearsal;
-    bool is_readable; /* false: its files are unreadable or invalid, and the rest is not set */
+    /* The first error in its files, or ERROR_OK. A running node is not affected by such an error,
+     * so the other fields are set from the valid lines. */
+    struct failure error;
     char listen_clients[LISTEN_ADDRESSES_MAX * (ADDRESS_MAX + 1)];
     char advertise_clients[ADDRESS_MAX + 1];
     bool has_tls;
@@ -25,12 +28,16 @@ struct local_node {
     char data_directory[PATH_MAX];
 };
 
-/* Returns the number of configured nodes, running or not, and a malloc'd array sorted by name. */
+/* Returns the number of configured nodes, running or not, and a malloc'd array sorted by name.
+ * Beside a node that is in use, a file does not count if its node has neither data, a certificate
+ * nor a client port of its own. Such a file is a copy, a misplaced drop-in or unrelated. */
 size_t local_nodes_list(struct local_node **ret);
-/* Where a client on this machine connects to a node that is readable (malloc'd). */
+/* Where a client on this machine connects to the node (malloc'd). */
 char *local_node_endpoint(const struct local_node *node);
-/* That of the machine's only node. NULL if there is no such node, if it is a rehearsal, or if the
- * default endpoint is known to belong to something else. */
+/* Whether it listens for clients at the port of one of these addresses. */
+bool local_node_has_port_of(const struct local_node *node, const char *addresses);
+/* The endpoint of the machine's only node. NULL if there is no such node, if it is a rehearsal, or
+ * if the default endpoint is known to belong to something else. */
 char *local_nodes_sole_endpoint(void);
 /* Reads its data directory. 0: it is in no cluster, or the caller may not know. */
 uint64_t local_node_cluster_id(const struct local_node *node);

@@ -470,12 +470,23 @@ static void settle_etcd_rules(struct loading *loading, const char *file) {
               "is newer than MaxVersion=");
 }
 
-/* Keys may contain these characters, so this is only a warning. */
+static bool looks_like_switch(const char *word) {
+    bool ignored;
+
+    return boolean_parse(word, &ignored) == 0 || strcasecmp(word, "all") == 0;
+}
+
+/* Keys may contain these characters and words, so these are only warnings. */
 static void settle_log_writes(struct loading *loading, const char *file) {
     const char *doubtful = strpbrk(loading->options.log_writes, ",*");
     unsigned line;
     const char *where = place(loading, KEY_LOG_WRITES, file, &line);
 
+    if (looks_like_switch(loading->options.log_writes))
+        config_report(&loading->parser, LOG_WARNING, where, line,
+                      "LogWrites= takes key prefixes, such as app/, so this logs only the keys "
+                      "that start with \"%s\"",
+                      loading->options.log_writes);
     if (doubtful)
         config_report(&loading->parser, LOG_WARNING, where, line,
                       "LogWrites= takes \"%c\" as a part of a prefix; spaces separate the prefixes, "
@@ -525,37 +536,50 @@ int options_load(struct options *ret, const char *name, const char *file, option
     return options_load_from(ret, name, file, report_to, data, NULL);
 }
 
+static void load(struct loading *loading, const char *name, const char *file,
+                 option_report report_to, void *data) {
+    check(!name || member_name_valid(name));
+    for (size_t i = 0; i < KEY_COUNT; i++)
+        preset(&loading->options, &option_keys[i]);
+    config_parser_init(&loading->parser, &schema, &loading->options, report_to, data);
+    if (!is_left_out(name, file)) {
+        config_parse_file(&loading->parser, file);
+        loading->options.source = SOURCE_FILE;
+    }
+    if (is_in_standard_directory(file))
+        config_parse_drop_ins(&loading->parser, CONFIG_COMMON_STEM);
+    if (config_parse_drop_ins(&loading->parser, file) && loading->options.source == SOURCE_NONE)
+        loading->options.source = SOURCE_DROP_INS;
+    settle_name(loading, name, file);
+    if (!loading->options.clients_on_etcd_port)
+        settle_advertised(loading, KEY_LISTEN_CLIENTS, KEY_ADVERTISE_CLIENTS, file);
+    settle_advertised(loading, KEY_LISTEN_PEERS, KEY_ADVERTISE_PEERS, file);
+    settle_advertised_etcd(&loading->options);
+    settle_shared_port(loading, file);
+    settle_listeners(loading, file);
+    settle_beginning(loading, file);
+    settle_initial_cluster(loading, file);
+    settle_shared_keys(loading, file);
+    loading->options.history_bytes_is_set = loading->parser.places[KEY_HISTORY_BYTES].file;
+    if (!loading->options.history_bytes_is_set && loading->options.etcd_lifecycle)
+        loading->options.history_bytes = UINT64_C(2) << 30; /* etcd's default quota */
+    loading->options.history_changes =
+        loading->parser.places[KEY_HISTORY].file ? 0 : HISTORY_CHANGES_DEFAULT;
+}
+
+void options_load_despite_errors(struct options *ret, const char *name, const char *file,
+                                 option_report report_to, void *data) {
+    _cleanup_(loading_deinit) struct loading loading = {0};
+
+    load(&loading, name, file, report_to, data);
+    *ret = loading.options;
+}
+
 int options_load_from(struct options *ret, const char *name, const char *file,
                       option_report report_to, void *data, option_origin origin) {
     _cleanup_(loading_deinit) struct loading loading = {0};
 
-    check(!name || member_name_valid(name));
-    for (size_t i = 0; i < KEY_COUNT; i++)
-        preset(&loading.options, &option_keys[i]);
-    config_parser_init(&loading.parser, &schema, &loading.options, report_to, data);
-    if (!is_left_out(name, file)) {
-        config_parse_file(&loading.parser, file);
-        loading.options.source = SOURCE_FILE;
-    }
-    if (is_in_standard_directory(file))
-        config_parse_drop_ins(&loading.parser, CONFIG_COMMON_STEM);
-    if (config_parse_drop_ins(&loading.parser, file) && loading.options.source == SOURCE_NONE)
-        loading.options.source = SOURCE_DROP_INS;
-    settle_name(&loading, name, file);
-    if (!loading.options.clients_on_etcd_port)
-        settle_advertised(&loading, KEY_LISTEN_CLIENTS, KEY_ADVERTISE_CLIENTS, file);
-    settle_advertised(&loading, KEY_LISTEN_PEERS, KEY_ADVERTISE_PEERS, file);
-    settle_advertised_etcd(&loading.options);
-    settle_shared_port(&loading, file);
-    settle_listeners(&loading, file);
-    settle_beginning(&loading, file);
-    settle_initial_cluster(&loading, file);
-    settle_shared_keys(&loading, file);
-    loading.options.history_bytes_is_set = loading.parser.places[KEY_HISTORY_BYTES].file;
-    if (!loading.options.history_bytes_is_set && loading.options.etcd_lifecycle)
-        loading.options.history_bytes = UINT64_C(2) << 30; /* etcd's default quota */
-    loading.options.history_changes =
-        loading.parser.places[KEY_HISTORY].file ? 0 : HISTORY_CHANGES_DEFAULT;
+    load(&loading, name, file, report_to, data);
     if (loading.parser.failed)
         return ERROR_INVALID_ARGUMENT;
     for (size_t i = 0; origin && i < KEY_COUNT; i++)

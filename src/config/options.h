@@ -260,6 +260,11 @@ void options_take_over(struct options *options, const struct options *newer,
 int options_load(struct options *ret, const char *name, const char *file, option_report report,
                  void *data);
 
+/* As options_load(), but skips the lines that are wrong. The result is a guess at the settings of a
+ * node that was started before the error was made. Its advertised addresses may be empty. */
+void options_load_despite_errors(struct options *ret, const char *name, const char *file,
+                                 option_report report, void *data);
+
 /* Where a value comes from: file and line, or NULL: it is the default. The line is 0 unless a file
  * has the key, perhaps with an empty value. */
 typedef void (*option_origin)(void *data, const struct option_key *key,

@@ -5,7 +5,6 @@
 #include <string.h>
 #include <sys/file.h>
 
-#include "base/address.h"
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/store_text.h"
@@ -28,22 +27,13 @@ static bool may_be_member(const char *directory) {
     return store_text_get_cluster_id(identity, &cluster_id) < 0 || cluster_id != 0;
 }
 
-static bool has_default_port(const char *addresses) {
-    char address[ADDRESS_MAX + 1];
-
-    while (address_list_next(&addresses, address))
-        if (strcmp(strrchr(address, ':') ?: "", strrchr(DEFAULT_ADDRESS, ':')) == 0)
-            return true;
-    return false;
-}
-
 /* Nodes that wait on other ports do not count: the first of a machine may be started after them. */
 static char *find_configured(void) {
     _cleanup_free_ struct local_node *nodes = NULL;
     size_t count = local_nodes_list(&nodes);
 
     for (size_t i = 0; i < count; i++)
-        if (!nodes[i].is_readable || has_default_port(nodes[i].listen_clients) ||
+        if (nodes[i].error.code != ERROR_OK || local_node_has_port_of(&nodes[i], DEFAULT_ADDRESS) ||
             may_be_member(nodes[i].data_directory))
             return xstrdup(nodes[i].name);
     return NULL;

@@ -146,3 +146,13 @@ def test_a_running_singleton_has_its_lock_again_after_a_restore(machines):
     ctl(member, "init", "--replace", "--restore=/root/backup", "--force")
     wait_until("the unit is started again", lambda: host.show("usual", "MainPID") not in (before, "0"))
     assert overview(member)["usual.service"]["host"] == host.name
+
+
+def test_a_second_node_does_not_get_the_ports_of_one_that_is_stopped_but_enabled(host):
+    ctl(host, "init", "--name=mistake")
+    host.run("systemctl", "stop", "raftkv@mistake")
+    host.run("mv", "/etc/raftkv/authority", "/root/")
+    refused = host.complete("raftkvctl", "init", "--name=nodeA", ok=(13,))
+    assert '"raftkvctl leave --name=mistake --force"' in refused.stderr
+    host.run("systemctl", "disable", "raftkv@mistake")
+    ctl(host, "init", "--name=nodeA")

@@ -173,9 +173,6 @@ static int renew(struct certificate_task *task) {
         return failure_set(&task->failure, ERROR_INVALID_ARGUMENT,
                            "--follow is for the certificates of users. A node with "
                            "SigningDirectory= renews its own.");
-    if (arguments_have_any(task->arguments, OPTIONS(OPTIONS_ROUTE)))
-        warning("Connection options have no effect, because the CA on this "
-                "machine renews this certificate.");
     owner.kind = node ? CERTIFICATE_NODE : CERTIFICATE_USER;
     if (node)
         r = certificate_identity(task, CERTIFICATE_NODE, node, &owner);
@@ -197,6 +194,9 @@ static int renew(struct certificate_task *task) {
     r = issuer_open(&issuer, authority_directory(task->arguments), &task->failure);
     if (r != 0)
         return r;
+    if (arguments_have_any(task->arguments, OPTIONS(OPTIONS_ROUTE)))
+        warning("Connection options have no effect, because the CA on this "
+                "machine renews this certificate.");
     return sign_and_save(task, &issuer, &old.identity, directory, X509_get0_pubkey(certificate),
                          certificate);
 }

@@ -14,18 +14,33 @@
 #include "tls/user.h"
 
 #define AUTHORITY "authority" /* a folder in it */
+#define IN_HOME ".config/raftkv"
 
-int certificate_directory_of_user(const char *given, char **ret, struct failure *failure) {
-    _cleanup_free_ char *home = home_directory(OWN_ENVIRONMENT);
-
+/* `usual` is NULL without a home directory. */
+static int choose_directory(const char *given, const char *usual, char **ret,
+                            struct failure *failure) {
     if (given && *given && strcmp(given, TLS_OF_NOBODY) != 0)
         *ret = xstrdup(given);
-    else if (home)
-        *ret = xasprintf("%s/.config/raftkv", home);
+    else if (usual)
+        *ret = xstrdup(usual);
     else
         return failure_set(failure, ERROR_INVALID_ARGUMENT,
                            "Your account has no home directory for your files. Use --directory=.");
     return 0;
+}
+
+int certificate_directory_of_user(const char *given, char **ret, struct failure *failure) {
+    _cleanup_free_ char *home = home_directory(OWN_ENVIRONMENT);
+    _cleanup_free_ char *usual = home ? xasprintf("%s/" IN_HOME, home) : NULL;
+
+    return choose_directory(given, usual, ret, failure);
+}
+
+/* The certificate that a set-up command creates for root does not belong in another user's home. */
+static int directory_of_caller(char **ret, struct failure *failure) {
+    _cleanup_free_ char *usual = path_in_own_home(IN_HOME);
+
+    return choose_directory(getenv("RAFTKV_TLS"), usual, ret, failure);
 }
 
 static bool node_file_exists(const char *node, const char *suffix) {
@@ -51,6 +66,8 @@ int certificate_directory(const struct arguments *arguments, const struct identi
         *ret = xstrdup(arguments->directory);
         return 0;
     }
+    if (identity->kind == CERTIFICATE_USER && !identity->name)
+        return directory_of_caller(ret, failure);
     if (identity->kind == CERTIFICATE_USER)
         return certificate_directory_of_user(getenv("RAFTKV_TLS"), ret, failure);
     if (identity->kind == CERTIFICATE_AUTHORITY) {

@@ -9,7 +9,8 @@
 
 /*
  * Sets *ret to the directory for the TLS files of this node, user or CA: the value of --directory=,
- * or else the default. Fails with InvalidArgument if the name has no default directory.
+ * or else the default. Fails with InvalidArgument if the name has no default directory. A user
+ * without a name is the caller, whose default is as for path_in_own_home().
  *
  * The default for a node named db-1 is /etc/raftkv/db-1. If this machine has files only under the
  * spelling db_1, the default is /etc/raftkv/db_1 instead.

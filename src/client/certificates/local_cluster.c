@@ -88,7 +88,7 @@ static bool connect_to_only_cluster(struct local_cluster *cluster, const char *a
     for (size_t i = 0; i < count; i++) {
         _cleanup_(response_free) Response *status = NULL;
 
-        if (!nodes[i].is_readable || nodes[i].is_rehearsal || !uses_authority(&nodes[i], authority))
+        if (nodes[i].is_rehearsal || !uses_authority(&nodes[i], authority))
             continue;
         cluster->exists = true;
         connect_through(cluster, &nodes[i]);

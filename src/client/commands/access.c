@@ -92,7 +92,6 @@ int run_role_set(struct invocation *invocation, const struct arguments *argument
         } else if (read_permission(words[i], &permissions[role.n_permissions])) {
             list[role.n_permissions] = &permissions[role.n_permissions];
             role.n_permissions++;
-            warn_of_wildcard(words[i]);
         } else {
             status = fail_usage(invocation,
                                 "invalid permission \"%s\"; expected read:PREFIX, write:PREFIX, "
@@ -102,6 +101,8 @@ int run_role_set(struct invocation *invocation, const struct arguments *argument
     }
     if (status == 0)
         status = change(invocation, REQUEST_OF(SET_ROLE, set_role, &body));
+    for (int i = 1; i < count && status == 0; i++)
+        warn_of_wildcard(words[i]);
     for (size_t i = 0; i < role.n_permissions; i++)
         free(permissions[i].range);
     return status;

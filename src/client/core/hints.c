@@ -10,13 +10,17 @@
 
 #include "base/cluster/alarm.h"
 #include "base/memory.h"
+#include "base/user_name.h"
 #include "client/output/text.h"
 #include "client/transport/route.h"
 #include "proto/health.h"
+#include "tls/certificates/files.h"
+#include "tls/certificates/signer.h"
 
-#define GET_CERTIFICATE_WITH(command)                                                         \
-    "To get one, see \"raftkvctl help invite\" or \"raftkvctl help certificate\". On a node " \
-    "from init or join, root can run " command "."
+#define SEE_CERTIFICATES \
+    "To get one, see \"raftkvctl help invite\" or \"raftkvctl help certificate\"."
+#define GET_CERTIFICATE_WITH(command) \
+    SEE_CERTIFICATES " On a node from init or join, root can run " command "."
 #define GET_CERTIFICATE GET_CERTIFICATE_WITH("\"raftkvctl invite --user=admin | raftkvctl join -\"")
 #define REPLACE_CERTIFICATE GET_CERTIFICATE_WITH(REPLACE_ADMIN_CERTIFICATE)
 #define SEE_ROLES "See \"raftkvctl whoami\" for your roles, and \"raftkvctl help role\"."
@@ -157,7 +161,43 @@ void hint_for_error(FILE *file, enum error_code code, const char *message) {
     print_hint(file, of_errors, code, message);
 }
 
-void hint_for_unreachable(FILE *file, const char *message, const char *origin) {
+static bool rejects_certificate(const char *message) {
+    return strstr(message, "reports that our certificate has") ||
+           strstr(message, "does not trust the CA of our certificate");
+}
+
+/* The hints in of_tls[] replace the certificate of admin, which does not help another user. */
+static bool print_hint_for_user(FILE *file, const struct tls_choice *tls) {
+    _cleanup_(certificate_summary_deinit) struct certificate_summary summary = {0};
+    _cleanup_free_ char *directory = tls_directory_of_user(tls), *name = NULL, *place = NULL;
+    _cleanup_(certificate_free) X509 *certificate = NULL;
+    struct failure ignored;
+
+    if (!directory || certificate_load(directory, &certificate, &ignored) != 0) {
+        fputs(
+            "raftkvctl: hint: You need a new certificate from this cluster's CA. " SEE_CERTIFICATES
+            "\n",
+            file);
+        return true;
+    }
+    certificate_summarize(certificate, &summary);
+    if (strcmp(summary.identity.name, ADMINISTRATOR) == 0)
+        return false;
+    name = text_shell_word((const uint8_t *)summary.identity.name, strlen(summary.identity.name));
+    place = text_shell_word((const uint8_t *)directory, strlen(directory));
+    fprintf(file,
+            "raftkvctl: hint: You need a new certificate from this cluster's CA. Ask an "
+            "administrator to run \"raftkvctl invite --user=%s\", and run \"raftkvctl join --force "
+            "--directory=%s TOKEN\" here. Without invitations, see \"raftkvctl help "
+            "certificate\".\n",
+            name, place);
+    return true;
+}
+
+void hint_for_unreachable(FILE *file, const char *message, const char *origin,
+                          const struct tls_choice *tls) {
+    if (rejects_certificate(message) && print_hint_for_user(file, tls))
+        return;
     if (print_hint(file, of_tls, ERROR_OK, message) ||
         print_hint(file, of_errors, ERROR_UNAUTHENTICATED, message))
         return;

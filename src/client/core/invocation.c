@@ -118,7 +118,7 @@ void command_failure_print(struct command_failure *failure, FILE *file) {
     if (shown)
         fprintf(file, "raftkvctl: %s\n", shown);
     if (failure->unreachable)
-        hint_for_unreachable(file, failure->message, failure->endpoints_origin);
+        hint_for_unreachable(file, failure->message, failure->endpoints_origin, failure->tls);
     else if (failure->code != ERROR_OK)
         hint_for_error(file, failure->code, failure->message);
     fputs(failure->advice ?: "", file);

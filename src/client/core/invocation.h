@@ -30,6 +30,7 @@ struct command_failure {
     enum error_code code;
     bool unreachable;
     const char *endpoints_origin;
+    const struct tls_choice *tls; /* NULL: the caller's default files */
 };
 
 /* One invocation of raftkvctl. */

@@ -65,27 +65,35 @@ static int check_conflict(const struct conflict *rule, const struct arguments *a
     return 0;
 }
 
-static int check_unused(const struct arguments *arguments, FILE *errors) {
+static int check_unused(const struct arguments *arguments, enum verdict verdict, FILE *errors) {
     const struct command *command = arguments->command;
     _cleanup_free_ char *context = xasprintf("\"%s\"", command->name);
 
     for (enum option_id id = 0; id < OPTION_COUNT; id++) {
+        bool is_ignored = options_contain(command->ignored, id);
+        bool is_refused = !option_is_global(id) || options_contain(command->refused, id);
+
         if (!is_given(arguments, id) || options_contain(command->options, id))
             continue;
-        if (options_contain(command->ignored, id))
+        if (verdict == WARN && is_ignored)
             report(errors, id, WARN, context);
-        else if (!option_is_global(id) || options_contain(command->refused, id))
+        if (verdict == REFUSE && is_refused && !is_ignored)
             return report(errors, id, REFUSE, context);
     }
     return 0;
 }
 
-int option_rules_check(const struct arguments *arguments, FILE *errors) {
+static int check_rules(const struct arguments *arguments, enum verdict verdict, FILE *errors) {
     for (size_t i = 0; i < sizeof conflicts / sizeof *conflicts; i++)
-        if (check_conflict(&conflicts[i], arguments, errors) < 0)
+        if (conflicts[i].verdict == verdict && check_conflict(&conflicts[i], arguments, errors) < 0)
             return -EINVAL;
-    if (check_unused(arguments, errors) < 0)
+    return check_unused(arguments, verdict, errors);
+}
+
+int option_rules_check(const struct arguments *arguments, FILE *errors) {
+    if (check_rules(arguments, REFUSE, errors) < 0)
         return -EINVAL;
+    check_rules(arguments, WARN, errors);
     if (arguments->given[OPTION_KILL_DESCENDANTS] &&
         arguments->command_at == arguments->positional_count)
         return report(errors, OPTION_KILL_DESCENDANTS, WARN, "no COMMAND to run");

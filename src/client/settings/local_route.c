@@ -59,18 +59,23 @@ static bool listens_at_default(const struct local_node *node) {
     return false;
 }
 
+/* A file with an error may only seem to have the default address, so a valid one ranks higher. */
+static int rank(const struct local_node *node) {
+    if (!listens_at_default(node))
+        return 0;
+    return node->error.code == ERROR_OK ? 2 : 1;
+}
+
 /* The node of the default endpoint, or else the only one. NULL if there is no such node. */
 static const struct local_node *choose_node(const struct local_node *nodes, size_t count) {
     const struct local_node *chosen = NULL;
+    int best = -1;
 
-    if (count == 1)
-        return nodes[0].is_readable ? nodes : NULL;
     for (size_t i = 0; i < count; i++) {
-        if (!listens_at_default(&nodes[i]))
+        if (rank(&nodes[i]) < best)
             continue;
-        if (chosen)
-            return NULL;
-        chosen = &nodes[i];
+        chosen = rank(&nodes[i]) > best ? &nodes[i] : NULL;
+        best = rank(&nodes[i]);
     }
     return chosen;
 }
@@ -106,11 +111,10 @@ static char *describe_nodes(const struct local_node *nodes, size_t count) {
 
     for (size_t i = 0; i < count; i++) {
         _cleanup_free_ char *start = list;
-        _cleanup_free_ char *endpoint =
-            nodes[i].is_readable ? local_node_endpoint(&nodes[i]) : NULL;
+        _cleanup_free_ char *endpoint = local_node_endpoint(&nodes[i]);
 
         list = xasprintf("%s%s%s (%s)", start, i > 0 ? ", " : "", nodes[i].name,
-                         endpoint ? endpoint : "its configuration is invalid or unreadable");
+                         nodes[i].error.code == ERROR_OK ? endpoint : nodes[i].error.message);
     }
     return xasprintf("Choose a node with --endpoints=. This machine has: %s.", list);
 }
@@ -360,8 +364,13 @@ bool local_route_find(const struct arguments *arguments, struct route *route) {
         route->login.follows_members = true;
     if (node && (listens_at_default(node) || !default_is_taken(route, node)))
         route_to(arguments, route, node);
-    else if (!node && nodes && count > 0)
-        replace(&route->origin, describe_nodes(nodes, count));
+    if (!node && nodes && count > 0) {
+        replace(&route->origin, NULL);
+        route->doubt = describe_nodes(nodes, count);
+    } else if (node && node->error.code != ERROR_OK) {
+        route->doubt = xasprintf("The configuration of node %s has an error: %s", node->name,
+                                 node->error.message);
+    }
     return count > 0;
 }
 
@@ -374,7 +383,7 @@ void local_route_certify(const struct arguments *arguments, struct route *route)
         const struct local_node *node = &nodes[i];
         _cleanup_free_ char *members = NULL;
 
-        if (!node->is_readable || !node->has_tls || user_has_tls_files_for(route, node))
+        if (!node->has_tls || user_has_tls_files_for(route, node))
             continue;
         members = local_node_addresses(node, true);
         if (endpoint_lists_overlap(route->endpoints, members) ||

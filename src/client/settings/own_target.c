@@ -127,7 +127,7 @@ int own_target_check(struct invocation *invocation, const struct arguments *argu
         return 0;
     if (deletes)
         variable = selects_other_user(arguments, count > 0 || without_file);
-    if (!variable && count == 1 && nodes->is_readable)
+    if (!variable && count == 1)
         variable = selects_other_node(arguments, nodes);
     if (!variable)
         return 0;

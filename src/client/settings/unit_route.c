@@ -21,7 +21,7 @@ static bool leads_to_node(const char *endpoints, bool is_default) {
     for (size_t i = 0; i < count; i++) {
         _cleanup_free_ char *members = NULL;
 
-        if (!nodes[i].is_readable || nodes[i].is_rehearsal)
+        if (nodes[i].is_rehearsal)
             continue;
         members = local_node_addresses(&nodes[i], true);
         if (is_default || endpoint_lists_overlap(endpoints, members))

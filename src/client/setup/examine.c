@@ -131,12 +131,22 @@ static enum machine_ca find_authority(const char *directory) {
     return authority_is_shared(directory) ? CA_SAME : CA_PRIVATE;
 }
 
+static void name_other_node(struct task *task) {
+    _cleanup_free_ struct local_node *nodes = NULL;
+    size_t count = local_nodes_list(&nodes);
+
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(nodes[i].name, task->name) != 0)
+            hazard_set_subject(task, HAZARD_CA_IN_USE, "%s", nodes[i].name);
+}
+
 static void name_subjects(const struct new_node *node) {
     static const enum hazard of_data[] = {HAZARD_NO_DATA, HAZARD_DATA, HAZARD_NO_ROOM};
 
     for (size_t i = 0; i < sizeof of_data / sizeof *of_data; i++)
         hazard_set_subject(node->task, of_data[i], "%s", node->options.data_directory);
     hazard_set_subject(node->task, HAZARD_UNRELATED_DATA, "%016" PRIx64, node->data.cluster_id);
+    name_other_node(node->task);
 }
 
 static int examine(struct new_node *node) {

@@ -103,7 +103,8 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
                           "as a staging copy, needs a directory of its own.")),
     ROW(CA_EXISTS, "ca-exists", ALREADY_EXISTS, "/etc/raftkv/authority already exists.",
         REFUSES(INIT, "init creates a new CA, and gives its key to all nodes. Unless a node uses "
-                      "that directory, move it away first.")),
+                      "that directory, move it away first. If a node was created by mistake, "
+                      "delete it with \"raftkvctl leave --name=NAME --force\".")),
     ROW(CA_INCOMPLETE, "ca-incomplete", ALREADY_EXISTS,
         "/etc/raftkv/authority has a CA's key but no ca.crt.",
         REFUSES(RESTORE, "Put that file back, or move the directory away.")),
@@ -115,7 +116,8 @@ const struct hazard_row hazard_table[HAZARD_COUNT] = {
     ROW(CA_IN_USE, "ca-in-use", ALREADY_EXISTS,
         "/etc/raftkv/authority holds the CA of another cluster, which another node of this machine "
         "may need.",
-        REFUSES(JOIN, MOVE)),
+        REFUSES(JOIN, "If node {} was created by mistake, delete it with \"raftkvctl leave "
+                      "--name={} --force\". Otherwise use another machine.")),
     ROW(PRIVATE_CA, "private-ca", ALREADY_EXISTS,
         "The CA in /etc/raftkv/authority is not shared with nodes.",
         REFUSES(RESTORE, "To give its key to all nodes, name it with --authority=.")),

@@ -7,6 +7,8 @@
 #include "base/check.h"
 #include "base/environment.h"
 #include "base/saved_endpoints.h"
+#include "base/user_name.h"
+#include "client/certificates/local_cluster.h"
 #include "client/setup/addresses.h"
 #include "client/setup/credentials.h"
 #include "client/setup/dependents.h"
@@ -17,6 +19,7 @@
 #include "config/client_options.h"
 #include "config/parser.h"
 #include "library/internal.h"
+#include "proto/access_list.h"
 
 static int write_configuration(struct task *task, const char *directory, const char *endpoints) {
     _cleanup_free_ char *path = xasprintf("%s/" CONFIG_CLIENT_FILE, directory);
@@ -126,6 +129,49 @@ static int write_files(struct task *task, const struct invitation_token *token,
     return write_configuration(task, directory, endpoints);
 }
 
+/* Whether root would take the certificate for its own, without having named the directory. */
+static bool changes_user_of_root(const struct task *task) {
+    if (task->arguments->directory || environment_value("RAFTKV_TLS"))
+        return false;
+    return geteuid() == 0 && !home_is_borrowed() && strcmp(task->name, ADMINISTRATOR) != 0;
+}
+
+static bool administers(const Raftkv__V1__AccessResponse *access, const char *name) {
+    const Raftkv__V1__User *user = user_find(access, name);
+
+    for (size_t i = 0; user && i < user->n_roles; i++) {
+        const Raftkv__V1__AccessRole *role = role_find(access, user->roles[i]);
+
+        if (role && role->administer)
+            return true;
+    }
+    return !roles_are_enforced(access);
+}
+
+/* On a member, root's commands and backup jobs would run as the application from then on. */
+static int check_root_stays_administrator(struct task *task, const struct invitation_token *token,
+                                          const char *directory) {
+    _cleanup_(local_cluster_close) struct local_cluster cluster = {0};
+    bool is_known;
+
+    if (!changes_user_of_root(task) || is_from_token(directory, token) || marker_exists(directory))
+        return 0;
+    local_cluster_open(&cluster, CONFIG_AUTHORITY_DIRECTORY);
+    is_known = cluster.transport && credentials_trust(CONFIG_AUTHORITY_DIRECTORY, token);
+    if (!cluster.exists || (is_known && administers(cluster.access->access, task->name)))
+        return 0;
+    if (is_known && !task->arguments->force)
+        return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
+                           "Root administers this member, but would become the user %s, who is not "
+                           "an administrator. Name the application's directory with --directory=. "
+                           "To change root's user anyway, use --force.",
+                           task->name);
+    warning("Root's commands on this member will run as the user %s, so its backups may fail. To "
+            "undo that, run \"raftkvctl leave --directory=%s\".",
+            task->name, directory);
+    return 0;
+}
+
 typedef int directory_step(struct task *task, const struct invitation_token *token,
                            struct marker *marker);
 
@@ -167,6 +213,8 @@ int join_as_user(struct task *task, const struct invitation_token *token) {
     _cleanup_free_ char *given = NULL, *directory = NULL;
     int r = certificate_directory(task->arguments, &identity, &given, &task->failure);
 
+    if (r == 0)
+        r = check_root_stays_administrator(task, token, given);
     if (r == 0)
         r = task_lock(task, given, CERTIFICATE_USER);
     if (r != 0)

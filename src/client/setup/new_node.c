@@ -13,6 +13,7 @@
 #include "client/setup/origin.h"
 #include "client/setup/removal.h"
 #include "client/setup/units.h"
+#include "config/local_nodes.h"
 #include "config/parser.h"
 #include "tls/user.h"
 
@@ -153,9 +154,10 @@ int new_node_start(struct new_node *node) {
 
 int new_node_decide(struct new_node *node, int examined) {
     node->plan = plan_make(node->task->command, &node->survey);
-    if (examined != 0)
+    /* A hazard may explain why a port or file is taken. Other errors are in the arguments. */
+    if (examined == ERROR_ALREADY_EXISTS)
         return task_refuse(node->task, node->plan.hazards) ?: examined;
-    return task_check(node->task, node->plan.hazards);
+    return examined ?: task_check(node->task, node->plan.hazards);
 }
 
 /* ---- the configuration ---- */
@@ -165,6 +167,36 @@ static bool covers(const char *listener, const char *address) {
     return strcmp(listener, address) == 0 || strcmp(listener, strchr(address, ':')) == 0;
 }
 
+static bool listens_at(const struct local_node *other, const char *address) {
+    char listener[ADDRESS_MAX + 1];
+
+    for (const char *rest = other->listen_clients; address_list_next(&rest, listener);)
+        if (covers(listener, address) || covers(address, listener))
+            return true;
+    return false;
+}
+
+/* A node that is only stopped would compete for the port at the next boot. A removed one would not
+ * start. */
+static int check_other_nodes(struct task *task, const char *address) {
+    _cleanup_free_ struct local_node *nodes = NULL;
+    size_t count = local_nodes_list(&nodes);
+
+    for (size_t i = 0; i < count; i++) {
+        _cleanup_free_ char *unit = xasprintf("raftkv@%s.service", nodes[i].name);
+
+        if (!listens_at(&nodes[i], address) || local_node_is_removed(&nodes[i]))
+            continue;
+        if (machine_port_is_taken(address) || unit_is_enabled(unit))
+            return failure_set(&task->failure, ERROR_ALREADY_EXISTS,
+                               "%s is in use by node %s. If that node was created by mistake, "
+                               "delete it with \"raftkvctl leave --name=%s --force\". Otherwise "
+                               "choose another port with --port=.",
+                               address, nodes[i].name, nodes[i].name);
+    }
+    return 0;
+}
+
 static int check_ports(struct new_node *node) {
     _cleanup_free_ char *list = xstrdup(node->addresses.listeners), *waiting = NULL;
     char *rest = list, *address;
@@ -172,7 +204,10 @@ static int check_ports(struct new_node *node) {
     while ((address = endpoint_next(&rest))) {
         bool is_default =
             covers(address, ENDPOINT_DEFAULT) || covers(address, DEFAULT_PEER_ADDRESS);
+        int r = check_other_nodes(node->task, address);
 
+        if (r != 0)
+            return r;
         if (!machine_port_is_taken(address))
             continue;
         if (!waiting)

@@ -63,8 +63,8 @@ void new_node_deinit(struct new_node *node);
  * Sets node->plan from node->survey, and checks the plan's risks with task_check().
  *
  * `examined` is the result of collecting the survey: 0 or an error. After an error, this function
- * fails too. It then reports a risk that forbids the command, if there is one, because that may be
- * the cause of the error. Otherwise it returns `examined`.
+ * fails too, and returns `examined`. Only in place of ERROR_ALREADY_EXISTS does it report a risk
+ * that forbids the command, because that may be the cause of the error.
  */
 int new_node_decide(struct new_node *node, int examined);
 

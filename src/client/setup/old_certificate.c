@@ -96,8 +96,7 @@ static int check_local_nodes(const Raftkv__V1__MembersResponse *cluster, struct 
     size_t count = local_nodes_list(&nodes);
 
     for (size_t i = 0; i < count; i++)
-        for (size_t j = 0; nodes[i].is_readable && !nodes[i].is_rehearsal && j < cluster->n_members;
-             j++) {
+        for (size_t j = 0; !nodes[i].is_rehearsal && j < cluster->n_members; j++) {
             const char *address = cluster->members[j]->client_address;
 
             if (strcmp(cluster->members[j]->name, nodes[i].name) == 0 &&

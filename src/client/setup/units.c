@@ -32,6 +32,12 @@ bool unit_has_state(sd_bus *bus, const char *unit, const char *property, const c
            strcmp(value, wanted) == 0;
 }
 
+bool unit_is_enabled(const char *unit) {
+    _cleanup_(sd_bus_close_unrefp) sd_bus *bus = NULL;
+
+    return units_open_manager(&bus) >= 0 && unit_has_state(bus, unit, "UnitFileState", "enabled");
+}
+
 /* The job's object exists until it has finished, which the unit's own timeouts guarantee. */
 static int run_job(sd_bus *bus, const char *method, const char *unit, sd_bus_error *error) {
     _cleanup_(sd_bus_message_unrefp) sd_bus_message *reply = NULL;

@@ -15,6 +15,8 @@ int unit_enable_and_start(const char *unit, bool restart, struct failure *failur
 /* Disables and stops a unit. Returns as unit_enable_and_start() does, and also ERROR_NOT_FOUND if
  * the unit is neither enabled nor active. */
 int unit_disable_and_stop(const char *unit, struct failure *failure);
+/* Whether the unit starts at boot. False without systemd. */
+bool unit_is_enabled(const char *unit);
 /* Whether systemd manages this machine. */
 bool units_are_available(void);
 

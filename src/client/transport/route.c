@@ -26,6 +26,7 @@ void route_deinit(struct route *route) {
     free(route->node);
     free(route->endpoints);
     free(route->origin);
+    free(route->doubt);
     password_free(route->login.password);
     free(route->login.trusted);
     client_options_deinit(&route->settings);

@@ -20,6 +20,9 @@ struct route {
     /* A sentence that tells the user where the endpoints come from. It is printed if no endpoint
      * answers. May be NULL. */
     char *origin;
+    /* A sentence that says why the files of this machine's nodes may have led to the wrong node or
+     * credentials. It is printed after any failure to connect or log in. May be NULL. */
+    char *doubt;
     bool is_local; /* the endpoints were found in the configuration of this machine's node */
 
     struct login login;

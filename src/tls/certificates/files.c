@@ -1,11 +1,13 @@
 #include "tls/certificates/files.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/cleanup.h"
 #include "base/file.h"
 #include "tls/certificates/crl.h"
 
@@ -144,6 +146,25 @@ static int make_one_directory(const char *path, mode_t mode) {
     return chmod(path, mode) < 0 ? -errno : 0;
 }
 
+/* A ~/.config that root creates in a user's home must belong to that user, whose other programs
+ * need it. The user can replace the path meanwhile, so no link is followed. */
+static int make_parent_for_user(const char *path) {
+    _cleanup_close_ int fd = -1;
+    struct stat above;
+
+    if (mkdir(path, 0700) < 0)
+        return errno == EEXIST ? 0 : -errno;
+    fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0 || fchmod(fd, 0700) < 0 || fstatat(fd, "..", &above, 0) < 0)
+        return -errno;
+    if (geteuid() != 0 || above.st_uid == 0)
+        return 0;
+    /* Root in a container, or on NFS, may not be allowed to. */
+    if (fchown(fd, above.st_uid, above.st_gid) < 0 && errno != EPERM && errno != EINVAL)
+        return -errno;
+    return 0;
+}
+
 /* Also creates its parents. A node's directory is readable, since the key has its own mode; those
  * of CAs and users are private. */
 static int make_directory(const char *path, enum certificate_kind kind) {
@@ -154,7 +175,7 @@ static int make_directory(const char *path, enum certificate_kind kind) {
         if (*end != '/')
             continue;
         *end = 0;
-        r = make_one_directory(part, kind == CERTIFICATE_USER ? 0700 : 0755);
+        r = kind == CERTIFICATE_USER ? make_parent_for_user(part) : make_one_directory(part, 0755);
         *end = '/';
     }
     return r < 0 ? r : make_one_directory(path, kind == CERTIFICATE_NODE ? 0755 : 0700);

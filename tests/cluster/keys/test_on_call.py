@@ -240,3 +240,11 @@ def test_the_machine_that_logs_in_first_is_not_blamed_for_the_password_check(mak
             with Client(node.client_port, source=source) as client:
                 client.call("authenticate", user="shop", password="slow to check")
         assert [row.address for row in admin.call("clients").users if row.user == "shop"] == ["127.0.0.6"]
+
+
+@pytest.mark.parametrize("value, warns", [("yes", True), ("on", True), ("all", True), ("yes/", False)])
+def test_a_value_of_log_writes_that_looks_like_a_switch_gets_a_warning(tmp_path, value, warns):
+    (tmp_path / "node.conf").write_text(f"[Node]\nLogWrites={value}\n")
+    result = run(RAFTKVD, "--check-config", f"--config={tmp_path}/node.conf", "nodeA")
+    assert result.returncode == 0
+    assert ("node.conf:2: LogWrites= takes key prefixes" in result.stderr) == warns, result.stderr

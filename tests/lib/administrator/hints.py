@@ -75,6 +75,12 @@ TESTED = {
     "test_nothing_done_on_a_staging_copy_harms_the_original": [
         'need "raftkvctl invite --user=NAME", and "join --directory=DIR" with a new directory',
     ],
+    "test_a_node_from_a_mistaken_init_is_deleted_as_advised": [
+        'by mistake, delete it with "raftkvctl leave --name=* --force"',
+    ],
+    "test_an_applications_token_leaves_root_an_administrator": [
+        "the application's directory with --directory=", 'undo that, run "raftkvctl leave --directory=*"',
+    ],
     "test_a_wrong_guess_can_be_corrected": ["restore again with --copy --force"],
     "test_replace_overrules_a_member_that_hangs": ["If they are gone, add --replace"],
     "test_the_list_of_a_restored_cluster_says_how_to_revoke_what_it_lacks": [
