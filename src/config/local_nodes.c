@@ -115,7 +115,7 @@ static size_t drop_strays(struct local_node *nodes, size_t count) {
     return count;
 }
 
-size_t local_nodes_list(struct local_node **ret) {
+size_t local_nodes_list_all(struct local_node **ret) {
     struct dirent **entries = NULL;
     int files = config_list_files(CONFIG_DIRECTORY, &entries);
     struct local_node *nodes = files > 0 ? xcalloc((size_t)files, sizeof *nodes) : NULL;
@@ -132,7 +132,13 @@ size_t local_nodes_list(struct local_node **ret) {
     }
     free(entries);
     *ret = nodes;
-    return drop_strays(nodes, count);
+    return count;
+}
+
+size_t local_nodes_list(struct local_node **ret) {
+    size_t count = local_nodes_list_all(ret);
+
+    return drop_strays(*ret, count);
 }
 
 bool local_node_is_removed(const struct local_node *node) {

@@ -32,6 +32,8 @@ struct local_node {
  * Beside a node that is in use, a file does not count if its node has neither data, a certificate
  * nor a client port of its own. Such a file is a copy, a misplaced drop-in or unrelated. */
 size_t local_nodes_list(struct local_node **ret);
+/* As local_nodes_list(), but every file counts. */
+size_t local_nodes_list_all(struct local_node **ret);
 /* Where a client on this machine connects to the node (malloc'd). */
 char *local_node_endpoint(const struct local_node *node);
 /* Whether it listens for clients at the port of one of these addresses. */

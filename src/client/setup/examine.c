@@ -49,9 +49,11 @@ static char *list_directories(int (*filter)(const struct dirent *entry)) {
     return names;
 }
 
-static char *list_configured(void) {
+static char *list_configured(const struct task *task) {
     _cleanup_free_ struct local_node *nodes = NULL;
-    size_t count = local_nodes_list(&nodes);
+    /* leave deletes a node, so it does not guess which files are meant to be one. */
+    size_t count =
+        task->command == SETUP_LEAVE ? local_nodes_list_all(&nodes) : local_nodes_list(&nodes);
     char *names = NULL;
 
     for (size_t i = 0; i < count; i++)
@@ -68,9 +70,9 @@ int new_node_choose(struct task *task) {
         return 0;
     }
     if (creates)
-        names = list_directories(is_unfinished) ?: list_configured();
+        names = list_directories(is_unfinished) ?: list_configured(task);
     else
-        names = list_configured() ?: list_directories(is_of_node) ?: local_node_without_file();
+        names = list_configured(task) ?: list_directories(is_of_node) ?: local_node_without_file();
     if (names && !strchr(names, ','))
         task->name = TAKE(names);
     if (!names || creates)
@@ -150,7 +152,7 @@ static void name_subjects(const struct new_node *node) {
 }
 
 static int examine(struct new_node *node) {
-    _cleanup_free_ char *configured = list_configured();
+    _cleanup_free_ char *configured = list_configured(node->task);
     struct survey *survey = &node->survey;
     enum setup_command author = SETUP_NONE;
     int r = origin_load(node, &author) ?: new_node_examine_data(node);
