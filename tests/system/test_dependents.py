@@ -148,7 +148,8 @@ def test_a_running_singleton_has_its_lock_again_after_a_restore(machines):
     assert overview(member)["usual.service"]["host"] == host.name
 
 
-def test_a_second_node_does_not_get_the_ports_of_one_that_is_stopped_but_enabled(host):
+def test_a_second_node_does_not_get_the_ports_of_one_that_is_stopped_but_enabled(machines):
+    host = machines[0]
     ctl(host, "init", "--name=mistake")
     host.run("systemctl", "stop", "raftkv@mistake")
     host.run("mv", "/etc/raftkv/authority", "/root/")
