@@ -137,7 +137,7 @@ def test_ipv4_clients_are_shown_with_their_ipv4_addresses(members):
         ("init --restore=/missing --force", UNREACHABLE, "/missing"),
         ("init --name=second --address=db:4711", INVALID_ARGUMENT, "without a port"),
         ("role set other read:app/* reed:app/", USAGE, "invalid permission"),
-        ("lock job --show --ttl=5 --nonblock", USAGE, "--nonblock"),
+        ("elect job --show --ttl=5 --nonblock", USAGE, "--nonblock"),
         ("--endpoints=db-1:4711 certificate renew --days=1 --directory=/missing", 12, "/missing"),
     ],
 )
