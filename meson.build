@@ -43,6 +43,21 @@ endif
 # For code that takes little time to run. With the sanitizers of a fuzz build, optimization doubles the time to compile it.
 quick_to_compile = get_option('fuzz') ? ['optimization=0'] : []
 
+portable = get_option('portable')
+library_only = get_option('library_only')
+includes = include_directories('src', '.')
+
+# What libraftkv needs.
+libprotobuf_c = dependency('libprotobuf-c', version: '>= 1.4', static: portable)
+openssl = dependency('openssl', version: '>= 3.0')
+threads = dependency('threads')
+if library_only
+  foreach folder : ['proto', 'src/base', 'src/tls/certificates', 'src/tls', 'src/config', 'src/library']
+    subdir(folder)
+  endforeach
+  subdir_done()
+endif
+
 # src/raft/libraft.h depends on its internals. docs/internals/libraft.md describes how to accept another version.
 # It is linked statically, because upstream has changed who owns memory without changing the version or the soname.
 libraft = dependency('raft', version: ['>= 0.22.0', '<= 0.22.1'], required: false, static: true)
@@ -50,26 +65,21 @@ if not libraft.found()
   error(
     'raftkv needs libraft 0.22.0 or 0.22.1 (package libraft-dev; on Debian 12, from bookworm-backports).',
     'It depends on the internals of libraft, and no other version has been tested. scripts/deps installs the right one.',
+    'To build only the client library, which needs no libraft, pass -Dlibrary_only=true.',
   )
 endif
-portable = get_option('portable')
 libuv = dependency(portable ? 'libuv-static' : 'libuv', version: '>= 1.44')
 libsystemd = dependency('libsystemd', version: '>= 252')
-libprotobuf_c = dependency('libprotobuf-c', version: '>= 1.4', static: portable)
 libjson_c = dependency('json-c', static: portable)
 libnghttp2 = dependency('libnghttp2', version: '>= 1.52', static: portable)
 libhttp_parser = cc.find_library('http_parser', has_headers: ['http_parser.h'], static: portable)
 zlib = dependency('zlib', static: portable)
 libyaml = dependency('yaml-0.1', static: portable)
-openssl = dependency('openssl', version: '>= 3.0')
 libcrypt = dependency('libcrypt', version: '>= 4.4', static: portable)
-threads = dependency('threads')
 libdb = cc.find_library('db-5.3', required: true, has_headers: ['db.h'], static: portable)
 if portable
   subdir('tarball')
 endif
-
-includes = include_directories('src', '.')
 
 subdir('proto')
 subdir('dbus')
@@ -78,7 +88,7 @@ subdir('systemd')
 subdir('prometheus')
 subdir('cockpit')
 subdir('man')
-if portable # raftkv-bench needs glibc 2.35, and the tests need it and libraftkv
+if portable # raftkv-bench needs glibc 2.35, and the tests need it
   subdir_done()
 endif
 subdir('src/bench')

@@ -1,7 +1,5 @@
 protoc_c = find_program('protoc-c')
 
-install_data('raftkv.proto', 'snapshot.proto', install_dir: get_option('datadir') / 'raftkv')
-
 proto_generated = custom_target(
   'proto-generated',
   input: ['raftkv.proto', 'command.proto', 'peer.proto', 'snapshot.proto'],
@@ -40,6 +38,12 @@ dep_proto = declare_dependency(
   dependencies: libprotobuf_c.partial_dependency(compile_args: true, includes: true),
   include_directories: [includes, include_directories('.')],
 )
+
+if library_only
+  subdir_done()
+endif
+
+install_data('raftkv.proto', 'snapshot.proto', install_dir: get_option('datadir') / 'raftkv')
 
 subdir('dbus')
 subdir('etcd')

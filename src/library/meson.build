@@ -43,11 +43,8 @@ lib_library = static_library(
   include_directories: includes,
 )
 
-# Debian's static libprotobuf-c cannot be part of a shared library.
-if portable
-  subdir_done()
-endif
-
+# The portable build links libprotobuf-c statically. Debian compiles that for executables, which suffices as long as the version
+# script hides its symbols.
 libraftkv = shared_library(
   'raftkv',
   link_whole: lib_library,

@@ -8,7 +8,7 @@ import subprocess
 from pathlib import Path
 
 REPOSITORY = Path(__file__).resolve().parents[2]
-LIBRARIES = {"oldest": ["sysroot_linux-64=2.34", "libsystemd0=249"], "newest": ["openssl>=4"]}
+LIBRARIES = {"oldest": ["sysroot_linux-64=2.34", "libsystemd0=249", "python=3.11"], "newest": ["openssl>=4"]}
 
 
 def why_not():
@@ -47,7 +47,7 @@ def build_archives(directory):
 
 def fetch_libraries(directory):
     options = ["--variant=extract", "--architectures=arm64"]
-    bootstrap("bookworm", directory / "arm64", ["libssl3", "libsystemd0"], *options)
+    bootstrap("bookworm", directory / "arm64", ["libssl3", "libsystemd0", "python3"], *options)
     if not shutil.which("micromamba"):
         return
     for name, packages in LIBRARIES.items():

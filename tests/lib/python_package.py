@@ -1,6 +1,9 @@
-"""The Python package of this source with the library of the build, in the tests' process or in a program."""
+"""The Python package of this source with the library of the build, in the tests' process or in a program.
+
+With RAFTKV_INSTALLED_PACKAGE=yes, the tests use the package that is installed for their Python instead."""
 
 import ctypes
+import os
 import subprocess
 import sys
 import textwrap
@@ -14,7 +17,9 @@ from lib.processes import start_child
 from lib.waiting import BUILD, SANITIZED
 
 GUIDE = "docs/guide/python.md"
-VARIABLES = {"PYTHONPATH": str(REPOSITORY / "python"), "LD_LIBRARY_PATH": str(BUILD / "src/library")}
+IS_INSTALLED = bool(os.environ.get("RAFTKV_INSTALLED_PACKAGE"))
+OF_SOURCE = {"PYTHONPATH": str(REPOSITORY / "python"), "LD_LIBRARY_PATH": str(BUILD / "src/library")}
+VARIABLES = {} if IS_INSTALLED else OF_SOURCE
 # Warning filters: for locks without on_lost=, and for a fork beside threads in Python 3.12 and later.
 ALLOW_INTERRUPTION = "ignore:Without on_lost="
 ALLOW_FORK = "ignore:This process"
@@ -23,7 +28,7 @@ ALLOW_FORK = "ignore:This process"
 def load():
     if SANITIZED:
         pytest.skip("python3 lacks the sanitizer's runtime")
-    if "raftkv" not in sys.modules:
+    if "raftkv" not in sys.modules and not IS_INSTALLED:
         ctypes.CDLL(BUILD / "src/library/libraftkv.so.0")  # the package then finds it by its name
         sys.path.insert(0, VARIABLES["PYTHONPATH"])
     import raftkv

@@ -1,8 +1,12 @@
 """Follows docs/guide/other-systems.md on a host that lacks the libraries which the archive contains."""
 
+import json
+import platform
 import re
 import subprocess
 import tarfile
+import zipfile
+from urllib.parse import unquote
 
 import pytest
 from documents import blocks, section
@@ -69,6 +73,13 @@ def use_the_installation(host):
     assert "Assertion failed" in host.fails("systemctl", "start", "report").output
 
 
+def use_the_wheel(host):
+    """The host has no pip."""
+    shell(host, "python3 -m zipfile --extract raftkv-*.whl wheel")
+    program = "import raftkv; print(raftkv.Client().get('greeting'))"
+    assert host.run("env", "PYTHONPATH=/root/wheel", "python3", "-c", program) == "hello\n"
+
+
 def refuse_bad_upgrades(host):
     installed = "find /usr/local /usr/share/polkit-1 /etc/dbus-1 -type f -printf '%p %i\n' | sort"
     before, actions = shell(host, installed), "/usr/share/polkit-1/actions"
@@ -100,6 +111,7 @@ def upgrade(host):
 def test_the_archive_installs_upgrades_and_leaves_the_data(host):
     follow(host, "## Install or upgrade")
     use_the_installation(host)
+    use_the_wheel(host)
     refuse_bad_upgrades(host)
     upgrade(host)
 
@@ -115,6 +127,22 @@ def test_the_archive_installs_upgrades_and_leaves_the_data(host):
     assert "is a voter" in host.run("raftkvctl", "join", "--port=4721", token)
 
 
+def libraries_in(bill):
+    """As NAME=VERSION, from the package URLs, which scanners look up."""
+    urls = [part["purl"] for part in json.loads(bill)["components"] if part["type"] == "library"]
+    return [unquote(re.fullmatch(r"pkg:deb/debian/(.+)\?.*", url)[1]).replace("@", "=") for url in urls]
+
+
+def test_the_wheel_has_a_true_tag_and_names_what_it_contains(archive):
+    [file] = archive.parent.glob(f"raftkv-*-py3-none-linux_{platform.machine()}.whl")
+    [information] = (path for path in zipfile.Path(file).iterdir() if path.name.endswith(".dist-info"))
+    assert f"Tag: py3-none-linux_{platform.machine()}\n" in (information / "WHEEL").read_text()
+    assert "raftkv/libraftkv.so.0,sha256=" in (information / "RECORD").read_text()
+    assert {path.name for path in (information / "licenses").iterdir()} == {"raftkv", "protobuf-c"}
+    version = subprocess.check_output(["dpkg-query", "-Wf${source:Version}", "libprotobuf-c-dev"], text=True)
+    assert libraries_in((information / "sboms/raftkv.cdx.json").read_text()) == [f"protobuf-c={version}"]
+
+
 def test_the_archive_has_the_licenses_and_its_own_source(archive):
     top = archive.name.removesuffix(".tar.gz")
     with tarfile.open(archive) as contents:
@@ -125,6 +153,7 @@ def test_the_archive_has_the_licenses_and_its_own_source(archive):
         notice = document("NOTICE").read().decode()
         licenses = {name: document(f"licenses/{name}").read() for name in re.findall(r"\n    (\S+)=", notice)}
         assert len(licenses) == len(ABSENT) + 2 and b"Sleepycat" in licenses["db5.3"]
+        assert libraries_in(document("raftkv.cdx.json").read()) == re.findall(r"\n    (\S+=\S+)", notice)
         for name in set(re.findall(rb"common-licenses/([\w.-]*\w)", b"".join(licenses.values()))):
             assert document(f"licenses/{name.decode()}")
         with tarfile.open(fileobj=document("raftkv-source.tar.gz")) as source:

@@ -1,11 +1,13 @@
 """How the Python package is installed, and finds its library and its cluster."""
 
 import ctypes
+import json
 import re
 import shutil
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import pytest
 from documents import REPOSITORY, blocks, document, section
@@ -86,7 +88,28 @@ def test_pip_installs_a_package_that_works_without_its_source(raftkv, address, d
 def test_without_the_library_the_import_names_what_to_install(directory, command):
     subprocess.run([*command.split(), directory / "libraftkv.so.0"], check=True)
     result = run(sys.executable, "-c", "import raftkv", variables=VARIABLES | {"LD_LIBRARY_PATH": directory})
-    assert re.match("ImportError: .* Install the package libraftkv0", result.stderr.splitlines()[-1])
+    remedies = "Install the package libraftkv0.* wheel.* -Dlibrary_only=true.* LD_LIBRARY_PATH"
+    assert re.match(f"ImportError: .* {remedies}", result.stderr.splitlines()[-1])
+
+
+def test_the_package_uses_the_library_that_it_carries_and_no_other(directory):
+    carried = shutil.copytree(REPOSITORY / "python/raftkv", directory / "raftkv") / "libraftkv.so.0"
+    shutil.copy(BUILD / "src/library/libraftkv.so.0", carried)
+    command = [sys.executable, "-c", "import raftkv; print(open('/proc/self/maps').read())"]
+    variables = VARIABLES | {"PYTHONPATH": str(directory)}
+    assert set(re.findall(r"/.*libraftkv.*", run(*command, variables=variables).stdout)) == {str(carried)}
+    carried.write_text("")
+    assert re.search("ImportError: .* glibc 2.34 .* OpenSSL 3", run(*command, variables=variables).stderr)
+
+
+def test_the_library_alone_is_configured_without_the_dependencies_of_the_server(directory):
+    assert run("meson", "setup", directory, REPOSITORY, "-Dlibrary_only=true").returncode == 0
+    installed = json.loads((directory / "meson-info/intro-installed.json").read_text()).values()
+    assert {Path(path).name.partition(".so")[0] for path in installed} == {
+        "libraftkv", "libraftkv.pc", "raftkv.h"
+    }
+    linked = re.findall(r"/usr/lib\S*/lib([\w.-]+)\.(?:so|a)\b", (directory / "build.ninja").read_text())
+    assert set(linked) == {"protobuf-c", "ssl", "crypto"}
 
 
 @pytest.mark.parametrize("commit", sorted({"32cdb90d", LATEST}))  # 0.8.0 was the first with the package

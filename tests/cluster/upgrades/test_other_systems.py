@@ -1,14 +1,16 @@
-"""The archives on arm64 and on the oldest libraries that they allow, and the source with OpenSSL 4."""
+"""The archives and wheels on arm64 and on their oldest libraries, and the source with OpenSSL 4."""
 
 import json
 import re
 import shlex
 import shutil
+import sys
 import tarfile
 
 import pytest
+from documents import document
 
-from lib import other_systems
+from lib import other_systems, python_package
 from lib.cluster import RAFTKVD, run
 from lib.etcd_command import RAFTKV_ETCD
 from lib.waiting import BUILD, PATIENT
@@ -85,6 +87,24 @@ def test_a_node_of_the_archive_is_a_full_member(make_cluster, foreign):
         cluster.wait_until_all_are_equal()
         ctl(node, "verify")
         assert len(node.contents()) == 513 and "damage" not in node.said()
+
+
+@pytest.mark.parametrize(
+    "system, platform, python",
+    [("arm64", "linux_aarch64", "arm64/usr/bin/python3"), ("oldest", "linux_x86_64", "oldest/bin/python3")],
+)
+def test_the_wheel_runs_the_examples_of_the_guide(make_cluster, directory, system, platform, python):
+    _, words = launcher(system)
+    options = ["--no-index", "--only-binary=:all:", f"--platform={platform}", f"--target={directory}"]
+    succeed(sys.executable, "-m", "pip", "install", *options, f"--find-links={PLACE}", "raftkv")
+    text = python_package.examples_of(document(python_package.GUIDE))
+    text += "print(open('/proc/self/maps').read())"
+    address = python_package.endpoints(make_cluster(1, PATIENT))
+    variables = {"PYTHONPATH": str(directory), "LD_BIND_NOW": "1", "RAFTKV_ENDPOINTS": address}
+    output = succeed(*words, PLACE / python, "-c", text, variables=variables)
+    assert output.startswith("blue ") and "\nwhite\n" in output
+    assert f"{directory}/raftkv/libraftkv.so.0" in output
+    assert re.search(rf"{re.escape(str(PLACE / system))}/.*/libc\.so", output)
 
 
 @pytest.mark.parametrize("architecture", ["amd64", "arm64"])

@@ -127,7 +127,8 @@ class Scripts(unittest.TestCase):
         scripts = self.place / "clone/scripts"
         scripts.mkdir(parents=True)
         shutil.copy(REPOSITORY / "scripts/package", scripts)
-        for name, script in {"copy-sources": 'mkdir "$1"', "dpkg-buildpackage": "touch ../a.deb"}.items():
+        fakes = {"copy-sources": 'mkdir "$1"', "dpkg-buildpackage": "touch ../a.deb ../a.buildinfo"}
+        for name, script in fakes.items():
             (scripts / name).write_text(f"#!/bin/sh\n{script}\n")
             (scripts / name).chmod(0o755)
         variables = {**os.environ, "PATH": f"{scripts}:{os.environ['PATH']}"}
