@@ -26,7 +26,7 @@ QUEUES = [
     (4, ["cluster", "sanitize-daemon", "sanitize-threads"]),
     (2, ["build-releases", "etcd", "clients", "system-guides"]),
     # Those that cannot use all processors come first.
-    (9, ["lint", "cost", "faults", "sanitize-faults", "fuzz", "sanitize", "unit", "sim"]),
+    (9, ["vm", "lint", "cost", "faults", "sanitize-faults", "fuzz", "sanitize", "unit", "sim"]),
 ]
 # These come first. Beside dozens of test processes, they would take ten times as long, while the hosts wait.
 FIRST_QUEUES = [(0, ["short-build", "build-packages"]), (0, ["build", "build-sanitize"])]

@@ -21,7 +21,7 @@ import unrun
 from builds import BUILD_ROOT, PROFILES, REPOSITORY, build, build_for_tests, build_libraft, cores
 from lib.rights import refusal_of
 
-LONG_FOLDERS = ["cluster", "etcd", "clients", "system", "fresh"]
+LONG_FOLDERS = ["cluster", "etcd", "clients", "vm", "system", "fresh"]
 # The time limits of single tests, where they differ from that in tests/pytest.ini.
 SHORT_LIMIT, LONG_LIMIT = "--timeout=300", "--timeout=14400"
 # How many files pytest runs at once. Tests wait most of the time, and those of one file share their nodes.
@@ -35,6 +35,7 @@ THREAD_TESTS = [
 ]
 THREAD_TARGETS = ["src/daemon/raftkvd", "tests/lib/programs/failing-disk.so", "tests/unit/test_lanes"]
 THREAD_CLIENTS = ["src/client/raftkvctl", "bench/raftkv-bench"]  # those of build-test serve
+VM_PROGRAMS = ["src/daemon/raftkvd", "src/client/raftkvctl", "bench/raftkv-bench"]
 # These system tests boot their own hosts, so a whole run has them beside the others.
 SYSTEM_GUIDES = [
     f"tests/system/test_{name}.py"
@@ -209,6 +210,11 @@ def run_clients(run: Run) -> None:
     run_daemon_tests(run, build("build-test"), "clients")
 
 
+def run_vm(run: Run, arguments: Sequence[str] = ()) -> None:
+    """These tests keep the network, to download kernels. Their virtual machines have none."""
+    run_pytest(run, "vm", arguments, [], RAFTKV_BUILD=str(build("build-test", *VM_PROGRAMS)))
+
+
 def run_system(run: Run, marks: str = "not long", selected: Sequence[str] = ()) -> None:
     """The tests run in namespaces of their own where that is possible; otherwise they skip themselves."""
     sys.path.insert(0, str(REPOSITORY / "tests/system"))
@@ -303,6 +309,8 @@ def run_long(run: Run) -> None:
     for folder in LONG_FOLDERS:
         if folder == "system":
             run_system(run, "long")
+        elif folder == "vm":
+            run_vm(run, ["-m", "long", LONG_LIMIT])
         elif folder == "fresh":
             run_fresh(run)
         else:
@@ -344,6 +352,7 @@ SUITES: dict[str, Callable[[Run], object]] = {
     "sanitize-threads": run_thread_sanitizer,
     "sanitize-faults": lambda run: run_faults(run, "build-sanitize"),
     "fuzz": lambda run: run_meson(run, build("build-sanitize"), "fuzz"),
+    "vm": run_vm,
     "system": run_system,
     "system-main": lambda run: run_system(run, selected=[f"--ignore={path}" for path in SYSTEM_GUIDES]),
     "system-guides": lambda run: run_system(run, selected=SYSTEM_GUIDES),
