@@ -1,6 +1,7 @@
 """A cluster whose members reach each other only through TCP proxies."""
 
 import socket
+import threading
 from contextlib import ExitStack, suppress
 
 from lib.proxy import Proxy
@@ -10,6 +11,8 @@ from lib.waiting import wait_until
 class LosingProxy(Proxy):
     """Can lose connections, as a proxy does whose other side has vanished: they stay open, and carry nothing."""
 
+    gives_up_after = 0  # seconds, for a new connection whose target is down
+
     def __init__(self, target):
         self.hellos, self.lost = {}, set()  # by the dialler's socket
         super().__init__(target)
@@ -17,6 +20,11 @@ class LosingProxy(Proxy):
     def lose(self, name=""):
         """The present connections whose hello has this name, as its sender or its receiver."""
         self.lost |= {near for near, hello in dict(self.hellos).items() if name.encode() in hello}
+
+    def _reject(self, near):
+        timer = threading.Timer(self.gives_up_after, near.close)
+        timer.daemon = True
+        timer.start()
 
     def _pump(self, source, sink, events):
         with suppress(OSError):

@@ -52,6 +52,9 @@ class Proxy:
             if self.allowance < 0:
                 self.passes.clear()
 
+    def _reject(self, near):
+        near.close()
+
     def _accept(self):
         while True:
             try:
@@ -66,7 +69,7 @@ class Proxy:
             try:
                 far = socket.create_connection(("127.0.0.1", self.target))
             except OSError:
-                near.close()
+                self._reject(near)
                 continue
             with self.lock:
                 self.connections += 1

@@ -67,16 +67,8 @@ static void plan_watch(struct link_out *link) {
     deadline_start(network, &link->watch, WATCH_MS - uv_now(network->loop) % WATCH_MS);
 }
 
-/* After a welcome or a receipt. */
-static void restart_liveness(struct link_out *link) {
-    link->liveness_probe = dial_close(link->liveness_probe);
-    link->liveness.state = LIVENESS_UNCHECKED;
-    if (dial_gets_receipts(link->dial))
-        liveness_confirm(&link->liveness, uv_now(link->links->network.loop));
-}
-
 static void stop_watching(struct link_out *link) {
-    link->liveness_probe = dial_close(link->liveness_probe);
+    link_check_stop(link);
     deadline_stop(&link->watch);
     deadline_stop(&link->refill);
     link->spare = dial_close(link->spare);
@@ -136,6 +128,7 @@ static void fail(struct link_out *link, const struct failure *failure) {
     if (handler->link_failed && !link->learned)
         handler->link_failed(handler->data, &link->peer, failure);
     note_failure(link, failure);
+    link_check_incoming(link);
     try_the_other_address(link);
     wait_before_dialling(link, backoff(link));
 }
@@ -166,7 +159,7 @@ static void on_rejected(void *data) {
 }
 
 static void on_receipt(void *data) {
-    restart_liveness(((struct link_line *)data)->link);
+    link_check_restart(((struct link_line *)data)->link);
 }
 
 static void on_failed(void *data, const struct failure *failure) {
@@ -199,7 +192,7 @@ static void take_spare(struct link_out *link, const struct identity *identity) {
     link->up_since = uv_now(link->links->network.loop);
     link->incarnation = identity->incarnation;
     start_epoch(link);
-    restart_liveness(link);
+    link_check_restart(link);
     link_queue_clear(&link->queue);
 }
 
@@ -240,7 +233,7 @@ static void on_up(void *data, const struct identity *identity,
     link->incarnation = identity->incarnation;
     start_epoch(link);
     link->up_since = uv_now(link->links->network.loop);
-    restart_liveness(link);
+    link_check_restart(link);
     plan_watch(link);
     if (link->last_failure[0]) {
         add_fields(link, &event);
@@ -367,22 +360,8 @@ static void on_probe_failed(void *data, const struct failure *failure) {
              link->peer.member_id, failure->message);
 }
 
-/* For a dial that only asks who is at the link's address. The caller adds the callbacks. */
-static struct dial_options probe_options(struct link_out *link) {
-    struct links *links = link->links;
-
-    return (struct dial_options){
-        .network = &links->network,
-        .address = link->peer.address,
-        .self = links->handler.identity(links->handler.data),
-        .purpose = RAFTKV__V1__LINK_PURPOSE__LINK_PURPOSE_IDENTIFY,
-        .timeout_ms = HELLO_TIMEOUT_MS,
-        .data = link,
-    };
-}
-
 static void start_probe(struct link_out *link) {
-    struct dial_options options = probe_options(link);
+    struct dial_options options = link_check_probe_options(link);
 
     options.up = on_probe_accepted;
     options.failed = on_probe_failed;
@@ -407,46 +386,6 @@ static void measure_round_trip(struct link_out *link) {
     histogram_add(link->round_trips, microseconds);
 }
 
-static void on_liveness_reaction(void *data) {
-    struct link_out *link = data;
-
-    liveness_note_reaction(&link->liveness, uv_now(link->links->network.loop));
-}
-
-static void on_liveness_answered(void *data, const struct identity *identity,
-                                 const struct announce_reply *announced) {
-    struct link_out *link = data;
-
-    (void)identity, (void)announced;
-    link->liveness_probe = dial_close(link->liveness_probe);
-    on_liveness_reaction(link);
-}
-
-static void on_liveness_failed(void *data, const struct failure *failure) {
-    struct link_out *link = data;
-
-    (void)failure;
-    link->liveness_probe = NULL;
-    liveness_end_probe(&link->liveness, uv_now(link->links->network.loop));
-}
-
-static void start_liveness_probe(struct link_out *link) {
-    struct dial_options options = probe_options(link);
-
-    options.up = on_liveness_answered;
-    options.rejected = on_liveness_reaction;
-    options.failed = on_liveness_failed;
-    link->liveness_probe = dial_start(&options);
-}
-
-static void send_ping(struct link_out *link) {
-    Raftkv__V1__LinkFrame frame = RAFTKV__V1__LINK_FRAME__INIT;
-
-    frame.body_case = RAFTKV__V1__LINK_FRAME__BODY_PING;
-    frame.ping = true;
-    connection_send(dial_connection(link->dial), &frame.base);
-}
-
 static void give_up_dead(struct link_out *link) {
     struct failure failure;
 
@@ -458,17 +397,6 @@ static void give_up_dead(struct link_out *link) {
     fail(link, &failure);
 }
 
-static void check_liveness(struct link_out *link, uint64_t now) {
-    enum liveness_step step = liveness_next(&link->liveness, now);
-
-    if (step == LIVENESS_SEND_PING)
-        send_ping(link);
-    else if (step == LIVENESS_START_PROBE)
-        start_liveness_probe(link);
-    else if (step == LIVENESS_GIVE_UP)
-        give_up_dead(link);
-}
-
 /*
  * After a cut TCP repeats what was lost at intervals that double: a link can stay silent for as
  * long again as the cut was. So new connections are tried beside one that is silent, and the first
@@ -477,14 +405,17 @@ static void check_liveness(struct link_out *link, uint64_t now) {
 static void on_watch(struct deadline *deadline) {
     struct link_out *link = container_of(deadline, struct link_out, watch);
     uint64_t now = uv_now(link->links->network.loop);
+    bool is_idle = link_check_is_idle(link); /* then the kernel has nothing to report */
 
     plan_watch(link);
-    measure_round_trip(link);
+    if (!is_idle)
+        measure_round_trip(link);
     if (link->outdated && !link->probe && now - link->probe_since >= BACKOFF_MAX_MS)
         start_probe(link);
-    if (!connection_unanswered(dial_connection(link->dial))) {
+    if (is_idle || !connection_unanswered(dial_connection(link->dial))) {
         link->spare = dial_close(link->spare);
-        check_liveness(link, now);
+        if (!link_check_advance(link))
+            give_up_dead(link);
         return;
     }
     if (link->spare && now - link->spare_since < SPARE_MS)
@@ -582,6 +513,7 @@ struct link_out *link_out_close(struct link_out *link) {
     deadline_stop(&link->deadline);
     deadline_stop(&link->idle);
     stop_watching(link);
+    link_check_deinit(link);
     dial_close(link->dial);
     link_queue_clear(&link->queue);
     free(link->round_trips);

@@ -6,8 +6,8 @@
 
 #include "base/histogram.h"
 #include "base/host.h"
+#include "net/peer/link_check.h"
 #include "net/peer/link_queue.h"
-#include "net/peer/liveness.h"
 #include "net/network.h"
 
 struct links;
@@ -40,8 +40,7 @@ struct link_out {
     struct deadline watch;            /* while up: of the next look whether it is silent */
     struct dial *spare;               /* dialled beside a silent one */
     uint64_t spare_since;
-    struct liveness liveness; /* while up */
-    struct dial *liveness_probe;
+    struct link_check check;
     bool outdated;      /* this node has a newer certificate than the connection */
     struct dial *probe; /* finds out whether the member accepts that certificate */
     uint64_t probe_since;

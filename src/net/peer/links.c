@@ -179,10 +179,16 @@ void links_incoming_gone(struct links *links, uint64_t member_id) {
         link_out_close(outgoing);
 }
 
-void links_close_silent_incoming(struct links *links, uint64_t member_id) {
+struct link_in *links_find_silent_incoming(const struct links *links, uint64_t member_id) {
     struct link_in *link = find_incoming(links, member_id, NULL);
 
-    if (link && link_in_is_silent(link))
+    return link && link_in_is_silent(link) ? link : NULL;
+}
+
+void links_close_silent_incoming(struct links *links, uint64_t member_id) {
+    struct link_in *link = links_find_silent_incoming(links, member_id);
+
+    if (link)
         link_in_close(link);
 }
 

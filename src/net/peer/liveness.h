@@ -8,7 +8,7 @@
  *    new connection, tells these apart: only a paused or busy member leaves it waiting.
  * 3. If the probe is answered or rejected, and the receipt is still missing, the link is dead.
  *
- * This file only decides; link_out.c and the simulator do the sending. Times are in milliseconds.
+ * This file only decides; link_check.c and the simulator do the sending. Times are in milliseconds.
  */
 #pragma once
 

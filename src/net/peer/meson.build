@@ -3,6 +3,7 @@ lib_peer = static_library(
   [
     'dial.c',
     'hello.c',
+    'link_check.c',
     'link_in.c',
     'link_out.c',
     'link_queue.c',
