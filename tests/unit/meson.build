@@ -100,7 +100,8 @@ unit_tests = [
   {
     'folder': 'node',
     'names': [
-      'node-copies', 'node-creation', 'node-doors', 'node-history', 'node-merge', 'node-removal', 'node-space', 'node-streams',
+      'node-copies', 'node-creation', 'node-doors', 'node-history', 'node-merge', 'node-orders', 'node-removal', 'node-space',
+      'node-streams',
     ],
     'link': [support['node_world'], node_libraries],
     'timeout': 240,

@@ -86,7 +86,7 @@ static void examined(void *data, const struct identity *there, const struct fail
     (void)failure;
     copies->examining = false;
     copies->examine_at = node->host->now(node->host) + PAUSE_MS;
-    if (!there || !known || known->nonce == copies->examined_nonce)
+    if (!there || !known)
         return;
     if (there->member_id != known->id || compare(known, there) != SAME_INCARNATION)
         known->ended |= known->nonce == copies->probed_nonce;

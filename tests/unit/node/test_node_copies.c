@@ -167,92 +167,6 @@ static void a_second_incarnation_is_let_in_when_the_first_has_ended(void **state
     assert_int_equal(admitted(1, &original), ERROR_ALREADY_EXISTS);
 }
 
-/* What a follower can see of a member that restarts, while messages arrive late. */
-enum race_event {
-    RACE_RESTART,
-    RACE_LINKS_CLOSE,
-    RACE_HELLO,
-    RACE_HELLO_OF_PREVIOUS,
-    RACE_HELLO_OF_COPY,
-    RACE_REPLY_LEAVES,
-    RACE_REPLY_ARRIVES,
-    RACE_EVENTS
-};
-
-static struct {
-    struct identity running, previous;
-    uint64_t last_nonce;
-    uint64_t linked_nonce; /* of the incarnation whose links are up; 0: none */
-    identify_cb probe;     /* NULL: no probe is in progress */
-    struct identity reply; /* member_id 0: the probe has not arrived yet */
-} race;
-
-static bool race_is_linked(struct host *host, uint64_t id) {
-    (void)host, (void)id;
-    return race.linked_nonce != 0;
-}
-
-static void race_start_probe(struct host *host, const char *address, uint64_t timeout_ms,
-                             identify_cb callback, void *data) {
-    (void)host, (void)address, (void)timeout_ms, (void)data;
-    race.probe = callback;
-    race.reply.member_id = 0;
-}
-
-static int race_send_hello(const struct identity *from) {
-    int result = admitted(2, from);
-
-    if (result == 0)
-        race.linked_nonce = from->runs[0];
-    return result;
-}
-
-static void race_play(enum race_event event) {
-    const struct identity next = next_incarnation(&race.running, ++race.last_nonce);
-
-    if (event == RACE_RESTART) {
-        race.previous = race.running;
-        race.running = next;
-    } else if (event == RACE_LINKS_CLOSE) {
-        race.linked_nonce = 0;
-    } else if (event == RACE_HELLO) {
-        assert_int_not_equal(race_send_hello(&race.running), ERROR_ALREADY_EXISTS);
-    } else if (event == RACE_HELLO_OF_PREVIOUS) {
-        race_send_hello(&race.previous);
-    } else if (event == RACE_HELLO_OF_COPY && race.linked_nonce == race.running.runs[0]) {
-        assert_int_not_equal(race_send_hello(&next), 0);
-    } else if (event == RACE_REPLY_LEAVES && race.reply.member_id == 0) {
-        race.reply = race.running;
-    } else if (event == RACE_REPLY_ARRIVES && race.probe && race.reply.member_id != 0) {
-        TAKE(race.probe)(world_node(2), &race.reply, NULL);
-        world.now += 1000; /* the pause between two probes */
-    }
-}
-
-/* Plays every sequence of five events. */
-static void late_messages_neither_refuse_a_member_nor_admit_its_copy(void **state) {
-    enum { ORDERS = RACE_EVENTS * RACE_EVENTS * RACE_EVENTS * RACE_EVENTS * RACE_EVENTS };
-    static const enum race_event ending[] = {
-        RACE_REPLY_LEAVES,  RACE_REPLY_ARRIVES, RACE_HELLO_OF_COPY, RACE_REPLY_LEAVES,
-        RACE_REPLY_ARRIVES, RACE_LINKS_CLOSE,   RACE_HELLO,
-    };
-    struct host *host = &world.nodes[2].host.base;
-    const struct host usual = *host;
-
-    (void)state;
-    race.running = race.previous = *node_identity(world_node(3));
-    host->linked = host->hears = race_is_linked;
-    host->identify = race_start_probe;
-    for (unsigned order = 0; order < ORDERS; order++) {
-        for (unsigned place = 1; place < ORDERS; place *= RACE_EVENTS)
-            race_play(order / place % RACE_EVENTS);
-        for (size_t i = 0; i < sizeof ending / sizeof *ending; i++)
-            race_play(ending[i]);
-        assert_int_equal(race.linked_nonce, race.running.runs[0]);
-    }
-    *host = usual;
-}
-
 static void the_leader_tells_a_copy_what_it_is(void **state) {
     struct identity copy = next_incarnation(node_identity(world_node(3)), 4711);
     struct announce_reply reply;
@@ -495,7 +409,6 @@ int main(void) {
         TEST(an_old_copy_in_the_place_of_the_original_is_refused),
         TEST(a_second_incarnation_is_let_in_when_the_first_has_ended),
         TEST(a_later_membership_stops_a_member_unless_it_is_of_a_clone),
-        TEST(late_messages_neither_refuse_a_member_nor_admit_its_copy),
         TEST(the_leader_tells_a_copy_what_it_is),
         TEST(a_disk_that_was_set_back_within_one_incarnation_is_noticed),
         TEST(a_copy_elects_nobody_before_a_leader_has_moved_it),
