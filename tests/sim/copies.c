@@ -7,6 +7,7 @@
 #include "raft/configuration.h"
 #include "raft/member_internal.h"
 #include "bounds.h"
+#include "names.h"
 #include "network.h"
 
 static struct {
@@ -46,7 +47,7 @@ static bool is_reached_by_all(const struct machine *machine) {
     for (unsigned i = 1; i <= machine_count; i++)
         if (network_blocked(i, machine->number) || network_blocked(machine->number, i))
             return false;
-    return true;
+    return names_all_resolve();
 }
 
 static bool is_member_with_other_voters(const struct raft_configuration *configuration,

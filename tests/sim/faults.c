@@ -9,6 +9,7 @@
 #include "copies.h"
 #include "images.h"
 #include "machine.h"
+#include "names.h"
 #include "network.h"
 #include "old_disks.h"
 #include "node/parts.h"
@@ -49,6 +50,9 @@ enum fault {
     FAULT_SPLIT,
     FAULT_HANG,
     FAULT_NARROW,
+    FAULT_DNS, /* this and the following ones need host names and proxies */
+    FAULT_ALIAS,
+    FAULT_DEAD,
     FAULT_COUNT
 };
 
@@ -62,7 +66,8 @@ static const char *const names[FAULT_COUNT] = {
     [FAULT_STOP] = "stop",     [FAULT_READ] = "read",           [FAULT_LOSE] = "lose",
     [FAULT_REPEAT] = "repeat", [FAULT_DELAY] = "delay",         [FAULT_COPY] = "copy",
     [FAULT_OLD] = "old",       [FAULT_SPLIT] = "split", [FAULT_BOOTSTRAP] = "bootstrap",
-    [FAULT_HANG] = "hang",     [FAULT_NARROW] = "narrow",
+    [FAULT_HANG] = "hang",     [FAULT_NARROW] = "narrow",       [FAULT_DNS] = "dns",
+    [FAULT_ALIAS] = "alias",   [FAULT_DEAD] = "dead",
 };
 
 static struct {
@@ -255,22 +260,58 @@ static void hang(struct machine *machine) {
     scrapes_begin(machine);
 }
 
+/* A newcomer that knows nobody yet can't tell anybody, and is taken out after a minute. */
+static bool may_change_address(void) {
+    return admin_settled() && oracle_agree() && admin_addresses_are_current() &&
+           !node_member(oracle_leader()->node)->change &&
+           !promotion_under_way(node_member(oracle_leader()->node));
+}
+
 /* Two at a time at most, and never all voters: who has moved is found by telling one who has not,
  * and who elects. */
 static void move(struct machine *machine) {
     struct machine *other = &machines[chance_between(1, machine_count)];
     size_t voters;
 
-    /* A newcomer that knows nobody yet can't tell anybody, and is taken out after a minute. */
-    if (!admin_settled() || !oracle_agree() || !admin_addresses_are_current() ||
-        node_member(oracle_leader()->node)->change ||
-        promotion_under_way(node_member(oracle_leader()->node)))
+    if (!may_change_address())
         return;
     voters = configuration_voters(member_configuration(node_member(oracle_leader()->node)));
     faults.figures.moves++;
     machine_move(machine);
-    if (voters >= 3 && chance_one_in(3) && other != machine)
-        machine_move(other);
+    if (voters < 3 || !chance_one_in(3) || other == machine)
+        return;
+    machine_move(other);
+    machine->lists_all = other->lists_all = true; /* as the guide demands */
+}
+
+/* On one machine, or on all. A power failure may have stopped the name server too. */
+static void fail_names(const struct machine *machine) {
+    uint64_t time = chance_between(SECOND, 30 * SECOND);
+    bool strikes_all = chance_one_in(2);
+
+    for (unsigned i = 1; i <= machine_count; i++)
+        if (strikes_all || i == machine->number)
+            names_fail(&machines[i], time);
+    if (strikes_all && chance_one_in(2))
+        crash_all();
+}
+
+/* A proxy loses some connections of a machine, or all because its power fails; or all proxies lose
+ * all. */
+static void lose_connections(struct machine *machine) {
+    enum { SOME, POWER_FAILS, MOVES, ALL, KINDS } kind = chance_below(KINDS);
+
+    for (unsigned from = 1; from <= machine_count; from++)
+        for (unsigned to = 1; to <= machine_count; to++) {
+            bool is_involved = from == machine->number || to == machine->number;
+
+            if (kind == ALL || (is_involved && (kind != SOME || chance_one_in(2))))
+                network_lose(from, to);
+        }
+    if (kind == POWER_FAILS && machine_up(machine))
+        machine_crash(machine, "power, behind a proxy");
+    if (kind == MOVES && faults.odds[FAULT_MOVE] > 0)
+        move(machine);
 }
 
 static void stop(struct machine *machine) {
@@ -448,6 +489,16 @@ static void carry_out(enum fault fault) {
     case FAULT_NARROW:
         narrow(any_machine());
         break;
+    case FAULT_DNS:
+        fail_names(machine);
+        break;
+    case FAULT_ALIAS:
+        if (may_change_address())
+            machine_take_alias(machine);
+        break;
+    case FAULT_DEAD:
+        lose_connections(any_machine());
+        break;
     case FAULT_COUNT:
         break;
     }
@@ -461,7 +512,10 @@ static void next(struct happening *happening) {
         world_after(100 * MS, happening, next);
         return;
     }
-    for (int fault = 0; fault < FAULT_COUNT; fault++) {
+    for (int i = 0; i < FAULT_COUNT; i++) {
+        /* The odds may add up to more than 100, so those that few seeds have come first. */
+        int fault = (i + FAULT_DNS) % FAULT_COUNT;
+
         if (die < faults.odds[fault]) {
             carry_out((enum fault)fault);
             break;
@@ -504,6 +558,10 @@ bool faults_want_five(void) {
     return faults.chosen[FAULT_SPLIT];
 }
 
+bool faults_want_names(void) {
+    return faults.chosen[FAULT_DNS] || faults.chosen[FAULT_ALIAS] || faults.chosen[FAULT_DEAD];
+}
+
 /* Those that were named come all the time. */
 static void choose_odds(void) {
     unsigned count = 0;
@@ -525,19 +583,20 @@ void faults_start(void) {
         [FAULT_SYNC] = 5,    [FAULT_MOVE] = 5,      [FAULT_STOP] = 10, [FAULT_LOSE] = 10,
         [FAULT_REPEAT] = 10, [FAULT_DELAY] = 10,    [FAULT_READ] = 5,  [FAULT_COPY] = 5,
         [FAULT_OLD] = 5,     [FAULT_SPLIT] = 10, [FAULT_BOOTSTRAP] = 4,
-        [FAULT_HANG] = 5,    [FAULT_NARROW] = 5,
+        [FAULT_HANG] = 5,    [FAULT_NARROW] = 5,    [FAULT_DNS] = 15,  [FAULT_ALIAS] = 10,
+        [FAULT_DEAD] = 20,
     };
 
     faults.pause = chance_latency(200 * MS, 10 * SECOND);
     /* Not every kind in every seed, so that each also gets to meet calm ones. */
-    for (int i = 0; i < FAULT_COUNT; i++)
+    for (int i = 0; i < (names_are_used() ? FAULT_COUNT : FAULT_DNS); i++)
         faults.odds[i] = chance_one_in(3) ? 0 : (unsigned)chance_below(most[i] + 1);
     if (faults.some)
         choose_odds();
     /* These leave a member to the administrator, who does not know of repairs. */
     if (outages_are_active() || images_are_active())
         faults.odds[FAULT_WIPE] = faults.odds[FAULT_OLD] = faults.odds[FAULT_COPY] =
-            faults.odds[FAULT_MOVE] = faults.odds[FAULT_BOOTSTRAP] = 0;
+            faults.odds[FAULT_MOVE] = faults.odds[FAULT_ALIAS] = faults.odds[FAULT_BOOTSTRAP] = 0;
     network_options.break_one_in = chance_one_in(3) ? chance_between(50, 5000) : 0;
     world_after(chance_between(1, faults.pause), &faults.happening, next);
 }
@@ -602,6 +661,7 @@ void faults_stop(void) {
     copies_stop();
     second_clusters_stop();
     network_heal();
+    names_heal();
     network_widen_all();
     network_options.break_one_in = 0;
     strays_stop();

@@ -16,6 +16,8 @@ bool faults_are_named(void);
 bool faults_want_cuts(void);
 /* Whether one was named that needs five voters: of three, two are a majority. */
 bool faults_want_five(void);
+/* Whether one was named that needs host names and proxies. */
+bool faults_want_names(void);
 /* Draws how bad it gets, and begins. */
 void faults_start(void);
 /* A job is about to run on a lane. */

@@ -376,6 +376,8 @@ void images_converge(uint64_t limit) {
     survivor = find_fault(false) || member_lists_differ() ? NULL : survivors_choose();
     if (survivor)
         harm_survivor(survivor, limit);
+    if (!find_fault(false) && !member_lists_differ())
+        serving_check_links();
 }
 
 /* ---- the seed ---- */

@@ -16,6 +16,7 @@
 #include "holds.h"
 #include "images.h"
 #include "model_times.h"
+#include "names.h"
 #include "network.h"
 #include "old_disks.h"
 #include "node/parts.h"
@@ -336,7 +337,7 @@ static void set_addresses(struct machine *machine) {
     unsigned host = machine->number, port = 4711 + 2 * (unsigned)machine->moves;
 
     snprintf(machine->client_address, sizeof machine->client_address, "10.0.0.%u:%u", host, port);
-    snprintf(machine->address, sizeof machine->address, "10.0.0.%u:%u", host, port + 1);
+    names_set_address(machine, port + 1);
 }
 
 /* Time, randomness and the network come from the simulation. */
@@ -468,6 +469,13 @@ void machine_move(struct machine *machine) {
     set_addresses(machine);
 }
 
+void machine_take_alias(struct machine *machine) {
+    if (machine->node)
+        machine_crash(machine, "it takes its other name");
+    machine->advertises_ip = !machine->advertises_ip;
+    set_addresses(machine);
+}
+
 void machine_pause(struct machine *machine, uint64_t microseconds) {
     record("%s is paused for %llu us", machine->name, (unsigned long long)microseconds);
     machine->paused_until = machine->excused_until = world_now() + microseconds;
@@ -499,16 +507,6 @@ void machine_crash_at_write(struct machine *machine, uint64_t operations) {
     disk_crash_after(machine->disk, operations);
 }
 
-/* What its configuration names in Join=: where the others are now. */
-static void list_others(const struct machine *machine, char *ret, size_t size) {
-    size_t length = 0;
-
-    ret[0] = '\0';
-    for (unsigned i = 1; i <= machine_count && machine->joins && !machine->bootstrap; i++)
-        if (i != machine->number)
-            length += (size_t)snprintf(ret + length, size - length, "%s ", machines[i].address);
-}
-
 static void list_all(const struct machine *machine, char ret[static INITIAL_CLUSTER_SIZE]) {
     ret[0] = '\0';
     for (unsigned i = 1; i <= machine_count && machine->initial_cluster; i++)
@@ -517,7 +515,7 @@ static void list_all(const struct machine *machine, char ret[static INITIAL_CLUS
 
 void machine_start(struct machine *machine) {
     char initial_cluster[INITIAL_CLUSTER_SIZE];
-    char join[MACHINES_MAX * (sizeof machine->address + 1)];
+    char others[2 * MACHINES_MAX * (sizeof machine->address + 1)];
     struct node_options options = {
         .name =
             machine->changes_name ? machines[chance_between(1, machine_count)].name : machine->name,
@@ -526,7 +524,8 @@ void machine_start(struct machine *machine) {
         .peer_address = machine->address,
         .client_address = machine->client_address,
         .bootstrap = machine->bootstrap,
-        .join = join,
+        .join = machine->joins && !machine->bootstrap ? others : "",
+        .hints = names_are_used() ? others : NULL,
         .initial_cluster = initial_cluster,
         .initial_cluster_token = machine->token,
         .allow_join = machine->allow_join,
@@ -561,7 +560,7 @@ void machine_start(struct machine *machine) {
     check(!machine->node);
     second_clusters_make_way(machine);
     faults->write_failed = faults->read_failed = false;
-    list_others(machine, join, sizeof join);
+    names_list_others(machine, others, sizeof others);
     list_all(machine, initial_cluster);
     rot_configure(machine, &options);
     machine->life++;

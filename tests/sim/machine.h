@@ -61,6 +61,8 @@ struct machine {
     bool restored;        /* its disk starts with an initial state without keys */
     bool second_cluster; /* see second_clusters.h */
     bool joins; /* with an empty disk it asks the others to be taken in (Join=) */
+    bool advertises_ip; /* although it has a name (names.h) */
+    bool lists_all;     /* its Join= has the present address of each other machine */
     enum join_policy allow_join;
     bool etcd_access_rules;
     enum repair_policy repair; /* also makes it scrub often */
@@ -118,6 +120,8 @@ void machine_drift(struct machine *machine, unsigned per_mille);
 void machine_wipe(struct machine *machine);
 /* Crashes, and comes back at other addresses. */
 void machine_move(struct machine *machine);
+/* Crashes, and comes back advertising the other one of its name and its IP address. */
+void machine_take_alias(struct machine *machine);
 /* Runs at the end of each event that touched the machine. */
 void machine_turn(struct machine *machine);
 /* NULL: nobody is there (any more). */

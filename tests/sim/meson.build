@@ -28,6 +28,7 @@ sim_library_sources = files(
   'model_history.c',
   'model_leases.c',
   'model_times.c',
+  'names.c',
   'network.c',
   'old_disks.c',
   'oracle.c',

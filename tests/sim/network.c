@@ -7,9 +7,11 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "names.h"
 #include "node/node.h"
 #include "oracle.h"
 #include "net/frame.h"
+#include "net/peer/liveness.h"
 #include "second_clusters.h"
 #include "strays.h"
 
@@ -21,6 +23,7 @@ enum {
     DEAD_AFTER = 6 * SECOND,
     LINK_BULK_MAX = LINK_QUEUE_SIZE_MAX,
     PART_EVERY = 20 * MS,
+    WATCH_EVERY = 250 * MS,
     KERNEL_BYTES = 4096, /* of bulk messages, which nothing overtakes on a narrow path */
 };
 
@@ -60,6 +63,11 @@ struct connection {
     struct happening happening; /* of the dial, then of the end */
     struct failure failure;
     struct identity identity; /* what the welcome says */
+    bool is_dead;             /* see network_lose() */
+    bool is_unresolved;       /* the name that was dialled */
+    uint64_t arrived_at;      /* when a ping would last have reached `to` */
+    struct liveness liveness;
+    struct happening watch;
     struct connection *next;
 };
 
@@ -239,6 +247,22 @@ static void break_connection(struct connection *connection) {
     leave_incoming(connection);
 }
 
+/* The dialler closes its side. Takes NULL. */
+static void hang_up(struct connection *connection) {
+    if (!connection)
+        return;
+    connection->link = NULL;
+    if (!connection->is_dead)
+        break_connection(connection);
+}
+
+static void close_incoming(struct connection *connection) {
+    if (connection->is_dead)
+        leave_incoming(connection);
+    else
+        break_connection(connection);
+}
+
 static void remove_link(struct link *link) {
     struct connection *connection = TAKE(link->connection);
 
@@ -248,10 +272,7 @@ static void remove_link(struct link *link) {
             break;
         }
     free(link);
-    if (connection) {
-        connection->link = NULL;
-        break_connection(connection);
-    }
+    hang_up(connection);
 }
 
 static struct link *add_link(struct machine *machine, const struct peer *peer, bool learned) {
@@ -279,6 +300,76 @@ static struct link *dial_back(struct machine *machine, const struct incoming *in
     return add_link(machine, &peer, true);
 }
 
+/* ---- dead connections ---- */
+
+static bool is_cut(const struct machine *a, const struct machine *b) {
+    return network_blocked(a->number, b->number) || network_blocked(b->number, a->number);
+}
+
+static bool is_intact(const struct connection *connection) {
+    return !connection->is_dead && connection->admitted &&
+           connection->to_life == connection->to->life;
+}
+
+/* Whether a probe would now be answered or refused. */
+static bool gets_reaction(const struct link *link) {
+    const struct machine *there = names_find(link->peer.address, link->peer.member_id);
+
+    return names_resolve(link->machine, link->peer.address) &&
+           (!there || (!machine_paused(there) && !is_cut(link->machine, there)));
+}
+
+/* Pings, receipts and probes take no time, unless they have to wait for a fault to end. */
+static void check_liveness(struct connection *connection) {
+    struct liveness *liveness = &connection->liveness;
+    struct link *link = connection->link;
+    uint64_t now = machine_clock(link->machine);
+
+    if (is_intact(connection) && !machine_paused(connection->to) &&
+        !is_cut(connection->from, connection->to)) {
+        connection->arrived_at = world_now();
+        if (liveness->state != LIVENESS_CONFIRMED)
+            liveness_confirm(liveness, now);
+    }
+    if (liveness->state == LIVENESS_PROBING && gets_reaction(link))
+        liveness_note_reaction(liveness, now);
+    if (now - liveness->since >= HELLO_TIMEOUT_MS)
+        liveness_end_probe(liveness, now);
+    if (liveness_next(liveness, now) != LIVENESS_GIVE_UP)
+        return;
+    must(!is_intact(connection), "%s gives up a link to %s that is not dead", link->machine->name,
+         connection->to->name);
+    record("%s gives up its dead link to %s", link->machine->name, connection->to->name);
+    hang_up(connection);
+    lost(link);
+    machine_turn(connection->from);
+}
+
+static void on_watch(struct happening *happening) {
+    struct connection *connection = container_of(happening, struct connection, watch);
+
+    if (!connection->link)
+        return;
+    world_after(WATCH_EVERY, happening, on_watch);
+    if (!machine_paused(connection->from))
+        check_liveness(connection);
+}
+
+static void start_watching(struct connection *connection) {
+    connection->arrived_at = world_now();
+    liveness_confirm(&connection->liveness, machine_clock(connection->from));
+    world_after(WATCH_EVERY, &connection->watch, on_watch);
+}
+
+/* After a dial that was rejected. */
+static void close_silent_incoming(const struct link *link) {
+    const struct incoming *incoming = find_incoming(link->machine, link->peer.member_id);
+
+    if (incoming && !link->learned &&
+        world_now() - incoming->connection->arrived_at >= PING_OVERDUE_MS * MS)
+        close_incoming(incoming->connection);
+}
+
 /* ---- dialling ---- */
 
 static void on_welcome(struct happening *happening) {
@@ -291,6 +382,9 @@ static void on_welcome(struct happening *happening) {
         world_at(link->machine->paused_until, happening, on_welcome);
         return;
     }
+    if (network_options.has_proxies && connection->failure.code != ERROR_OK &&
+        connection->failure.code != ERROR_TIMEOUT && !connection->is_unresolved)
+        close_silent_incoming(link);
     if (connection->failure.code != ERROR_OK && connection->identity.member_id != 0)
         node_meet(link->machine->node, &connection->identity);
     if (connection->failure.code == ERROR_OK && !connection->admitted)
@@ -310,6 +404,8 @@ static void on_welcome(struct happening *happening) {
     link->state = LINK_UP;
     link->epoch = ++last_epoch;
     link->up_since = world_now();
+    if (network_options.has_proxies)
+        start_watching(connection);
     machine_turn(link->machine);
 }
 
@@ -319,10 +415,7 @@ static void look_elsewhere(struct link *link, const char *address) {
 
     strcpy(link->peer.address, address);
     link->failures = 0;
-    if (connection) {
-        connection->link = NULL;
-        break_connection(connection);
-    }
+    hang_up(connection);
     dial_after(link, 0);
 }
 
@@ -338,8 +431,9 @@ static void incoming_up(struct connection *connection, const struct identity *fr
     incoming->next = to->incoming;
     to->incoming = incoming;
     connection->admitted = true;
+    connection->arrived_at = world_now();
     if (older)
-        break_connection(older->connection);
+        close_incoming(older->connection);
     link = find_link(to, from->member_id);
     if (!link) {
         dial_back(to, incoming);
@@ -373,7 +467,7 @@ static void on_hello(struct happening *happening) {
         return;
     }
     connection->to_life = to->life;
-    if (!machine_up(to) || strcmp(to->address, connection->link->peer.address) != 0) {
+    if (!machine_up(to) || !names_lead_to(connection->link->peer.address, to)) {
         failure_set(&connection->failure, ERROR_UNAVAILABLE, "Connection refused.");
     } else {
         identity = node_identity(from->node);
@@ -400,8 +494,10 @@ static void init_stream(struct connection *connection, struct stream *stream) {
 
 static void dial(struct link *link) {
     struct connection *connection = xcalloc(1, sizeof *connection);
-    struct machine *to = machine_of_address(link->peer.address);
+    bool resolves = names_resolve(link->machine, link->peer.address);
+    struct machine *to = resolves ? names_find(link->peer.address, link->peer.member_id) : NULL;
 
+    connection->is_unresolved = !resolves;
     connection->number = ++connection_count;
     connection->from = link->machine;
     connection->from_life = link->machine->life;
@@ -579,7 +675,7 @@ static void host_send(struct host *host, uint64_t member_id, bool urgent, uint8_
         link = dial_back(machine, incoming);
     if (link)
         link->last_used = world_now();
-    if (!link || link->state != LINK_UP) {
+    if (!link || link->state != LINK_UP || link->connection->is_dead) {
         free(data);
         return;
     }
@@ -770,7 +866,7 @@ static void ask(struct machine *machine, const char *address, uint64_t timeout_m
     bool reachable;
 
     asking->machine = machine;
-    asking->target = machine_of_address(address);
+    asking->target = names_resolve(machine, address) ? names_find(address, 0) : NULL;
     asking->life = machine->life;
     asking->next = machine->askings;
     machine->askings = asking;
@@ -864,7 +960,7 @@ void network_drop(struct machine *machine) {
     for (struct connection *c = connections; c; c = c->next) {
         struct noticing *noticing;
 
-        if ((c->from != machine && c->to != machine) || (!c->link && !c->admitted))
+        if ((c->from != machine && c->to != machine) || (!c->link && !c->admitted) || c->is_dead)
             continue;
         clear_stream(&c->streams[0]);
         clear_stream(&c->streams[1]);
@@ -885,6 +981,24 @@ void network_break_one_way(unsigned from, unsigned to) {
     for (struct connection *c = connections; c; c = c->next)
         if (c->to && c->from->number == from && c->to->number == to)
             break_connection(c);
+}
+
+void network_lose(unsigned from, unsigned to) {
+    for (struct connection *c = connections; c; c = c->next) {
+        if (!c->link || c->link->state != LINK_UP || c->from->number != from ||
+            c->to->number != to)
+            continue;
+        record("a proxy loses the connection from %s to %s", c->from->name, c->to->name);
+        c->is_dead = true;
+        clear_stream(&c->streams[0]);
+        clear_stream(&c->streams[1]);
+    }
+}
+
+bool network_delivers(const struct machine *from, uint64_t member_id) {
+    const struct link *link = from ? find_link(from, member_id) : NULL;
+
+    return link && link->state == LINK_UP && is_intact(link->connection);
 }
 
 bool network_blocked(unsigned from, unsigned to) {

@@ -14,6 +14,7 @@ struct network_options {
     /* The machine whose kernel takes whole bulk messages, as on a path that has just become narrow.
      * Nothing overtakes them, and they arrive in parts. 0: none. */
     unsigned large_window_of;
+    bool has_proxies; /* which may lose connections, so links are checked by net/peer/liveness.c */
 };
 extern struct network_options network_options;
 
@@ -40,6 +41,10 @@ uint64_t network_sent(unsigned from, unsigned to);
 void network_break(unsigned a, unsigned b);
 /* Breaks only those that `from` has opened. */
 void network_break_one_way(unsigned from, unsigned to);
+/* The connections that `from` has opened stay open, but carry nothing, not even their end. */
+void network_lose(unsigned from, unsigned to);
+/* Whether the machine, which may be NULL, has a link on which messages reach that member. */
+bool network_delivers(const struct machine *from, uint64_t member_id);
 struct network_figures {
     uint64_t messages, damaged, announcements;
 };

@@ -23,6 +23,7 @@
 #include "holds.h"
 #include "machine.h"
 #include "model_times.h"
+#include "names.h"
 #include "network.h"
 #include "old_disks.h"
 #include "oracle.h"
@@ -247,6 +248,7 @@ static void converge(uint64_t seed) {
     must(run_while(verifier_urls_missing, limit), "a member does not publish its etcd URL");
     must(run_while(disagree, limit), "the nodes do not come to the same state");
     serving_check(limit);
+    serving_check_links();
     must(run_while(bursts_leave_work, limit), "a leader still counts writes that have ended");
     archiver_stop();
     must(complete_archive(limit), "an archive does not get the last changes");
@@ -320,6 +322,10 @@ static void gather(struct figures *ret) {
 }
 
 static void run_with_one_history(uint64_t seed, unsigned seconds) {
+    if (faults_are_named() ? faults_want_names() : seed % 7 == 0) {
+        names_start();
+        network_options.has_proxies = true;
+    }
     verifier_start(seed);
     rot_start(seed);
     begin(seed);

@@ -1,8 +1,11 @@
 #include "serving.h"
 
+#include "network.h"
 #include "oracle.h"
 #include "proto/health.h"
 #include "service/condition.h"
+
+enum { LINKS_S = 15 };
 
 const char *serving_obstacle(const struct machine *machine) {
     if (!machine || !machine_up(machine))
@@ -45,6 +48,38 @@ void serving_check(uint64_t limit) {
 
     while ((obstacle = find_obstacle(&name))) {
         must(world_now() < end, "%s does not serve after the faults: %s", name, obstacle);
+        must(world_step(), "nothing is left to happen");
+    }
+}
+
+/* If not, it names a pair that has no link. */
+static bool are_all_linked(const char **ret_from, const char **ret_to) {
+    const struct machine *leader = oracle_leader();
+    const struct configuration *members;
+
+    *ret_from = "the cluster";
+    *ret_to = "a leader";
+    if (!leader)
+        return false;
+    members = member_configuration(node_member(leader->node));
+    for (size_t pair = 0; pair < members->count * members->count; pair++) {
+        const struct server *from = &members->servers[pair / members->count];
+        const struct server *to = &members->servers[pair % members->count];
+
+        *ret_from = from->name;
+        *ret_to = to->name;
+        if (from != to && !network_delivers(machine_of_address(from->peer_address), to->id))
+            return false;
+    }
+    return true;
+}
+
+void serving_check_links(void) {
+    uint64_t end = world_now() + LINKS_S * (uint64_t)SECOND;
+    const char *from, *to;
+
+    while (!are_all_linked(&from, &to)) {
+        must(world_now() < end, "%s is not linked to %s after the faults", from, to);
         must(world_step(), "nothing is left to happen");
     }
 }

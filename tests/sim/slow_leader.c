@@ -15,7 +15,7 @@ enum { FAST = 2 * MS, SLOW = 20 * MS, FAR = 15 * MS, BANDWIDTH = 100 * 1000 * 10
 static struct {
     struct machine *leader; /* at the start of the case */
     uint64_t sync_times[MACHINES_MAX + 1];
-    bool noisy, leading_slows;
+    bool noisy, leading_slows, may_fail;
     uint64_t puts, answers;
     uint64_t pause_max;
     uint64_t stall; /* of each sync of a leader; 0: none */
@@ -56,7 +56,7 @@ static uint64_t term(void) {
 
 static void note_answer(void *data, const Raftkv__V1__Response *response) {
     (void)data;
-    must(!response->error || story.stall > 0, "a put fails: %s", response->error->message);
+    must(!response->error || story.may_fail, "a put fails: %s", response->error->message);
     story.answers++;
 }
 
@@ -216,6 +216,7 @@ static void stall_every_leader(uint64_t stall, unsigned hang_seconds) {
     uint64_t before = term();
 
     story.stall = stall;
+    story.may_fail = true;
     for (uint64_t end = world_now() + 900 * (uint64_t)SECOND; world_now() < end;) {
         send_put(&machines[chance_between(1, machine_count)]);
         wait_for_answers();
@@ -244,11 +245,26 @@ static void slow_down_present_leader(void) {
     must(oracle_leader() != story.leader, "a handover that has helped delays the next");
 }
 
+static void stall_present_leader(void) {
+    struct machine *stalled = oracle_leader();
+
+    story.sync_times[stalled->number] = 4 * SECOND;
+    send_put(stalled);
+    scenario_pass(2 * SECOND);
+    must(!member_is_leader(node_member(stalled->node)),
+         "a handover that has helped delays the next");
+    story.sync_times[stalled->number] = FAST;
+    wait_for_answers();
+    write_for((unsigned)chance_between(3, 20));
+}
+
 static void handover_helps(void) {
-    slow_down_present_leader();
-    scenario_pass(620 * (uint64_t)SECOND);
-    slow_down_present_leader();
-    slow_down_present_leader();
+    for (unsigned i = 0; i < 4; i++)
+        slow_down_present_leader();
+    story.sync_times[story.leader->number] = FAST;
+    story.may_fail = true;
+    for (unsigned i = 0; i < 5; i++)
+        stall_present_leader();
 }
 
 void scenario_run(void) {

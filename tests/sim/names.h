@@ -1,0 +1,26 @@
+/*
+ * names: host names, in the seeds that have them. Each machine can then be reached under its name
+ * and under its IP address, and advertises one of the two. One more name stands for all machines.
+ */
+#pragma once
+
+#include "machine.h"
+
+/* Call it before the machines are initialized. */
+void names_start(void);
+bool names_are_used(void);
+
+/* Sets the peer address that the machine advertises. */
+void names_set_address(struct machine *machine, unsigned port);
+/* Writes the machine's Join=: the other machines or, if names are used, one of several lists. */
+void names_list_others(const struct machine *machine, char *ret, size_t size);
+
+bool names_resolve(const struct machine *asker, const char *address);
+/* NULL: nobody is there. Of several machines, it prefers that member, and else picks any. */
+struct machine *names_find(const char *address, uint64_t member_id);
+bool names_lead_to(const char *address, const struct machine *machine);
+
+/* For so long, no name resolves on this machine. */
+void names_fail(const struct machine *machine, uint64_t microseconds);
+bool names_all_resolve(void);
+void names_heal(void);
