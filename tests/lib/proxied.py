@@ -9,7 +9,7 @@ from lib.waiting import wait_until
 
 
 class LosingProxy(Proxy):
-    """Can lose connections, as a proxy does whose other side has vanished: they stay open, and carry nothing."""
+    """Can lose connections, as if their other side had vanished: they stay open, and carry nothing."""
 
     gives_up_after = 0  # seconds, for a new connection whose target is down
 

@@ -68,7 +68,8 @@ class Machine:
         return run(*self.enter, *command).returncode == 0
 
     def count_voters(self, endpoint):
-        return run(*self.enter, RAFTKVCTL, f"--endpoints={endpoint}", "member", "list").stdout.split().count("voter")
+        listed = run(*self.enter, RAFTKVCTL, f"--endpoints={endpoint}", "member", "list")
+        return listed.stdout.split().count("voter")
 
     def add_names(self, *lines):
         self.hosts.write_text(HOSTS + "".join(f"{line}\n" for line in lines))
@@ -133,7 +134,8 @@ def test_members_that_start_without_their_names_give_nobody_up(machine, make_nod
     def start_all():
         for host, node in nodes.items():
             join = [] if node.bootstrap else [f"Join={first}:4712"]
-            machine.start(node, *listening_at(host), f"AdvertisePeers={node.name}.example:4712", *join, *QUICK)
+            advertise = f"AdvertisePeers={node.name}.example:4712"
+            machine.start(node, *listening_at(host), advertise, *join, *QUICK)
 
     machine.add_names(*names)
     start_all()
