@@ -56,6 +56,15 @@ def start_process(command, output, environment, wrapper=()):
         return start_child(words, stdin=subprocess.DEVNULL, stdout=file, stderr=file, env=environment)
 
 
+def processes_of(pid):
+    """The process and its descendants."""
+    children = []
+    with contextlib.suppress(OSError):
+        for task in os.listdir(f"/proc/{pid}/task"):
+            children += Path(f"/proc/{pid}/task/{task}/children").read_text().split()
+    return [pid, *(descendant for child in children for descendant in processes_of(int(child)))]
+
+
 def _systemctl(*words):
     return subprocess.run(["systemctl", *words], capture_output=True, text=True, check=True).stdout
 

@@ -1,5 +1,6 @@
 """A TCP proxy on loopback in front of a node's port, whose connections a test can cut, or make silent."""
 
+import _thread
 import math
 import socket
 import threading
@@ -19,6 +20,7 @@ class Proxy:
         self.address = "127.0.0.1:%d" % self.listener.getsockname()[1]
         self.lock = threading.Lock()
         self.sockets = []
+        self.stranded = set()  # of those
         threading.Thread(target=self._accept, daemon=True).start()
 
     def __enter__(self):
@@ -39,6 +41,11 @@ class Proxy:
                 one.shutdown(socket.SHUT_RDWR)
             except OSError:
                 pass  # the other side was faster
+
+    def strand(self):
+        """The current connections stay open, but pass nothing on any more, not even their end."""
+        with self.lock:
+            self.stranded.update(self.sockets)
 
     def allow(self, allowance=math.inf):
         """Passes that many more bytes, and then stalls."""
@@ -76,7 +83,8 @@ class Proxy:
                 self.sockets += [near, far]
             events = [self.passes]
             for source, sink in ((near, far), (far, near)):
-                threading.Thread(target=self._pump, args=[source, sink, events], daemon=True).start()
+                # Thread.start() waits for the thread, so on a busy machine connections would queue up.
+                _thread.start_new_thread(self._pump, (source, sink, events))
 
     def _pump(self, source, sink, events):
         try:
@@ -86,10 +94,14 @@ class Proxy:
                 self._count(data)
                 for event in events:
                     event.wait()
+                if source in self.stranded:
+                    continue
                 sink.sendall(data)
                 self.on_passed(data)
         except OSError:
             pass
+        if source in self.stranded:
+            return
         for one in (source, sink):
             try:
                 one.shutdown(socket.SHUT_RDWR)

@@ -6,7 +6,7 @@ import re
 MEMORY = "/dev/shm"
 MEMORY_NEEDED = 4 << 30  # a container has only 64 MiB there
 # The tests in these folders are not about disks, and take less CPU time without one.
-WITHOUT_DISK = r"\bcluster/(cli|interfaces|python|security|setup)/"
+WITHOUT_DISK = r"\bcluster/(cli|interfaces|outages|python|security|setup)/"
 
 
 def _memory_is_usable():

@@ -157,3 +157,16 @@ def test_a_second_node_does_not_get_the_ports_of_one_that_is_stopped_but_enabled
     assert '"raftkvctl leave --name=mistake --force"' in refused.stderr
     host.run("systemctl", "disable", "raftkv@mistake")
     ctl(host, "init", "--name=nodeA")
+
+
+@pytest.mark.long
+def test_a_renewal_continues_as_the_new_owner_of_its_directory(machines):
+    host, other = machines
+    other.run("raftkvctl", "init", "--lifetime=1min")
+    token = other.run("raftkvctl", "invite", "--user=shop", "--role=admin").strip()
+    ctl(host, "join", "--directory=/etc/shop", token)
+    for owner in "www-data", "nobody":
+        host.run("chown", "-R", owner, "/etc/shop")
+        wait_until(f"it runs as {owner}", lambda: host.run("pgrep", "--euid", owner, "raftkvctl"))
+    first = host.run("cat", "/etc/shop/tls.crt")
+    wait_until("the certificate is renewed", lambda: host.run("cat", "/etc/shop/tls.crt") != first)

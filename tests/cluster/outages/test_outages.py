@@ -1,0 +1,123 @@
+"""Every long-lived thing against every fault. docs/reference/outages.md has the measured table.
+
+All things run at once, so each fault is injected once for each of its lengths."""
+
+import threading
+import time
+from contextlib import contextmanager, suppress
+
+import pytest
+from documents import document
+
+from lib import figures
+from lib.client import Refused
+from lib.outages.faults import FAULTS
+from lib.outages.site import Site
+from lib.outages.things import THINGS
+from lib.waiting import SANITIZED, wait_until
+
+# In seconds. The first outlasts a held lock. The second also outlasts the clients' timeouts, and lets their
+# pauses grow.
+SHORT, LONG = 8, 40
+IN_EVERY_RUN = ["power loss", "all down", "dead proxy", "one descriptor", "client's disk"]
+PAUSE = 0.2
+ENDED, STUCK = "ends", "STUCK"
+
+
+def cases():
+    for fault in FAULTS:
+        for seconds in SHORT, LONG:
+            marks = [] if fault in IN_EVERY_RUN and seconds == SHORT else [pytest.mark.long]
+            yield pytest.param(fault, seconds, marks=marks, id=f"{fault.replace(' ', '-')}-{seconds}")
+
+
+@pytest.fixture
+def site(directory):
+    if SANITIZED:
+        pytest.skip("python3 lacks the sanitizer's runtime")
+    with Site(directory) as made:
+        made.open()
+        yield made
+
+
+def write_and_list_events(site):
+    """Returns None if the cluster does not serve."""
+    listed = site.write_event() and site.attempt("list", prefix=b"events/")
+    return listed and sorted(listed.items, key=lambda item: item.modify_revision)
+
+
+def start_things(site):
+    things = [kind(site) for kind in THINGS]
+    events = wait_until("the cluster serves", lambda: write_and_list_events(site))
+    for thing in things:
+        wait_until(f"{thing.name} is ready", lambda: thing.is_ready(events))
+    return things
+
+
+def endure(site, things, seconds):
+    end = time.monotonic() + seconds
+    while (left := end - time.monotonic()) > 0:
+        for thing in things:
+            thing.during_fault()
+        site.write_event()
+        time.sleep(min(left, 1))
+
+
+def is_working(thing, events):
+    with suppress(OSError, EOFError, Refused):
+        return thing.works(events)
+
+
+@contextmanager
+def fair_clock():
+    """Yields a function for the seconds since now, without those in which a busy machine has run nothing."""
+    steps, has_ended = [], threading.Event()
+
+    def tick():
+        while not has_ended.wait(PAUSE):
+            steps.append(PAUSE)
+
+    threading.Thread(target=tick, daemon=True).start()
+    try:
+        yield lambda: sum(steps)
+    finally:
+        has_ended.set()
+
+
+def judge(site, things, fault, seconds):
+    """Returns for each thing after how many seconds it was seen to work, or ENDED or STUCK."""
+    results, events, began = {}, None, time.monotonic()
+    with fair_clock() as elapsed:
+        while waiting := [thing for thing in things if thing.name not in results]:
+            if not events and (events := write_and_list_events(site)):
+                for thing in things:
+                    thing.after_fault()
+            for thing in waiting:
+                is_overdue = elapsed() > thing.bound(fault, seconds)
+                if thing.has_ended_with_error(seconds):
+                    results[thing.name] = ENDED
+                elif events and is_working(thing, events):
+                    results[thing.name] = round(time.monotonic() - began, 1)
+                elif is_overdue:
+                    results[thing.name] = STUCK
+            time.sleep(PAUSE)
+    return {thing.name: results[thing.name] for thing in things}
+
+
+@pytest.mark.parametrize("fault, seconds", cases())
+def test_everything_works_again_or_has_ended_with_an_error(site, fault, seconds):
+    site.make_leader(site.cluster.nodes[FAULTS[fault].leader])
+    try:
+        things = start_things(site)
+        with FAULTS[fault](site):
+            endure(site, things, seconds)
+        results = judge(site, things, fault, seconds)
+    finally:
+        print(site.describe())
+    figures.record(f"outage: {fault}", seconds == LONG, **results)
+    assert [name for name, result in results.items() if result == STUCK] == []
+
+
+def test_the_reference_has_every_thing_and_fault():
+    page = document("docs/reference/outages.md")
+    assert [name for name in (*FAULTS, *(kind.name for kind in THINGS)) if f"| {name} |" not in page] == []

@@ -1,0 +1,1 @@
+"""The parts of tests/cluster/outages/test_outages.py: a site, what runs there, and the faults."""
