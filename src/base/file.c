@@ -12,8 +12,9 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 
-/* How the temporary names of file_save() begin. */
-#define SAVING_PREFIX ".raftkv-incomplete"
+/* How the temporary names of file_save() begin. Backups and archives must use another prefix: their
+ * files are not locked, and they remove all files with theirs. */
+#define SAVING_PREFIX ".raftkv-saving"
 
 enum { READ_SIZE_MIN = 4096 };
 

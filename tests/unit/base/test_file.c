@@ -13,6 +13,7 @@
 
 #include <cmocka.h>
 
+#include "backup/archive/write.h"
 #include "base/file.h"
 #include "tests/support/directories.h"
 
@@ -144,6 +145,16 @@ static void saving_does_not_disturb_a_running_command(void **directory) {
     assert_only_file(path, "child");
 }
 
+static void saving_does_not_disturb_a_running_backup(void **directory) {
+    _cleanup_free_ char *prefix = xasprintf("%s/" ARCHIVE_INCOMPLETE, (char *)*directory);
+    _cleanup_free_ char *path = xasprintf("%s/file", (char *)*directory);
+    _cleanup_(new_file_close) struct new_file backup = {0};
+
+    assert_int_equal(new_file_open(&backup, prefix), 0);
+    assert_int_equal(file_save(path, text_bytes("key"), &private), 0);
+    assert_true(path_exists(backup.temporary));
+}
+
 static void loading_stops_one_byte_above_the_limit(void **unused) {
     _cleanup_(buffer_deinit) struct buffer found = BUFFER_NULL;
 
@@ -160,6 +171,7 @@ int main(void) {
         WITH_DIRECTORY(an_interrupted_command_leaves_no_temporary_file),
         WITH_DIRECTORY(saving_removes_what_a_killed_command_has_left),
         WITH_DIRECTORY(saving_does_not_disturb_a_running_command),
+        WITH_DIRECTORY(saving_does_not_disturb_a_running_backup),
         cmocka_unit_test(loading_stops_one_byte_above_the_limit),
     };
 
