@@ -188,8 +188,8 @@ int ballast_build(struct ballast *ballast, uint64_t size) {
 }
 
 void ballast_take_back(struct ballast *ballast, uint64_t size) {
-    if (size > ballast_size(ballast) + PORTION)
-        (void)ballast_build(ballast, size - PORTION);
+    while (size > ballast_size(ballast) && ballast_build(ballast, size) == -ENOSPC)
+        size -= MIN(size, PORTION);
 }
 
 void ballast_keep(struct ballast *ballast, uint64_t size) {

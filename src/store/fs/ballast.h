@@ -19,8 +19,8 @@ struct ballast *ballast_close(struct ballast *ballast);
 /* Grows the file to `size` bytes. -ENOSPC: it is unchanged. -EOPNOTSUPP: the file system does not
  * support fallocate(). */
 int ballast_build(struct ballast *ballast, uint64_t size);
-/* After work that needed space only briefly: grows the file to nearly its former size, before
- * another program takes that space. Some is left free for the next writes. */
+/* After work that needed space only briefly: grows the file to its former size, or as far as it
+ * can, before another program takes that space. */
 void ballast_take_back(struct ballast *ballast, uint64_t size);
 /* Reserves this many bytes for the next start. Ordinary writes cannot take them. */
 void ballast_keep(struct ballast *ballast, uint64_t size);

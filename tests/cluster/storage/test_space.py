@@ -240,7 +240,9 @@ def test_a_node_with_a_nearly_full_log_file_starts_on_a_full_disk_or_says_why_no
         for number in range(5):  # five copies would use up the ballast
             delete_and_crash(number)
             disk.fill(leave=0)
+            before = ballast.stat().st_size
             node.start()
+            assert ballast.stat().st_size >= before - MIB, "a start takes one portion, and the copy none"
         delete_and_crash(5)
         disk.take_ballast()
         disk.fill(leave=MIB)
