@@ -181,6 +181,22 @@ def test_a_fault_at_every_call(cluster, directory, fault, status):
     assert call > 15
 
 
+def test_a_manifest_whose_sync_has_failed_is_removed(cluster, directory):
+    """Otherwise the next pull could rely on a file that is only in memory."""
+    site = Site(cluster, directory)
+    site.push({"a": "old"})
+    site.pull()
+    [work] = directory.glob(".target*")
+    site.push({"a": "new"})
+    strace = ["strace", "-qq", "--output=/dev/null", f"--trace-path={work}/next", "--inject=fsync:error=EIO"]
+    result = run(*strace, RAFTKVCTL, *site.ctl.where, "pull", site.prefix, site.target,
+                 variables={"ASAN_OPTIONS": "detect_leaks=0"})  # fmt: skip
+    assert result.returncode == 1 and "next: Input/output error" in result.stderr
+    assert not (work / "next").exists() and site.files() == {"a": "old"}
+    site.pull()
+    assert site.files() == {"a": "new"}
+
+
 def test_many_files_are_synced_together(cluster, directory):
     model = Model(Site(cluster, directory), 0)
     model.push(names=[f"many/{n}" for n in range(200)])

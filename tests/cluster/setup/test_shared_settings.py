@@ -68,6 +68,17 @@ def differences(machine):
     return dict(re.findall(r"different values of (\w+)= \((.*)\)", result.stderr))
 
 
+def assert_failed_sync_appends_nothing(machine, *command):
+    """Otherwise the repeated command would rely on settings that are only in memory."""
+    file = machine.etc / f"{machine.name}.conf"
+    before = file.read_text()
+    only_there = f"--trace-path=/etc/raftkv/{file.name}"
+    strace = ["strace", "-qq", "--output=/dev/null", only_there, "--inject=fsync:error=EIO"]
+    result = machine.ctl(*command, wrapper=strace, ASAN_OPTIONS="detect_leaks=0")
+    assert result.returncode == 1 and f"{file.name}: Input/output error" in result.stderr
+    assert file.read_text() == before
+
+
 def test_a_cluster_stays_the_same_when_all_machines_are_replaced_and_after_a_restore(network, directory):
     unusual = dict(re.findall(r"(\w+)=(.*)", UNUSUAL))
     shared = re.findall(r"^  (\w+)=.*\n.* \(shared\)", run(RAFTKVD, "--help").stdout, re.MULTILINE)
@@ -144,7 +155,9 @@ def test_written_values_win_and_the_health_names_each_difference(network):
     first.ok("member", "remove", third.name)
     for machine in first, second:
         change(machine, "[Raft]", "HistorySec=", "QuotaBytes=1G", "VerifySec=2h")
-    join(third, first)
+    token = first.ok("invite", third.name)["token"]
+    assert_failed_sync_appends_nothing(third, "join", token)
+    set_up(third, "join", token)
     assert not differences(first)
 
 
