@@ -139,9 +139,10 @@ static bool cut(struct ballast *ballast, uint64_t size) {
 
 /* ---- building ---- */
 
-static bool allocate_extents(int fd, uint64_t size, uint64_t extent) {
-    for (uint64_t at = 0; at < size; at += extent)
-        if (fallocate(fd, 0, (off_t)at, (off_t)MIN(extent, size - at)) < 0)
+/* XFS wants free space for the whole range of a call, even for the part that is allocated. */
+static bool allocate_portions(int fd, uint64_t size) {
+    for (uint64_t at = 0; at < size; at += PORTION)
+        if (fallocate(fd, 0, (off_t)at, (off_t)MIN(PORTION, size - at)) < 0)
             return false;
     return true;
 }
@@ -161,7 +162,7 @@ static int allocate(const struct ballast *ballast, uint64_t size) {
 
     if (fd < 0)
         return -errno;
-    if (allocate_extents(fd, size, ballast->needs_portions ? PORTION : size)) {
+    if (allocate_portions(fd, size)) {
         (void)fdatasync(fd); /* if this fails, a power failure loses only the reservation */
         return 0;
     }

@@ -46,6 +46,14 @@ static int fill_disk(const struct system_call *call) {
     return SYSTEM_CALL_IS_MADE;
 }
 
+static off64_t largest_allocation;
+
+int fallocate64(int fd, int mode, off64_t offset, off64_t size) {
+    if (size > largest_allocation)
+        largest_allocation = size;
+    return (int)syscall(SYS_fallocate, fd, mode, offset, size);
+}
+
 static int setup(void **state) {
     struct test *test = xcalloc(1, sizeof *test);
     _cleanup_free_ char *path = NULL;
@@ -141,6 +149,17 @@ static void the_holes_of_a_copied_ballast_count_for_nothing_until_they_are_fille
     assert_true(status.st_blocks * 512 >= MIB);
 }
 
+/* XFS refuses a call whose range is larger than the free space, even if most is allocated. */
+static void the_ballast_grows_in_small_steps(void **state) {
+    const struct test *test = *state;
+
+    assert_int_equal(ballast_build(test->ballast, 2 * MIB), 0);
+    largest_allocation = 0;
+    ballast_take_back(test->ballast, 4 * MIB);
+    assert_int_equal(ballast_size(test->ballast), 4 * MIB);
+    assert_int_equal(largest_allocation, MIB);
+}
+
 #define WITH(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void) {
@@ -150,6 +169,7 @@ int main(void) {
         WITH(what_can_do_without_takes_nothing),
         WITH(what_may_bring_space_takes_half_of_what_is_kept),
         WITH(the_holes_of_a_copied_ballast_count_for_nothing_until_they_are_filled),
+        WITH(the_ballast_grows_in_small_steps),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
