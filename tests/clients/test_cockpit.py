@@ -16,7 +16,7 @@ from lib.cluster import make_directory
 from lib.damage import lose_keys
 from lib.faults import FAILING_DISK, damaged_member_behind_proxy
 from lib.rollouts import INCOMPLETE, Fleet
-from lib.small_disks import MIB
+from lib.values import MIB
 from lib.waiting import SANITIZED
 
 pytestmark = pytest.mark.skipif(not cockpit_server.can_run(), reason="needs root and a network namespace")

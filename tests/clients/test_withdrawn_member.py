@@ -4,7 +4,7 @@ import pytest
 
 from lib.cluster import RAFTKVCTL
 from lib.damage import FRAGILE
-from lib.faults import ctl, damage, make_leader, needs_preload, restart_with_fault
+from lib.faults import ctl_patiently, damage, make_leader, needs_preload, restart_with_fault
 from lib.waiting import PATIENT, wait_until
 
 
@@ -48,7 +48,9 @@ def test_a_waiter_gets_the_lock_although_the_disk_of_its_member_starts_to_hang(p
     switch.touch()
     try:
         cluster.put(healthy, b"key", b"value")
-        wait_until("it is stalled", lambda: "not responding" in ctl(sick, "get", "--stale", "key").stderr)
+        wait_until(
+            "it is stalled", lambda: "not responding" in ctl_patiently(sick, "get", "--stale", "key").stderr
+        )
         holder.process.terminate()
         waiter.wait_for_output("acquired")
     finally:

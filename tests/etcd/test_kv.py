@@ -3,9 +3,8 @@
 import pytest
 
 from etcd_client import error_of, fill, prefix
+from lib.values import MIB
 from lib.waiting import wait_until
-
-MIB = 1024 * 1024
 
 
 def keys_of(items):

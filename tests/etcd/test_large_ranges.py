@@ -11,9 +11,9 @@ from admin_client import READWRITE, fast_password
 from etcd_client import EtcdError, Json, fill, prefix, state_bytes
 from lib.figures import Peak
 from lib.small_disks import needs_mounts, own_disk
+from lib.values import MIB
 from lib.waiting import PATIENT, SANITIZED, wait_until
 
-MIB = 1024 * 1024
 VALUE = b"v" * 100_000
 
 

@@ -13,7 +13,8 @@ from etcd_client import Json, error_of
 from lib.cluster import RAFTKVCTL, RAFTKVD, run
 from lib.damage import FRAGILE, damage_unnoticed, lose_log
 from lib.faults import damaged_member_behind_proxy
-from lib.small_disks import MIB, needs_mounts
+from lib.small_disks import needs_mounts
+from lib.values import MIB
 from lib.waiting import LIMIT, PATIENT, wait_until
 
 HEALTHY = (200, {"health": "true", "reason": ""})

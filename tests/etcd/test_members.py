@@ -9,7 +9,8 @@ import pytest
 from admin_client import etcdctl
 from etcd_client import EtcdError, Json, error_of
 from lib.client import Refused
-from lib.cluster import RAFTKVCTL, free_port, run
+from lib.cluster import free_port
+from lib.ctl import over_tcp
 from lib.waiting import PATIENT, wait_until
 
 NOT_FOUND = (5, "etcdserver: member not found")
@@ -31,9 +32,7 @@ def listed(client):
 
 
 def raftkvctl(node, *words):
-    result = run(RAFTKVCTL, f"--endpoints={node.client_address}", *words)
-    assert result.returncode == 0, result.stderr
-    return result.stdout
+    return over_tcp(node)(*words).stdout
 
 
 def join(cluster, node):

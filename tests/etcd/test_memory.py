@@ -11,8 +11,9 @@ from hyperframe.frame import HeadersFrame, PingFrame
 
 from admin_client import READWRITE, fast_password
 from etcd_client import Json, error_of, prefix
-from lib.http_clients import MIB, Http2, framed
+from lib.http_clients import Http2, framed
 from lib.protocol import raftkv
+from lib.values import MIB
 from lib.waiting import LIMIT, SANITIZED, wait_until
 
 PASSWORD = fast_password(1)

@@ -19,11 +19,11 @@ from etcd_client import error_of
 from lib.cluster import RAFTKVCTL, RAFTKVD, environment, free_port, run
 from lib.documented import raftkvd
 from lib.real_etcd import RealEtcd
+from lib.values import MIB
 from lib.waiting import LIMIT, wait_until
 
 GUIDE = "docs/reference/backup-etcd.md"
 ALL = {"key": b"\0", "range_end": b"\0"}
-MIB = 2**20
 PASSWORD = "correct-horse"
 TOKEN = fast_password(1)  # too long for etcd; on a busy machine, raftkv takes seconds to hash a password
 FAST = ("--heartbeat-interval=10", "--election-timeout=100", "--bcrypt-cost=4")

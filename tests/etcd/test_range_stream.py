@@ -3,8 +3,8 @@
 import pytest
 
 from etcd_client import METHODS, Grpc, error_of, fill, prefix
+from lib.values import MIB
 
-MIB = 1024 * 1024
 BIG = prefix(b"big/")
 
 

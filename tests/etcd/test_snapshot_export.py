@@ -22,10 +22,10 @@ from lib.etcd_command import RAFTKV_ETCD
 from lib.protocol import command, raftkv, snapshot
 from lib.real_etcd import ETCDUTL, RealEtcd
 from lib.terminal import Terminal
+from lib.values import MIB
 from lib.waiting import BUILD, SANITIZED, wait_until
 
 ALL = {"key": b"\0", "range_end": b"\0"}
-MIB = 2**20
 REVISION = 2**45
 
 

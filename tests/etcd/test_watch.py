@@ -9,9 +9,8 @@ from etcd_client import Json, fill, prefix, state_bytes
 from lib.damage import lose_log
 from lib.faults import damaged_member_behind_proxy
 from lib.terminal import Terminal
+from lib.values import MIB
 from lib.waiting import LIMIT, PATIENT, SANITIZED, wait_until
-
-MIB = 1024 * 1024
 
 
 def watch(client, *watches):

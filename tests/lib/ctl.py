@@ -1,4 +1,4 @@
-"""raftkvctl with a fixed route and an expected exit status."""
+"""Runs raftkvctl against one node, or with a fixed route and an expected exit status."""
 
 import json
 import os
@@ -9,6 +9,13 @@ from contextlib import contextmanager
 from lib.cluster import RAFTKVCTL, assert_no_complaint, environment, run
 from lib.processes import start_child
 from lib.waiting import LIMIT
+
+
+def ctl(node, *words, bus=False, program=RAFTKVCTL, **options):
+    """Asks only this node, over TCP or D-Bus. The caller checks the exit status."""
+    if bus:
+        return run(program, f"--bus={node.bus.address}", f"--node={node.name}", *words, **options)
+    return run(program, f"--endpoints={node.client_address}", *words, **options)
 
 
 class Ctl:

@@ -4,12 +4,11 @@ from contextlib import contextmanager
 
 import pytest
 
-from lib.cluster import RAFTKVCTL, run
+from lib.ctl import ctl
 from lib.damage import damage_unnoticed, wait_until_flushed
 from lib.processes import AS_UNITS
 from lib.proxy import Proxy
-from lib.small_disks import MIB
-from lib.values import random_value
+from lib.values import MIB, random_value
 from lib.waiting import BUILD, LIMIT, SANITIZED, wait_until
 
 FAILING_DISK = BUILD / "tests/lib/programs/failing-disk.so"
@@ -73,8 +72,8 @@ def make_leader(cluster, node):
     assert cluster.leader() is node
 
 
-def ctl(node, *words):
-    return run(RAFTKVCTL, f"--endpoints={node.client_address}", f"--timeout={LIMIT}", *words)
+def ctl_patiently(node, *words):
+    return ctl(node, f"--timeout={LIMIT}", *words)
 
 
 def alarms(node):

@@ -12,9 +12,9 @@ import h2.events
 from lib.cluster import BUILD, environment, free_port
 from lib.processes import start_child
 from lib.protocol import varint
+from lib.values import MIB
 from lib.waiting import LIMIT, wait_until
 
-MIB = 1024 * 1024
 GRPC = "application/grpc"
 
 

@@ -49,7 +49,7 @@ def endpoints(cluster: Cluster) -> str:
     return f"--endpoints={','.join(node.client_address for node in cluster.nodes)}"
 
 
-def ctl(cluster: Cluster, *words: Any) -> Any:
+def ask_cluster(cluster: Cluster, *words: Any) -> Any:
     return run(RAFTKVCTL, endpoints(cluster), *words)
 
 

@@ -3,7 +3,7 @@
 import http.client
 from contextlib import closing
 
-from lib.cluster import RAFTKVCTL, free_port, run
+from lib.cluster import free_port
 from lib.waiting import LIMIT, wait_until
 
 
@@ -43,12 +43,6 @@ def metrics_of(node):
 
 def wait_until_ready(port):
     wait_until("the node is ready", lambda: fetch(port, "/readyz") == (200, "ok\n"))
-
-
-def ctl(node, *words, bus=False):
-    if bus:
-        return run(RAFTKVCTL, f"--bus={node.bus.address}", f"--node={node.name}", *words)
-    return run(RAFTKVCTL, f"--endpoints={node.client_address}", *words)
 
 
 def numbers(node):

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from lib.rights import refusal_of
+from lib.values import MIB
 
-MIB = 1 << 20
 DISK = 320 * MIB
 MOUNT = 'mount -t tmpfs -o size=%d,nr_inodes=4096,mode=0700 tmpfs "$0" && exec "$@"'
 

@@ -2,6 +2,8 @@
 
 import ssl
 
+MIB = 1 << 20
+
 
 def random_value(size):
     """For kilobytes and more, OpenSSL's generator is several times as fast as os.urandom()."""

@@ -9,7 +9,7 @@ from signal import SIGCONT, SIGHUP, SIGINT, SIGKILL, SIGSTOP, SIGTERM
 import pytest
 
 from lib.cluster import RAFTKVCTL, run
-from lib.locks import Program, ctl, endpoints, waits_for
+from lib.locks import Program, ask_cluster, endpoints, waits_for
 from lib.waiting import wait_until
 
 # Prints the ids of the supervisor and of an orphan in a session of its own.
@@ -118,7 +118,7 @@ def test_of_a_terminated_command_only_daemons_survive(lock, tmp_path):
 def test_a_lost_lock_kills_the_daemon(cluster, lock, tmp_path):
     with Program(tmp_path, "job", *lock, "sh", "-c", f"{DETACHED}; sleep 600") as job:
         daemon = int(job.lines(1)[0])
-        ctl(cluster, "delete", f"--prefix=locks/{tmp_path.name}/")
+        ask_cluster(cluster, "delete", f"--prefix=locks/{tmp_path.name}/")
         assert job.wait() == 4 and state(daemon) == "X"
 
 
@@ -152,13 +152,13 @@ def test_the_command_is_killed_in_time_when_the_supervisor_is_stopped(lock, tmp_
 
 def test_a_waiter_survives_a_hangup_under_nohup_and_lets_others_pass_while_stopped(cluster, lock, tmp_path):
     folder = f"locks/{tmp_path.name}/"
-    ctl(cluster, "put", f"{folder}holder", "")
+    ask_cluster(cluster, "put", f"{folder}holder", "")
     with Program(tmp_path, "waiter", "nohup", *lock, "echo", "ran") as waiter:
         waits_for(cluster, folder, 2)
         waiter.process.send_signal(SIGHUP)
         waiter.process.send_signal(SIGSTOP)
         wait_for_state(waiter.process.pid, "T")
-        ctl(cluster, "delete", f"{folder}holder")
+        ask_cluster(cluster, "delete", f"{folder}holder")
         waits_for(cluster, folder, 0)
         assert waiter.said() == ""
         assert waiter.end(SIGCONT) == 0 and waiter.said() == "ran\n"
@@ -214,7 +214,7 @@ def test_ctrl_c_ends_the_surrounding_script(cluster, lock, tmp_path, wrapper):
     with Shell(tmp_path, lock) as shell:
         shell.type("bash script\n", "ready")
         shell.type("\x03", f"[{128 + SIGINT}]")
-    assert ctl(cluster, "lock", tmp_path.name, "--nonblock", "--", "true").returncode == 0
+    assert ask_cluster(cluster, "lock", tmp_path.name, "--nonblock", "--", "true").returncode == 0
 
 
 def test_ctrl_z_suspends_the_command_and_keeps_the_lock(cluster, lock, tmp_path):
@@ -222,7 +222,7 @@ def test_ctrl_z_suspends_the_command_and_keeps_the_lock(cluster, lock, tmp_path)
     with Shell(tmp_path, [*lock[:-2], "--ttl=6", "--"]) as shell:
         shell.type("$LOCK sh ask\n", "ready")
         shell.type("\x1a", "Stopped")
-        assert ctl(cluster, "lock", tmp_path.name, "--timeout=6", "--", "true").returncode == 5
+        assert ask_cluster(cluster, "lock", tmp_path.name, "--timeout=6", "--", "true").returncode == 5
         shell.type("fg\nit\n", "got it\r\n[0]")
 
 

@@ -7,17 +7,12 @@ import shlex
 import pytest
 
 from lib.cluster import RAFTKVCTL, run
+from lib.ctl import over_tcp
 
 
 @pytest.fixture
 def cluster(make_cluster):
     return make_cluster(1)
-
-
-def ctl(cluster, *words):
-    result = run(RAFTKVCTL, f"--endpoints={cluster.leader().client_address}", *words)
-    assert result.returncode == 0, result.stderr
-    return result
 
 
 def queue(cluster, places):
@@ -30,7 +25,7 @@ def queue(cluster, places):
 
 
 def test_the_overview_lists_singletons_and_no_other_locks(cluster):
-    assert json.loads(ctl(cluster, "--output=json", "singleton").stdout) == {"singletons": []}
+    assert json.loads(over_tcp(cluster.leader())("--output=json", "singleton").stdout) == {"singletons": []}
     queue(cluster, [
         ("locks/web.service/{}", b"b 1 web.service"), ("locks/web.service/{}", b"c 1 web.service"),
         ("locks/web.service/{}", b"x 1 sleep"), ("locks/web.service/{}", b"a 1 web.service"),
@@ -41,7 +36,7 @@ def test_the_overview_lists_singletons_and_no_other_locks(cluster):
     with cluster.leader().client() as client:
         for number in range(3):  # more than one page
             client.put(b"locks/large/%d" % number, b"x" * 3_000_000)
-    table = ctl(cluster, "singleton").stdout
+    table = over_tcp(cluster.leader())("singleton").stdout
     assert [line.split() for line in table.splitlines()] == [
         ["UNIT", "STATE", "HOST", "STANDBY"],
         ["held.service", "blocked", "-", "a"],
@@ -50,7 +45,7 @@ def test_the_overview_lists_singletons_and_no_other_locks(cluster):
     ]
     bus = [f"--bus={cluster.bus.address}", f"--node={cluster.leader().name}"]
     assert run(RAFTKVCTL, *bus, "singleton").stdout == table
-    web = json.loads(ctl(cluster, "--output=json", "singleton").stdout)["singletons"][-1]
+    web = json.loads(over_tcp(cluster.leader())("--output=json", "singleton").stdout)["singletons"][-1]
     assert web.pop("token") > 0
     assert web == {"unit": "web.service", "state": "active", "host": "b", "standby": ["c", "a"]}
     for words in ["--guard"], ["--ttl=5"], ["--output=json", "web"]:
@@ -61,16 +56,16 @@ def test_the_overview_lists_singletons_and_no_other_locks(cluster):
 
 
 def test_revert_names_the_locks_that_it_would_break_and_how_to_spare_them(cluster):
-    point = json.loads(ctl(cluster, "--output=json", "put", "app/colour", "blue").stdout)["revision"]
+    point = over_tcp(cluster.leader()).json("put", "app/colour", "blue")["revision"]
     locks = ["elections/primary/{}", "locks/a/{}", "locks/a/{}", "locks/b/{}", "m[u]tex/{:x}", "own/name/{}"]
     queue(cluster, [(key, b"") for key in [*locks, "services/web"]])
-    ctl(cluster, "put", "locks/notes/text", "has no lease")
+    over_tcp(cluster.leader())("put", "locks/notes/text", "has no lease")
     revert = ["revert", "--match=*", f"--to={point}"]
-    warning = ctl(cluster, *revert, "--dry-run").stderr
+    warning = over_tcp(cluster.leader())(*revert, "--dry-run").stderr
     assert re.findall("^  (.*)", warning, re.M) == sorted({key.rpartition("/")[0] for key in locks})
 
     options = shlex.split(warning.partition("To leave them out, add")[2])
-    spared = ctl(cluster, *revert, "--yes", *options)
+    spared = over_tcp(cluster.leader())(*revert, "--yes", *options)
     assert len(options) == 4 and "reverted 1 key" in spared.stdout and "warning" not in spared.stderr
-    assert warning in ctl(cluster, *revert, "--yes").stderr
-    assert ctl(cluster, "list", "--keys-only").stdout == "app/colour\n"
+    assert warning in over_tcp(cluster.leader())(*revert, "--yes").stderr
+    assert over_tcp(cluster.leader())("list", "--keys-only").stdout == "app/colour\n"

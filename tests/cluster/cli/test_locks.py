@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from lib.cluster import RAFTKVCTL, Cluster
-from lib.locks import Program, ctl, endpoints, queue, waits_for
+from lib.locks import Program, ask_cluster, endpoints, queue, waits_for
 from lib.proxy import Proxy
 from lib.waiting import wait_until
 
@@ -94,7 +94,7 @@ def test_one_silent_endpoint_costs_no_lock(cluster: Cluster, proxies: list[Proxy
 
 def test_a_lock_ends_as_its_command_does(cluster: Cluster, directory: Path) -> None:
     def status(*words: str) -> int:
-        return ctl(cluster, "lock", "ends", "--nonblock", "--", *words).returncode
+        return ask_cluster(cluster, "lock", "ends", "--nonblock", "--", *words).returncode
 
     assert status("sh", "-c", "exit 7") == 7 and status("sh", "-c", "kill -9 $$") == 137
     assert status("no such command") == 127 and status("/") == 126
@@ -103,9 +103,9 @@ def test_a_lock_ends_as_its_command_does(cluster: Cluster, directory: Path) -> N
     words = [RAFTKVCTL, endpoints(cluster), "lock", "ends", "--ttl=60", "--", "sh", "-c", script]
     with Program(directory, "told", *words) as program:
         program.lines(1)
-        late = ctl(cluster, "lock", "ends", "--timeout=3", "--", "true")
+        late = ask_cluster(cluster, "lock", "ends", "--timeout=3", "--", "true")
         assert late.returncode == 5 and "did not become free" in late.stderr
-        refused = ctl(cluster, "lock", "ends", "--nonblock", "--", "echo", "ran")
+        refused = ask_cluster(cluster, "lock", "ends", "--nonblock", "--", "echo", "ran")
         assert (refused.returncode, refused.stdout) == (5, "") and "already held" in refused.stderr
         [value] = queue(cluster, "locks/ends/")
         assert value.endswith(f" {program.process.pid} sh")
@@ -120,19 +120,20 @@ def test_a_lock_can_be_taken_away(cluster: Cluster, directory: Path, how: str) -
     lock = [RAFTKVCTL, endpoints(cluster), "lock", "taken", "--"]
     with Program(directory, "taken", *lock, *command) as program:
         key = program.lines(1)[0]
-        assert ctl(cluster, *how.split(), key if how == "delete" else key.rpartition("/")[2]).returncode == 0
+        subject = key if how == "delete" else key.rpartition("/")[2]
+        assert ask_cluster(cluster, *how.split(), subject).returncode == 0
         assert program.wait() == 4
 
 
 def test_an_election_has_one_winner_whom_others_follow(cluster: Cluster, directory: Path) -> None:
     elect = [RAFTKVCTL, endpoints(cluster), "elect", "e"]
-    assert ctl(cluster, "elect", "e", "--show").returncode == 12
+    assert ask_cluster(cluster, "elect", "e", "--show").returncode == 12
     with Program(directory, "follower", *elect, "--follow") as follower:
         with Program(directory, "first", *elect, "--value=one") as first:
             assert first.lines(1)[0].startswith("revision ") and follower.lines(1) == ["one"]
             with Program(directory, "second", *elect, "--value=two", "--", "sleep", "1000") as second:
                 waits_for(cluster, "elections/e/", 2)
-                assert ctl(cluster, "elect", "e", "--show").stdout == "one\n"
+                assert ask_cluster(cluster, "elect", "e", "--show").stdout == "one\n"
                 assert first.end() == 0 and follower.lines(2) == ["one", "two"]
                 assert second.end() == 128 + SIGTERM
         assert follower.lines(3) == ["one", "two", ""]
@@ -140,28 +141,28 @@ def test_an_election_has_one_winner_whom_others_follow(cluster: Cluster, directo
 
 
 def test_a_follower_prints_each_new_value_of_the_winner(cluster: Cluster, directory: Path) -> None:
-    ctl(cluster, "put", "elections/values/winner", "one")
+    ask_cluster(cluster, "put", "elections/values/winner", "one")
     words = [RAFTKVCTL, endpoints(cluster), "elect", "values", "--follow"]
     with Program(directory, "follower", *words) as follower:
         follower.lines(1)
         for candidate, value in ("winner", "one"), ("next", "waits"), ("winner", "two"), ("next", "two"):
-            ctl(cluster, "put", f"elections/values/{candidate}", value)
-        ctl(cluster, "delete", "elections/values/winner")
-        ctl(cluster, "delete", "elections/values/next")
+            ask_cluster(cluster, "put", f"elections/values/{candidate}", value)
+        ask_cluster(cluster, "delete", "elections/values/winner")
+        ask_cluster(cluster, "delete", "elections/values/next")
         assert follower.lines(4) == ["one", "two", "two", ""]
 
 
 def test_only_the_keys_of_a_longer_name_are_no_candidates(cluster: Cluster, directory: Path) -> None:
-    lease = ctl(cluster, "lease", "grant", "1h").stdout.strip()
-    ctl(cluster, "put", f"elections/db/users/{lease}", "nested", f"--lease={lease}")
-    assert ctl(cluster, "elect", "db", "--show").returncode == 12
-    assert ctl(cluster, "elect", "db", "--value=v", "--nonblock", "--", "true").returncode == 0
-    ctl(cluster, "put", "elections/db/host/name", "by hand", f"--lease={lease}")
-    assert ctl(cluster, "elect", "db", "--value=v", "--nonblock", "--", "true").returncode == 5
+    lease = ask_cluster(cluster, "lease", "grant", "1h").stdout.strip()
+    ask_cluster(cluster, "put", f"elections/db/users/{lease}", "nested", f"--lease={lease}")
+    assert ask_cluster(cluster, "elect", "db", "--show").returncode == 12
+    assert ask_cluster(cluster, "elect", "db", "--value=v", "--nonblock", "--", "true").returncode == 0
+    ask_cluster(cluster, "put", "elections/db/host/name", "by hand", f"--lease={lease}")
+    assert ask_cluster(cluster, "elect", "db", "--value=v", "--nonblock", "--", "true").returncode == 5
     words = [RAFTKVCTL, endpoints(cluster), "--output=json", "elect", "db", "--follow"]
     with Program(directory, "follower", *words) as follower:
         assert json.loads(follower.lines(1)[0])["value"] == "by hand"
-        ctl(cluster, "delete", "elections/db/host/name")
+        ask_cluster(cluster, "delete", "elections/db/host/name")
         assert json.loads(follower.lines(2)[1])["elected"] is False
 
 

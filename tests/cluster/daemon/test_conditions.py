@@ -6,7 +6,8 @@ from signal import SIGCONT, SIGSTOP
 import pytest
 
 from lib.client import Refused
-from lib.scraping import ctl, fetch, listen, metrics_of, wait_until_ready
+from lib.ctl import ctl
+from lib.scraping import fetch, listen, metrics_of, wait_until_ready
 from lib.supervisor import Supervisor
 from lib.waiting import PATIENT, wait_until
 

@@ -11,7 +11,7 @@ import pytest
 from lib.cluster import RAFTKVD, free_port, run
 from lib.damage import FINISHED, flip, wait_until_flushed
 from lib.etcd_command import RAFTKV_ETCD, Member, initial_cluster
-from lib.faults import ctl
+from lib.faults import ctl_patiently
 from lib.secured import says
 from lib.waiting import LIMIT, wait_until
 
@@ -104,7 +104,7 @@ def test_a_damaged_only_member_fails_etcds_checks_and_is_salvaged_as_advised(mak
     [file] = member.data.glob("raftkv/state/*/*.values")
     flip(file, file.read_bytes().index(b"UNLUCKY"))
     member.start()
-    refusal = ctl(member, "backup", saved).stderr
+    refusal = ctl_patiently(member, "backup", saved).stderr
 
     wait_until("it is not ready", lambda: status_of("readyz") == 503)
     assert status_of("health") == status_of("readyz/data_corruption") == 503
@@ -112,9 +112,9 @@ def test_a_damaged_only_member_fails_etcds_checks_and_is_salvaged_as_advised(mak
     assert "alarm:CORRUPT" in call(member, "maintenance/status")["errors"][0]
     assert [each["alarm"] for each in call(member, "maintenance/alarm")["alarms"]] == ["CORRUPT"]
     assert "while a file is damaged" in call(member, "maintenance/alarm", action="DEACTIVATE")["message"]
-    assert ctl(member, "get", "kept").stdout.strip() == "value"
+    assert ctl_patiently(member, "get", "kept").stdout.strip() == "value"
 
-    hint = " ".join(ctl(member, "status").stderr.split())
+    hint = " ".join(ctl_patiently(member, "status").stderr.split())
     [advice] = re.findall('"raftkvd (.*?)"', hint)
     assert "remove" not in hint and advice in refusal and advice in member.said()
     member.stop()

@@ -6,10 +6,11 @@ import threading
 import pytest
 
 from lib.cluster import RAFTKVCTL, RAFTKVD, Node
+from lib.ctl import ctl
 from lib.faults import needs_preload, start_on_hanging_disk
 from lib.proxy import Proxy
 from lib.releases import RELEASE_0_2, RELEASES, build_release
-from lib.scraping import ctl, fetch, listen, metrics_of, wait_until_ready
+from lib.scraping import fetch, listen, metrics_of, wait_until_ready
 from lib.terminal import Terminal
 from lib.waiting import LIMIT, PATIENT, wait_until
 

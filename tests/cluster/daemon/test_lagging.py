@@ -4,8 +4,9 @@ import pytest
 
 from lib.cluster import RAFTKVCTL
 from lib.scraping import fetch, listen, wait_until_ready
-from lib.small_disks import MIB, needs_mounts, own_disk
+from lib.small_disks import needs_mounts, own_disk
 from lib.terminal import Terminal
+from lib.values import MIB
 from lib.waiting import PATIENT, wait_until
 from lib.watching import Ended, Watch
 

@@ -11,8 +11,9 @@ from pathlib import Path
 import pytest
 
 from lib.cluster import run
+from lib.ctl import ctl
 from lib.faults import needs_preload, start_on_hanging_disk
-from lib.scraping import ctl, fetch, listen, metrics_of, parse, scrape, wait_until_ready
+from lib.scraping import fetch, listen, metrics_of, parse, scrape, wait_until_ready
 from lib.secured import ask, reload, says
 from lib.waiting import LIMIT, PATIENT, SANITIZED, wait_until
 from lib.watching import Watch

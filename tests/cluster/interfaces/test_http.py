@@ -12,7 +12,8 @@ from h2.errors import ErrorCodes
 from h2.events import ConnectionTerminated, DataReceived, PingAckReceived, StreamReset
 from hyperframe.frame import Frame, GoAwayFrame, HeadersFrame, RstStreamFrame
 
-from lib.http_clients import MIB, Http2, Server, field, framed, read_to_end
+from lib.http_clients import Http2, Server, field, framed, read_to_end
+from lib.values import MIB
 from lib.waiting import BUILD, LIMIT, readable, wait_until
 
 LAST = b"GET /counts HTTP/1.1\r\nConnection: close\r\n\r\n"

@@ -8,7 +8,8 @@ from signal import SIGUSR1
 import pytest
 from h2.events import DataReceived, StreamEnded, StreamReset, WindowUpdated
 
-from lib.http_clients import MIB, Http2, Server, field, framed, read_to_end
+from lib.http_clients import Http2, Server, field, framed, read_to_end
+from lib.values import MIB
 
 KEY, VERSION, VALUE, LEASE = 1, 4, 5, 6
 GONE = '100% "gone"\né'

@@ -5,7 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from signal import SIGTERM
 
-from lib.faults import FAILING_DISK, alarms, ctl, needs_preload
+from lib.faults import FAILING_DISK, alarms, ctl_patiently, needs_preload
 from lib.scraping import numbers
 from lib.waiting import LIMIT, wait_until
 from lib.watching import Ended, Watch
@@ -52,7 +52,7 @@ def test_writes_and_cached_reads_go_on_while_others_wait_for_the_disk(make_clust
                 cold.send("get", LONG_MS, key=key(number * 70))
             cold.send("list", LONG_MS, prefix=b"key/", limit=100)
             cold.send("hash", LONG_MS)
-            backup = pool.submit(ctl, node, "backup", tmp_path / "backup")
+            backup = pool.submit(ctl_patiently, node, "backup", tmp_path / "backup")
             watch = pool.submit(Watch, node.client_port, [key(5)], from_revision=first)
             wait_until_busy(node, 12)
             other.put(key(0), b"new")
@@ -112,7 +112,7 @@ def test_cold_reads_are_consistent_beside_writes_merges_and_compactions(make_clu
     def inspect(client):
         assert client.call("hash", LONG_MS).keys == KEYS + 1
         client.call("usage", LONG_MS)
-        assert ctl(node, "backup", tmp_path / "backup").returncode == 0
+        assert ctl_patiently(node, "backup", tmp_path / "backup").returncode == 0
 
     def watch(client):
         revision = client.call("get", LONG_MS, key=b"other").revision

@@ -7,8 +7,7 @@ import pytest
 
 from lib.client import Refused
 from lib.protocol import raftkv
-
-MIB = 1 << 20
+from lib.values import MIB
 
 
 def read_everywhere(cluster, key):

@@ -9,10 +9,10 @@ from lib.certificates import Authority
 from lib.figures import Peak
 from lib.protocol import raftkv
 from lib.secured import Secured
+from lib.values import MIB
 from lib.waiting import LIMIT, PATIENT, SANITIZED, wait_until
 from lib.watching import Watch
 
-MIB = 1 << 20
 OPERATIONS = [
     raftkv.TransactionOperation(get=raftkv.GetRequest(key=b"large")),
     raftkv.TransactionOperation(put=raftkv.PutRequest(key=b"small")),

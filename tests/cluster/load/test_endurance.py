@@ -17,11 +17,10 @@ from lib.cluster import RAFTKVCTL, environment
 from lib.contenders import Contenders, Network
 from lib.figures import Peak, disk_use, percentile, record
 from lib.load import SteadyLoad, fill, overwrite
-from lib.values import random_value
+from lib.values import MIB, random_value
 from lib.waiting import PATIENT, SANITIZED, wait_until
 from lib.writers import Writers, assert_nothing_is_lost
 
-MIB = 1 << 20
 # Gigabytes of small values need the larger buffers in bounds.md.
 STREAM_MEMORY_MAX = 32 * MIB
 CACHES_MAX = (8 + 16 + 2 * 8) * MIB  # by default: entries, blocks of the state, and two tables

@@ -1,7 +1,7 @@
 """Nodes whose names are host names."""
 
 from lib.cluster import RAFTKVCTL, run
-from lib.faults import ctl
+from lib.faults import ctl_patiently
 from lib.waiting import PATIENT, wait_until
 
 BUS_NAMES = {"db-1.example": "db-1.example", "2db.3rd": "-2db.-3rd"}
@@ -20,8 +20,8 @@ def test_host_names_work_in_a_cluster_and_on_the_bus(make_cluster):
     path = "/org/raftkv1/member/_2db_3rd"
     shown = bus.busctl("get-property", "org.raftkv1.nodeA", path, "org.raftkv1.Member", "Name")
     assert shown.stdout == 's "2db.3rd"\n'
-    assert ctl(first, "transfer-leadership", "2db.3rd").stdout.count("2db.3rd") == 1
+    assert ctl_patiently(first, "transfer-leadership", "2db.3rd").stdout.count("2db.3rd") == 1
 
     similar = cluster.make_node("db_1_example")
-    refused = ctl(first, "add-voter", similar.name, similar.peer_address)
+    refused = ctl_patiently(first, "add-voter", similar.name, similar.peer_address)
     assert "too similar to that of member db-1.example" in refused.stderr

@@ -9,7 +9,7 @@ import time
 from contextlib import ExitStack, suppress
 
 from lib.proxy import Proxy
-from lib.small_disks import MIB
+from lib.values import MIB
 from lib.waiting import PATIENT, wait_until
 
 DELAY = 0.12  # seconds, each way: an election lasts for several heartbeats

@@ -6,20 +6,16 @@ import re
 import pytest
 
 from lib.cluster import RAFTKVCTL, Node, run
+from lib.ctl import ctl
 from lib.doors import make_door
 from lib.protocol import raftkv
 from lib.proxy import Proxy
 from lib.terminal import Terminal
-from lib.values import random_value
+from lib.values import MIB, random_value
 from lib.waiting import LIMIT, SANITIZED, wait_until
 from lib.writers import Writers, assert_nothing_is_lost
 
-MIB = 1 << 20
 SMALL = ("[Raft]", "SnapshotEntries=500", "TrailingEntries=100")
-
-
-def raftkvctl(node, *arguments, **options):
-    return run(RAFTKVCTL, f"--endpoints={node.client_address}", *arguments, **options)
 
 
 def write(node, count, size=100, prefix=b"w/large/"):
@@ -50,7 +46,7 @@ def cut_the_logs(*nodes):
     """Compacts. Whole files of 8 MiB go, so that much has to have been written."""
 
     def is_cut(node):
-        result = raftkvctl(node, "snapshot")  # of one that was under way, if there was one
+        result = ctl(node, "snapshot")  # of one that was under way, if there was one
         assert result.returncode == 0, result.stderr
         return node.status().first_index > 100
 
@@ -77,7 +73,7 @@ def test_a_node_compacts_its_log_when_it_is_told_to(make_cluster):
     cluster = make_cluster(1)
     (node,) = cluster.nodes
     write(node, 20)
-    result = raftkvctl(node, "--output=json", "snapshot")
+    result = ctl(node, "--output=json", "snapshot")
     assert result.returncode == 0, result.stderr
     answer = json.loads(result.stdout)
     status = node.status()
@@ -85,7 +81,7 @@ def test_a_node_compacts_its_log_when_it_is_told_to(make_cluster):
     assert 20 < answer["index"] == status.snapshot_index <= status.applied_index
     assert answer["milliseconds"] == status.snapshot_milliseconds
     assert status.snapshot_bytes > 2000
-    again = raftkvctl(node, "snapshot")
+    again = ctl(node, "snapshot")
     assert again.stdout == f"index {status.snapshot_index}, {status.snapshot_milliseconds} ms\n"
     assert node.status().snapshot_count == 1, "nothing was written since"
 
@@ -98,7 +94,7 @@ def test_a_node_compacts_its_log_when_it_is_told_to(make_cluster):
     assert cluster.bus.property(node.name, "SnapshotIndex") == index
     assert cluster.bus.property(node.name, "SnapshotMilliseconds") == milliseconds
     assert cluster.bus.property(node.name, "SnapshotCount") == 1
-    (member,) = json.loads(raftkvctl(node, "--output=json", "status").stdout)["members"]
+    (member,) = json.loads(ctl(node, "--output=json", "status").stdout)["members"]
     bytes_of_one = cluster.bus.property(node.name, "SnapshotBytes")
     assert 100 < bytes_of_one == member["snapshot_bytes"] < 2000
     bus = (f"--bus={cluster.bus.address}", f"--node={node.name}")
@@ -112,7 +108,7 @@ def test_a_node_without_a_cluster_has_nothing_to_compact(make_cluster):
     cluster = make_cluster(0)
     node = cluster.make_node()
     node.start()
-    result = raftkvctl(node, "--timeout=600", "snapshot")
+    result = ctl(node, "--timeout=600", "snapshot")
     assert result.returncode == 22 and "nothing to compact" in result.stderr
 
 
@@ -252,11 +248,11 @@ def test_progress_is_shown_on_both_sides_and_through_each_door(addition):
     assert progress.total_bytes > MIB and progress.milliseconds > 0
 
     # The status of the cluster, over TCP and D-Bus
-    table = raftkvctl(other, "status").stdout
+    table = ctl(other, "status").stdout
     (row,) = [line.split() for line in table.splitlines() if "%" in line]
     assert row[:2] == [leader.name, added.name] and int(row[3]) == progress.total_bytes
     assert row[4] == f"{int(row[2]) * 100 // int(row[3])}%" and int(row[5]) > 0
-    as_json = json.loads(raftkvctl(other, "--output=json", "status").stdout)
+    as_json = json.loads(ctl(other, "--output=json", "status").stdout)
     told = {member["name"]: member["sending"] for member in as_json["members"]}
     assert told[other.name] == []
     (sending,) = told[leader.name]
@@ -270,7 +266,7 @@ def test_progress_is_shown_on_both_sides_and_through_each_door(addition):
         assert told["bytes_per_second"] == told["bytes"] * 1000 // told["milliseconds"] > 0
 
     # The operation, on the node that was asked
-    operations = json.loads(raftkvctl(other, "--output=json", "operations").stdout)["operations"]
+    operations = json.loads(ctl(other, "--output=json", "operations").stdout)["operations"]
     (token,) = [int(o["token"], 16) for o in operations if o["subject"] == added.name]
     at = ("Operation", f"/org/raftkv1/operation/{token}")
     wait_until("the object tells", lambda: cluster.bus.property(other.name, "Unit", *at) == "bytes")
@@ -296,7 +292,7 @@ def test_progress_is_shown_on_both_sides_and_through_each_door(addition):
     cluster.outsiders.remove(added)
     cluster.nodes.append(added)
     assert_all_have(cluster, values)
-    assert "States on their way" not in raftkvctl(other, "status").stdout
+    assert "States on their way" not in ctl(other, "status").stdout
 
 
 def test_a_receiver_that_is_killed_in_the_middle_gets_it_again(cluster_with_one_behind):

@@ -9,7 +9,7 @@ from lib.client import Refused
 from lib.cluster import RAFTKVCTL, run
 from lib.damage import FRAGILE
 from lib.documented import raftkvd
-from lib.faults import alarms, ctl, damage, make_leader, needs_preload, restart_with_fault
+from lib.faults import alarms, ctl_patiently, damage, make_leader, needs_preload, restart_with_fault
 from lib.scraping import fetch, listen
 from lib.secured import reload, says
 from lib.waiting import PATIENT, wait_until
@@ -32,7 +32,7 @@ def test_a_leader_whose_disk_hangs_hands_over_and_sends_its_clients_elsewhere(ma
     with Watch(sick.client_port, [b"key"]) as watch:
         switch.touch()
         try:
-            assert ctl(other, "put", "key", "first").returncode == 0
+            assert ctl_patiently(other, "put", "key", "first").returncode == 0
             assert cluster.leader() is not sick and alarms(sick) == ["disk-slow"]
             with pytest.raises(Ended, match="is not responding"):
                 watch.until(2**62)
@@ -43,7 +43,7 @@ def test_a_leader_whose_disk_hangs_hands_over_and_sends_its_clients_elsewhere(ma
         finally:
             switch.unlink()
     wait_until("the alarm ends", lambda: not alarms(sick))
-    wait_until("it may lead", lambda: ctl(other, "transfer-leadership", sick.name).returncode == 0)
+    wait_until("it may lead", lambda: ctl_patiently(other, "transfer-leadership", sick.name).returncode == 0)
     assert sick.contents()[b"key"][0] == b"second"
 
 
@@ -56,11 +56,13 @@ def test_no_voter_is_removed_or_demoted_if_the_rest_would_need_a_hanging_disk(ma
     switch.touch()
     try:
         cluster.put(leader, b"key", b"before")
-        wait_until("it reports", lambda: "is slow" in ctl(leader, "transfer-leadership", sick.name).stderr)
+        wait_until(
+            "it reports", lambda: "is slow" in ctl_patiently(leader, "transfer-leadership", sick.name).stderr
+        )
         for kind in "remove_server", "demote_voter":
             assert "with a working disk" in str(refusal(leader, kind, name=healthy.name))
-        assert "Fix the disks" in ctl(leader, "member", "remove", healthy.name).stderr
-        assert ctl(leader, "demote-voter", sick.name).returncode == 0
+        assert "Fix the disks" in ctl_patiently(leader, "member", "remove", healthy.name).stderr
+        assert ctl_patiently(leader, "demote-voter", sick.name).returncode == 0
         cluster.put(leader, b"key", b"after")
     finally:
         switch.unlink()
@@ -92,7 +94,9 @@ def test_leadership_leaves_one_slow_disk_but_stays_when_all_are_slow(make_cluste
         cluster.put(other, b"key", b"one is slow")
         leader = cluster.leader()
         assert leader is not sick
-        wait_until("it reports", lambda: "is slow" in ctl(other, "transfer-leadership", sick.name).stderr)
+        wait_until(
+            "it reports", lambda: "is slow" in ctl_patiently(other, "transfer-leadership", sick.name).stderr
+        )
         term, start = leader.status().term, time.monotonic()
         for switch in switches:
             switch.touch()
@@ -130,9 +134,11 @@ def assert_withdrawn(cluster, node, backups):
         assert client.get(b"key") == client.get(b"key", stale=True) == FRAGILE
     assert "differs" in str(refusal(node, "watch", keys=[b"key"]))
     assert "differs" in str(refusal(node, "backup"))
-    assert "differs" in ctl(node, "backup", "--keep=1", backups).stderr
+    assert "differs" in ctl_patiently(node, "backup", "--keep=1", backups).stderr
     assert list(backups.iterdir()) == kept
-    wait_until("it reports", lambda: "differs" in ctl(node, "transfer-leadership", node.name).stderr)
+    wait_until(
+        "it reports", lambda: "differs" in ctl_patiently(node, "transfer-leadership", node.name).stderr
+    )
 
 
 def test_a_member_that_differs_neither_leads_nor_serves_its_data(make_cluster, directory):
@@ -141,7 +147,7 @@ def test_a_member_that_differs_neither_leads_nor_serves_its_data(make_cluster, d
     with node.client() as client:
         position = client.call("changes").through
     cluster.put(node, b"key", FRAGILE)
-    assert ctl(node, "backup", "--keep=1", directory / "backups").returncode == 0
+    assert ctl_patiently(node, "backup", "--keep=1", directory / "backups").returncode == 0
     damage(cluster, node)
     assert_withdrawn(cluster, node, directory / "backups")
     with node.client() as client:
@@ -153,7 +159,7 @@ def test_a_member_that_differs_neither_leads_nor_serves_its_data(make_cluster, d
     for other in others:
         other.stop()
     last = directory / "last"
-    wait_until("it can be backed up", lambda: ctl(node, "backup", "--stale", last).returncode == 0)
+    wait_until("it can be backed up", lambda: ctl_patiently(node, "backup", "--stale", last).returncode == 0)
 
 
 def test_the_journal_the_probes_and_the_tools_say_that_a_member_differs(make_cluster, directory):
@@ -187,13 +193,13 @@ def test_members_that_all_differ_keep_serving_but_replace_no_backup(make_cluster
     cluster = make_cluster(2, PATIENT)
     node, backups = cluster.nodes[1], directory / "backups"
     cluster.put(node, b"key", FRAGILE)
-    assert ctl(node, "backup", "--keep=1", backups).returncode == 0
+    assert ctl_patiently(node, "backup", "--keep=1", backups).returncode == 0
     kept = list(backups.iterdir())
     damage(cluster, node)
     cluster.put(node, b"other", b"value")
     assert cluster.leader() is node
-    assert ctl(node, "backup", directory / "single").returncode == 0
-    assert "data-differs" in ctl(node, "backup", "--keep=1", backups).stderr
+    assert ctl_patiently(node, "backup", directory / "single").returncode == 0
+    assert "data-differs" in ctl_patiently(node, "backup", "--keep=1", backups).stderr
     assert list(backups.iterdir()) == kept
 
 
@@ -216,5 +222,5 @@ def test_a_tie_breaker_hands_over_after_a_reload_and_shows_in_the_status(make_cl
     assert avoiding(f"--endpoints={cluster.leader().client_address}") == [small.name]
     assert avoiding(f"--bus={cluster.bus.address}", f"--node={small.name}") == [small.name]
     configure("allow")
-    wait_until("it may lead", lambda: ctl(small, "transfer-leadership", small.name).returncode == 0)
+    wait_until("it may lead", lambda: ctl_patiently(small, "transfer-leadership", small.name).returncode == 0)
     assert not small.status().avoids_leadership

@@ -9,7 +9,7 @@ import pytest
 from lib.cluster import BUILD, RAFTKVCTL, free_port, run
 from lib.console import Console
 from lib.faults import needs_preload
-from lib.locks import Program, ctl, endpoints, waits_for
+from lib.locks import Program, ask_cluster, endpoints, waits_for
 from lib.processes import processes_of
 from lib.proxy import Proxy
 from lib.waiting import wait_until
@@ -68,25 +68,25 @@ def without_descriptors(program):
 
 
 def test_a_watch_runs_its_command_once_it_has_descriptors_again(cluster, directory):
-    ctl(cluster, "put", "watched/first", "")
+    ask_cluster(cluster, "put", "watched/first", "")
     words = ["watch", "--prefix=watched/", "--from-revision=1", "--", "sh", "-c", "echo $RAFTKV_KEY"]
     with Program(directory, "watch", RAFTKVCTL, endpoints(cluster), *words) as watch:
         watch.lines(1)
         wait_until("the command has ended", lambda: len(processes_of(watch.process.pid)) == 1)
         with without_descriptors(watch):
             for key in "second", "third":
-                ctl(cluster, "put", f"watched/{key}", "")
+                ask_cluster(cluster, "put", f"watched/{key}", "")
         first, _, *later = watch.lines(4)
         assert [first, *later] == ["watched/first", "watched/second", "watched/third"] and watch.end() == 0
 
 
 def test_a_lock_starts_its_command_once_it_has_descriptors_again(cluster, directory):
-    ctl(cluster, "put", "locks/job/holder", "")
+    ask_cluster(cluster, "put", "locks/job/holder", "")
     words = ["lock", "--ttl=600", "job", "--", "sh", "-c", "echo ran"]
     with Program(directory, "waiter", RAFTKVCTL, endpoints(cluster), *words) as waiter:
         waits_for(cluster, "locks/job/", 2)
         with without_descriptors(waiter):
-            ctl(cluster, "delete", "locks/job/holder")
+            ask_cluster(cluster, "delete", "locks/job/holder")
         assert waiter.wait() == 0 and waiter.lines(2)[1:] == ["ran"]
 
 

@@ -13,9 +13,10 @@ from advice import check_advice
 from documents import blocks, section
 from lib.archiver import Archiver, end_of
 from lib.cluster import RAFTKVCTL, run
+from lib.ctl import ctl
 from lib.damage import flip
 from lib.documented import raftkvd
-from lib.scraping import ctl, metrics_of
+from lib.scraping import metrics_of
 from lib.waiting import LIMIT, wait_until
 from lib.writers import Writers
 

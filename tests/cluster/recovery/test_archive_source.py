@@ -9,8 +9,8 @@ from advice import check_advice
 from documents import blocks, commands, form, section
 from lib.archiver import Archiver
 from lib.cluster import RAFTKVCTL, run
+from lib.ctl import ctl
 from lib.documented import Operator, raftkvd
-from lib.scraping import ctl
 from lib.waiting import wait_until
 
 EXAMPLES = [

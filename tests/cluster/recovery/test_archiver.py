@@ -12,10 +12,12 @@ from documents import blocks, section
 from lib.archiver import Archiver, end_of, numbers_in
 from lib.client import Refused
 from lib.cluster import RAFTKVCTL, RAFTKVD, run
+from lib.ctl import ctl
 from lib.damage import flip
-from lib.scraping import ctl, metrics_of
+from lib.scraping import metrics_of
 from lib.secured import ask
-from lib.small_disks import MIB, Disk, needs_mounts, own_mounts
+from lib.small_disks import Disk, needs_mounts, own_mounts
+from lib.values import MIB
 from lib.waiting import LIMIT, wait_until
 
 

@@ -13,17 +13,14 @@ import pytest
 from lib.backup_file import make_backup, read_backup
 from lib.client import Refused
 from lib.cluster import RAFTKVCTL, RAFTKVD, environment, run
+from lib.ctl import ctl
 from lib.fake_node import FakeNode
+from lib.values import MIB
 from lib.waiting import LIMIT, wait_until
 from lib.writers import Writers
 
-MIB = 1 << 20
 BACKUPS_MAX = 2  # src/base/limits.h
 LOCAL, USAGE, INVALID_ARGUMENT, NOT_FOUND, NO_LEADER, TIMEOUT, BUSY = 1, 2, 11, 12, 15, 17, 19
-
-
-def raftkvctl(node, *arguments, **options):
-    return run(RAFTKVCTL, f"--endpoints={node.client_address}", *arguments, **options)
 
 
 def write(node, count, size, prefix=b"old/"):
@@ -58,8 +55,8 @@ def test_a_backup_of_any_node_is_exactly_a_prefix_of_the_writes(cluster, saved):
             wait_until("writes go on", lambda: len(writers.acknowledged) > 50)
             some = set(list(writers.acknowledged)[:50])
             wait_until("the node has some of them", lambda: some & node.contents(writers.prefix + b"/").keys())
-            result = raftkvctl(node, "--output=json", "backup", file)
-            assert raftkvctl(node, "snapshot").returncode == 0
+            result = ctl(node, "--output=json", "backup", file)
+            assert ctl(node, "snapshot").returncode == 0
             many = len(writers.acknowledged)
             wait_until("writes go on", lambda: len(writers.acknowledged) > many)
         finally:
@@ -85,7 +82,7 @@ def test_a_backup_of_any_node_is_exactly_a_prefix_of_the_writes(cluster, saved):
 
 def test_a_backup_goes_to_standard_output_and_is_checked_from_standard_input(cluster):
     node = cluster.nodes[1]
-    result = raftkvctl(node, "backup", "-", text=False)
+    result = ctl(node, "backup", "-", text=False)
     assert result.returncode == 0
     header, _ = read_backup(result.stdout)
     assert result.stderr.startswith(b"index %d, " % header.snapshot.index)
@@ -98,7 +95,7 @@ def test_a_backup_of_a_follower_makes_a_new_cluster(cluster, saved, make_cluster
     write(cluster.leader(), 200, 1000)
     cluster.wait_until_all_are_equal()
     follower = cluster.followers()[0]
-    assert raftkvctl(follower, "backup", file).returncode == 0
+    assert ctl(follower, "backup", file).returncode == 0
     restored = make_cluster(0).make_node()
     result = run(
         RAFTKVD, f"--config={restored.configuration}", f"--restore={file}", restored.name
@@ -110,7 +107,7 @@ def test_a_backup_of_a_follower_makes_a_new_cluster(cluster, saved, make_cluster
 
 def test_damaged_backups_are_refused(cluster, saved):
     file = saved / "backup"
-    assert raftkvctl(cluster.nodes[0], "backup", file).returncode == 0
+    assert ctl(cluster.nodes[0], "backup", file).returncode == 0
     good = file.read_bytes()
     middle = len(good) // 2
     flipped = good[:middle] + bytes([good[middle] ^ 1]) + good[middle + 1 :]
@@ -130,11 +127,11 @@ def test_what_can_not_be_written_or_read_is_said(cluster, saved):
         (saved / "none" / "backup", "No such file or directory"),
         ("/dev/null", "not a regular file"),
     ):
-        result = raftkvctl(node, "backup", path)
+        result = ctl(node, "backup", path)
         assert result.returncode == LOCAL and reason in result.stderr
     result = run(RAFTKVCTL, "check", saved / "none")
     assert result.returncode == LOCAL and "No such file" in result.stderr
-    assert raftkvctl(node, "backup").returncode == USAGE
+    assert ctl(node, "backup").returncode == USAGE
     assert run(RAFTKVCTL, "check").returncode == USAGE
     result = run(RAFTKVCTL, "--endpoints=127.0.0.1:1", "backup", saved / "backup")
     assert result.returncode == LOCAL and "no node could be reached" in result.stderr
@@ -193,10 +190,10 @@ def test_a_client_that_is_stopped_leaves_nothing(cluster, saved):
 
 def cancel_backups(node):
     """Which a client has left open without a word; the node would give them up after a while."""
-    operations = json.loads(raftkvctl(node, "--output=json", "operations").stdout)["operations"]
+    operations = json.loads(ctl(node, "--output=json", "operations").stdout)["operations"]
     for operation in operations:
         if operation["request"] == "backup" and operation["state"] == "running":
-            assert raftkvctl(node, "cancel", operation["token"]).returncode == 0
+            assert ctl(node, "cancel", operation["token"]).returncode == 0
 
 
 def assert_all_are_free(node):
@@ -306,7 +303,7 @@ def test_clients_that_ask_no_more_are_given_up(cluster):
     before = len(node.said())
     with node.client() as client:
         tokens = [client.call("backup").token for _ in range(BACKUPS_MAX)]
-        result = raftkvctl(node, "--timeout=1", "backup", "-")
+        result = ctl(node, "--timeout=1", "backup", "-")
         assert result.returncode == BUSY, result.stderr
     wait_until(
         "they are given up",
@@ -326,7 +323,7 @@ def test_a_node_without_a_state_has_nothing_to_back_up(make_cluster):
     node = cluster.make_node()
     node.start()
     file = cluster.directory / "backup"
-    result = raftkvctl(node, "backup", file)
+    result = ctl(node, "backup", file)
     assert result.returncode == 22 and "raftkvctl: Unavailable: " in result.stderr
     assert not file.exists()
 
@@ -334,7 +331,7 @@ def test_a_node_without_a_state_has_nothing_to_back_up(make_cluster):
 def test_check_shows_when_a_backup_was_taken(cluster, saved):
     file = saved / "backup"
     before = int(time.time())
-    result = raftkvctl(cluster.followers()[0], "backup", "--require-leader", file)
+    result = ctl(cluster.followers()[0], "backup", "--require-leader", file)
     assert (result.returncode, result.stderr) == (0, "")
     shown = json.loads(run(RAFTKVCTL, "--output=json", "check", file).stdout)
     assert before - 1 <= datetime.fromisoformat(shown["taken"]).timestamp() <= time.time() and not shown["stale"]
@@ -358,7 +355,7 @@ def test_a_backup_without_a_leader_warns_or_fails(make_cluster):
         assert run(RAFTKVCTL, "check", file).stdout.endswith(", possibly stale\n")
         result = run(RAFTKVCTL, *way, "backup", "--stale", file)
         assert result.stdout.endswith(", possibly stale\n") and result.stderr == ""
-    assert raftkvctl(node, "backup", "--stale", "--require-leader", file).returncode == USAGE
+    assert ctl(node, "backup", "--stale", "--require-leader", file).returncode == USAGE
 
 
 class LaggingNode(FakeNode):

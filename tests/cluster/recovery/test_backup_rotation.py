@@ -10,7 +10,8 @@ from documents import REPOSITORY
 from lib.cluster import RAFTKVCTL, run
 from lib.scraping import metrics_of
 from lib.secured import ask
-from lib.small_disks import MIB, needs_mounts, own_disk
+from lib.small_disks import needs_mounts, own_disk
+from lib.values import MIB
 from lib.waiting import wait_until
 
 UNIT = (REPOSITORY / "systemd/raftkv-backup@.service.in").read_text()

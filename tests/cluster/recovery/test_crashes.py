@@ -6,10 +6,9 @@ import time
 import pytest
 
 from lib.client import Refused
+from lib.values import MIB
 from lib.waiting import PATIENT, wait_until
 from lib.writers import Writers, assert_nothing_is_lost
-
-MIB = 1 << 20
 
 
 def test_nothing_acknowledged_is_lost_when_the_leader_is_killed_under_ten_writers(make_cluster):

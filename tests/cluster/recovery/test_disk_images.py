@@ -9,13 +9,13 @@ from pathlib import Path
 import pytest
 
 from lib.cluster import RAFTKVD, run
+from lib.ctl import ctl
 from lib.damage import FINISHED, lose_keys, lose_log, wait_until_flushed
 from lib.etcd_command import Member, initial_cluster
 from lib.faults import FAILING_DISK, needs_preload
 from lib.machines import form_cluster, stop
 from lib.protocol import raftkv
 from lib.releases import WITH_REPAIRS, build_release
-from lib.scraping import ctl
 from lib.secured import says
 from lib.small_disks import needs_mounts
 from lib.waiting import wait_until

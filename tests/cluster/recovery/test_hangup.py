@@ -7,8 +7,8 @@ import pytest
 
 from lib.archiver import Archiver
 from lib.cluster import RAFTKVCTL, environment
+from lib.ctl import ctl
 from lib.processes import start_child
-from lib.scraping import ctl
 from lib.waiting import LIMIT, wait_until
 
 

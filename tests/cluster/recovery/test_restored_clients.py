@@ -8,7 +8,7 @@ from lib.archiver import Archiver
 from lib.cluster import RAFTKVCTL
 from lib.console import Console
 from lib.documented import raftkvd
-from lib.locks import Program, ctl, endpoints, queue, waits_for
+from lib.locks import Program, ask_cluster, endpoints, queue, waits_for
 from lib.protocol import raftkv
 from lib.pulling import Site
 from lib.relay import PASS, Relay
@@ -37,7 +37,7 @@ class Store:
             self.archiver.wait_until_it_has(self.cluster.put(self.node, b"saved", b"").revision)
             self.archiver.stop()
         else:
-            assert ctl(self.cluster, "backup", self.saved).returncode == 0
+            assert ask_cluster(self.cluster, "backup", self.saved).returncode == 0
 
     def restore(self):
         self.node.kill()
@@ -67,7 +67,7 @@ def test_a_released_lock_that_is_restored_does_not_block_its_queue(store, afterw
         assert program.next("session") == program.next("lock") == "ok"
         store.save()
         if afterwards == "broken":
-            ctl(store.cluster, "delete", "--prefix=locks/")
+            ask_cluster(store.cluster, "delete", "--prefix=locks/")
             assert program.next("lock").startswith("failed NotFound")
         program.send("unlock")
         waits_for(store.cluster, "locks/", 0)
@@ -120,7 +120,7 @@ def test_a_registration_owns_its_key_again(store, has_new_lease):
         assert program.next("registration").startswith("active")
         store.save()
         if has_new_lease:
-            ctl(store.cluster, "delete", "service")
+            ask_cluster(store.cluster, "delete", "service")
             assert [program.next("registration").split()[0] for _ in range(2)] == ["inactive", "active"]
         last = store.cluster.put(store.node, b"lost", b"").revision
         store.restore()
@@ -152,8 +152,8 @@ def test_a_pull_whose_command_ran_during_the_backup_reports_and_follows(store, d
     command = f"while test -e {hold}; do touch {busy}; sleep 0.1; done"
 
     def is_current():
-        ctl(store.cluster, "rollout", "--retry", site.prefix)
-        return " current\n" in ctl(store.cluster, "rollout", site.prefix).stdout
+        ask_cluster(store.cluster, "rollout", "--retry", site.prefix)
+        return " current\n" in ask_cluster(store.cluster, "rollout", site.prefix).stdout
 
     site.push({"file": "first"})
     with site.following(*options, "--", "sh", "-c", command):

@@ -5,7 +5,8 @@ import time
 import pytest
 
 from lib.archiver import Archiver, end_of
-from lib.cluster import BUILD, RAFTKVCTL, run
+from lib.cluster import BUILD
+from lib.ctl import ctl
 from lib.scraping import metrics_of
 from lib.waiting import wait_until
 
@@ -46,10 +47,6 @@ def restart(node, clock):
 
 def where(node):
     return f"--endpoints={node.client_address}"
-
-
-def ctl(node, *words, **options):
-    return run(RAFTKVCTL, where(node), *words, **options)
 
 
 def put(node, value):

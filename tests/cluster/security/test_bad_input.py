@@ -13,9 +13,9 @@ from lib.client import Client, Refused
 from lib.cluster import free_port
 from lib.fake_member import answer_to, checked_frame, hello
 from lib.protocol import peer, raftkv
+from lib.values import MIB
 from lib.waiting import SANITIZED, wait_until
 
-MIB = 1 << 20
 VALUE_MAX = 4 * MIB
 FRAME_MAX = 8 * MIB + (64 << 10)
 

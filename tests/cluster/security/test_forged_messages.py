@@ -5,9 +5,9 @@ import random
 
 from lib.fake_member import FakeMember
 from lib.protocol import peer, raftkv
+from lib.values import MIB
 from lib.waiting import SANITIZED
 
-MIB = 1 << 20
 MESSAGES = 600
 
 

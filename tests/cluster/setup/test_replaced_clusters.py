@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from lib.cluster import RAFTKVCTL, run
+from lib.ctl import ctl
 from lib.machines import add_user, form_cluster, purge, refusal, set_up, stop, write
 from lib.releases import build_release
 from lib.residents import REFUSAL, Archiver, Reader
@@ -152,10 +153,6 @@ def test_release_0_6_works_beside_the_list_and_an_upgraded_member_learns_it(netw
     stop(first)
     first.launch(first.name)
     first.ok("put", "key", "value")
-
-
-def ctl(node, *words, **options):
-    return run(RAFTKVCTL, f"--endpoints={node.client_address}", *words, **options)
 
 
 @pytest.mark.parametrize("tool", ["restore", "recover"])

@@ -5,7 +5,8 @@ import subprocess
 
 import pytest
 
-from lib.small_disks import MIB, needs_mounts, own_disk
+from lib.small_disks import needs_mounts, own_disk
+from lib.values import MIB
 from lib.waiting import wait_until
 
 

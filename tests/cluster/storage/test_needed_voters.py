@@ -7,11 +7,10 @@ import pytest
 
 from lib.client import Refused
 from lib.cluster import RAFTKVD, run
+from lib.ctl import ctl
 from lib.damage import FINISHED, PAGE, flip, largest, lose_keys, wait_until_flushed
-from lib.scraping import ctl
 from lib.secured import says
-from lib.small_disks import MIB
-from lib.values import random_value
+from lib.values import MIB, random_value
 from lib.waiting import PATIENT, wait_until
 from lib.writers import Writers, assert_nothing_is_lost
 

@@ -3,9 +3,9 @@
 import pytest
 
 from lib.client import Refused
+from lib.ctl import ctl
 from lib.damage import FINISHED, largest, lose_keys, wait_until_flushed
 from lib.faults import FAILING_DISK, alarms, needs_preload, restart_with_fault
-from lib.scraping import ctl
 from lib.secured import says
 from lib.waiting import wait_until
 

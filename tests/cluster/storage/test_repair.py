@@ -7,16 +7,17 @@ import shutil
 import pytest
 
 from lib.client import Refused
+from lib.ctl import ctl
 from lib.damage import FINISHED, FRAGILE, PAGE, damage_unnoticed, flip, largest, lose_keys, lose_log
 from lib.damage import wait_until_flushed
 from lib.documented import raftkvd
 from lib.faults import damaged_member_behind_proxy, needs_preload, restart_with_fault
 from lib.protocol import raftkv
 from lib.releases import FROM_0_3, build_release
-from lib.scraping import ctl, metrics_of, numbers
+from lib.scraping import metrics_of, numbers
 from lib.secured import says
-from lib.small_disks import MIB, needs_mounts, own_disk
-from lib.values import random_value
+from lib.small_disks import needs_mounts, own_disk
+from lib.values import MIB, random_value
 from lib.waiting import PATIENT, wait_until
 from lib.writers import Writers, assert_nothing_is_lost
 

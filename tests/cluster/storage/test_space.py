@@ -7,7 +7,8 @@ import pytest
 
 from lib.client import Refused
 from lib.cluster import RAFTKVCTL, run
-from lib.small_disks import MIB, Disk, needs_mounts, own_disk, own_mounts
+from lib.small_disks import Disk, needs_mounts, own_disk, own_mounts
+from lib.values import MIB
 from lib.waiting import wait_until
 from lib.writers import Writers, assert_nothing_is_lost
 

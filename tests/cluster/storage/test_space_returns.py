@@ -5,8 +5,8 @@ import itertools
 import pytest
 
 from lib.client import Refused
-from lib.small_disks import MIB, needs_mounts, own_disk
-from lib.values import random_value
+from lib.small_disks import needs_mounts, own_disk
+from lib.values import MIB, random_value
 from lib.waiting import PATIENT, wait_until
 
 pytestmark = needs_mounts

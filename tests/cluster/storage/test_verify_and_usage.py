@@ -6,7 +6,8 @@ from functools import partial
 import pytest
 
 from documents import blocks, commands, section
-from lib.cluster import RAFTKVCTL, run
+from lib.cluster import RAFTKVCTL
+from lib.ctl import ctl
 from lib.damage import FRAGILE, damage_unnoticed
 from lib.secured import reload, says
 from lib.terminal import Terminal
@@ -14,11 +15,6 @@ from lib.waiting import LIMIT, PATIENT, wait_until
 from lib.writers import Writers
 
 DIFFERS, UNCHECKED = 6, 7
-
-
-def ctl(node, *words, bus=False):
-    where = [f"--bus={node.bus.address}", f"--node={node.name}"]
-    return run(RAFTKVCTL, *(where if bus else [f"--endpoints={node.client_address}"]), *words)
 
 
 def verify(node, status=0, **options):

@@ -16,7 +16,8 @@ from lib.cluster import RAFTKVD, Node, make_directory, run
 from lib.faults import FAILING_DISK
 from lib.protocol import raftkv
 from lib.releases import LAST_0_1, REPOSITORY, build_release
-from lib.small_disks import MIB, needs_mounts, own_disk
+from lib.small_disks import needs_mounts, own_disk
+from lib.values import MIB
 from lib.waiting import LIMIT, wait_until
 from lib.watching import Ended, Watch
 

@@ -13,6 +13,7 @@ from google.protobuf.descriptor_pb2 import FileDescriptorSet
 from lib.archiver import Archiver
 from lib.client import Refused
 from lib.cluster import BUILD, RAFTKVCTL, RAFTKVD, free_port, run
+from lib.ctl import ctl
 from lib.protocol import raftkv
 from lib.real_etcd import RealEtcd
 from lib.releases import FROM_0_3, LAST_0_1, LATEST, OLDEST, RELEASE_0_2, RELEASES, REPOSITORY, build_release
@@ -30,10 +31,6 @@ def daemon_of(release):
 
 def client_of(release):
     return build_release(release) / "src/client/raftkvctl"
-
-
-def ctl(node, *words, program=RAFTKVCTL):
-    return run(program, f"--endpoints={node.client_address}", *words)
 
 
 def restart_as(node, program):
