@@ -52,9 +52,12 @@ static bool was_set_back(const struct node *node, const struct identity *from) {
     uint64_t match, contact;
     struct member_view view;
 
+    if (from->start_term == 0 && from->start_index == 0)
+        return false; /* the member does not report its log */
     member_get_view(node->member, &view);
-    return (from->start_term != 0 || from->start_index != 0) && from->start_term <= view.term &&
-           member_progress(node->member, from->member_id, &match, &contact) &&
+    if (from->start_term > view.term)
+        return false; /* a later leader may have shortened its log */
+    return member_progress(node->member, from->member_id, &match, &contact) &&
            from->start_index < match;
 }
 
@@ -285,11 +288,13 @@ static void answered(void *data, const struct identity *there, const struct fail
 uint64_t copies_deadline(const struct node *node) {
     const struct copies *copies = &node->peers->copies;
 
-    if (copies->asking || member_is_restricted(node->member, RESTRICTION_IS_COPY) ||
-        node->stopping ||
-        (!member_is_restricted(node->member, RESTRICTION_MAY_BE_COPY) &&
-         !node->peers->announcement.misplaced))
+    if (copies->asking || node->stopping)
         return UINT64_MAX;
+    if (member_is_restricted(node->member, RESTRICTION_IS_COPY))
+        return UINT64_MAX; /* the question is settled */
+    if (!member_is_restricted(node->member, RESTRICTION_MAY_BE_COPY) &&
+        !node->peers->announcement.misplaced)
+        return UINT64_MAX; /* nothing suggests that this node is a copy */
     return copies->ask_at;
 }
 

@@ -72,10 +72,15 @@ bool repair_replies_is_outdated(struct node *node, const struct identity *from) 
         configuration_find_name(member_configuration(node->member), from->name);
     const struct known_member *known = server ? known_find(node, server->id) : NULL;
 
-    return server && continues(server, from->member_id) && node_can_spare(node, server->id) &&
-           strcmp(server->peer_address, from->peer_address) == 0 &&
-           (!known || strcmp(known->peer_address, from->peer_address) == 0) &&
-           !member_is_answering(node->member, server->id) && !repair_replies_find_older(node);
+    if (!server || !continues(server, from->member_id))
+        return false; /* the node is not this member */
+    if (strcmp(server->peer_address, from->peer_address) != 0)
+        return false; /* the member is listed at another address */
+    if (known && strcmp(known->peer_address, from->peer_address) != 0)
+        return false; /* the member has last run at another address */
+    if (member_is_answering(node->member, server->id))
+        return false; /* the member still works */
+    return node_can_spare(node, server->id) && !repair_replies_find_older(node);
 }
 
 static int check_claim(const struct node *node, const struct server *server,
@@ -269,9 +274,10 @@ static int check_turn(struct node *node, const struct server *damaged, struct fa
         bool has_turn =
             strcmp(replies->turn, other->name) == 0 && node_now(node) < replies->turn_until;
 
-        if (other != damaged &&
-            (member_is_promoting(node->member, other) || (impairments & IMPAIRMENT_REPAIRING) ||
-             (has_turn && !has_returned(node, other->id))))
+        if (other == damaged)
+            continue;
+        if (member_is_promoting(node->member, other) || (impairments & IMPAIRMENT_REPAIRING) ||
+            (has_turn && !has_returned(node, other->id)))
             return failure_set(failure, ERROR_BUSY,
                                "Waiting until member %s has caught up, or is removed.",
                                other->name);
@@ -389,9 +395,11 @@ static bool is_settled(struct node *node, const struct server *server,
                        const struct identity *from) {
     struct failure ignored;
 
-    return server && server->id == from->member_id &&
-           server_is_at(server, from->peer_address, from->client_address) &&
-           (from == &node->identity || admission_check_identity(node, from, &ignored) == 0);
+    if (!server || server->id != from->member_id)
+        return false; /* it has been removed */
+    if (!server_is_at(server, from->peer_address, from->client_address))
+        return false; /* it has moved */
+    return from == &node->identity || admission_check_identity(node, from, &ignored) == 0;
 }
 
 bool repair_replies_answer(struct node *node, const struct identity *from,

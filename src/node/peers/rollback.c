@@ -288,14 +288,21 @@ static void log_missing(struct node *node, const char *name) {
 
 static void ask_next(struct node *node);
 
+static bool is_survey_obsolete(struct node *node, const struct identity *there) {
+    if (node->stopping || has_leader(node))
+        return true;
+    if (there && there->standing.accepted)
+        return true; /* the cluster has accepted that voter's log */
+    return node->peers->rollback.survey.version != member_peers_version(node->member);
+}
+
 static void answered(void *data, const struct identity *there, const struct failure *failure) {
     struct node *node = data;
     struct survey *survey = &node->peers->rollback.survey;
     struct failure ignored;
 
     (void)failure;
-    if (node->stopping || has_leader(node) || (there && there->standing.accepted) ||
-        survey->version != member_peers_version(node->member)) {
+    if (is_survey_obsolete(node, there)) {
         end_survey(node);
     } else if (there && there->member_id == survey->asked.id &&
                there->cluster_id == node->identity.cluster_id && there->protocol >= PROTOCOL_V8) {

@@ -234,10 +234,12 @@ static bool is_other_history(const struct node *node, const struct witness *witn
                              const struct log_relation *relation) {
     if (relation->contradicts)
         return true;
-    return relation->is_far_ahead && node->identity.standing.accepted &&
-           relation->committed.term > node->identity.standing.last_term + STANDING_TERMS_MAX / 2 &&
-           (node_is_only_voter(node) ||
-            node_now(node) >= witness->met_at + node->peers->announcement.patience);
+    if (!relation->is_far_ahead || !node->identity.standing.accepted)
+        return false;
+    if (relation->committed.term <= node->identity.standing.last_term + STANDING_TERMS_MAX / 2)
+        return false; /* too few terms lie between the two logs */
+    return node_is_only_voter(node) ||
+           node_now(node) >= witness->met_at + node->peers->announcement.patience;
 }
 
 /* It can help to elect no one, and its list says nothing about which voters still exist. */

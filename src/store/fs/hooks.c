@@ -41,6 +41,10 @@ static int library_seek(int fd, off_t offset, int whence) {
     return gather_seek(offset) || lseek(fd, offset, whence) >= 0 ? 0 : errno;
 }
 
+static bool library_would_retry(int error) {
+    return error == EINTR || error == EAGAIN || error == EBUSY || error == EIO;
+}
+
 /* Takes space from the ballast, and otherwise retries as the library does without a hook. */
 static ssize_t library_write(int fd, const void *data, size_t size) {
     int tries = 100;
@@ -52,9 +56,9 @@ static ssize_t library_write(int fd, const void *data, size_t size) {
 
         if (n >= 0)
             done += (size_t)n;
-        else if (!store_finds_space(fd) &&
-                 ((errno != EINTR && errno != EAGAIN && errno != EBUSY && errno != EIO) ||
-                  --tries == 0))
+        else if (store_finds_space(fd))
+            continue;
+        else if (!library_would_retry(errno) || --tries == 0)
             return -1;
     }
     return (ssize_t)size;
