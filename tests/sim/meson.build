@@ -132,7 +132,7 @@ scenarios = {
   'quotas': {'seeds': 10},
   'rare_moments': {'seeds': 12},
   'remaining_voters': {'seeds': 8},
-  'repairs': {'seeds': 20, 'sources': ['needed_voters.c', 'rollbacks.c']},
+  'repairs': {'seeds': 20, 'sources': ['scenarios/needed_voters.c', 'scenarios/rollbacks.c']},
   'reservations': {'seeds': 20},
   'restored_start': {'seeds': 20},
   'retention': {'seeds': 10},
@@ -144,7 +144,8 @@ scenarios = {
   'slow_links': {'seeds': 12},
 }
 foreach name, row : scenarios
-  scenario = executable('test_' + name, [name + '.c', row.get('sources', [])], objects: defect_objects[name], kwargs: scenario_options)
+  sources = ['scenarios' / name + '.c', row.get('sources', [])]
+  scenario = executable('test_' + name, sources, objects: defect_objects[name], kwargs: scenario_options)
   test(name.replace('_', '-'), scenario, args: ['1', row['seeds'].to_string()], suite: ['sim', 'scenario'], timeout: 300)
   foreach defect : defects_of[name]
     seeds = [defect['seed'], (defect['seed'].to_int() + search_seeds).to_string()]
