@@ -144,10 +144,11 @@ def test_an_upgrade_leaves_a_node_running_that_would_not_start_again(host):
     drop_in = "/etc/raftkv/invalid.conf.d/history.conf"
     host.write(drop_in, "[Raft]\nHistorySec=one week\n")
     needrestart = "do '/etc/needrestart/conf.d/raftkv.conf'; print grep { $ARGV[0] =~ $_ } keys %{$nrconf{override_rc}}"
-    assert [bool(host.run("perl", "-e", needrestart, node.unit)) for node in (valid, invalid)] == [False, True]
 
     for fault, reason in ("644", "history.conf:2: HistorySec=one week is invalid"), ("600", ""):
         host.run("chmod", fault, drop_in)
+        only_listed = [bool(host.run("perl", "-e", needrestart, node.unit)) for node in (valid, invalid)]
+        assert only_listed == [False, True]
         before = [valid.show("MainPID"), invalid.show("MainPID")]
         said = host.complete("dpkg-reconfigure", "raftkv").stderr
         assert valid.show("MainPID") not in (before[0], "0") and invalid.show("MainPID") == before[1]
