@@ -112,6 +112,11 @@ class Scripts(unittest.TestCase):
         self.assertIn(" meson ", said)
         self.assertRegex(call, r"^sudo --preserve-env=\S*,http_proxy deps build$")
 
+    def test_the_first_commands_install_no_other_system_bus(self):
+        command = [REPOSITORY / "scripts/deps", "--list", "quickstart", "demo", "short"]
+        listed = subprocess.check_output(command, text=True)
+        self.assertEqual(re.findall(r"^dbus.*", listed, re.MULTILINE), ["dbus-daemon"])
+
     def test_a_wrong_suite_is_refused_before_anything_is_installed(self):
         for word in "bogus", "demo", "-k":
             result = subprocess.run(["sh", REPOSITORY / "scripts/test", word], capture_output=True, text=True)
