@@ -16,6 +16,9 @@
       resumes without missing a change, or ends if the node no longer retains the changes. If the bus's policy does not
       let the node query the unread data, the connection's watches end with Unavailable after about 8 MiB of signals.
 
+      dbus-broker drops signals without notice while other programs of your account have used up its quota, which is 512 MiB
+      of unread messages by default. A watch over TCP is not affected.
+
       Any local account can send a signal to your connection. So check that the sender of a signal is the node's unique
       name, as GLib's proxies do, and that the sender of NameOwnerChanged is org.freedesktop.DBus. A match rule of sd-bus
       with a well-known sender does not check this.

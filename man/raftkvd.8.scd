@@ -38,6 +38,7 @@ to the leader's _AllowJoin=_), or waits. While it waits, requests for data fail 
 To run a node as a service, use *systemctl enable --now raftkv@NAME*. The unit runs as the user raftkv and restarts the
 node after a failure, with no limit on the attempts. Its watchdog terminates the node if the event loop or the disk
 hangs for 30 seconds. *systemctl stop raftkv.target* stops all nodes on the machine, and *systemctl reload raftkv.target* reloads them, but reports no failure.
+Neither command waits for the nodes. To wait until they have stopped, use *systemctl stop 'raftkv@\*'*.
 
 A unit with *After=raftkv.target* starts when each enabled node is ready or has failed to start. A ready node may not have a leader yet.
 *systemctl clean --what=state raftkv@NAME* deletes that node's data directory. No *systemctl clean* deletes anything in _/etc/raftkv_.
