@@ -65,11 +65,19 @@ static bool is_awaited(const struct rollout_entry *other, const struct rollout_e
     return other->report.place != PLACE_LAST && other->report.state != MACHINE_DENIED;
 }
 
+/* Whether the rollout of `version` may have stopped. There is only one trial key, so the trial of a
+ * fix hides the stop of an earlier version. A pull records a completed version before it writes
+ * that key, unless it runs release 0.8.0, whose reports have no ID. */
+static bool may_have_stopped(const struct rollout *rollout, struct version_id version) {
+    const struct rollout_report *trial = &rollout->trials[TRIAL_VERSION].report;
+
+    return *trial->id.text || version_equal(version, trial->wanted);
+}
+
 static bool holds_completed(const struct rollout *rollout, const struct rollout_entry *holder) {
     struct version_id held = holder->report.held;
 
-    if (!takes_turns(holder) || !*held.text ||
-        version_equal(held, rollout->trials[TRIAL_VERSION].report.wanted))
+    if (!takes_turns(holder) || !*held.text || may_have_stopped(rollout, held))
         return false;
     /* A machine that was offline may come back with outdated files. Their version must not replace
      * a newer one that is already recorded as completed. */

@@ -495,6 +495,24 @@ def test_a_machine_whose_pull_has_started_later_still_has_to_try_the_version(fle
     fleet.wait_for_states(a="current", b="current")
 
 
+def test_a_failed_fix_does_not_complete_the_stopped_version_while_the_others_are_off(fleet):
+    machines = fleet.start("ab", IN_TURN)
+    wait_until("the first version is completed", lambda: fleet.records("completed"))
+    first = fleet.completed()
+    fleet.deploy("slow")
+    taker = first_taker(fleet, "slow")
+    (other,) = set(machines) - {taker}
+    other.broken.with_suffix(".stumbles").touch()
+    fleet.release("slow")
+    wait_until("the version stops", lambda: "has stopped at" in other.said())
+    other.stop()
+    push = fleet.deploy("bad", "--wait", status=INCOMPLETE)
+    wait_until("it has had another turn", lambda: "has stopped at" in taker.said())
+    assert fleet.completed() == first
+    fleet.undo(push)
+    wait_until("the first version is back", lambda: taker.version() == "first")
+
+
 def test_a_pull_without_turns_completes_no_version(fleet):
     (careful,) = fleet.start("a", IN_TURN)
     careful.stop()
