@@ -44,6 +44,7 @@ The error names the files to delete if you want to go back. *libraftkv*(3) says 
 
 If no endpoint is set, *raftkvctl* connects to 127.0.0.1:4711. If nothing listens there and _/etc/raftkv_ configures exactly one
 node, it connects to that node's address instead. It never chooses among several nodes, except for the one at 127.0.0.1:4711.
+If several are configured for that address, it takes the one that is on the system bus.
 It skips invalid lines in a node's files, and names the first one if it cannot connect. Beside a node that is in use, a file counts as
 another node only if that node has data, a certificate or a client port of its own.
 

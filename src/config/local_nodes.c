@@ -115,6 +115,14 @@ static size_t drop_strays(struct local_node *nodes, size_t count) {
     return count;
 }
 
+static bool is_of_node(const struct dirent *file, const char *name) {
+    if (file->d_type == DT_FIFO) /* opening it would block */
+        return false;
+    if (strcmp(file->d_name, CONFIG_CLIENT_FILE) == 0)
+        return local_node_is_named_client();
+    return member_name_valid(name);
+}
+
 size_t local_nodes_list_all(struct local_node **ret) {
     struct dirent **entries = NULL;
     int files = config_list_files(CONFIG_DIRECTORY, &entries);
@@ -125,8 +133,7 @@ size_t local_nodes_list_all(struct local_node **ret) {
         const char *file = entries[i]->d_name;
         _cleanup_free_ char *name = xasprintf("%.*s", (int)(strlen(file) - strlen(".conf")), file);
 
-        if (member_name_valid(name) &&
-            (strcmp(file, CONFIG_CLIENT_FILE) != 0 || local_node_is_named_client()))
+        if (is_of_node(entries[i], name))
             read_node(name, &nodes[count++]);
         free(entries[i]);
     }

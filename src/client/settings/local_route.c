@@ -66,6 +66,23 @@ static int rank(const struct local_node *node) {
     return node->error.code == ERROR_OK ? 2 : 1;
 }
 
+/* Of several nodes that are configured for the default endpoint, only one can be running there. */
+static const struct local_node *find_running(const struct local_node *nodes, size_t count,
+                                             int best_rank) {
+    const struct local_node *running = NULL;
+
+    for (size_t i = 0; i < count; i++) {
+        if (rank(&nodes[i]) != best_rank || nodes[i].is_rehearsal)
+            continue;
+        if (bus_probe(BUS, nodes[i].name, BUS_PROBE_MS) == BUS_ABSENT)
+            continue;
+        if (running)
+            return NULL;
+        running = &nodes[i];
+    }
+    return running;
+}
+
 /* The node of the default endpoint, or else the only one. NULL if there is no such node. */
 static const struct local_node *choose_node(const struct local_node *nodes, size_t count) {
     const struct local_node *chosen = NULL;
@@ -77,7 +94,7 @@ static const struct local_node *choose_node(const struct local_node *nodes, size
         chosen = rank(&nodes[i]) > best ? &nodes[i] : NULL;
         best = rank(&nodes[i]);
     }
-    return chosen;
+    return chosen || best <= 0 ? chosen : find_running(nodes, count, best);
 }
 
 static bool can_access(const char *directory, const char *name, int mode) {

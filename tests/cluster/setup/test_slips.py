@@ -69,6 +69,21 @@ def test_an_invalid_or_unrelated_file_does_not_keep_root_from_the_node(members, 
             path.unlink()
 
 
+def test_a_pipe_or_a_stopped_node_with_the_same_port_does_not_keep_root_from_the_node(members):
+    joined = members[1]
+    pipe, data = joined.etc / "pipe.conf", joined.data / "second"
+    os.mkfifo(pipe)
+    second = write(joined.etc / "second.conf", "[Node]", "Bootstrap=yes")
+    data.mkdir()  # as after a start that has failed on the port
+    try:
+        assert joined.ok("whoami")["administers"]
+        assert joined.ctl("lock", "job", "--", "true").returncode == 0
+    finally:
+        pipe.unlink()
+        second.unlink()
+        data.rmdir()
+
+
 def test_an_invalid_file_that_hides_the_address_is_named(members):
     odd = members[2]
     file = odd.etc / "db-3.conf"
