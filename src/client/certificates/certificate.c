@@ -45,30 +45,38 @@ int certificate_key_save(struct certificate_task *task, const char *directory,
                                   &task->failure);
 }
 
-int certificate_save(struct certificate_task *task, const char *directory, X509 *certificate,
-                     STACK_OF(X509) * between, const struct trust *trust, bool replace) {
-    _cleanup_(certificate_summary_deinit) struct certificate_summary summary;
+static int save_trust(struct certificate_task *task, const char *directory,
+                      enum certificate_kind kind, const struct trust *trust) {
+    return authorities_add(directory, kind, trust->authorities, &task->failure)
+               ?: crls_add(directory, kind, trust->crls, &task->failure);
+}
+
+static int save_chain(struct certificate_task *task, const char *directory,
+                      const struct identity *identity, X509 *certificate, STACK_OF(X509) * between,
+                      bool replace) {
     _cleanup_free_ char *path = certificate_path(directory, FILE_CERTIFICATE);
     _cleanup_(buffer_deinit) struct buffer text = BUFFER_NULL;
-    enum certificate_kind kind;
     int r;
 
-    certificate_summarize(certificate, &summary);
-    kind = summary.identity.kind;
-    r = authorities_add(directory, kind, trust->authorities, &task->failure);
-    if (r == 0)
-        r = crls_add(directory, kind, trust->crls, &task->failure);
-    if (r != 0)
-        return r;
     certificate_to_pem(certificate, &text);
     for (int i = 0; i < sk_X509_num(between); i++)
         certificate_to_pem(sk_X509_value(between, i), &text);
-    r = certificate_file_write(directory, FILE_CERTIFICATE, kind, &text, replace, &task->failure);
+    r = certificate_file_write(directory, FILE_CERTIFICATE, identity->kind, &text, replace,
+                               &task->failure);
     if (r == 0 && certificate_is_of_node(certificate) && !task->arguments->directory)
-        r = certificate_directory_link(summary.identity.name, &task->failure);
+        r = certificate_directory_link(identity->name, &task->failure);
     if (r == 0)
         certificate_show(&task->invocation->output, path, certificate);
     return r;
+}
+
+int certificate_save(struct certificate_task *task, const char *directory, X509 *certificate,
+                     STACK_OF(X509) * between, const struct trust *trust, bool replace) {
+    _cleanup_(certificate_summary_deinit) struct certificate_summary summary;
+
+    certificate_summarize(certificate, &summary);
+    return save_trust(task, directory, summary.identity.kind, trust)
+               ?: save_chain(task, directory, &summary.identity, certificate, between, replace);
 }
 
 /* ---- authority ---- */
@@ -113,7 +121,8 @@ static int64_t lifetime_for(const struct arguments *arguments, const struct iden
     return (int64_t)(options.lifetime_ms / 1000);
 }
 
-/* `old` is the certificate to renew, or NULL. */
+/* `old` is the certificate to renew. If it is NULL, the key is new. A new key makes the previous
+ * certificate useless, so it is saved as late as possible. */
 static int sign_and_save(struct certificate_task *task, struct issuer *issuer,
                          const struct identity *identity, const char *directory, EVP_PKEY *key,
                          const X509 *old) {
@@ -124,8 +133,11 @@ static int sign_and_save(struct certificate_task *task, struct issuer *issuer,
     bool replace = old || task->arguments->force;
     int r = issuer_sign(issuer, identity, key, &terms, &certificate, &task->failure);
 
-    return r != 0 ? r
-                  : certificate_save(task, directory, certificate, NULL, &issuer->trust, replace);
+    if (r == 0)
+        r = save_trust(task, directory, identity->kind, &issuer->trust);
+    if (r == 0 && !old)
+        r = certificate_key_save(task, directory, FILE_KEY, identity->kind, key);
+    return r != 0 ? r : save_chain(task, directory, identity, certificate, NULL, replace);
 }
 
 static int make_for(struct certificate_task *task, enum certificate_kind kind) {
@@ -141,11 +153,10 @@ static int make_for(struct certificate_task *task, enum certificate_kind kind) {
     if (r == 0)
         r = issuer_open(&issuer, authority_directory(arguments), &task->failure);
     if (r == 0 && !arguments->force)
-        r = certificate_file_refuse(directory, FILE_CERTIFICATE, &task->failure);
+        r = certificate_file_refuse(directory, FILE_CERTIFICATE, &task->failure)
+                ?: certificate_file_refuse(directory, FILE_KEY, &task->failure);
     if (r == 0)
         r = certificate_key_new(&key, &task->failure);
-    if (r == 0)
-        r = certificate_key_save(task, directory, FILE_KEY, kind, key);
     if (r != 0)
         return r;
     return sign_and_save(task, &issuer, &identity, directory, key, NULL);

@@ -89,6 +89,17 @@ def test_nothing_is_replaced_without_force(tmp_path, authority):
     assert public_key(tmp_path / "nodeA") != before
 
 
+@pytest.mark.parametrize("damaged", ["ca.crt", "ca.crl"])
+def test_a_failed_replacement_keeps_the_working_key(tmp_path, authority, damaged):
+    node = tmp_path / "nodeA"
+    words = ["node", "nodeA", authority, f"--directory={node}"]
+    certificate(*words)
+    before = public_key(node)
+    (node / damaged).write_text("-----BEGIN CERTIFICATE-----\nMIIB\n")
+    assert damaged in certificate(*words, "--force", status=11)
+    assert public_key(node) == before
+
+
 def test_a_key_can_stay_where_it_was_made(tmp_path, authority):
     place = f"--directory={tmp_path}/nodeB"
     request = certificate("request", "node", "nodeB", "--address=db2", place)
