@@ -124,6 +124,11 @@ async def revoke(driver: Driver, lease: int) -> bool:
     return False
 
 
+def allows_waiting(exception: BaseException | None) -> bool:
+    """Whether a block that ends with this exception waits for its release. Ctrl-C and cancellation do not."""
+    return exception is None or isinstance(exception, (Exception, SystemExit))
+
+
 async def release(handle: Handle, get_lease: Callable[[], int], wait: bool = True) -> None:
     """Closes a lock or registration. The library revokes its lease in the background; a second request
     shows when the key is gone, so that the program can exit."""

@@ -15,7 +15,7 @@ from functools import partial
 from queue import Empty, SimpleQueue
 from typing import Any, Self
 
-from ._calls import Call, release
+from ._calls import Call, allows_waiting, release
 from ._driver import Driver, Handle, finish
 from ._drivers import Drivers
 from ._errors import Closed, CompareFailed, Error, LockLost, LockTaken, NotFound, Timeout, error_of
@@ -312,8 +312,7 @@ class BaseLock:
             if isinstance(exception, CompareFailed) and not handle.loss:
                 await handle.look_for_loss()
             self._driver.query(handle.leave)
-            wait = not handle.loss and (exception is None or isinstance(exception, (Exception, SystemExit)))
-            await release(handle, handle.lease, wait)
+            await release(handle, handle.lease, not handle.loss and allows_waiting(exception))
         except Closed as error:
             return None if self._driver.is_inherited() else handle.loss or f"{self._claim} is lost. {error}"
         finally:

@@ -3,7 +3,7 @@
 import logging
 from typing import Self
 
-from ._calls import release
+from ._calls import allows_waiting, release
 from ._driver import Driver, Handle, finish
 from ._errors import Closed, Timeout, TooLarge, error_of
 from ._library import Callback, argument, lib
@@ -62,9 +62,10 @@ class RegistrationHandle(Handle):
         if not self.ready or not isinstance(self.error, Closed):
             super().check()
 
-    async def leave(self, exception: object = None) -> None:
-        await release(self, lambda: int(lib.raftkv_registration_lease(self.pointer)), wait=not exception)
-        if not exception:
+    async def leave(self, exception: BaseException | None = None) -> None:
+        wait = allows_waiting(exception)
+        await release(self, lambda: int(lib.raftkv_registration_lease(self.pointer)), wait)
+        if exception is None:
             self.check()
 
 
@@ -96,8 +97,8 @@ class Registration(BaseRegistration):
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, kind: object, *_: object) -> None:
-        finish(self._handle.leave(kind))
+    def __exit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
+        finish(self._handle.leave(exception))
 
 
 class AsyncRegistration(BaseRegistration):
@@ -114,5 +115,5 @@ class AsyncRegistration(BaseRegistration):
     async def __aenter__(self) -> Self:
         return self
 
-    async def __aexit__(self, kind: object, *_: object) -> None:
-        await self._handle.leave(kind)
+    async def __aexit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
+        await self._handle.leave(exception)

@@ -304,9 +304,10 @@ def is_revoke(request):
 
 
 @pytest.mark.parametrize("block", ["lock('job', on_lost=raftkv.FINISH_BLOCK)", "register('key', '')"])
-def test_a_program_that_exits_after_its_block_waits_for_a_release_that_is_lost(raftkv, make_cluster, block):
+@pytest.mark.parametrize("body", ["pass", "raise SystemExit"])
+def test_a_program_that_exits_waits_for_a_release_that_is_lost(raftkv, make_cluster, block, body):
     [node] = make_cluster(1).nodes
-    text = f"raftkv._calls.REVOKE_SECONDS = %s\nwith raftkv.Client().{block}: pass"
+    text = f"raftkv._calls.REVOKE_SECONDS = %s\nwith raftkv.Client().{block}: {body}"
 
     def output_with(seconds, *fates):
         with Relay(node.client_port, *fates, disturbs=is_revoke) as relay:
