@@ -70,11 +70,18 @@ async def current_lease(driver: Driver, key: bytes, likely: int) -> int:
     return 0
 
 
+async def may_revoke(driver: Driver, lease: int) -> bool:
+    found = await show(driver, lease)
+    return found is not None and not found.of_other_user
+
+
 async def obtain_reusable(driver: Driver, key: bytes, ttl_ms: int) -> int:
-    """Returns 0 if the key has another lease. Its TTL may then vary, and each TTL would leave a lease."""
+    """Returns 0 if the key has another lease of this user. Its TTL may then vary, and each TTL would leave a
+    lease. Users who take turns need reusable leases, because they cannot revoke each other's."""
     first = derive_id(key, ttl_ms)
     ids = range(first, first + REUSABLE_IDS)
-    if await current_lease(driver, key, first) not in (0, *ids):
+    current = await current_lease(driver, key, first)
+    if current not in (0, *ids) and await may_revoke(driver, current):
         return 0
     for candidate in ids:
         if lease := await renew_or_grant(driver, candidate, ttl_ms):

@@ -76,6 +76,7 @@ class Lease(ctypes.Structure):
         ("key_count", c_uint64),
         ("keys", POINTER(Bytes)),
         ("keys_count", c_size_t),
+        ("of_other_user", c_int),
     ]
 
 

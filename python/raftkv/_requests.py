@@ -231,6 +231,7 @@ class GrantLease(Request[int]):
 class Lease(NamedTuple):
     ttl_ms: int
     key_count: int
+    of_other_user: bool
 
 
 @dataclass
@@ -242,7 +243,7 @@ class ShowLease(Request[Lease]):
 
     def _read(self, answer: int) -> Lease:
         lease = lib.raftkv_answer_lease(answer, 0)[0]
-        return Lease(lease.ttl_ms, lease.key_count)
+        return Lease(lease.ttl_ms, lease.key_count, bool(lease.of_other_user))
 
 
 @dataclass

@@ -149,6 +149,7 @@ static void fill_leases(struct raftkv_answer *answer, const Raftkv__V1__LeasesRe
             .ttl_ms = leases->leases[i]->ttl_ms,
             .remaining_ms = leases->leases[i]->remaining_ms,
             .key_count = leases->leases[i]->key_count,
+            .of_other_user = leases->leases[i]->of_other_user,
         };
     /* Keys are returned only when a single lease was requested. */
     if (leases->n_leases != 1)

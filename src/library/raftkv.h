@@ -379,6 +379,7 @@ struct raftkv_lease {
     uint64_t key_count;
     const struct raftkv_bytes *keys; /* its first 1000 keys; only if one lease was requested */
     size_t keys_count;
+    int of_other_user; /* since 0.10.0: the caller is neither its owner nor an administrator */
 };
 
 struct raftkv_member {

@@ -125,8 +125,18 @@ static int find_lease_of_key(struct invocation *invocation, const char *key, uin
     return 0;
 }
 
-/* Leaves lease->id at 0 if the key has another lease. The key's TTL may then vary, and each TTL
- * would leave a lease behind. */
+static bool may_revoke(struct invocation *invocation, uint64_t id) {
+    _cleanup_(response_free) Response *shown = NULL;
+    struct failure failure = {0};
+
+    if (show_lease(invocation, id, &shown, &failure) != 0 || shown->error)
+        return false;
+    return shown->leases->n_leases > 0 && !shown->leases->leases[0]->of_other_user;
+}
+
+/* Leaves lease->id at 0 if the key has another lease of this user. The key's TTL may then vary, and
+ * each TTL would leave a lease behind. Users who take turns need reusable leases, because they
+ * cannot revoke each other's. */
 static int obtain_reusable(struct invocation *invocation, const char *key,
                            struct key_lease *lease) {
     const uint64_t first = derive_lease_id(key, invocation->arguments->key_ttl_ms);
@@ -134,7 +144,8 @@ static int obtain_reusable(struct invocation *invocation, const char *key,
 
     if (status != 0)
         return status;
-    if (lease->replaced != 0 && lease->replaced - first >= REUSABLE_IDS)
+    if (lease->replaced != 0 && lease->replaced - first >= REUSABLE_IDS &&
+        may_revoke(invocation, lease->replaced))
         return 0;
     for (uint64_t id = first; id < first + REUSABLE_IDS; id++) {
         status = renew_lease(invocation, id, &lease->id);

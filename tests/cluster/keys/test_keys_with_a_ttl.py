@@ -120,6 +120,18 @@ def test_two_users_who_take_turns_have_one_lease_each(site, put_as):
     assert len(site.leases()) == 2
 
 
+@pytest.mark.parametrize("difference", [0, 60])
+def test_two_users_reuse_their_leases_whatever_lease_the_key_had(site, put_as, difference):
+    shop, other = put_as("shop"), put_as("other")
+    shop("app/seen", 2 * HOUR)
+    shop("app/seen", 3 * HOUR)
+    earlier = site.leases().keys()
+    for _ in range(3):
+        other("app/seen", HOUR)
+        shop("app/seen", HOUR + difference)
+    assert len(site.leases().keys() - earlier) == 2
+
+
 def test_a_put_ends_no_lease_that_something_else_may_need(site, put_as):
     put = put_as("admin")
     granted = site.admin.call("grant_lease", ttl_ms=HOUR * 1000).lease
