@@ -18,15 +18,16 @@ import suites
 import unrun
 from builds import BUILD_ROOT, LOGS, test_flags, use_compiler_cache
 
-# A whole run has four queues of suites, each with its niceness, which run side by side. The first three often
+# A whole run has five queues of suites, each with its niceness, which run side by side. The first four often
 # wait for timers and disks. The last one computes at a lower priority, and so uses the idle time.
 # The fewer tests a queue runs at once, the higher its priority, or it would end long after the others.
 QUEUES = [
     (0, ["system-main"]),
     (4, ["cluster", "sanitize-daemon", "sanitize-threads"]),
     (2, ["build-releases", "etcd", "clients", "system-guides"]),
+    (2, ["vm"]),
     # Those that cannot use all processors come first.
-    (9, ["vm", "lint", "cost", "faults", "sanitize-faults", "fuzz", "sanitize", "unit", "sim"]),
+    (9, ["lint", "cost", "faults", "sanitize-faults", "fuzz", "sanitize", "unit", "sim"]),
 ]
 # These come first. Beside dozens of test processes, they would take ten times as long, while the hosts wait.
 FIRST_QUEUES = [(0, ["short-build", "build-packages"]), (0, ["build", "build-sanitize"])]

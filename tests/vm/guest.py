@@ -82,7 +82,7 @@ class Guest:
         self.version, self.directory, self.disk = version, make_directory(), Disk()
         self.console = self.directory / "console"
         self.socket, agent = socket.socketpair()
-        self.socket.settimeout(LIMIT)
+        self.socket.settimeout(3 * LIMIT)  # a boot alone takes ten seconds of CPU time
         self.responses = self.socket.makefile("rb")
         kernel = kernel_directory(version)
         with agent, self.disk.socket_for_qemu as disk:

@@ -45,7 +45,7 @@ class Volume:
 
     def has_shut_down(self):
         """A file system that cannot write its own journal refuses all changes until it is mounted again."""
-        return not self.guest.succeeds("touch /mnt")
+        return not self.guest.succeeds("touch /mnt/probe && rm /mnt/probe")
 
     def remount(self):
         self.guest.run(f"umount /mnt && mount -t {self.file_system} {DEVICE} /mnt")
