@@ -72,6 +72,19 @@ class Proxied(ExitStack):
         node.kill()
         node.paused = False
 
+    def cut_power_with_proxy(self, node):
+        """As if the proxy ran on the node's machine: new connections to it get no reaction at all."""
+        proxy = self.proxies[self.cluster.nodes.index(node)]
+        address = proxy.listener.getsockname()
+        proxy.listener.shutdown(socket.SHUT_RDWR)
+        proxy.listener.close()
+        proxy.listener = socket.create_server(address, backlog=0)
+        filler = self.enter_context(socket.socket())  # the kernel ignores connections beyond the backlog
+        filler.setblocking(False)
+        filler.connect_ex(address)
+        self.cut_power(node)
+        proxy.cut()
+
     def wait_until_it_works(self):
         """Each member must get an answer from each other one."""
         self.cluster.wait_until_all_have_met()

@@ -115,6 +115,19 @@ static bool was_rejected(const struct dial *dial) {
     return dial->was_rejected;
 }
 
+/* A name that does not resolve, or a lack of descriptors, says nothing about the other machine. */
+static bool was_unreachable(const struct dial *dial) {
+    if (dial->state != STATE_CONNECTING || !dial->connector || dial->was_rejected)
+        return false;
+    for (size_t i = 0; i < HOST_ADDRESSES_MAX; i++) {
+        int error = dial->connector->errors[i];
+
+        if (error != 0 && error != -EHOSTUNREACH && error != -ENETUNREACH)
+            return false;
+    }
+    return true;
+}
+
 /* Ends it and tells the owner. */
 static void fail(struct dial *dial, const struct failure *failure) {
     void (*failed)(void *data, const struct failure *failure) = dial->options.failed;
@@ -124,6 +137,8 @@ static void fail(struct dial *dial, const struct failure *failure) {
     if (dial->options.rejected && dial->state != STATE_UP && !dial->was_left_waiting &&
         was_rejected(dial))
         dial->options.rejected(data);
+    if (dial->options.unreachable && was_unreachable(dial))
+        dial->options.unreachable(data);
     dial_close(dial);
     failed(data, &reason);
 }

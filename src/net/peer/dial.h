@@ -16,7 +16,7 @@ struct dial_options {
     const char *address; /* copied */
     const struct identity *self;
     Raftkv__V1__LinkPurpose purpose;
-    uint64_t expected;   /* member id, for purpose MEMBER */
+    uint64_t expected; /* member id, for purpose MEMBER */
     /* Its name and address in the configuration, or NULL. They must outlive the dial. */
     const char *expected_name, *expected_address;
     uint64_t timeout_ms; /* for its name, and again from there to the welcome */
@@ -42,6 +42,9 @@ struct dial_options {
     /* Precedes failed() if a connection or hello was refused or closed, and no hello was left
      * waiting, as a paused node would leave it. It must not close the dial. May be NULL. */
     void (*rejected)(void *data);
+    /* Precedes failed() if no machine has reacted at any address, as that of a paused node would.
+     * It must not close the dial. May be NULL. */
+    void (*unreachable)(void *data);
     /* Bytes have reached the node. Needed for purpose MEMBER. */
     void (*receipt)(void *data);
     /* As events->distrusted() of a connection. Needed if the dial stays open after up(). */

@@ -152,7 +152,8 @@ static void on_refused(void *data, const struct identity *by) {
         handler->refused(handler->data, by);
 }
 
-static void on_rejected(void *data) {
+/* The member is not paused at this address. A proxy may still keep its link to this node open. */
+static void on_absent(void *data) {
     const struct link_out *link = ((struct link_line *)data)->link;
 
     links_close_silent_incoming(link->links, link->peer.member_id);
@@ -311,7 +312,8 @@ static struct dial *start_dial(struct link_out *link, struct link_line *line) {
         .turn = on_turn,
         .failed = on_failed,
         .refused = on_refused,
-        .rejected = on_rejected,
+        .rejected = on_absent,
+        .unreachable = on_absent,
         .receipt = on_receipt,
         .distrusted = on_distrusted,
         .data = line,

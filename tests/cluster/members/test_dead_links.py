@@ -50,6 +50,15 @@ def test_a_member_moves_away_from_a_proxy_that_is_slow_to_give_up(proxied):
     proxied.wait_until_it_works()
 
 
+def test_a_member_moves_away_from_a_machine_that_was_lost_with_its_proxy(proxied):
+    node = proxied.cluster.followers()[0]
+    proxied.cut_power_with_proxy(node)
+    node.peer_port = free_port()
+    proxied.put_behind_proxy(node)
+    node.start()
+    proxied.wait_until_it_works()
+
+
 def test_a_paused_member_is_not_replaced_by_its_copy(proxied, make_node, directory):
     leader, original = proxied.cluster.leader(), proxied.cluster.followers()[0]
     copy = make_node(original.name, directory / "image")
