@@ -7,27 +7,8 @@
 #include "fuzz.h"
 #include "kv.pb-c.h"
 #include "net/http/private.h"
-#include "service/core/clients.h"
 
 static size_t open_calls;
-
-void service_client_open(struct service *service, struct service_client *client,
-                         client_describe describe, struct asker *latest) {
-    (void)service, (void)client, (void)describe;
-    (void)latest;
-}
-
-void service_client_certified(struct service *service, struct service_client *client,
-                              const struct asker *asker, struct client_certificate certificate) {
-    (void)service;
-    (void)client;
-    (void)asker;
-    (void)certificate;
-}
-
-void service_client_close(struct service *service, struct service_client *client) {
-    (void)service, (void)client;
-}
 
 static void on_open(struct rpc_call *call) {
     (void)call;

@@ -34,7 +34,7 @@ fuzz_targets = {
   'etcd_snapshot': [[], [lib_etcd_sample, lib_etcd_snapshot] + fuzz_store, fuzz_store_dependencies, 5000, 8192],
   'formation': [[], node_libraries, fuzz_store_dependencies + [libraft, openssl], 10000, 256],
   'grpc_client': [[], client_libraries, [dep_etcd_proto, client_dependencies], 5000, 1024],
-  'http': [[], [lib_rpc, lib_proto, lib_base], [dep_etcd_proto, libuv], 15000, 2048],
+  'http': [['../support/net/without_clients.c'], [lib_rpc, lib_proto, lib_base], [dep_etcd_proto, libuv], 15000, 2048],
   'invitation': [[], [lib_tls, lib_certificates, lib_base], [openssl, threads], 3000, 4096],
   'link': [[], [lib_peer, lib_proto, lib_proto_generated, lib_base], [dep_proto, libprotobuf_c, libuv], 8000, 4096],
   'log': [[], fuzz_store, fuzz_store_dependencies, 800, 1024],

@@ -44,7 +44,7 @@ foreach name, row : {
   'library_node': [['net/library_node.c'], []],
   'bus': [['net/bus_fixture.c', 'net/bus_signals.c'], []],
   'raft_driver': [['worlds/raft_driver.c'], []],
-  'member_world': [['worlds/member_world.c'], ['fake_host', 'journal_fields']],
+  'member_world': [['worlds/member_world.c', 'worlds/stable_world.c'], ['fake_host', 'journal_fields']],
   'service_world': [['worlds/service_world.c'], ['fake_host', 'journal_fields', 'state']],
   'node_world': [['worlds/node_world.c', 'worlds/node_world_disk.c'], ['fake_host', 'system_calls', 'directories', 'journal_fields']],
   'offline_world': [['worlds/offline_world.c'], ['state']],

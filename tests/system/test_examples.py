@@ -6,15 +6,16 @@ from documents import examples, form
 
 from cluster import Cluster
 from hosts import Host, wait_until
+from packages import Packages
 
 EXAMPLES = "/usr/share/doc/raftkv-client/examples"
 SYSTEM_BUS = "unix:path=/run/dbus/system_bus_socket"
 PAGES = ["man/raftkvctl.1.scd", "man/raftkv-bench.1.scd", "man/dbus_page.py", "docs/guide/locks.md"]
 
 
-def test_programs_find_their_peers(cluster: Cluster, hosts: list[Host]) -> None:
-    """A Python program that needs nothing of raftkv but the schema. If it is so slow that it loses
-    its lease, it starts again."""
+def test_programs_find_their_peers(cluster: Cluster, hosts: list[Host], packages: Packages) -> None:
+    for host in hosts[:2]:
+        packages.for_python().install(host)
     unit = ["--unit=peers", "--collect", "--property=Restart=always", "--property=KillSignal=SIGKILL"]
 
     def start(number: int) -> None:

@@ -37,6 +37,7 @@ unit_tests = [
   {
     'folder': 'api',
     'names': ['rpc-pieces'],
+    'sources': ['../support/net/without_clients.c'],
     'link': [lib_rpc, client_libraries],
     'dependencies': [dep_etcd_proto, client_dependencies, libuv],
   },

@@ -6,10 +6,12 @@ import re
 import pytest
 
 from documents import REPOSITORY
-from lib.cluster import RAFTKVCTL, run
+from lib.cluster import RAFTKVCTL, free_port, run
 from lib.documented import raftkvd
 from lib.locks import Program
 from lib.machines import files_of, refusal, write
+from lib.python_package import OF_SOURCE
+from lib.waiting import SANITIZED
 
 STORE = REPOSITORY / "examples/store-with-token"
 
@@ -25,10 +27,14 @@ def test_the_store_refuses_a_malformed_token(tmp_path, token):
     assert result.read_text() == "kept"
 
 
-def test_peers_runs_without_preparation(cluster, tmp_path):
-    words = [REPOSITORY / "examples/peers.py", cluster.nodes[0].client_address, "me"]
-    with Program(tmp_path, "peers", *words, PYTHONPATH="") as peers:
+@pytest.mark.skipif(SANITIZED, reason="python3 lacks the sanitizer's runtime")
+def test_peers_uses_any_of_its_endpoints(cluster, tmp_path):
+    words = [REPOSITORY / "examples/peers.py", f"127.0.0.1:{free_port()},{cluster.nodes[0].client_address}"]
+    with Program(tmp_path, "first", *words, "me", **OF_SOURCE) as peers:
         assert peers.lines(1)[0] == "me"
+        with Program(tmp_path, "second", *words, "you", **OF_SOURCE):
+            assert peers.lines(2)[1] == "me you"
+        assert peers.lines(3)[2] == "me"
 
 
 def with_programs(cluster, directory, **scripts):

@@ -12,8 +12,9 @@ from documents import REPOSITORY
 from lib.cluster import BUILD, RAFTKVCTL, environment, make_directory, run
 from lib.locks import Program
 from lib.machines import Network, write
+from lib.python_package import OF_SOURCE
 from lib.small_disks import needs_mounts
-from lib.waiting import wait_until
+from lib.waiting import SANITIZED, wait_until
 
 pytestmark = needs_mounts
 
@@ -216,9 +217,11 @@ def test_a_members_loopback_address_does_not_become_an_endpoint(network):
     assert f"\nEndpoints={address(public)}:4711\n" in late.read_text()
 
 
+@pytest.mark.skipif(SANITIZED, reason="python3 lacks the sanitizer's runtime")
 def test_the_example_in_python_uses_the_users_certificate(first, machine):
     add_user(machine, first, "peer", "peers/")
-    with start(machine, "peers", REPOSITORY / "examples/peers.py", f"{address(first)}:4711", "me") as peers:
+    program = ["env", *map("=".join, OF_SOURCE.items()), REPOSITORY / "examples/peers.py"]
+    with start(machine, "peers", *program, f"{address(first)}:4711", "me") as peers:
         assert peers.lines(1)[0] == "me"
 
 

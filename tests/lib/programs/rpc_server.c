@@ -12,7 +12,6 @@
 #include "base/without_const.h"
 #include "kv.pb-c.h"
 #include "net/http/private.h"
-#include "service/core/clients.h"
 
 struct task {
     struct list link;
@@ -26,24 +25,6 @@ static uv_signal_t signals[3];
 static uint8_t zeros[64 * 1024];
 static Etcd__KeyValue large = ETCD__KEY_VALUE__INIT, empty = ETCD__KEY_VALUE__INIT;
 static size_t unsent_peak;
-
-void service_client_open(struct service *service, struct service_client *client,
-                         client_describe describe, struct asker *latest) {
-    (void)service, (void)client, (void)describe;
-    (void)latest;
-}
-
-void service_client_certified(struct service *service, struct service_client *client,
-                              const struct asker *asker, struct client_certificate certificate) {
-    (void)service;
-    (void)client;
-    (void)asker;
-    (void)certificate;
-}
-
-void service_client_close(struct service *service, struct service_client *client) {
-    (void)service, (void)client;
-}
 
 static void remember(struct rpc_call *call) {
     struct task *task = arena_take(rpc_arena(call), sizeof *task);

@@ -12,7 +12,6 @@
 #include "kv.pb-c.h"
 #include "net/http/private.h"
 #include "proto/encode.h"
-#include "service/core/clients.h"
 
 enum { PIECES = 5, VALUE_SIZE = 50000, TURN_BYTES = 20000 };
 
@@ -25,24 +24,6 @@ static struct {
     unsigned code;
     struct buffer response;
 } test;
-
-void service_client_open(struct service *service, struct service_client *client,
-                         client_describe describe, struct asker *latest) {
-    (void)service, (void)client, (void)describe;
-    (void)latest;
-}
-
-void service_client_certified(struct service *service, struct service_client *client,
-                              const struct asker *asker, struct client_certificate certificate) {
-    (void)service;
-    (void)client;
-    (void)asker;
-    (void)certificate;
-}
-
-void service_client_close(struct service *service, struct service_client *client) {
-    (void)service, (void)client;
-}
 
 static void on_request(struct rpc_call *call, const ProtobufCMessage *request) {
     (void)request;

@@ -6,42 +6,16 @@
 
 #include <cmocka.h>
 
-#include "tests/support/worlds/member_world.h"
+#include "tests/support/worlds/stable_world.h"
 
 enum { MIB = 1024 * 1024 };
-
-static struct world_proposal proposals[4];
-static struct world_change change;
-static uint64_t was_leader;
-
-static int start(unsigned voters) {
-    memset(proposals, 0, sizeof proposals);
-    change = (struct world_change){0};
-    was_leader = world_start_stable(voters);
-    return 0;
-}
-
-static int start_two(void **state) {
-    (void)state;
-    return start(2);
-}
-
-static int start_three(void **state) {
-    (void)state;
-    return start(3);
-}
-
-static int start_five(void **state) {
-    (void)state;
-    return start(5);
-}
 
 /* The n-th member besides the leader of the beginning, from 1. */
 static uint64_t other(unsigned n) {
     uint64_t id = 0;
 
     while (n > 0)
-        if (++id != was_leader)
+        if (++id != first_leader)
             n--;
     return id;
 }
@@ -52,10 +26,6 @@ static void fill(uint64_t id) {
 
 static void empty(uint64_t id) {
     member_set_capacity(world_node(id)->member, 100);
-}
-
-static bool another_leads(void) {
-    return world_has_leader() && world_leader() != was_leader;
 }
 
 static bool growth_goes_on(uint64_t leader) {
@@ -79,8 +49,8 @@ static void a_full_follower_does_not_stop_growth(void **state) {
     (void)state;
     fill(other(1));
     world_pass(500);
-    assert_true(growth_goes_on(was_leader));
-    assert_int_equal(world_leader(), was_leader);
+    assert_true(growth_goes_on(first_leader));
+    assert_int_equal(world_leader(), first_leader);
 }
 
 static void a_full_follower_gets_no_large_value_unless_a_majority_needs_it(void **state) {
@@ -91,16 +61,16 @@ static void a_full_follower_gets_no_large_value_unless_a_majority_needs_it(void 
     fill(other(1));
     world_pass(500);
     last = full->last;
-    assert_true(others_go_on(was_leader));
+    assert_true(others_go_on(first_leader));
     assert_int_equal(full->last, last + 1);
-    world_propose_large(was_leader, &proposals[2], 200 * 1024);
+    world_propose_large(first_leader, &proposals[2], 200 * 1024);
     world_pass(500);
     assert_true(proposals[2].done && proposals[2].applied);
-    assert_true(others_go_on(was_leader));
+    assert_true(others_go_on(first_leader));
     assert_int_equal(full->last, last + 1);
     world_crash(other(2));
     world_pass(3 * ELECTION_MS);
-    assert_true(others_go_on(was_leader));
+    assert_true(others_go_on(first_leader));
     assert_int_equal(full->last, last + 4);
 }
 
@@ -111,7 +81,7 @@ static void a_full_follower_hears_its_leader_while_large_values_are_withheld(voi
     fill(other(1));
     world_pass(500);
     for (unsigned time = 0; time < 3 * ELECTION_MS; time += HEARTBEAT_MS / 2) {
-        world_propose_large(was_leader, &proposals[2], 16 * 1024);
+        world_propose_large(first_leader, &proposals[2], 16 * 1024);
         world_pass(HEARTBEAT_MS / 2);
         assert_true(proposals[2].done && proposals[2].applied);
         assert_int_equal(full->raft.state, RAFT_FOLLOWER);
@@ -124,14 +94,14 @@ static void a_follower_with_a_slow_disk_holds_a_bounded_number_of_bytes(void **s
     (void)state;
     slow->hold_writes = true;
     for (unsigned i = 0; i < 48; i++) {
-        world_propose_large(was_leader, &proposals[2], MIB);
+        world_propose_large(first_leader, &proposals[2], MIB);
         world_pass(10);
         assert_true(proposals[2].applied);
     }
     assert_in_range(slow->member->entries.bytes, 16 * MIB, 36 * MIB);
     slow->hold_writes = false;
     world_pass(500);
-    assert_int_equal(slow->applied, world_node(was_leader)->applied);
+    assert_int_equal(slow->applied, world_node(first_leader)->applied);
 }
 
 static void growth_is_refused_while_a_majority_has_no_room(void **state) {
@@ -139,12 +109,12 @@ static void growth_is_refused_while_a_majority_has_no_room(void **state) {
     fill(other(1));
     fill(other(2));
     world_pass(500);
-    assert_false(growth_goes_on(was_leader));
-    assert_true(others_go_on(was_leader));
-    assert_int_equal(world_leader(), was_leader);
+    assert_false(growth_goes_on(first_leader));
+    assert_true(others_go_on(first_leader));
+    assert_int_equal(world_leader(), first_leader);
     empty(other(1));
     world_pass(500);
-    assert_true(growth_goes_on(was_leader));
+    assert_true(growth_goes_on(first_leader));
 }
 
 static void a_write_is_refused_before_it_takes_the_last_room(void **state) {
@@ -154,13 +124,13 @@ static void a_write_is_refused_before_it_takes_the_last_room(void **state) {
     for (unsigned i = 1; i <= 2; i++)
         member_set_capacity(world_node(other(i))->member, 1);
     world_pass(500);
-    world_propose_large(was_leader, first, 200 * 1024);
-    world_propose_large(was_leader, second, 200 * 1024); /* while the first one is under way */
+    world_propose_large(first_leader, first, 200 * 1024);
+    world_propose_large(first_leader, second, 200 * 1024); /* while the first one is under way */
     world_pass(500);
     assert_true(first->done && first->applied);
     assert_true(second->done && !second->applied);
     assert_int_equal(second->failure.code, ERROR_NO_SPACE);
-    world_propose_large(was_leader, second, 200 * 1024);
+    world_propose_large(first_leader, second, 200 * 1024);
     world_pass(500);
     assert_true(second->done && second->applied);
 }
@@ -170,7 +140,7 @@ static void members_can_be_changed_while_growth_is_refused(void **state) {
     fill(other(1));
     fill(other(2));
     world_pass(500);
-    world_change(was_leader, &change, CHANGE_REMOVE, world_node(other(1))->identity.name);
+    world_change(first_leader, &change, CHANGE_REMOVE, world_node(other(1))->identity.name);
     world_pass(1000);
     assert_true(change.done && change.succeeded);
 }
@@ -179,16 +149,16 @@ static void a_voter_that_is_silent_has_no_room(void **state) {
     (void)state;
     world_crash(other(1));
     world_pass(3 * ELECTION_MS);
-    assert_true(growth_goes_on(was_leader)); /* nobody is full */
+    assert_true(growth_goes_on(first_leader)); /* nobody is full */
     fill(other(2));
     world_pass(500);
-    assert_false(growth_goes_on(was_leader));
-    assert_true(others_go_on(was_leader));
+    assert_false(growth_goes_on(first_leader));
+    assert_true(others_go_on(first_leader));
 }
 
 static void a_new_leader_refuses_nothing_before_it_has_heard_of_everybody(void **state) {
     (void)state;
-    fill(was_leader);
+    fill(first_leader);
     assert_true(world_run(another_leads, 20000));
     assert_true(growth_goes_on(world_leader()));
 }
@@ -197,14 +167,14 @@ static void a_leader_without_room_hands_over_to_a_voter_with_some(void **state) 
     (void)state;
     fill(other(1));
     world_pass(500);
-    fill(was_leader);
+    fill(first_leader);
     assert_true(world_run(another_leads, 5000));
     assert_int_equal(world_leader(), other(2));
     /* Two of three have none now. */
     world_pass(500);
     assert_false(growth_goes_on(world_leader()));
     assert_true(others_go_on(world_leader()));
-    empty(was_leader);
+    empty(first_leader);
     world_pass(500);
     assert_true(growth_goes_on(world_leader()));
     world_pass(20000);
@@ -216,12 +186,12 @@ static void a_leader_stays_when_nobody_has_room(void **state) {
     fill(other(1));
     fill(other(2));
     world_pass(500);
-    fill(was_leader);
+    fill(first_leader);
     world_pass(30000);
-    assert_int_equal(world_leader(), was_leader);
+    assert_int_equal(world_leader(), first_leader);
     assert_int_equal(world.timeouts_now, 0);
-    assert_false(growth_goes_on(was_leader));
-    assert_true(others_go_on(was_leader));
+    assert_false(growth_goes_on(first_leader));
+    assert_true(others_go_on(first_leader));
     /* And goes as soon as somebody has. */
     empty(other(2));
     assert_true(world_run(another_leads, 5000));
@@ -230,28 +200,28 @@ static void a_leader_stays_when_nobody_has_room(void **state) {
 
 static void a_leader_stays_when_it_is_needed_to_elect_another_one(void **state) {
     (void)state;
-    fill(was_leader);
+    fill(first_leader);
     world_pass(30000);
-    assert_int_equal(world_leader(), was_leader);
+    assert_int_equal(world_leader(), first_leader);
     assert_int_equal(world.timeouts_now, 0);
 }
 
 static void a_leader_that_can_not_write_hands_over(void **state) {
-    struct world_node *leader = world_node(was_leader);
+    struct world_node *leader = world_node(first_leader);
     struct world_proposal *lost = &proposals[2], *next = &proposals[3];
 
     (void)state;
     leader->hold_writes = true;
-    world_propose_growth(was_leader, lost);
-    world_propose_growth(was_leader, next); /* while a write is under way already */
+    world_propose_growth(first_leader, lost);
+    world_propose_growth(first_leader, next); /* while a write is under way already */
     world_pass(50);
-    fill(was_leader);
+    fill(first_leader);
     assert_true(world_run(another_leads, 5000));
     assert_true(growth_goes_on(world_leader()));
     /* The first one has been replicated, and is answered when the disk has space again. */
     assert_false(lost->done);
     leader->hold_writes = false;
-    empty(was_leader);
+    empty(first_leader);
     world_pass(2000);
     assert_true(lost->done && lost->applied);
     assert_true(next->done);
@@ -262,12 +232,12 @@ static void a_leader_that_could_not_serve_yet_hands_over_too(void **state) {
     uint64_t next = other(1);
 
     (void)state;
-    world_change(was_leader, &change, CHANGE_TRANSFER, world_node(next)->identity.name);
+    world_change(first_leader, &change, CHANGE_TRANSFER, world_node(next)->identity.name);
     while (world_node(next)->member->state != MEMBER_LEADER)
         world_pass(5);
     world_node(next)->hold_writes = true; /* its own barrier */
     fill(next);
-    was_leader = next;
+    first_leader = next;
     assert_true(world_run(another_leads, 20000));
     assert_true(growth_goes_on(world_leader()));
     world_node(next)->hold_writes = false;
@@ -279,17 +249,17 @@ static void a_leader_that_has_not_applied_a_demotion_hands_over_to_a_voter(void 
 
     (void)state;
     world_node(next)->hold_applies = true;
-    world_change(was_leader, &change, CHANGE_DEMOTE, world_node(demoted)->identity.name);
+    world_change(first_leader, &change, CHANGE_DEMOTE, world_node(demoted)->identity.name);
     world_pass(300); /* a transfer would wait for an older backlog */
     assert_true(change.done && change.succeeded);
     change = (struct world_change){0};
-    fill(was_leader);
+    fill(first_leader);
     fill(other(3));
-    world_change(was_leader, &change, CHANGE_TRANSFER, world_node(next)->identity.name);
+    world_change(first_leader, &change, CHANGE_TRANSFER, world_node(next)->identity.name);
     while (world_node(next)->member->state != MEMBER_LEADER)
         world_pass(5);
     fill(next);
-    was_leader = next;
+    first_leader = next;
     assert_true(world_run(another_leads, 20000));
     assert_int_not_equal(world_leader(), demoted);
     world_node(next)->hold_applies = false;
@@ -300,7 +270,7 @@ static void a_leader_that_has_not_applied_a_demotion_hands_over_to_a_voter(void 
 static void two_full_voters_of_five_stop_nothing(void **state) {
     (void)state;
     fill(other(1));
-    fill(was_leader);
+    fill(first_leader);
     assert_true(world_run(another_leads, 5000));
     assert_int_not_equal(world_leader(), other(1));
     world_pass(500);
@@ -313,7 +283,7 @@ static void a_transfer_that_names_nobody_prefers_who_has_room(void **state) {
     fill(other(2));
     fill(other(4));
     world_pass(500);
-    world_change(was_leader, &change, CHANGE_TRANSFER, "");
+    world_change(first_leader, &change, CHANGE_TRANSFER, "");
     world_pass(2000);
     assert_true(change.done && change.succeeded);
     assert_int_equal(world_leader(), other(3));

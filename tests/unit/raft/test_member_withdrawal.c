@@ -8,37 +8,11 @@
 #include <cmocka.h>
 
 #include "raft/restrictions.h"
-#include "tests/support/worlds/member_world.h"
-
-static struct world_proposal proposals[2];
-static struct world_change change;
-static uint64_t first; /* the leader at the start */
-
-static int start(unsigned voters) {
-    memset(proposals, 0, sizeof proposals);
-    change = (struct world_change){0};
-    first = world_start_stable(voters);
-    return 0;
-}
-
-static int start_one(void **state) {
-    (void)state;
-    return start(1);
-}
-
-static int start_two(void **state) {
-    (void)state;
-    return start(2);
-}
-
-static int start_three(void **state) {
-    (void)state;
-    return start(3);
-}
+#include "tests/support/worlds/stable_world.h"
 
 /* The n-th of three members after the first leader. */
 static uint64_t other(unsigned n) {
-    return (first - 1 + n) % 3 + 1;
+    return (first_leader - 1 + n) % 3 + 1;
 }
 
 static struct member *member_of(uint64_t id) {
@@ -52,10 +26,6 @@ static struct member_view view_of(uint64_t id) {
     return view;
 }
 
-static bool another_leads(void) {
-    return world_has_leader() && world_leader() != first;
-}
-
 /* As the node reports a disk that has not responded for this long. */
 static void report_stall(uint64_t id, uint32_t ms) {
     member_set_impairment(member_of(id), IMPAIRMENT_DISK_SLOW, true);
@@ -65,10 +35,10 @@ static void report_stall(uint64_t id, uint32_t ms) {
 }
 
 static void hang_with_a_write(void) {
-    world_node(first)->hold_writes = true;
-    world_propose(first, &proposals[0]);
+    world_node(first_leader)->hold_writes = true;
+    world_propose(first_leader, &proposals[0]);
     world_pass(ELECTION_MS);
-    report_stall(first, ELECTION_MS);
+    report_stall(first_leader, ELECTION_MS);
 }
 
 static void assert_leadership_stays(void) {
@@ -81,24 +51,24 @@ static void assert_leadership_stays(void) {
 
 static void a_leader_whose_disk_hangs_hands_over_and_ends_its_requests(void **state) {
     (void)state;
-    member_delay_transfers(member_of(first), true); /* as with leases */
+    member_delay_transfers(member_of(first_leader), true); /* as with leases */
     hang_with_a_write();
-    world_propose(first, &proposals[1]);
+    world_propose(first_leader, &proposals[1]);
     assert_true(world_run(another_leads, ELECTION_MS / 2));
     assert_int_equal(proposals[1].failure.code, ERROR_NOT_LEADER);
     assert_false(proposals[0].done);
 
-    report_stall(first, 2 * ELECTION_MS);
+    report_stall(first_leader, 2 * ELECTION_MS);
     world_pass(2 * HEARTBEAT_MS);
-    assert_true(view_of(first).stalled);
+    assert_true(view_of(first_leader).stalled);
     assert_int_equal(proposals[0].failure.code, ERROR_UNAVAILABLE);
     assert_true(proposals[0].failure.outcome_unknown);
     assert_leadership_stays();
 
-    world_node(first)->hold_writes = false;
+    world_node(first_leader)->hold_writes = false;
     world_pass(ELECTION_MS);
-    assert_false(view_of(first).stalled);
-    assert_int_equal(view_of(first).applied_index, view_of(world_leader()).applied_index);
+    assert_false(view_of(first_leader).stalled);
+    assert_int_equal(view_of(first_leader).applied_index, view_of(world_leader()).applied_index);
 }
 
 static void a_leader_whose_disk_hangs_hands_over_while_a_voter_waits_for_its_state(void **state) {
@@ -106,17 +76,17 @@ static void a_leader_whose_disk_hangs_hands_over_while_a_voter_waits_for_its_sta
     member_set_impairment(member_of(other(2)), IMPAIRMENT_NO_STATE, true);
     world_pass(ELECTION_MS);
     hang_with_a_write();
-    assert_true(member_needs_snapshot(member_of(first), other(2)));
+    assert_true(member_needs_snapshot(member_of(first_leader), other(2)));
     world_pass(ELECTION_MS);
     assert_int_equal(view_of(other(1)).state, MEMBER_LEADER);
 }
 
 static void a_leader_that_cannot_store_a_change_steps_down(void **state) {
     (void)state;
-    world_node(first)->hold_writes = true;
-    world_force_change(first, &change, CHANGE_DEMOTE, world_node(other(1))->identity.name);
+    world_node(first_leader)->hold_writes = true;
+    world_force_change(first_leader, &change, CHANGE_DEMOTE, world_node(other(1))->identity.name);
     world_pass(2 * ELECTION_MS);
-    report_stall(first, 2 * ELECTION_MS);
+    report_stall(first_leader, 2 * ELECTION_MS);
     assert_true(world_run(another_leads, 5 * ELECTION_MS));
     world_pass(ELECTION_MS);
     assert_true(change.done);
@@ -126,7 +96,7 @@ static void a_leader_that_cannot_store_a_change_steps_down(void **state) {
 static void a_leader_stays_if_no_majority_exists_without_its_disk(void **state) {
     (void)state;
     hang_with_a_write();
-    report_stall(first, 10 * ELECTION_MS);
+    report_stall(first_leader, 10 * ELECTION_MS);
     assert_leadership_stays();
     assert_false(proposals[0].done);
 }
@@ -136,9 +106,9 @@ static void a_slow_disk_counts_only_against_much_faster_ones(void **state) {
     report_stall(other(1), 2 * ELECTION_MS);
     report_stall(other(2), 2 * ELECTION_MS);
     world_pass(ELECTION_MS);
-    report_stall(first, 3 * ELECTION_MS);
+    report_stall(first_leader, 3 * ELECTION_MS);
     assert_leadership_stays();
-    report_stall(first, 5 * ELECTION_MS);
+    report_stall(first_leader, 5 * ELECTION_MS);
     assert_true(world_run(another_leads, ELECTION_MS));
     assert_leadership_stays();
 }
@@ -146,7 +116,7 @@ static void a_slow_disk_counts_only_against_much_faster_ones(void **state) {
 static void write_at_followers(unsigned count, uint64_t each_ms) {
     for (unsigned i = 0; i < count; i++) {
         world_node(other(1))->hold_writes = world_node(other(2))->hold_writes = true;
-        world_propose(first, &proposals[0]);
+        world_propose(first_leader, &proposals[0]);
         world_pass(each_ms);
         world_node(other(1))->hold_writes = world_node(other(2))->hold_writes = false;
         world_pass(2 * HEARTBEAT_MS);
@@ -157,16 +127,16 @@ static void write_at_followers(unsigned count, uint64_t each_ms) {
 static void only_a_long_stall_counts_against_disks_that_are_always_slow(void **state) {
     (void)state;
     write_at_followers(10, ELECTION_MS / 4);
-    report_stall(first, 3 * ELECTION_MS / 2);
+    report_stall(first_leader, 3 * ELECTION_MS / 2);
     assert_leadership_stays();
-    report_stall(first, 5 * ELECTION_MS / 2);
+    report_stall(first_leader, 5 * ELECTION_MS / 2);
     assert_true(world_run(another_leads, ELECTION_MS));
 }
 
 static void disks_count_as_slow_from_their_first_slow_write(void **state) {
     (void)state;
     write_at_followers(1, ELECTION_MS / 4);
-    report_stall(first, 3 * ELECTION_MS / 2);
+    report_stall(first_leader, 3 * ELECTION_MS / 2);
     assert_leadership_stays();
 }
 
@@ -181,7 +151,7 @@ static void followers_that_report_nothing_must_have_stored_the_write_sooner(void
     (void)state;
     world_node(other(1))->hold_writes = world_node(other(2))->hold_writes = true;
     hang_with_a_write();
-    report_stall(first, 3 * ELECTION_MS);
+    report_stall(first_leader, 3 * ELECTION_MS);
     world_pass(2 * ELECTION_MS);
     world_node(other(1))->hold_writes = world_node(other(2))->hold_writes = false;
     assert_false(world_run(another_leads, 3 * HEARTBEAT_MS));
@@ -193,20 +163,20 @@ static void leadership_goes_to_the_mildest_impairment_and_stays_there(void **sta
     member_set_impairment(member_of(other(1)), IMPAIRMENT_FILE_DAMAGED, true);
     member_set_capacity(member_of(other(2)), 0);
     world_pass(ELECTION_MS);
-    member_set_impairment(member_of(first), IMPAIRMENT_DATA_DIFFERS, true);
-    assert_true(view_of(first).withdrawing);
+    member_set_impairment(member_of(first_leader), IMPAIRMENT_DATA_DIFFERS, true);
+    assert_true(view_of(first_leader).withdrawing);
     assert_true(world_run(another_leads, ELECTION_MS));
     assert_int_equal(world_leader(), other(1));
     assert_leadership_stays();
 
-    member_set_impairment(member_of(first), IMPAIRMENT_DATA_DIFFERS, false);
+    member_set_impairment(member_of(first_leader), IMPAIRMENT_DATA_DIFFERS, false);
     world_pass(ELECTION_MS);
-    assert_int_equal(world_leader(), first);
+    assert_int_equal(world_leader(), first_leader);
 }
 
 static void one_of_two_voters_hands_over_because_of_its_data(void **state) {
     (void)state;
-    member_set_impairment(member_of(first), IMPAIRMENT_FILE_DAMAGED, true);
+    member_set_impairment(member_of(first_leader), IMPAIRMENT_FILE_DAMAGED, true);
     assert_true(world_run(another_leads, ELECTION_MS));
 }
 
@@ -214,7 +184,7 @@ static void a_transfer_to_an_impaired_voter_is_refused(void **state) {
     (void)state;
     report_stall(other(1), ELECTION_MS);
     world_pass(ELECTION_MS);
-    world_change(first, &change, CHANGE_TRANSFER, world_node(other(1))->identity.name);
+    world_change(first_leader, &change, CHANGE_TRANSFER, world_node(other(1))->identity.name);
     assert_int_equal(change.failure.code, ERROR_UNAVAILABLE);
     assert_non_null(strstr(change.failure.message, "its disk is slow"));
 }
@@ -225,10 +195,10 @@ static void an_impaired_voter_lets_the_other_one_run_first(void **state) {
     (void)state;
     member_set_impairment(member_of(impaired), IMPAIRMENT_DATA_DIFFERS, true);
     for (int i = 0; i < 10; i++) {
-        first = world_leader();
-        world_crash(first);
+        first_leader = world_leader();
+        world_crash(first_leader);
         assert_true(world_run(another_leads, 3 * ELECTION_MS));
-        world_restart(first);
+        world_restart(first_leader);
         world_pass(3 * ELECTION_MS);
     }
     assert_int_equal(member_of(impaired)->statistics.elections, 0);
@@ -238,10 +208,10 @@ static void an_impaired_voter_with_the_only_complete_log_is_elected_and_hands_ov
     (void)state;
     member_set_impairment(member_of(other(1)), IMPAIRMENT_DATA_DIFFERS, true);
     world_node(other(2))->cut = true;
-    world_propose(first, &proposals[0]);
+    world_propose(first_leader, &proposals[0]);
     world_pass(HEARTBEAT_MS);
     assert_true(proposals[0].applied);
-    world_crash(first);
+    world_crash(first_leader);
     world_node(other(2))->cut = false;
     world_pass(8 * ELECTION_MS);
     assert_int_equal(member_of(other(1))->statistics.elections_won, 1);
@@ -251,20 +221,20 @@ static void an_impaired_voter_with_the_only_complete_log_is_elected_and_hands_ov
 static void the_state_is_not_sent_while_a_healthier_voter_can_send_its_own(void **state) {
     (void)state;
     world_node(other(1))->cut = true;
-    world_propose(first, &proposals[0]);
-    world_propose(first, &proposals[1]);
+    world_propose(first_leader, &proposals[0]);
+    world_propose(first_leader, &proposals[1]);
     world_pass(ELECTION_MS);
-    world_compact(first, 0);
+    world_compact(first_leader, 0);
     member_restrict(member_of(other(2)), RESTRICTION_MOVED, true); /* so that the transfer fails */
-    member_set_impairment(member_of(first), IMPAIRMENT_DATA_DIFFERS, true);
+    member_set_impairment(member_of(first_leader), IMPAIRMENT_DATA_DIFFERS, true);
     world_node(other(1))->cut = false;
     world_pass(5 * ELECTION_MS);
-    assert_int_equal(world_leader(), first);
-    assert_int_equal(world_node(first)->snapshots_wanted, 0);
+    assert_int_equal(world_leader(), first_leader);
+    assert_int_equal(world_node(first_leader)->snapshots_wanted, 0);
 
     world_crash(other(2));
     world_pass(5 * ELECTION_MS);
-    assert_true(world_node(first)->snapshots_wanted > 0);
+    assert_true(world_node(first_leader)->snapshots_wanted > 0);
 }
 
 static void avoid(uint64_t id) {
@@ -273,15 +243,15 @@ static void avoid(uint64_t id) {
 
 static void a_tie_breaker_hands_over_and_is_no_target(void **state) {
     (void)state;
-    avoid(first);
+    avoid(first_leader);
     assert_true(world_run(another_leads, 3 * ELECTION_MS));
     for (int i = 0; i < 4; i++) {
         world_pass(ELECTION_MS);
         world_change(world_leader(), &change, CHANGE_TRANSFER, "");
         world_pass(ELECTION_MS);
-        assert_true(change.succeeded && world_leader() != first);
+        assert_true(change.succeeded && world_leader() != first_leader);
     }
-    world_change(world_leader(), &change, CHANGE_TRANSFER, world_node(first)->identity.name);
+    world_change(world_leader(), &change, CHANGE_TRANSFER, world_node(first_leader)->identity.name);
     assert_non_null(strstr(change.failure.message, "it has Leadership=avoid"));
 }
 
@@ -290,19 +260,19 @@ static void leadership_stays_if_all_avoid_it(void **state) {
     avoid(other(1));
     avoid(other(2));
     world_pass(ELECTION_MS);
-    avoid(first);
+    avoid(first_leader);
     assert_leadership_stays();
-    world_crash(first);
+    world_crash(first_leader);
     assert_true(world_run(another_leads, 6 * ELECTION_MS));
 }
 
 static void a_tie_breaker_leads_long_enough_to_remove_its_predecessor(void **state) {
-    uint64_t tie_breaker = world_other_than(first);
-    const char *name = world_node(first)->identity.name;
+    uint64_t tie_breaker = world_other_than(first_leader);
+    const char *name = world_node(first_leader)->identity.name;
 
     (void)state;
     avoid(tie_breaker);
-    world_change(first, &change, CHANGE_REMOVE, name);
+    world_change(first_leader, &change, CHANGE_REMOVE, name);
     assert_true(world_run(another_leads, ELECTION_MS));
     world_pass(ELECTION_MS);
     assert_int_equal(change.failure.code, ERROR_NOT_LEADER);
@@ -315,9 +285,9 @@ static void a_tie_breaker_with_the_only_complete_log_runs_at_once(void **state) 
     (void)state;
     avoid(other(1));
     world_node(other(2))->cut = true;
-    world_propose(first, &proposals[0]);
+    world_propose(first_leader, &proposals[0]);
     world_pass(HEARTBEAT_MS);
-    world_crash(first);
+    world_crash(first_leader);
     world_node(other(2))->cut = false;
     assert_true(world_run(another_leads, 2 * ELECTION_MS + HEARTBEAT_MS));
     assert_int_equal(world_leader(), other(1));
@@ -329,26 +299,26 @@ static void a_tie_breaker_waits_longer_after_each_failed_transfer(void **state) 
     (void)state;
     member_restrict(member_of(other(1)), RESTRICTION_MOVED, true);
     member_restrict(member_of(other(2)), RESTRICTION_MOVED, true);
-    avoid(first);
+    avoid(first_leader);
     world_pass(100 * ELECTION_MS); /* with pauses of 10, 20, 40 and 80 */
-    assert_int_equal(member_of(first)->statistics.transfers_failed, 4);
+    assert_int_equal(member_of(first_leader)->statistics.transfers_failed, 4);
 }
 
 static void L38_a_leader_is_elected_although_votes_take_longer_than_the_timeout(void **state) {
     (void)state;
     world_node(other(1))->write_ms = 3 * ELECTION_MS;
     world_node(other(2))->write_ms = 4 * ELECTION_MS;
-    world_crash(first);
+    world_crash(first_leader);
     assert_true(world_run(another_leads, 30 * ELECTION_MS));
 }
 
 static void L39_followers_get_heartbeats_while_a_change_waits_for_the_disk(void **state) {
     (void)state;
-    world_node(first)->hold_writes = true;
-    world_force_change(first, &change, CHANGE_DEMOTE, world_node(other(1))->identity.name);
-    world_node(first)->cut = true; /* long enough for libraft to start probing */
+    world_node(first_leader)->hold_writes = true;
+    world_force_change(first_leader, &change, CHANGE_DEMOTE, world_node(other(1))->identity.name);
+    world_node(first_leader)->cut = true; /* long enough for libraft to start probing */
     world_pass(3 * HEARTBEAT_MS);
-    world_node(first)->cut = false;
+    world_node(first_leader)->cut = false;
     assert_leadership_stays();
 }
 
@@ -358,61 +328,62 @@ L41_a_follower_that_lost_confirmed_entries_gets_them_from_the_same_leader(void *
 
     (void)state;
     world_node(forgetful)->hold_applies = true;
-    world_propose(first, &proposals[0]);
+    world_propose(first_leader, &proposals[0]);
     world_pass(ELECTION_MS);
     world_crash(forgetful);
     free(world_node(forgetful)->log[world_node(forgetful)->last--].data);
     world_node(forgetful)->hold_applies = false;
     world_restart(forgetful);
     world_pass(3 * ELECTION_MS);
-    assert_true(member_is_answering(member_of(first), forgetful));
+    assert_true(member_is_answering(member_of(first_leader), forgetful));
     assert_int_equal(view_of(forgetful).applied_index, view_of(other(2)).applied_index);
 }
 
 static bool first_has_no_leader(void) {
-    return view_of(first).leader == 0;
+    return view_of(first_leader).leader == 0;
 }
 
 /* Stepping down expires its election timer, and the impairment defers the election. */
 static void an_impaired_voter_keeps_its_leader_after_an_election_that_never_began(void **state) {
-    uint64_t elections = member_of(first)->statistics.elections;
+    uint64_t elections = member_of(first_leader)->statistics.elections;
 
     (void)state;
-    world_node(first)->cut = true;
-    member_set_impairment(member_of(first), IMPAIRMENT_DISK_SLOW, true);
+    world_node(first_leader)->cut = true;
+    member_set_impairment(member_of(first_leader), IMPAIRMENT_DISK_SLOW, true);
     assert_true(world_run(first_has_no_leader, 5 * ELECTION_MS));
     assert_true(world_run(another_leads, 5 * ELECTION_MS));
-    world_node(first)->cut = false;
+    world_node(first_leader)->cut = false;
     world_pass(ELECTION_MS);
-    assert_int_equal(member_of(first)->statistics.elections, elections);
+    assert_int_equal(member_of(first_leader)->statistics.elections, elections);
     assert_false(world_run(first_has_no_leader, 10 * ELECTION_MS));
 }
 
 #define WITH(voters, test) cmocka_unit_test_setup_teardown(test, start_##voters, world_teardown)
 
 static void L41_late_rejections_are_not_taken_for_lost_entries(void **state) {
-    const struct raft_append_entries_result late = {.term = view_of(first).term, .rejected = 1};
+    const struct raft_append_entries_result late = {.term = view_of(first_leader).term,
+                                                    .rejected = 1};
 
     (void)state;
-    world_propose(first, &proposals[0]);
+    world_propose(first_leader, &proposals[0]);
     world_pass(ELECTION_MS);
     world_node(other(1))->cut = true;
     for (int burst = 0; burst < 2; burst++) {
         for (int i = 0; i < 20; i++)
-            send_check_match(member_of(first), other(1), &late);
+            send_check_match(member_of(first_leader), other(1), &late);
         world_pass(2 * ELECTION_MS);
     }
-    assert_int_equal(follower_lag(member_of(first), other(1)), 0);
+    assert_int_equal(follower_lag(member_of(first_leader), other(1)), 0);
 }
 
 static void the_end_of_one_restriction_does_not_lift_another(void **state) {
-    struct member *leader = member_of(first), *follower = member_of(other(1));
+    struct member *leader = member_of(first_leader), *follower = member_of(other(1));
 
     (void)state;
     member_restrict(leader, RESTRICTION_MAY_BE_COPY, true);
     member_restrict(leader, RESTRICTION_SECOND_CLUSTER, true);
     member_restrict(leader, RESTRICTION_MAY_BE_COPY, false);
-    assert_false(view_of(first).serving);
+    assert_false(view_of(first_leader).serving);
     assert_true(member_has_right(leader, MAY_LINK));
 
     member_restrict(follower, RESTRICTION_MOVED, true);
